@@ -17,6 +17,7 @@ mod call;
 mod connections;
 mod error;
 mod servers;
+mod tls;
 
 use std::time::Duration;
 
@@ -33,6 +34,7 @@ pub use call::{Call, Reply, Stream};
 pub(crate) use connections::{Connections, RequestKind};
 pub use error::HttpError;
 pub(crate) use servers::{ServerFacts, ends_soon};
+pub use tls::TlsError;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -51,7 +53,7 @@ impl Client {
     /// If the certificates cannot be used.
     pub fn new(connection: &Connection) -> Result<Self, ConnectError> {
         let keep_few = |reads: ClientBuilder| reads.pool_max_idle_per_host(IDLE_PER_MEMBER);
-        let (reads, changes) = connections(connection, base_builder, keep_few)?;
+        let (reads, changes) = connections(connection, "http/1.1", base_builder, keep_few)?;
         Ok(Self { reads, changes })
     }
 
@@ -106,7 +108,7 @@ impl Http2 {
     /// If the certificates cannot be used.
     pub fn new(connection: &Connection) -> Result<Self, ConnectError> {
         let base = || base_builder().http2_prior_knowledge();
-        let (reads, changes) = connections(connection, base, |reads| {
+        let (reads, changes) = connections(connection, "h2", base, |reads| {
             #[cfg(target_os = "linux")]
             let reads = reads.tcp_user_timeout(UNACKNOWLEDGED);
             reads
@@ -115,28 +117,28 @@ impl Http2 {
     }
 }
 
-/// Connections to one cluster for reads, and others for changes. `base` has the settings of both,
-/// `reads` adds those of the former.
+/// Connections to one cluster for reads, and others for changes. `protocol` is the version of HTTP, as
+/// in ALPN. `base` has the settings of both, `reads` adds those of the former.
 fn connections(
     connection: &Connection,
+    protocol: &str,
     base: fn() -> ClientBuilder,
     reads: fn(ClientBuilder) -> ClientBuilder,
 ) -> Result<(Connections, Connections), ConnectError> {
-    // Fails only if a provider is installed already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     // Shorter than the timeout of the whole call, so that a change that found no connection is known
     // not to have been sent.
     let connect = CONNECT_TIMEOUT.min(connection.change_timeout / 2);
     let reads = move || reads(base().connect_timeout(CONNECT_TIMEOUT));
     let changes = move || base().connect_timeout(connect).pool_max_idle_per_host(0);
-    let created = ConnectionFactory::new(connection).and_then(|factory| {
-        let reads = factory.connections(reads, RequestKind::Details)?;
-        Ok((reads, factory.connections(changes, RequestKind::Change)?))
-    });
-    created.map_err(|source| ConnectError::Certificates {
+    let factory = ConnectionFactory::new(connection, protocol);
+    let factory = factory.map_err(|source| ConnectError::Certificates {
         cluster: connection.name.clone(),
         source,
-    })
+    })?;
+    Ok((
+        factory.connections(reads, RequestKind::Details)?,
+        factory.connections(changes, RequestKind::Change)?,
+    ))
 }
 
 /// Parses the origin of a server: scheme http or https, a host, and nothing after the port.

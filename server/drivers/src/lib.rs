@@ -265,8 +265,10 @@ pub enum ConnectError {
     Certificates {
         cluster: String,
         #[source]
-        source: reqwest::Error,
+        source: http::TlsError,
     },
+    #[error("cannot create an HTTP client")]
+    Client(#[from] reqwest::Error),
     #[error(transparent)]
     Source(#[from] discovery::SeedError),
     #[error("there is no driver for {kind:?} clusters")]

@@ -9,8 +9,11 @@ use std::{
 
 use quorate_domain::timestamp::Timestamp;
 use quorate_limits::{IDLE_CONNECTIONS, LARGE_RESPONSES, MEMBER_REQUESTS};
-use reqwest::{Certificate, ClientBuilder, Identity, Method, Request, Response};
-use rustls::pki_types::{CertificateDer, pem::PemObject};
+use reqwest::{ClientBuilder, Method, Request, Response};
+use rustls::{
+    ClientConfig,
+    pki_types::{CertificateDer, pem::PemObject},
+};
 use tokio::{
     sync::{Semaphore, SemaphorePermit},
     time::timeout,
@@ -23,6 +26,7 @@ use super::{
     call::Call,
     error::{HttpError, chain},
     servers::{KnownServers, ServerFacts, certificate_end},
+    tls::{self, TlsError},
 };
 use crate::{Connection, discovery::names::HostResolver};
 
@@ -69,23 +73,16 @@ struct Cluster {
 #[derive(Clone)]
 pub(super) struct ConnectionFactory {
     cluster: Arc<Cluster>,
-    authorities: Vec<Certificate>,
-    identity: Option<Identity>,
+    tls: ClientConfig,
     names: Option<HostResolver>,
 }
 
 impl ConnectionFactory {
+    /// `protocol` is the version of HTTP, as in ALPN.
+    ///
     /// # Errors
-    /// If the certificates cannot be read.
-    pub fn new(connection: &Connection) -> Result<Self, reqwest::Error> {
-        let authorities = match &connection.ca_pem {
-            Some(pem) => Certificate::from_pem_bundle(pem)?,
-            None => Vec::new(),
-        };
-        let identity = match &connection.client_pem {
-            Some(pem) => Some(Identity::from_pem(pem.reveal().as_bytes())?),
-            None => None,
-        };
+    /// If the certificates cannot be used.
+    pub fn new(connection: &Connection, protocol: &str) -> Result<Self, TlsError> {
         Ok(Self {
             cluster: Arc::new(Cluster {
                 name: connection.name.clone(),
@@ -96,8 +93,7 @@ impl ConnectionFactory {
                 servers: KnownServers::default(),
                 client_certificate_expires: client_certificate_end(connection),
             }),
-            authorities,
-            identity,
+            tls: tls::client_config(connection, protocol)?,
             names: connection.lookups.resolver.and_then(HostResolver::by),
         })
     }
@@ -105,7 +101,7 @@ impl ConnectionFactory {
     /// Connections for requests of one kind.
     ///
     /// # Errors
-    /// If the certificates cannot be used.
+    /// If the system does not allow the settings of `builder`.
     pub fn connections(
         &self,
         builder: impl Fn() -> ClientBuilder + Send + Sync + 'static,
@@ -126,38 +122,19 @@ impl ConnectionFactory {
         &self,
         builder: &impl Fn() -> ClientBuilder,
     ) -> Result<Clients, reqwest::Error> {
-        let configured = || match &self.names {
+        let builder = || builder().tls_backend_preconfigured(self.tls.clone());
+        let configured = match &self.names {
             Some(names) => builder().dns_resolver(names.clone()),
             None => builder(),
         };
-        let reported = || {
-            builder().dns_resolver(CheckedResolver {
-                names: self.names.clone(),
-                policy: Arc::clone(&self.cluster.policy),
-            })
-        };
+        let reported = builder().dns_resolver(CheckedResolver {
+            names: self.names.clone(),
+            policy: Arc::clone(&self.cluster.policy),
+        });
         Ok(Clients {
-            configured: self.build_client(configured)?,
-            reported: self.build_client(reported)?,
+            configured: configured.build()?,
+            reported: reported.build()?,
         })
-    }
-
-    fn build_client(
-        &self,
-        builder: impl Fn() -> ClientBuilder,
-    ) -> Result<reqwest::Client, reqwest::Error> {
-        let identified = || match self.identity.clone() {
-            Some(identity) => builder().identity(identity),
-            None => builder(),
-        };
-        if !self.authorities.is_empty() {
-            let authorities = self.authorities.clone();
-            return identified().tls_certs_merge(authorities).build();
-        }
-        // Plain HTTP must work even on a machine without any system certificates.
-        identified()
-            .build()
-            .or_else(|_| identified().tls_certs_only([]).build())
     }
 }
 
@@ -169,8 +146,7 @@ struct Clients {
     reported: reqwest::Client,
 }
 
-/// Creates clients without any connection or TLS session. Servers show their certificate only at the
-/// beginning of a session.
+/// Creates clients without any connection. Servers show their certificate only at the beginning of one.
 #[derive(Clone)]
 struct NewClients(Arc<dyn Fn() -> Result<Clients, reqwest::Error> + Send + Sync>);
 
