@@ -2,9 +2,12 @@
 //! applies new entries. Quorate therefore sends a removal only after the remaining voters have forwarded a
 //! write to the leader and applied it.
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
-use quorate_domain::cluster::Kind;
+use quorate_domain::cluster::{Kind, MemberId};
 
 use crate::{
     console::{Console, act, driver, member},
@@ -120,5 +123,31 @@ async fn removal_does_not_wait_for_dead_voter() {
     console.done(&act("remove", dead[0])).await;
     let took = since.elapsed();
     assert!(took < LEADER_LOST_WITHIN, "{took:?}");
+    console.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cut_off_voter_does_not_void_proof_of_others() {
+    let shape = Shape {
+        learners: 0,
+        default_timing: true,
+        options: "disable_standby_reads = true\n".to_owned(),
+        ..Shape::default()
+    };
+    let Some(cluster) = Cluster::start_partitionable(shape).await else {
+        return;
+    };
+    let seeds = cluster.nodes.iter().map(|node| node.api.clone());
+    let driver = driver(Kind::Openbao, seeds.collect(), &cluster.operator);
+    let console = Console::start(Kind::Openbao, Arc::clone(&driver)).await;
+    let leader = cluster.leader().await.unwrap();
+    let mut followers = ["n1", "n2", "n3"].into_iter().filter(|id| *id != leader);
+    let (healthy, cut) = (followers.next().unwrap(), followers.next().unwrap());
+
+    cluster.network.as_ref().unwrap().cut(cut);
+    let members = [healthy, cut].map(MemberId::from);
+    let proven = driver.confirm_replication(&members, Duration::from_secs(8));
+    assert_eq!(proven.await, Some(vec![MemberId::from(healthy)]));
+    console.done(&act("remove", cut)).await;
     console.running.stop().await;
 }

@@ -4,7 +4,10 @@
 //! timeouts, 15 s, and so does the leader. So their earlier reports do not prove enough. A write that
 //! a follower forwards to the leader and then applies proves both directions within milliseconds.
 
-use std::time::{Duration, Instant};
+use std::{
+    slice,
+    time::{Duration, Instant},
+};
 
 use futures::future::join_all;
 use quorate_domain::cluster::MemberId;
@@ -22,19 +25,29 @@ use crate::common::{
 };
 use crate::http::HttpError;
 
-/// What became of a write through a member.
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// The result of a write through a member.
 enum WriteResult {
     Written,
-    /// The token may not write.
+    /// The token may not write, or has no cubbyhole.
     Denied,
     Failed,
+}
+
+/// Whether the leader and a member reach each other.
+#[derive(PartialEq, Eq)]
+enum Proof {
+    Given,
+    Missing,
+    /// Given if the member still follows the leader.
+    IfFollowing,
 }
 
 /// A follower that still has its leader after this time has received data from it in the meantime,
 /// and the leader has heard from the follower, if `performance_multiplier` has the default value or a
 /// smaller one.
 const LEADER_LOST_AFTER: Duration = Duration::from_secs(15);
+/// Includes the time in which a majority writes to slow disks.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 const NEXT_TRY: Duration = Duration::from_millis(250);
 
 impl Openbao {
@@ -55,33 +68,53 @@ impl Openbao {
         let Some(before) = status.and_then(|status| status.raft_committed_index) else {
             return Vec::new();
         };
-        let mut members = self.cluster.state().addresses(wanted);
-        let writes = members
-            .iter()
-            .map(|(_, url)| self.write_through(url, began + deadline));
-        let results = join_all(writes).await;
-        let may_write = !results.contains(&WriteResult::Denied);
-        if may_write {
-            let mut results = results.into_iter();
-            members.retain(|_| results.next() == Some(WriteResult::Written));
-        }
-        let until = match may_write {
-            true => began + deadline,
-            false => began + LEADER_LOST_AFTER.min(deadline),
+        let members = self.cluster.state().addresses(wanted);
+        let proofs = members.iter();
+        let proofs = proofs.map(|member| self.prove(member, before, began, deadline));
+        let proofs = join_all(proofs).await;
+        let followers = match proofs.contains(&Proof::IfFollowing) {
+            true => following(&polling::poll(self, self.cluster.status_timeout * 2).await),
+            false => Vec::new(),
         };
+        let proven = members.into_iter().zip(proofs);
+        let proven = proven.filter(|((id, _), proof)| match proof {
+            Proof::Given => true,
+            Proof::Missing => false,
+            Proof::IfFollowing => followers.contains(id),
+        });
+        proven.map(|((id, _), _)| id).collect()
+    }
+
+    /// `before`: the index that the leader had committed when the proof `began`.
+    async fn prove(
+        &self,
+        member: &(MemberId, Url),
+        before: u64,
+        began: Instant,
+        deadline: Duration,
+    ) -> Proof {
+        let (_, url) = member;
+        let until = began + deadline;
+        match self.write_through(url, until).await {
+            WriteResult::Written => {}
+            WriteResult::Failed => return Proof::Missing,
+            WriteResult::Denied => {
+                // Entries of other clients prove nothing about what the member can send.
+                let is_noticed = began + LEADER_LOST_AFTER.min(deadline);
+                tokio::time::sleep_until(is_noticed.into()).await;
+                // Standbys that forward requests read the last leader from their store.
+                if !self.forwards_requests(url) {
+                    return Proof::IfFollowing;
+                }
+            }
+        }
         let applied_at =
             |url: Url| async move { self.leader_status(&url).await?.raft_applied_index };
-        let applied = applied_after(before, &members, until, applied_at).await;
-        if may_write {
-            return applied;
+        let applied = applied_after(before, slice::from_ref(member), until, applied_at).await;
+        match applied.is_empty() {
+            true => Proof::Missing,
+            false => Proof::Given,
         }
-        // Entries of other clients prove nothing about what the members can send.
-        tokio::time::sleep_until(until.into()).await;
-        // Standbys that forward requests read the last leader from their store, which proves nothing.
-        if members.iter().any(|(_, url)| self.forwards_requests(url)) {
-            return applied;
-        }
-        following(&polling::poll(self, self.cluster.status_timeout * 2).await)
     }
 
     /// Writes to the token's own cubbyhole, which no other token can read. The member forwards this to
@@ -91,14 +124,16 @@ impl Openbao {
         let body = json!({ "purpose": "confirm replication before a change" });
         let url = api_url(member, "cubbyhole/quorate");
         while Instant::now() < until {
-            let call = self
-                .client
-                .post(&url, &body)
-                .within(self.cluster.status_timeout);
+            let left = until.saturating_duration_since(Instant::now());
+            let call = self.client.post(&url, &body);
+            let call = call.within(WRITE_TIMEOUT.min(left));
             let reply = call.secret_header(TOKEN, self.token.as_ref()).send().await;
             match reply.and_then(|reply| reply.success()) {
                 Ok(_) => return WriteResult::Written,
-                Err(HttpError::Denied { .. }) => return WriteResult::Denied,
+                // Batch tokens get the status 400.
+                Err(HttpError::Denied { .. } | HttpError::Status { status: 400, .. }) => {
+                    return WriteResult::Denied;
+                }
                 Err(_) => tokio::time::sleep(NEXT_TRY).await,
             }
         }
