@@ -1,6 +1,10 @@
 //! Programs with agents: hashicorp/raft, openraft and Dragonboat, and hashicorp/raft with raftadmin.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{
+    path::Path,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use quorate_domain::{
     action::Action,
@@ -12,7 +16,11 @@ use quorate_domain::{
 use quorate_drivers::{Connection, Driver, Secret, connect};
 use rustix::process::Signal;
 
-use super::{cluster::Cluster, watched_cluster::WatchedCluster};
+use super::{
+    cluster::Cluster,
+    load_balancer::LoadBalancer,
+    watched_cluster::{WatchedCluster, watching_time},
+};
 use checks::{apply_until_accepted, observe_until};
 use hosts::Hosts;
 use named_nodes::NamedNodes;
@@ -34,8 +42,6 @@ mod faketime;
 #[allow(dead_code)]
 #[path = "../dragonboat/hosts.rs"]
 mod hosts;
-#[path = "agents/load_balancer.rs"]
-mod load_balancer;
 #[path = "agents/named_nodes.rs"]
 mod named_nodes;
 #[allow(dead_code)]
@@ -143,7 +149,7 @@ async fn assert_sound_card(driver: Arc<dyn Driver>) {
         let sound = groups.is_some_and(|it| it.classes[&Class::Ok] == 60 && it.hosts.len() == 3);
         sound && view.verdict == Verdict::Ok && view.findings.is_empty()
     };
-    let start = std::time::Instant::now();
+    let start = Instant::now();
     loop {
         let view = card(&mut watched, &driver).await;
         if is_sound(&view) {
@@ -152,7 +158,8 @@ async fn assert_sound_card(driver: Arc<dyn Driver>) {
         assert!(start.elapsed().as_secs() < 90, "{view:#?}");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    for _ in 0..20 {
+    let end = Instant::now() + watching_time();
+    while Instant::now() < end {
         let view = card(&mut watched, &driver).await;
         assert!(is_sound(&view), "{:#?}", view.findings);
         tokio::time::sleep(Duration::from_millis(400)).await;
@@ -169,23 +176,28 @@ async fn setting_dragonboat_with_many_groups() {
 async fn setting_many_groups_behind_a_load_balancer() {
     let hosts = Hosts::start(60);
     let origins = ["host-1", "host-2", "host-3"].map(|name| hosts.origin(name));
-    let balancer = load_balancer::start(origins.to_vec()).await;
-    assert_sound_card(driver(vec![balancer])).await;
+    let balancer = LoadBalancer::start(origins).await;
+    assert_sound_card(driver(vec![balancer.address.clone()])).await;
+}
+
+fn raftadmin_driver(seeds: Vec<String>) -> Arc<dyn Driver> {
+    connect(Connection::new("raftadmin", Kind::Raftadmin, seeds)).unwrap()
+}
+
+/// hashicorp/raft with raftadmin, with the voters a, b and c.
+async fn raftadmin() -> raftadmin_nodes::Nodes {
+    let mut nodes = raftadmin_nodes::Nodes::start(&[]);
+    let driver = raftadmin_driver(nodes.seeds());
+    for id in ["b", "c"] {
+        let address = nodes.new_member(id);
+        add_voter(&driver, id, address, nodes.dir.path()).await;
+    }
+    nodes
 }
 
 /// raftadmin authenticates nobody, which is the only finding.
-#[tokio::test(flavor = "multi_thread")]
-async fn setting_raftadmin_by_default() {
-    let mut nodes = raftadmin_nodes::Nodes::start(&[]);
-    let raftadmin = |nodes: &raftadmin_nodes::Nodes| {
-        connect(Connection::new("raftadmin", Kind::Raftadmin, nodes.seeds())).unwrap()
-    };
-    let first = raftadmin(&nodes);
-    for id in ["b", "c"] {
-        let address = nodes.new_member(id);
-        add_voter(&first, id, address, nodes.dir.path()).await;
-    }
-    let mut watched = WatchedCluster::new(raftadmin(&nodes));
+async fn assert_sound_raftadmin(seeds: Vec<String>) {
+    let mut watched = WatchedCluster::new(raftadmin_driver(seeds));
     let is_sound = |view: &ClusterView| {
         let codes: Vec<FindingCode> = view.findings.iter().map(|it| it.code).collect();
         codes == [FindingCode::NoAuthentication] && view.quorum.participating() == 3
@@ -193,7 +205,8 @@ async fn setting_raftadmin_by_default() {
     watched
         .until("only without authentication", 60, is_sound)
         .await;
-    for _ in 0..16 {
+    let end = Instant::now() + watching_time();
+    while Instant::now() < end {
         let view = watched.poll().await;
         assert!(is_sound(&view), "{:#?}", view.findings);
         tokio::time::sleep(Duration::from_millis(500)).await;
@@ -201,10 +214,23 @@ async fn setting_raftadmin_by_default() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn setting_raftadmin_by_default() {
+    let nodes = raftadmin().await;
+    assert_sound_raftadmin(nodes.seeds()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setting_raftadmin_behind_a_load_balancer() {
+    let nodes = raftadmin().await;
+    let balancer = LoadBalancer::start(nodes.seeds()).await;
+    assert_sound_raftadmin(vec![balancer.address.clone()]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn setting_agents_behind_a_load_balancer() {
     let nodes = hashicorp_raft().await;
-    let balancer = load_balancer::start(nodes.origins()).await;
-    WatchedCluster::new(driver(vec![balancer]))
+    let balancer = LoadBalancer::start(nodes.origins()).await;
+    WatchedCluster::new(driver(vec![balancer.address.clone()]))
         .assert_no_findings()
         .await;
 }

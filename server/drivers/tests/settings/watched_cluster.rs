@@ -103,18 +103,22 @@ impl WatchedCluster {
         view.findings.into_iter().next().unwrap()
     }
 
-    /// Waits until the cluster is healthy, then checks for some seconds (in slow rounds for ten
-    /// minutes) that it stays so without a finding.
+    /// Waits until the cluster is healthy, then checks that it stays so without a finding.
     pub async fn assert_no_findings(&mut self) {
         self.until("healthy without findings", 60, is_healthy).await;
-        let slow = std::env::var("QUORATE_TEST_SLOW").is_ok_and(|slow| slow == "1");
-        let end = Instant::now() + Duration::from_secs(if slow { 600 } else { 8 });
+        let end = Instant::now() + watching_time();
         while Instant::now() < end {
             let view = self.poll().await;
             assert!(is_healthy(&view), "{}", summary(&view));
             tokio::time::sleep(POLL_EVERY).await;
         }
     }
+}
+
+/// How long a healthy cluster must show no finding.
+pub fn watching_time() -> Duration {
+    let slow = std::env::var("QUORATE_TEST_SLOW").is_ok_and(|slow| slow == "1");
+    Duration::from_secs(if slow { 600 } else { 8 })
 }
 
 fn is_healthy(view: &ClusterView) -> bool {
