@@ -118,6 +118,30 @@ fn root_leaves_new_files_to_the_owner_of_the_data_directory() {
 }
 
 #[test]
+fn user_add_with_single_sign_on_says_how_to_grant_access() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("quorate.toml");
+    let secret = folder.path().join("secret");
+    fs::write(&secret, "only-for-tests").unwrap();
+    let text = format!(
+        "[server]\ndata_dir = {:?}\nexternal_url = \"https://raft.example/\"\n\
+         [identity]\nmode = \"oidc\"\nissuer = \"https://id.example\"\nclient_id = \"quorate\"\n\
+         client_secret_file = {secret:?}\n[[identity.grants]]\ngroup = \"ops\"\nrole = \"admin\"\n\
+         clusters = [\"*\"]\n",
+        folder.path().join("data")
+    );
+    fs::write(&file, text).unwrap();
+    let arguments = ["user", "add", "anna", "--config", file.to_str().unwrap()];
+    let output = quorate(&arguments, &[]);
+    assert_eq!(
+        (output.status.code(), stdout(&output).as_str()),
+        (Some(1), "")
+    );
+    let message = stderr(&output);
+    assert!(message.contains("[[identity.grants]]"), "{message}");
+}
+
+#[test]
 fn check_says_how_to_make_a_token_readable() {
     if !rustix::process::geteuid().is_root() {
         eprintln!("skipped: only root can act as another user");
