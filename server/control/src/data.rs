@@ -71,6 +71,8 @@ pub struct Snapshot {
     pub id: String,
     pub cluster: ClusterName,
     pub change: ChangeId,
+    /// The schedule that took it; `None` if a user did.
+    pub schedule: Option<String>,
     pub at: Timestamp,
     pub bytes: Option<u64>,
     pub sha256: Option<String>,
@@ -120,13 +122,6 @@ impl SnapshotCopy {
 }
 
 impl Snapshot {
-    /// Whether it is complete where it belongs: in at least one storage, or without copies, on this machine
-    /// or in the cluster.
-    pub(crate) fn is_complete(&self) -> bool {
-        let mut copies = self.copies.iter();
-        self.copies.is_empty() || copies.any(|copy| copy.state == CopyState::Stored)
-    }
-
     pub(crate) fn has_copy(&self, storage: &str, state: CopyState) -> bool {
         let mut copies = self.copies.iter();
         copies.any(|copy| copy.storage == storage && copy.state == state)

@@ -20,7 +20,7 @@ use crate::{
 
 mod background;
 
-pub(crate) use background::run;
+pub(crate) use background::{run, schedule_of};
 
 #[derive(Clone)]
 pub struct Schedules {
@@ -78,17 +78,10 @@ impl Schedules {
                 let name = monitor.name().clone();
                 let progress = state.progress.get(&name);
                 let failed = progress.and_then(|progress| progress.failed.as_ref());
-                let leaving = self.changes.snapshots.to_delete(&name).await?;
-                let leaving = leaving
-                    .into_iter()
-                    .filter(|(storage, _)| schedule.storage.contains(storage));
-                let ids: BTreeSet<String> = leaving
-                    .flat_map(|(_, snapshots)| snapshots)
-                    .map(|snapshot| snapshot.id)
-                    .collect();
+                let snapshots = &self.changes.snapshots;
                 clusters.push(ScheduledCluster {
                     error: failed.map(|failed| failed.error.clone()),
-                    to_delete: ids.into_iter().collect(),
+                    to_delete: snapshots.deleted_by_next_run(schedule, &name).await?,
                     name,
                 });
             }

@@ -19,6 +19,7 @@ use quorate_storage::Digest;
 use crate::{
     Access, ControlError, Core, Operator, Result, Snapshot, SnapshotCopy,
     jobs::{Ending, Job},
+    schedules::schedule_of,
     store::SnapshotTable,
     watch::ClusterMonitor,
 };
@@ -95,12 +96,16 @@ impl Job {
         exchange: Exchange,
     ) -> Option<Ending> {
         let file = receipt.file.filter(|file| file.is_file());
-        let storage = self.change().map(|change| change.storage);
+        let change = self.change();
+        let requester = change.as_ref().map(|change| &change.requested_by);
+        let schedule = requester.and_then(schedule_of);
+        let storage = change.map(|change| change.storage);
         let storage = storage.filter(|_| file.is_some()).unwrap_or_default();
         let mut snapshot = Snapshot {
             id: self.id.0.clone(),
             cluster: self.monitor.name().clone(),
             change: self.id.clone(),
+            schedule,
             at: self.now(),
             bytes: receipt.bytes,
             sha256: receipt.sha256,
@@ -125,9 +130,28 @@ impl Job {
                 tracing::warn!(%error, "cannot remove older snapshots");
             }
         });
-        let mut ending = Ending::succeeded(describe(&snapshot)).with(exchange);
+        let note = self.lower_index_note(&snapshot).await.unwrap_or_default();
+        let mut ending = Ending::succeeded(describe(&snapshot) + &note).with(exchange);
         ending.snapshot = Some(snapshot.id);
         Some(ending)
+    }
+
+    /// A log only grows, unless the cluster was restored or rebuilt.
+    async fn lower_index_note(&self, snapshot: &Snapshot) -> Option<String> {
+        let table = &self.changes.snapshots.snapshot_table;
+        let all = table
+            .of_cluster(&snapshot.cluster, snapshot.at)
+            .await
+            .ok()?;
+        let mut earlier = all.iter().filter(|other| other.id != snapshot.id);
+        let previous = earlier.find_map(|other| other.index)?;
+        (snapshot.index? < previous).then(|| {
+            format!(
+                " The previous snapshot had the higher index {}. Unless the cluster was restored or rebuilt, \
+                 this one lacks data.",
+                grouped(previous)
+            )
+        })
     }
 
     async fn store_snapshot(&self, snapshot: &mut Snapshot, file: Option<&Path>) -> Result<()> {

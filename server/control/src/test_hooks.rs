@@ -65,7 +65,8 @@ impl Schedules {
 
     fn has_progress(&self) -> bool {
         let states = self.changes.snapshots.plan.states.lock();
-        states.values().any(|state| !state.progress.is_empty())
+        let begun = states.values().filter(|state| !state.progress.is_empty());
+        begun.count() == self.changes.snapshots.plan.schedules.len()
     }
 }
 

@@ -76,13 +76,18 @@ impl StorageArgs {
         Ok(storages)
     }
 
+    /// A storage that is not available does not hide the others.
     async fn list(self) -> anyhow::Result<Exit> {
-        let mut rows = Vec::new();
+        let (mut rows, mut exit) = (Vec::new(), Exit::Done);
         for settings in self.chosen()? {
             let name = &settings.name;
-            let storage = settings.connect().with_context(|| name.clone())?;
-            let snapshots = storage.snapshots().await;
-            for StoredSnapshot { cluster, id } in snapshots.with_context(|| name.clone())? {
+            let listed = async { settings.connect()?.snapshots().await };
+            let snapshots = listed.await.with_context(|| name.clone());
+            let snapshots = snapshots.unwrap_or_else(|error| {
+                exit = output::failed(&error);
+                Vec::new()
+            });
+            for StoredSnapshot { cluster, id } in snapshots {
                 rows.push(vec![
                     name.clone(),
                     output::plain(&cluster),
@@ -91,7 +96,7 @@ impl StorageArgs {
             }
         }
         output::table(&rows);
-        Ok(Exit::Done)
+        Ok(exit)
     }
 }
 

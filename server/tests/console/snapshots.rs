@@ -167,12 +167,11 @@ async fn ctl_runs_schedule_and_shows_where_snapshots_are() {
             String::from_utf8(output.stdout).unwrap()
         }
     };
-    let started = ctl(&["schedule", "run", "nightly", "--reason", "a test"]).await;
-    assert!(started.starts_with("sim: change "), "{started}");
-    until("the snapshot is stored", async || {
-        ctl(&["snapshots", "sim"]).await.contains("server, local ")
-    })
-    .await;
+    let ended = ctl(&["schedule", "run", "nightly", "--reason", "a test", "--wait"]).await;
+    assert!(ended.starts_with("sim: change "), "{ended}");
+    assert!(ended.contains("Stored in local."), "{ended}");
+    let listed = ctl(&["snapshots", "sim"]).await;
+    assert!(listed.contains("server, local  yes"), "{listed}");
     let paused = ctl(&["schedule", "pause", "nightly"]).await;
     assert_eq!(paused, "nightly: paused\n");
     let schedules = ctl(&["schedules"]).await;
@@ -190,4 +189,25 @@ async fn ctl_runs_schedule_and_shows_where_snapshots_are() {
     ]);
     assert!(taken.await.contains("Stored in local."));
     console.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn missing_storage_does_not_hide_snapshots_in_others() {
+    let folder = tempfile::tempdir().unwrap();
+    let stored = folder.path().join("snapshots/sim");
+    std::fs::create_dir_all(&stored).unwrap();
+    std::fs::write(stored.join("first.json"), "{}").unwrap();
+    let missing = STORAGE.replace("local", "missing");
+    let present = STORAGE.replace("/srv/backups", &folder.path().display().to_string());
+    let file = folder.path().join("recovery.toml");
+    std::fs::write(&file, missing + &present).unwrap();
+    let mut list = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let output = list
+        .args(["snapshot", "list", "--config"])
+        .arg(file)
+        .output();
+    let output = output.unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    assert_eq!(output.stdout, b"local  sim  first\n");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("missing"));
 }

@@ -66,9 +66,9 @@ const fn timeout_ms(action: &Action) -> u64 {
         Action::AddLearner { .. } | Action::Promote { .. } | Action::Demote { .. } => 60_000,
         Action::Remove { .. } | Action::Disarm => 30_000,
         Action::Transfer { .. } => 15_000,
-        Action::Snapshot | Action::Defragment { .. } | Action::CheckIntegrity | Action::Compact => {
-            600_000
-        }
+        Action::Defragment { .. } | Action::CheckIntegrity | Action::Compact => 600_000,
+        // Enough for 10 GB at 4 MB/s.
+        Action::Snapshot => 3_600_000,
     }
 }
 

@@ -7,6 +7,8 @@ use crate::types::{ClusterView, Finding, FindingCode, LeaderStatus, Severity, Ti
 
 pub use crate::types::{KeepRule, ScheduleStatus, ScheduledCluster};
 
+/// How many earlier snapshots show the usual size.
+pub const COMPARED_SIZES: usize = 7;
 const DAY_MS: i64 = 24 * 3_600_000;
 
 /// Why a scheduled snapshot has to wait: it must not burden a leader in trouble. The text ends without a
@@ -34,31 +36,44 @@ pub fn usual_size_if_small(newest: u64, earlier: &[u64]) -> Option<u64> {
     (newest < usual / 2).then_some(usual)
 }
 
-/// A snapshot in a storage, for [`expired`].
+/// A snapshot of a cluster, for [`expired`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Kept<'a> {
+pub struct PastSnapshot<'a> {
     pub id: &'a str,
     pub at: Timestamp,
-    /// Complete, and not suspiciously small.
-    pub is_good: bool,
+    pub bytes: Option<u64>,
+    /// The schedule that took it; `None` if a user did.
+    pub schedule: Option<&'a str>,
+    /// Whether the storage has it. The others only show which sizes are usual.
+    pub is_stored: bool,
 }
 
-/// The snapshots that no rule keeps, oldest first. The newest one and the newest good one always stay;
-/// without a rule, all stay.
+/// The stored snapshots that no rule keeps, oldest first. `rules`: of each schedule that uses the storage, with
+/// its name. The newest snapshot and the newest one of the usual size always stay; without a rule, all stay.
 #[must_use]
-pub fn expired<'a>(snapshots: &[Kept<'a>], rules: &[KeepRule]) -> Vec<&'a str> {
+pub fn expired<'a>(snapshots: &[PastSnapshot<'a>], rules: &[(&str, KeepRule)]) -> Vec<&'a str> {
     if rules.is_empty() {
         return Vec::new();
     }
-    let mut newest_first: Vec<&Kept<'a>> = snapshots.iter().collect();
-    newest_first.sort_by_key(|snapshot| std::cmp::Reverse((snapshot.at, snapshot.id)));
+    let mut all: Vec<&PastSnapshot<'a>> = snapshots.iter().collect();
+    all.sort_by_key(|snapshot| std::cmp::Reverse((snapshot.at, snapshot.id)));
+    let shrunk = shrunk(&all);
+    let sizes: Vec<u64> = all.iter().filter_map(|snapshot| snapshot.bytes).collect();
+    let stored: Vec<&PastSnapshot<'a>> = all.into_iter().filter(|it| it.is_stored).collect();
     let mut keep: BTreeSet<&str> = BTreeSet::new();
-    keep.extend(newest_first.first().map(|newest| newest.id));
-    let good = newest_first.iter().find(|snapshot| snapshot.is_good);
-    keep.extend(good.map(|good| good.id));
-    for rule in rules {
-        let last = newest_first.iter().take(count(rule.last));
-        keep.extend(last.map(|snapshot| snapshot.id));
+    keep.extend(stored.first().map(|newest| newest.id));
+    // After a loss of data, this one stays until most snapshots are small.
+    let usual = stored.iter().find(|snapshot| !is_small(snapshot, &sizes));
+    keep.extend(usual.map(|usual| usual.id));
+    let good = || stored.iter().filter(|it| !shrunk.contains(it.id));
+    keep.extend(good().next().map(|good| good.id));
+    for (name, rule) in rules {
+        // A frequent schedule must not displace the snapshots of a rare one.
+        let is_other = |schedule| schedule != *name && rules.iter().any(|it| it.0 == schedule);
+        let own = stored
+            .iter()
+            .filter(|it| !it.schedule.is_some_and(is_other));
+        keep.extend(own.take(count(rule.last)).map(|snapshot| snapshot.id));
         let periods: [(u64, Period); 3] = [
             (rule.daily, day),
             (rule.weekly, week),
@@ -67,15 +82,32 @@ pub fn expired<'a>(snapshots: &[Kept<'a>], rules: &[KeepRule]) -> Vec<&'a str> {
         for (wanted, period) in periods {
             let mut newest: BTreeMap<i64, &str> = BTreeMap::new();
             // A damaged or empty snapshot must not displace a good one of the same day.
-            let good = newest_first.iter().filter(|snapshot| snapshot.is_good);
-            for snapshot in good {
+            for snapshot in good() {
                 newest.entry(period(snapshot.at)).or_insert(snapshot.id);
             }
             keep.extend(newest.into_values().rev().take(count(wanted)));
         }
     }
-    let gone = newest_first.iter().rev().map(|snapshot| snapshot.id);
+    let gone = stored.iter().rev().map(|snapshot| snapshot.id);
     gone.filter(|id| !keep.contains(id)).collect()
+}
+
+/// The snapshots that were much smaller than those just before them. Sizes of other times do not count, because
+/// clusters grow and shrink.
+fn shrunk<'a>(newest_first: &[&PastSnapshot<'a>]) -> BTreeSet<&'a str> {
+    let small = newest_first.iter().enumerate().filter(|(place, snapshot)| {
+        let earlier = newest_first
+            .iter()
+            .skip(place + 1)
+            .filter_map(|it| it.bytes);
+        is_small(snapshot, &earlier.take(COMPARED_SIZES).collect::<Vec<_>>())
+    });
+    small.map(|(_, snapshot)| snapshot.id).collect()
+}
+
+fn is_small(snapshot: &PastSnapshot<'_>, sizes: &[u64]) -> bool {
+    let usual = snapshot.bytes.and_then(|it| usual_size_if_small(it, sizes));
+    usual.is_some()
 }
 
 /// Counts days, weeks or months, so that two times of the same period have the same number.
@@ -147,11 +179,22 @@ mod tests {
         all.collect()
     }
 
-    fn kept(history: &[(String, Timestamp)], rules: &[KeepRule], bad: &[&str]) -> Vec<String> {
-        let all = history.iter().map(|(id, at)| Kept {
-            id,
-            at: *at,
-            is_good: !bad.contains(&id.as_str()),
+    /// `edit` gets each snapshot with its number.
+    fn kept_after(
+        rules: &[(&str, KeepRule)],
+        edit: impl Fn(usize, &mut PastSnapshot<'_>),
+    ) -> Vec<String> {
+        let history = history();
+        let all = history.iter().enumerate().map(|(number, (id, at))| {
+            let mut snapshot = PastSnapshot {
+                id,
+                at: *at,
+                bytes: Some(100),
+                schedule: None,
+                is_stored: true,
+            };
+            edit(number, &mut snapshot);
+            snapshot
         });
         let all: Vec<_> = all.collect();
         let gone = expired(&all, rules);
@@ -159,16 +202,24 @@ mod tests {
         staying.map(|it| it.id.to_owned()).collect()
     }
 
+    fn kept(rules: &[KeepRule], small: &[&str]) -> Vec<String> {
+        let rules: Vec<_> = rules.iter().map(|rule| ("any", *rule)).collect();
+        kept_after(&rules, |_, snapshot| {
+            if small.contains(&snapshot.id) {
+                snapshot.bytes = Some(1);
+            }
+        })
+    }
+
     #[test]
     fn keeps_newest_of_each_period() {
-        let history = history();
         let rule = KeepRule {
             last: 4,
             daily: 7,
             weekly: 4,
             monthly: 12,
         };
-        let kept = kept(&history, &[rule], &[]);
+        let kept = kept(&[rule], &[]);
         let months = ["123", "243", "367"];
         let weeks = ["315", "343", "371"];
         let days = ["375", "379", "383", "387", "391", "395"];
@@ -180,19 +231,17 @@ mod tests {
 
     #[test]
     fn never_deletes_newest_good_snapshot() {
-        let history = history();
         let rule = KeepRule {
             last: 1,
             ..KeepRule::default()
         };
-        assert_eq!(kept(&history, &[rule], &["399", "398"]), ["397", "399"]);
-        assert_eq!(kept(&history, &[KeepRule::default()], &[]), ["399"]);
-        assert_eq!(kept(&history, &[], &[]).len(), 400, "without a rule");
+        assert_eq!(kept(&[rule], &["399", "398"]), ["397", "399"]);
+        assert_eq!(kept(&[KeepRule::default()], &[]), ["399"]);
+        assert_eq!(kept(&[], &[]).len(), 400, "without a rule");
     }
 
     #[test]
     fn rules_of_several_schedules_add_up() {
-        let history = history();
         let last = KeepRule {
             last: 3,
             ..KeepRule::default()
@@ -201,7 +250,35 @@ mod tests {
             monthly: 2,
             ..KeepRule::default()
         };
-        let kept = kept(&history, &[last, monthly], &[]);
+        let kept = kept(&[last, monthly], &[]);
         assert_eq!(kept, ["367", "397", "398", "399"]);
+    }
+
+    #[test]
+    fn periods_are_kept_when_cluster_grows_or_shrinks() {
+        let rule = KeepRule {
+            monthly: 12,
+            ..KeepRule::default()
+        };
+        let shrunk = kept_after(&[("any", rule)], |number, snapshot| {
+            snapshot.bytes = Some(if number < 300 { 100 } else { 10 });
+        });
+        assert_eq!(shrunk, ["123", "243", "299", "367", "399"]);
+        let grown = kept_after(&[("any", rule)], |number, snapshot| {
+            snapshot.bytes = Some(if number < 150 { 100 } else { 1_000 });
+        });
+        assert_eq!(grown, ["123", "243", "367", "399"]);
+    }
+
+    #[test]
+    fn last_counts_the_snapshots_of_its_own_schedule() {
+        let rule = KeepRule {
+            last: 2,
+            ..KeepRule::default()
+        };
+        let kept = kept_after(&[("rare", rule), ("often", rule)], |number, snapshot| {
+            snapshot.schedule = Some(if number % 100 == 0 { "rare" } else { "often" });
+        });
+        assert_eq!(kept, ["200", "300", "398", "399"]);
     }
 }

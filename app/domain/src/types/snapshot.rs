@@ -49,8 +49,8 @@ pub struct ScheduledCluster {
 pub struct SnapshotStatus {
     /// Snapshots are late if there was no good one for this long.
     pub alert_after_ms: Option<u64>,
-    /// When the newest complete snapshot was taken; if there was none since then, when its schedule was
-    /// added.
+    /// When the newest good snapshot was taken; if there was none since then, when its schedule was added. Like
+    /// `alert_after_ms`, it is of the schedule that is late first.
     pub good_at: Option<Timestamp>,
     /// Why the newest scheduled run, or the newest copy to a storage, failed.
     pub failure: Option<String>,

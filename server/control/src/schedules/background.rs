@@ -20,6 +20,10 @@ const CHECK_EVERY: Duration = Duration::from_secs(2);
 /// Running snapshots of schedules, to limit the load on disk and network. More of them wait.
 const PARALLEL_RUNS: usize = 2;
 
+/// How the audit log names schedules.
+const SUBJECT: &str = "schedule";
+const NAME_PREFIX: &str = "Schedule ";
+
 /// Lets a scheduled run of a cluster begin. Others can begin when it is dropped, also after a panic.
 struct Turn {
     running: Arc<Mutex<BTreeSet<ClusterName>>>,
@@ -131,8 +135,7 @@ impl Schedules {
             Err(error) => {
                 let (schedule, cluster) = (&schedule.name, monitor.name());
                 tracing::warn!(error, %cluster, schedule, "a scheduled snapshot failed");
-                // A new planned time starts to count again.
-                let before = progress.failed.filter(|failed| failed.at >= planned);
+                let before = progress.failed.take();
                 progress.failed = Some(Failure {
                     at: self.changes.core.now(),
                     attempts: before.map_or(1, |failed| failed.attempts.saturating_add(1)),
@@ -198,12 +201,19 @@ fn operator(schedule: &SnapshotSchedule) -> Operator {
     Operator {
         actor: Actor {
             issuer: "console".to_owned(),
-            subject: "schedule".to_owned(),
-            name: format!("Schedule {}", schedule.name),
+            subject: SUBJECT.to_owned(),
+            name: format!("{NAME_PREFIX}{}", schedule.name),
             means: AuthMethod::Console,
         },
         grants: crate::everywhere(&[AccessRole::Operator]),
         source: Source::default(),
         session: None,
     }
+}
+
+/// The name of the schedule, if `actor` is one.
+pub(crate) fn schedule_of(actor: &Actor) -> Option<String> {
+    let is_schedule = actor.means == AuthMethod::Console && actor.subject == SUBJECT;
+    let name = actor.name.strip_prefix(NAME_PREFIX).filter(|_| is_schedule);
+    name.map(str::to_owned)
 }

@@ -88,9 +88,14 @@ impl SnapshotPlan {
         Recipients::parse(keys.collect())
     }
 
-    /// Empty if nothing is deleted.
-    pub(crate) fn keep_rules(&self, cluster: Scope<'_>, storage: &str) -> Vec<KeepRule> {
-        let rules: Option<Vec<_>> = self.storing(cluster, storage).map(|it| it.keep).collect();
+    /// The rule of each schedule, with its name. Empty if nothing is deleted.
+    pub(crate) fn keep_rules<'a>(
+        &'a self,
+        cluster: Scope<'a>,
+        storage: &'a str,
+    ) -> Vec<(&'a str, KeepRule)> {
+        let rules = self.storing(cluster, storage);
+        let rules: Option<Vec<_>> = rules.map(|it| Some((it.name.as_str(), it.keep?))).collect();
         rules.unwrap_or_default()
     }
 

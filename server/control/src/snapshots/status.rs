@@ -2,12 +2,10 @@
 
 use std::sync::Arc;
 
-use quorate_domain::health::SnapshotStatus;
+use quorate_domain::{health::SnapshotStatus, snapshots::COMPARED_SIZES, timestamp::Timestamp};
 
-use crate::{CopyState, Result, Snapshot, Snapshots, watch::ClusterMonitor};
+use crate::{CopyState, Result, Snapshot, SnapshotSchedule, Snapshots, watch::ClusterMonitor};
 
-/// How many sizes to compare the newest one with.
-const SIZES: usize = 8;
 /// A first failure is repeated after a minute, and not worth an alarm.
 const REPORTED_ATTEMPTS: u32 = 2;
 
@@ -15,19 +13,23 @@ impl Snapshots {
     pub(crate) async fn update_status(&self, monitor: &Arc<ClusterMonitor>) -> Result<()> {
         let (table, now) = (&self.snapshot_table, self.core.now());
         let snapshots = table.of_cluster(monitor.name(), now).await?;
-        let complete = snapshots.iter().find(|it| it.is_complete());
-        let sizes = snapshots.iter().filter_map(|it| it.bytes).take(SIZES);
+        let sizes = snapshots
+            .iter()
+            .filter_map(|it| it.bytes)
+            .take(1 + COMPARED_SIZES);
         let copies = snapshots.first().into_iter().flat_map(|it| &it.copies);
         let stored = copies.filter(|copy| copy.state == CopyState::Stored);
         let mut status = SnapshotStatus {
             sizes: sizes.collect(),
-            good_at: complete.map(|it| it.at),
             stored_in: stored.map(|copy| copy.storage.clone()).collect(),
             ..SnapshotStatus::default()
         };
-        self.add_schedules(monitor, &mut status);
+        self.add_schedules(monitor, &snapshots, &mut status);
         if status.failure.is_none() {
-            status.failure = snapshots.first().and_then(failed_copy);
+            let mut storages = self.plan.storages_of(monitor.scope());
+            let copies = snapshots.first().into_iter().flat_map(|it| &it.copies);
+            storages.extend(copies.map(|copy| copy.storage.clone()));
+            status.failure = storages.iter().find_map(|it| failed_copy(&snapshots, it));
         }
         monitor.state.write().memory.snapshots = status;
         monitor.tick();
@@ -35,35 +37,55 @@ impl Snapshots {
         Ok(())
     }
 
-    fn add_schedules(&self, monitor: &ClusterMonitor, status: &mut SnapshotStatus) {
+    fn add_schedules(
+        &self,
+        monitor: &ClusterMonitor,
+        snapshots: &[Snapshot],
+        status: &mut SnapshotStatus,
+    ) {
         let (now, states) = (self.core.now(), self.plan.states.lock());
+        let mut limits = Vec::new();
         for schedule in self.plan.covering(monitor.scope()) {
-            status.alert_after_ms = least(status.alert_after_ms, schedule.alert_after_ms);
-            let Some(state) = states.get(&schedule.name) else {
-                continue;
-            };
-            if !state.is_paused {
+            let state = states.get(&schedule.name);
+            if state.is_some_and(|state| !state.is_paused) {
                 status.next = least(status.next, schedule.timing.next(now));
             }
-            if let Some(progress) = state.progress.get(monitor.name()) {
-                let since = Some(progress.since).filter(|since| *since <= now);
-                status.good_at = status.good_at.max(since);
-                let failed = progress.failed.as_ref();
-                let failed = failed.filter(|failed| failed.attempts >= REPORTED_ATTEMPTS);
-                let error = failed.map(|failed| failed.error.clone());
-                status.failure = error.or(status.failure.take());
-            }
+            let progress = state.and_then(|state| state.progress.get(monitor.name()));
+            let since = progress.map(|it| it.since).filter(|since| *since <= now);
+            let good_at = newest_good(snapshots, schedule).max(since);
+            limits.extend(good_at.zip(schedule.alert_after_ms));
+            let failed = progress.and_then(|progress| progress.failed.as_ref());
+            let failed = failed.filter(|failed| failed.attempts >= REPORTED_ATTEMPTS);
+            let error = failed.map(|failed| failed.error.clone());
+            status.failure = error.or(status.failure.take());
         }
+        let first_late = limits.into_iter().min_by_key(|(at, ms)| at.plus_ms(*ms));
+        (status.good_at, status.alert_after_ms) = first_late.unzip();
     }
+}
+
+/// When the newest snapshot was taken that all storages of the schedule have. So a frequent schedule cannot hide
+/// that the storage of another one gets nothing.
+fn newest_good(snapshots: &[Snapshot], schedule: &SnapshotSchedule) -> Option<Timestamp> {
+    let is_good = |snapshot: &&Snapshot| {
+        let mut storages = schedule.storage.iter();
+        // Without a digest, the cluster keeps the snapshot itself.
+        snapshot.sha256.is_none() || storages.all(|it| snapshot.has_copy(it, CopyState::Stored))
+    };
+    snapshots.iter().find(is_good).map(|snapshot| snapshot.at)
 }
 
 fn least<T: Ord>(one: Option<T>, other: Option<T>) -> Option<T> {
     one.into_iter().chain(other).min()
 }
 
-fn failed_copy(snapshot: &Snapshot) -> Option<String> {
-    let mut pending = snapshot.copies.iter();
-    let failed = pending.find(|copy| copy.state == CopyState::Pending && copy.error.is_some())?;
-    let error = failed.error.as_deref().unwrap_or_default();
-    Some(format!("it is not stored in {}: {error}", failed.storage))
+/// Why the newest snapshot for this storage is not stored there.
+fn failed_copy(snapshots: &[Snapshot], storage: &str) -> Option<String> {
+    let copies = snapshots.iter().flat_map(|snapshot| &snapshot.copies);
+    let mut copies = copies.filter(|copy| copy.storage == storage);
+    // The first attempt for a newer one may still run.
+    let newest = copies.find(|copy| copy.state != CopyState::Pending || copy.error.is_some())?;
+    let error = newest.error.as_ref();
+    let error = error.filter(|_| newest.state == CopyState::Pending)?;
+    Some(format!("it is not stored in {storage}: {error}"))
 }

@@ -102,6 +102,7 @@ mod tests {
             id: id.to_owned(),
             cluster: "blue".into(),
             change: ChangeId(id.to_owned()),
+            schedule: None,
             at,
             bytes: None,
             sha256: None,

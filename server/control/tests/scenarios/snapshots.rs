@@ -7,7 +7,7 @@ use quorate_control::{
 };
 use quorate_domain::{
     action::Action,
-    audit::EntryKind,
+    audit::{EntryKind, Outcome},
     health::{Finding, FindingCode},
     job::ChangeState,
     permission::AccessRole,
@@ -95,31 +95,40 @@ async fn view_shows_last_snapshot_also_after_restart() {
     assert_eq!(fixture.settled().await.last_snapshot_at, taken);
 }
 
+fn storage(name: &str, folder: &Path) -> StorageSettings {
+    StorageSettings {
+        name: name.to_owned(),
+        url: format!("file://{}", folder.display()).parse().unwrap(),
+        endpoint: None,
+        region: None,
+        access_key_file: None,
+        secret_key_file: None,
+        ca_file: None,
+    }
+}
+
+/// Runs every night, and keeps two snapshots.
+fn schedule(name: &str, storage: &str) -> SnapshotSchedule {
+    SnapshotSchedule {
+        name: name.to_owned(),
+        clusters: vec![CLUSTER.to_owned()],
+        tags: Vec::new(),
+        timing: Schedule::new("0 0 * * *", "UTC", 0).unwrap(),
+        storage: vec![storage.to_owned()],
+        keep: Some(KeepRule {
+            last: 2,
+            ..KeepRule::default()
+        }),
+        encrypt_to: Vec::new(),
+        alert_after_ms: Some(3_600_000),
+    }
+}
+
 /// With the schedule `nightly`, which keeps two snapshots in `folder`.
 pub async fn scheduled(folder: &Path) -> Fixture {
     Fixture::with(Cluster::healthy(3, 1), |settings| {
-        settings.storage = vec![StorageSettings {
-            name: "backups".to_owned(),
-            url: format!("file://{}", folder.display()).parse().unwrap(),
-            endpoint: None,
-            region: None,
-            access_key_file: None,
-            secret_key_file: None,
-            ca_file: None,
-        }];
-        settings.schedules = vec![SnapshotSchedule {
-            name: "nightly".to_owned(),
-            clusters: vec![CLUSTER.to_owned()],
-            tags: Vec::new(),
-            timing: Schedule::new("0 0 * * *", "UTC", 0).unwrap(),
-            storage: vec!["backups".to_owned()],
-            keep: Some(KeepRule {
-                last: 2,
-                ..KeepRule::default()
-            }),
-            encrypt_to: Vec::new(),
-            alert_after_ms: Some(3_600_000),
-        }];
+        settings.storage = vec![storage("backups", folder)];
+        settings.schedules = vec![schedule("nightly", "backups")];
     })
     .await
 }
@@ -159,6 +168,39 @@ async fn storage_keeps_what_schedule_says() {
         .collect();
     assert_eq!(deleted.len(), 1);
     assert_eq!(deleted[0].seen["storage"], "backups");
+}
+
+#[tokio::test]
+async fn preview_names_what_next_run_deletes() {
+    let folder = tempfile::tempdir().unwrap();
+    let fixture = scheduled(folder.path()).await;
+    let preview = async || {
+        let schedules = fixture.control.schedules.list(&fixture.ada).await.unwrap();
+        schedules[0].clusters[0].to_delete.clone()
+    };
+    let oldest = fixture.done(&Action::Snapshot).await.snapshot.unwrap();
+    assert!(preview().await.is_empty());
+    fixture.done(&Action::Snapshot).await;
+    assert_eq!(preview().await, [oldest]);
+}
+
+#[tokio::test]
+async fn failed_deletion_is_in_audit_log() {
+    let folder = tempfile::tempdir().unwrap();
+    let fixture = scheduled(folder.path()).await;
+    let oldest = fixture.done(&Action::Snapshot).await.snapshot.unwrap();
+    // Not even root can delete a folder as a file.
+    let object = format!("snapshots/{CLUSTER}/{oldest}.snap.age");
+    std::fs::create_dir(folder.path().join(object)).unwrap();
+    for _ in 0..2 {
+        fixture.done(&Action::Snapshot).await;
+    }
+    until("the failure is recorded", || async {
+        let mut entries = fixture.entries().await.into_iter();
+        entries.find(|it| it.action == "snapshot_removed" && it.outcome == Some(Outcome::Failed))
+    })
+    .await;
+    assert_eq!(copies(&fixture).await[2], CopyState::Deleting);
 }
 
 #[tokio::test]
@@ -209,6 +251,32 @@ async fn snapshot_findings_end_after_next_snapshot() {
     );
     let last = fixture.entries().await.pop().unwrap();
     assert_eq!(last.action, "snapshot_stored");
+}
+
+#[tokio::test]
+async fn working_schedule_does_not_hide_failing_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let fixture = Fixture::with(Cluster::healthy(3, 1), |settings| {
+        let not_mounted = folder.path().join("remote");
+        settings.storage = vec![
+            storage("local", folder.path()),
+            storage("remote", &not_mounted),
+        ];
+        settings.schedules = vec![schedule("rare", "remote"), schedule("often", "local")];
+    })
+    .await;
+    fixture.control.schedules.make_due_for_tests().await;
+    until("both have run", || async {
+        (copies(&fixture).await == [CopyState::Stored, CopyState::Pending]).then_some(())
+    })
+    .await;
+    assert_eq!(newest(&fixture).await.schedule.as_deref(), Some("often"));
+    let view = fixture.wait_for_view(|view| view.snapshots.stored_in == ["local"]);
+    let codes: Vec<_> = view.await.findings.iter().map(|it| it.code).collect();
+    assert_eq!(
+        codes,
+        [FindingCode::SnapshotLate, FindingCode::SnapshotFails]
+    );
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::{
     ReadArgs,
+    change::wait_for_change,
     client::{Client, Failure},
     show,
 };
@@ -14,20 +15,26 @@ use crate::{cli::output, exit::Exit};
 #[derive(Debug, Subcommand)]
 pub enum ScheduleCommand {
     /// Take the snapshots of a schedule now
-    Run {
-        /// Name of the schedule
-        name: String,
-        /// Reason for the audit log
-        #[arg(long, value_name = "TEXT")]
-        reason: String,
-        /// Print the response as JSON
-        #[arg(long)]
-        json: bool,
-    },
+    Run(RunArgs),
     /// Pause a schedule
     Pause(NameArgs),
     /// Resume a schedule; one run replaces all that were missed
     Resume(NameArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct RunArgs {
+    /// Name of the schedule
+    name: String,
+    /// Reason for the audit log
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+    /// Wait until the snapshots have ended
+    #[arg(long, conflicts_with = "json")]
+    wait: bool,
+    /// Print the response as JSON
+    #[arg(long)]
+    json: bool,
 }
 
 #[derive(Debug, Args)]
@@ -39,7 +46,7 @@ pub struct NameArgs {
 impl ScheduleCommand {
     pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
         let (name, command) = match self {
-            Self::Run { name, reason, json } => return run(client, &name, &reason, json).await,
+            Self::Run(args) => return run(client, &args).await,
             Self::Pause(NameArgs { name }) => (name, "pause"),
             Self::Resume(NameArgs { name }) => (name, "resume"),
         };
@@ -50,13 +57,13 @@ impl ScheduleCommand {
     }
 }
 
-async fn run(client: &Client, name: &str, reason: &str, as_json: bool) -> Result<Exit, Failure> {
-    let body = json!({ "reason": reason });
+async fn run(client: &Client, args: &RunArgs) -> Result<Exit, Failure> {
+    let body = json!({ "reason": args.reason });
     let runs = client
-        .post(&["schedules", name, "run"], &body, None)
+        .post(&["schedules", &args.name, "run"], &body, None)
         .await?;
     let items = show::list(&runs, "/items");
-    if as_json {
+    if args.json {
         output::json(&runs);
     } else {
         for run in items {
@@ -67,14 +74,18 @@ async fn run(client: &Client, name: &str, reason: &str, as_json: bool) -> Result
             });
         }
     }
-    let is_complete = items
-        .iter()
-        .all(|run| run.pointer("/change").is_some_and(Value::is_string));
-    Ok(if is_complete {
-        Exit::Done
-    } else {
-        Exit::Failed
-    })
+    let mut exit = Exit::Done;
+    for run in items {
+        let ended = match run.pointer("/change").and_then(Value::as_str) {
+            Some(id) if args.wait => wait_for_change(client, id, false).await?,
+            Some(_) => Exit::Done,
+            None => Exit::Failed,
+        };
+        if ended != Exit::Done {
+            exit = ended;
+        }
+    }
+    Ok(exit)
 }
 
 pub async fn list(
@@ -85,15 +96,20 @@ pub async fn list(
     let query: Vec<_> = cluster.map(|name| ("cluster", name)).into_iter().collect();
     let all = client.get(&["snapshots"], &query).await?;
     Ok(show::print(read, &all, |all| {
-        let heading = ["cluster", "taken", "index", "size", "where", "id"];
+        let heading = [
+            "cluster", "taken", "index", "size", "where", "verified", "id",
+        ];
         let rows = show::list(all, "/items").iter().map(|snapshot| {
             let bytes = snapshot.pointer("/bytes").and_then(Value::as_u64);
+            // Quorate cannot read a snapshot that the cluster keeps itself.
+            let is_verified = snapshot.pointer("/sha256").is_some_and(Value::is_string);
             vec![
                 show::text(snapshot, "/cluster"),
                 show::text(snapshot, "/at"),
                 show::text(snapshot, "/index"),
                 bytes.map_or("-".to_owned(), size),
                 places(snapshot),
+                if is_verified { "yes" } else { "no" }.to_owned(),
                 show::text(snapshot, "/id"),
             ]
         });
