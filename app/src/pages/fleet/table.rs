@@ -8,8 +8,8 @@ use crate::{base::path, words::fleet as words};
 
 /// The number of rows at first: more than a screen shows.
 const ROWS: usize = 40;
-/// How many rows are added at a time.
-const MORE_ROWS: usize = 20;
+/// How many rows are added at a time. More would block the page while it scrolls.
+const MORE_ROWS: usize = 10;
 
 /// `shown` has the names of the clusters, in order.
 pub fn table(shown: Memo<Vec<String>>, query: Memo<FleetQuery>) -> AnyView {
@@ -66,7 +66,8 @@ fn more(limit: RwSignal<usize>, total: Memo<usize>, query: Memo<FleetQuery>) -> 
 }
 
 fn add_rows(limit: RwSignal<usize>) {
-    limit.update(|limit| *limit = limit.saturating_add(MORE_ROWS));
+    // The user may have left the page.
+    limit.try_update(|limit| *limit = limit.saturating_add(MORE_ROWS));
 }
 
 #[cfg(not(feature = "hydrate"))]
@@ -82,7 +83,8 @@ fn add_rows_while_scrolling(limit: RwSignal<usize>) {
                 end.get_bounding_client_rect().top() < 2.0 * screen_height()
             };
             if end.is_some_and(is_near) {
-                add_rows(limit);
+                // The browser computes the layout in this task, which is enough work for it.
+                set_timeout(move || add_rows(limit), std::time::Duration::ZERO);
             }
         });
         on_cleanup(move || handle.remove());
