@@ -233,6 +233,7 @@ impl Services {
             access: access.clone(),
             events: Arc::new(events),
             cluster_table: store.clusters.clone(),
+            poll_slots: Arc::default(),
             known_problems: Arc::default(),
             failing_receivers: Arc::default(),
             reserve: Arc::clone(&store.reserve),

@@ -32,6 +32,7 @@ use crate::{
 
 mod assessment;
 mod known_addresses;
+mod poll_slots;
 mod poll_summary;
 mod polling;
 mod row;
@@ -40,6 +41,7 @@ mod schedule;
 mod views;
 
 pub(crate) use known_addresses::SavedAddresses;
+pub(crate) use poll_slots::PollSlots;
 pub(crate) use poll_summary::PollSummary;
 pub(crate) use polling::{run, run_until};
 use row::CachedRow;

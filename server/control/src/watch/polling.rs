@@ -1,6 +1,6 @@
 //! The poll loop: when the next poll is due, and a single poll.
 
-use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
 use quorate_domain::{
@@ -11,7 +11,10 @@ use quorate_drivers::Depth;
 use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
 
-use super::{ClusterMonitor, POLL_TIMEOUT, assessment::apply_observation, saved_state};
+use super::{
+    ClusterMonitor, Demand, POLL_TIMEOUT, assessment::apply_observation, poll_slots::PollSlot,
+    saved_state,
+};
 use crate::Monitor;
 
 /// How much longer than its timeout a poll may take before it is abandoned.
@@ -49,15 +52,20 @@ pub(crate) async fn run_until(
 /// Polls until Quorate stops. A poll that fails is logged and followed by another.
 async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
     let mut pushes = monitor.client.pushes();
-    let discovery_ends = Instant::now() + DISCOVERY;
+    let mut first_poll = None;
     loop {
+        let slot = tokio::select! {
+            () = service.core.stopping.cancelled() => return,
+            slot = wait_for_slot(service, monitor) => slot,
+        };
         let demand = monitor.demand();
         let (began, depth) = {
             let schedule = monitor.schedule.lock();
             let began = Instant::now();
             (began, schedule.depth(demand, began))
         };
-        let poll = poll(service, monitor, (began, depth), discovery_ends);
+        let discovery_ends = *first_poll.get_or_insert(began) + DISCOVERY;
+        let poll = slot.run(poll(service, monitor, (began, depth), discovery_ends));
         if AssertUnwindSafe(poll).catch_unwind().await.is_err() {
             tracing::error!(cluster = %monitor.name(), "evaluating a poll panicked");
             tokio::time::sleep(monitor.intervals().active).await;
@@ -74,6 +82,18 @@ async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
             () = tokio::time::sleep_until(began + MIN_POLL_INTERVAL) => {}
         }
     }
+}
+
+/// A cluster that somebody views or changes does not wait.
+async fn wait_for_slot<'a>(service: &'a Monitor, monitor: &ClusterMonitor) -> PollSlot<'a> {
+    let mut slot = pin!(service.poll_slots.acquire());
+    while matches!(monitor.demand(), Demand::Nobody | Demand::Fleet) {
+        tokio::select! {
+            slot = &mut slot => return slot,
+            () = monitor.poll_request.notified() => {}
+        }
+    }
+    PollSlot::default()
 }
 
 /// Returns when the backend pushes something; never, if it does not push.

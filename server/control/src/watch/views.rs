@@ -24,6 +24,7 @@ pub struct Monitor {
     pub(crate) access: Access,
     pub(crate) events: Arc<EventLog>,
     pub(crate) cluster_table: ClusterTable,
+    pub(crate) poll_slots: Arc<super::PollSlots>,
     /// Problems of Quorate itself.
     pub(crate) known_problems: Arc<KnownProblems>,
     /// Receivers of notifications that cannot be reached.
