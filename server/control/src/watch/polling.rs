@@ -84,10 +84,12 @@ async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
     }
 }
 
-/// A cluster that somebody views or changes does not wait.
+/// A cluster that somebody views, changes or is about to change does not wait.
 async fn wait_for_slot<'a>(service: &'a Monitor, monitor: &ClusterMonitor) -> PollSlot<'a> {
     let mut slot = pin!(service.poll_slots.acquire());
-    while matches!(monitor.demand(), Demand::Nobody | Demand::Fleet) {
+    while matches!(monitor.demand(), Demand::Nobody | Demand::Fleet)
+        && !monitor.schedule.lock().is_complete_requested()
+    {
         tokio::select! {
             slot = &mut slot => return slot,
             () = monitor.poll_request.notified() => {}

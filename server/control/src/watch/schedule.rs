@@ -115,14 +115,18 @@ impl PollSchedule {
         self.complete.is_some_and(|began| began >= since)
     }
 
+    /// Whether someone waits for a complete poll.
+    pub(crate) fn is_complete_requested(&self) -> bool {
+        self.requested.is_some_and(|at| !self.is_complete_since(at))
+    }
+
     /// How much a poll that begins now has to read.
     pub(crate) fn depth(&self, demand: Demand, now: Instant) -> Depth {
         let is_older = |began: Option<Instant>, age: Duration| {
             began.is_none_or(|began| now.saturating_duration_since(began) >= age)
         };
-        let is_requested = self.requested.is_some_and(|at| !self.is_complete_since(at));
         if demand == Demand::Change
-            || is_requested
+            || self.is_complete_requested()
             || is_older(self.complete, self.complete_interval(demand))
         {
             Depth::Complete
