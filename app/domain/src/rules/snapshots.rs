@@ -1,6 +1,6 @@
 //! Rules about snapshots: whether one is suspiciously small, and which ones to keep.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use crate::text;
 use crate::types::{ClusterView, Finding, FindingCode, LeaderStatus, Severity, Timestamp};
@@ -62,11 +62,19 @@ pub fn expired<'a>(snapshots: &[PastSnapshot<'a>], rules: &[(&str, KeepRule)]) -
     let stored: Vec<&PastSnapshot<'a>> = all.into_iter().filter(|it| it.is_stored).collect();
     let mut keep: BTreeSet<&str> = BTreeSet::new();
     keep.extend(stored.first().map(|newest| newest.id));
-    // After a loss of data, this one stays until most snapshots are small.
-    let usual = stored.iter().find(|snapshot| !is_small(snapshot, &sizes));
-    keep.extend(usual.map(|usual| usual.id));
-    let good = || stored.iter().filter(|it| !shrunk.contains(it.id));
-    keep.extend(good().next().map(|good| good.id));
+    // Small snapshots must not displace the others. A single one is far from its predecessors. After a loss of
+    // data, all new ones are small, until they are the majority.
+    let (mut steady, mut usual) = (stored.clone(), stored.clone());
+    steady.retain(|snapshot| !shrunk.contains(snapshot.id));
+    usual.retain(|snapshot| !is_small(snapshot, &sizes));
+    for good in [steady, usual] {
+        keep.extend(good.first().map(|newest| newest.id));
+        for (_, rule) in rules {
+            keep.extend(newest_of_periods(&good, day).take(count(rule.daily)));
+            keep.extend(newest_of_periods(&good, week).take(count(rule.weekly)));
+            keep.extend(newest_of_periods(&good, month).take(count(rule.monthly)));
+        }
+    }
     for (name, rule) in rules {
         // A frequent schedule must not displace the snapshots of a rare one.
         let is_other = |schedule| schedule != *name && rules.iter().any(|it| it.0 == schedule);
@@ -74,19 +82,6 @@ pub fn expired<'a>(snapshots: &[PastSnapshot<'a>], rules: &[(&str, KeepRule)]) -
             .iter()
             .filter(|it| !it.schedule.is_some_and(is_other));
         keep.extend(own.take(count(rule.last)).map(|snapshot| snapshot.id));
-        let periods: [(u64, Period); 3] = [
-            (rule.daily, day),
-            (rule.weekly, week),
-            (rule.monthly, month),
-        ];
-        for (wanted, period) in periods {
-            let mut newest: BTreeMap<i64, &str> = BTreeMap::new();
-            // A damaged or empty snapshot must not displace a good one of the same day.
-            for snapshot in good() {
-                newest.entry(period(snapshot.at)).or_insert(snapshot.id);
-            }
-            keep.extend(newest.into_values().rev().take(count(wanted)));
-        }
     }
     let gone = stored.iter().rev().map(|snapshot| snapshot.id);
     gone.filter(|id| !keep.contains(id)).collect()
@@ -110,8 +105,15 @@ fn is_small(snapshot: &PastSnapshot<'_>, sizes: &[u64]) -> bool {
     usual.is_some()
 }
 
-/// Counts days, weeks or months, so that two times of the same period have the same number.
-type Period = fn(Timestamp) -> i64;
+/// The newest snapshot of each period, newest first. `period` counts days, weeks or months.
+fn newest_of_periods<'a>(
+    newest_first: &[&PastSnapshot<'a>],
+    period: fn(Timestamp) -> i64,
+) -> impl Iterator<Item = &'a str> {
+    let mut newest = newest_first.to_vec();
+    newest.dedup_by_key(|snapshot| period(snapshot.at));
+    newest.into_iter().map(|snapshot| snapshot.id)
+}
 
 fn count(wanted: u64) -> usize {
     usize::try_from(wanted).unwrap_or(usize::MAX)
@@ -268,6 +270,18 @@ mod tests {
             snapshot.bytes = Some(if number < 150 { 100 } else { 1_000 });
         });
         assert_eq!(grown, ["123", "243", "367", "399"]);
+    }
+
+    #[test]
+    fn days_before_a_loss_of_data_are_kept() {
+        let rule = KeepRule {
+            daily: 2,
+            ..KeepRule::default()
+        };
+        let kept = kept_after(&[("any", rule)], |number, snapshot| {
+            snapshot.bytes = Some(if number < 300 { 100 } else { 1 });
+        });
+        assert_eq!(kept, ["295", "299", "395", "399"]);
     }
 
     #[test]

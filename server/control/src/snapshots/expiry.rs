@@ -1,4 +1,4 @@
-//! Deletes copies in object storage that no schedule keeps. Each deletion is recorded first.
+//! Deletes copies in object storage that no schedule keeps. Each deletion is recorded before its first attempt.
 //!
 //! This runs after each new snapshot. So after `keep` was changed, the preview shows what the next run will
 //! delete.

@@ -64,13 +64,17 @@ impl Snapshots {
     }
 }
 
-/// When the newest snapshot was taken that all storages of the schedule have. So a frequent schedule cannot hide
-/// that the storage of another one gets nothing.
+/// When the newest snapshot was taken that has reached all storages of the schedule. So a frequent schedule
+/// cannot hide that the storage of another one gets nothing.
 fn newest_good(snapshots: &[Snapshot], schedule: &SnapshotSchedule) -> Option<Timestamp> {
     let is_good = |snapshot: &&Snapshot| {
-        let mut storages = schedule.storage.iter();
+        // A copy is only deleted when the storage has a newer one.
+        let has_reached = |storage: &String| {
+            let mut copies = snapshot.copies.iter();
+            copies.any(|copy| copy.storage == *storage && copy.state != CopyState::Pending)
+        };
         // Without a digest, the cluster keeps the snapshot itself.
-        snapshot.sha256.is_none() || storages.all(|it| snapshot.has_copy(it, CopyState::Stored))
+        snapshot.sha256.is_none() || schedule.storage.iter().all(has_reached)
     };
     snapshots.iter().find(is_good).map(|snapshot| snapshot.at)
 }
