@@ -173,19 +173,21 @@ impl Memory {
             true => now.minus_ms(LONG_ELECTION_MS),
             false => now,
         };
-        for connection in participation::connections(observation) {
-            let id = &connection.member.id;
-            if connection.divergence(&leader).is_none() {
-                self.diverging_since.remove(id);
-            } else if !self.diverging_since.contains_key(id) {
-                self.diverging_since.insert(id.clone(), since);
-            }
-        }
         let before = std::mem::take(&mut self.lacks_entries_since);
         for (id, stored) in participation::lacking_entries(observation, &leader) {
             let unchanged = before.get(id).filter(|(index, _)| *index == stored);
             let since = unchanged.copied().unwrap_or((stored, observation.taken_at));
             self.lacks_entries_since.insert(id.clone(), since);
+        }
+        for connection in participation::connections(observation) {
+            let id = &connection.member.id;
+            // Otherwise it would get the grace period, and count again, when it also loses its leader.
+            let stalled = participation::stalled_since(self, id, observation.taken_at);
+            if let Some(since) = stalled.or(connection.divergence(&leader).map(|_| since)) {
+                self.diverging_since.entry(id.clone()).or_insert(since);
+            } else {
+                self.diverging_since.remove(id);
+            }
         }
     }
 

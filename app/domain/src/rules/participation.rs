@@ -5,7 +5,9 @@
 //! majority only with the evidence defined here.
 
 use crate::rules::leader::{self, active_report};
-use crate::types::{Kind, Leader, Member, MemberId, Observation, Progress, SelfReport, Term};
+use crate::types::{
+    Kind, Leader, Member, MemberId, Memory, Observation, Progress, SelfReport, Term, Timestamp,
+};
 
 pub use crate::types::{Divergence, Evidence, Participation};
 
@@ -114,7 +116,17 @@ impl<'a> Connection<'a> {
 }
 
 /// A voter that lacks committed entries stores others within this time, in milliseconds.
-pub(crate) const NEW_ENTRIES_WITHIN_MS: u64 = 3_000;
+const NEW_ENTRIES_WITHIN_MS: u64 = 3_000;
+
+/// Since when the member has not stored any of the leader's new entries, if that was too long at `polled_at`.
+pub(crate) fn stalled_since(
+    memory: &Memory,
+    id: &MemberId,
+    polled_at: Timestamp,
+) -> Option<Timestamp> {
+    let (_, since) = memory.lacks_entries_since.get(id)?;
+    (polled_at.since(*since) > NEW_ENTRIES_WITHIN_MS).then_some(*since)
+}
 
 /// The last index that each voter has stored, if the leader has committed more. A voter whose disk is
 /// full still answers heartbeats.

@@ -186,7 +186,8 @@ impl<'a> ClusterStatus<'a> {
             return participation::absent(member);
         };
         let connection = Connection::new(self.observation, member, status);
-        let stalled = self.stores_nothing(&member.id);
+        let polled_at = self.observation.taken_at;
+        let stalled = participation::stalled_since(self.memory, &member.id, polled_at).is_some();
         let reason = connection.divergence(&self.leader);
         let reason = reason.or(stalled.then_some(Divergence::NoNewEntries));
         let excluded = self.is_excluded(&member.id, reason.is_some());
@@ -200,14 +201,6 @@ impl<'a> ClusterStatus<'a> {
             configured_address: member.address.clone(),
             running_address: status.raft_address.clone(),
         }
-    }
-
-    /// The leader has committed entries, and the member has not stored any for too long.
-    fn stores_nothing(&self, id: &MemberId) -> bool {
-        let since = self.memory.lacks_entries_since.get(id);
-        since.is_some_and(|(_, since)| {
-            self.observation.taken_at.since(*since) > participation::NEW_ENTRIES_WITHIN_MS
-        })
     }
 
     /// Whether a member that answers has not followed the leader for longer than an election

@@ -70,7 +70,7 @@ pub struct Memory {
     pub instances: BTreeMap<MemberId, String>,
     /// When a member's instance (process or data) last changed.
     pub restarted_at: BTreeMap<MemberId, Timestamp>,
-    /// Since when a member that answers has not followed the agreed leader.
+    /// Since when a member that answers has not followed the agreed leader, or not stored its entries.
     #[serde(default)]
     pub diverging_since: BTreeMap<MemberId, Timestamp>,
     /// When a leader was last agreed; if never, the time of the first poll.

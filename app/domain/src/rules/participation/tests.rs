@@ -114,6 +114,19 @@ fn moved_voter_is_explained_by_both_addresses() {
 }
 
 #[test]
+fn stalled_voter_does_not_count_again_when_it_loses_its_leader() {
+    let cluster = TestCluster::voters(3).poll().later(500);
+    let cluster = cluster
+        .indexes("n1", 9_000, 9_000)
+        .indexes("n2", 9_000, 9_000);
+    let stalled = cluster.poll().later(3_500).poll().later(500);
+    assert_eq!(stalled.clone().view().quorum.tolerates, Some(0));
+    // The poll does not show what it has stored.
+    let lost = stalled.applied_only("n3", 1).names("n3", None);
+    assert_eq!(lost.view().quorum.tolerates, Some(0));
+}
+
+#[test]
 fn voter_that_stores_no_new_entries_does_not_count() {
     let cluster = TestCluster::voters(3).poll().later(500);
     let behind = cluster
