@@ -1,6 +1,5 @@
 // What people use without Quorate: OpenBao's own web interface, and its command line in a loop.
 
-import { readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, BrowserContext } from "@playwright/test";
 import type { OpenBao } from "../clusters/openbao.ts";
@@ -18,7 +17,7 @@ export async function signInToOpenBao(browser: Browser, address: string, openbao
   const context = await browser.newContext();
   const page = await context.newPage();
   await page.goto(`${address}/ui/vault/auth?with=token`);
-  await page.locator("input[name=token]").fill(token(openbao));
+  await page.locator("input[name=token]").fill(openbao.token);
   await page.getByRole("button", { name: "Sign In" }).click();
   await page.waitForURL((url) => !url.pathname.endsWith("/auth"));
   await page.close();
@@ -27,18 +26,12 @@ export async function signInToOpenBao(browser: Browser, address: string, openbao
 
 /** Runs `list-peers` against one node, as an administrator would with `watch`. */
 export function listPeers(openbao: OpenBao, folder: string): Program {
-  const node = openbao.nodes.get("n1")!;
-  const program = readlinkSync(`/proc/${node.pid}/exe`);
-  const env = { BAO_ADDR: node.api, BAO_TOKEN: token(openbao) };
-  return new Program("sh", ["-c", 'while :; do "$0" operator raft list-peers; sleep 1; done', program], { env, log: join(folder, "list-peers.log") });
+  const options = { env: openbao.variables("n1"), log: join(folder, "list-peers.log") };
+  return new Program("sh", ["-c", 'while :; do "$0" operator raft list-peers; sleep 1; done', openbao.executable], options);
 }
 
 /** Whether this line of `list-peers` has the member as the leader. */
 export function listsAsLeader(line: string, member: string): boolean {
   const [id, , state] = line.split(/\s+/);
   return id === member && state === "leader";
-}
-
-function token(openbao: OpenBao): string {
-  return readFileSync(openbao.tokenFile, "utf8").trim();
 }

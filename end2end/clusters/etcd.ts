@@ -21,6 +21,7 @@ interface NodeAddresses {
 
 /** The drivers' tests download Debian's packages and unpack them into this folder. */
 const PROGRAM = fileURLToPath(new URL("../../target/tools/etcd-debian/usr/bin/etcd", import.meta.url));
+export const ETCDCTL = `${PROGRAM}ctl`;
 /** Long timeouts, so that a busy machine does not change the leader. */
 const TIMEOUTS = ["--heartbeat-interval", "200", "--election-timeout", "2000"];
 
@@ -29,14 +30,15 @@ export class Etcd {
 
   private constructor(private readonly folder: string, readonly addresses: Map<string, NodeAddresses>, readonly spare: NodeAddresses) {}
 
-  static async start(folder: string): Promise<Etcd> {
+  /** @param options more arguments for every member */
+  static async start(folder: string, options: string[] = []): Promise<Etcd> {
     if (!existsSync(PROGRAM)) throw new Error(`${PROGRAM} is not there; \`cargo test -p quorate-drivers --test etcd\` fetches it`);
     mkdirSync(folder, { recursive: true });
     const [spare, ...addresses] = await freeAddresses(4);
     const etcd = new Etcd(folder, new Map(addresses.map((address, at) => [`n${at + 1}`, address])), spare!);
     try {
       const all = [...etcd.addresses].map(([name, { peer }]) => `${name}=${peer}`).join(",");
-      for (const [name, address] of etcd.addresses) etcd.run(name, [PROGRAM, ...initialArguments(name, address, all)]);
+      for (const [name, address] of etcd.addresses) etcd.run(name, [PROGRAM, ...initialArguments(name, address, all), ...options]);
       await etcd.leader();
       return etcd;
     } catch (error) {
@@ -66,6 +68,11 @@ export class Etcd {
   /** Resolves when a member's process has ended. */
   async ended(name: string): Promise<void> {
     await this.running.get(name)!.ended;
+  }
+
+  /** Stores a value; false if etcd refuses it or does not answer. */
+  async put(key: string, value: string): Promise<boolean> {
+    return (await call(this.seed, "kv/put", { key: btoa(key), value: btoa(value) })) !== undefined;
   }
 
   /** etcd's own member list, from one of the members. */
@@ -111,9 +118,9 @@ function initialArguments(name: string, { client, peer }: NodeAddresses, all: st
   ];
 }
 
-async function call(client: string, path: string): Promise<any> {
+async function call(client: string, path: string, body = {}): Promise<any> {
   try {
-    const response = await fetch(`${client}/v3/${path}`, { method: "POST", body: "{}", signal: AbortSignal.timeout(2_000) });
+    const response = await fetch(`${client}/v3/${path}`, { method: "POST", body: JSON.stringify(body), signal: AbortSignal.timeout(2_000) });
     return response.ok ? await response.json() : undefined;
   } catch {
     return undefined;

@@ -1,8 +1,10 @@
 // A stand-in for a program with thousands of Raft groups on three hosts, in this process. It serves what Quorate
 // polls for the list of groups, not the groups' own pages.
 
+import { writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 
 const HOSTS = ["host-1", "host-2", "host-3"];
 const PREFIX = "/quorate/agent/v1";
@@ -40,8 +42,12 @@ export class GroupHosts {
     return hosts;
   }
 
-  get seeds(): string[] {
-    return this.servers.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  /** The table for Quorate's configuration. Writes the token to `folder`. */
+  table(name: string, folder: string): string {
+    const seeds = this.servers.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    const token = join(folder, "token");
+    writeFileSync(token, "a-token-for-tests", { mode: 0o600 });
+    return `[[clusters]]\nname = "${name}"\nkind = "agent"\nseeds = ${JSON.stringify(seeds)}\ntoken_file = ${JSON.stringify(token)}`;
   }
 
   name(group: number): string {

@@ -1,7 +1,7 @@
 // A real OpenBao cluster: three voters, a learner, and a new node that belongs to no cluster. The drivers'
 // launcher starts it. Tests read its own state from it, without the console.
 
-import { readFileSync } from "node:fs";
+import { readFileSync, readlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Program, signal, until } from "./program.ts";
 
@@ -59,6 +59,20 @@ token_file = ${JSON.stringify(this.tokenFile)}
 join_allowed = [${JSON.stringify(this.fresh.api)}]`;
   }
 
+  /** The path of the program `bao`. */
+  get executable(): string {
+    return readlinkSync(`/proc/${this.fresh.pid}/exe`);
+  }
+
+  get token(): string {
+    return readFileSync(this.tokenFile, "utf8").trim();
+  }
+
+  /** Environment variables with which `bao` calls this node. */
+  variables(id: string): Record<string, string> {
+    return { BAO_ADDR: this.nodes.get(id)!.api, BAO_TOKEN: this.token };
+  }
+
   /** Lines in the audit logs of all nodes, if the configuration has one at `audit.log`. */
   auditLines(): number {
     const lines = (node: BaoNode) => readFileSync(join(dirname(this.tokenFile), node.node, "audit.log"), "utf8").split("\n").length - 1;
@@ -106,7 +120,7 @@ join_allowed = [${JSON.stringify(this.fresh.api)}]`;
     try {
       const response = await fetch(`${this.nodes.get(id)!.api}/v1/${path}`, {
         method,
-        headers: { "X-Vault-Token": readFileSync(this.tokenFile, "utf8").trim() },
+        headers: { "X-Vault-Token": this.token },
         body: body === undefined ? undefined : JSON.stringify(body),
         redirect: "manual",
         signal: AbortSignal.timeout(timeout),

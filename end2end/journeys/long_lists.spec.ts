@@ -1,7 +1,5 @@
 // Hundreds of clusters and thousands of groups: the page holds only the rows that are read, and they stay live.
 
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { clusterNames, simulatedClusters, transferLeadership, untilAllAreHealthy } from "../bench/clusters.ts";
 import { GroupHosts } from "../clusters/group_hosts.ts";
 import { until } from "../clusters/program.ts";
@@ -41,10 +39,7 @@ test("a fleet of 300 clusters loads rows while it scrolls", async ({ ownConsole,
 test("a list of 10,000 groups is read page by page", async ({ ownConsole, signedIn }, info) => {
   test.setTimeout(180_000);
   const hosts = await GroupHosts.start(GROUPS);
-  const token = join(folderOf(info.outputPath(), "hosts"), "token");
-  writeFileSync(token, "a-token-for-tests", { mode: 0o600 });
-  const seeds = JSON.stringify(hosts.seeds);
-  const served = await ownConsole(`[[clusters]]\nname = "orders"\nkind = "agent"\nseeds = ${seeds}\ntoken_file = ${JSON.stringify(token)}`);
+  const served = await ownConsole(hosts.table("orders", folderOf(info.outputPath(), "hosts")));
   const rest = Rest.withRole(served.address, "viewer", ["--config", served.config]);
   await until("all groups are healthy", async () => ((await rest.get("/clusters/orders")).classes?.ok === GROUPS ? true : undefined));
 

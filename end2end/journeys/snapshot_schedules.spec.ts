@@ -1,9 +1,12 @@
-// A schedule that stores encrypted snapshots in a folder: an operator runs, pauses and resumes it, with scripts
-// on a real OpenBao cluster, and without scripts. The stored snapshot is decrypted and verified.
+// A schedule that stores encrypted snapshots: an operator runs, pauses and resumes it, on real clusters, and
+// without scripts. The stored snapshot is decrypted and verified.
 
+import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
+import { ETCDCTL, Etcd } from "../clusters/etcd.ts";
+import { ObjectStorage } from "../clusters/object_storage.ts";
 import { checkAccessibility } from "../console/accessibility.ts";
 import { expect, folderOf, test } from "../console/fixtures.ts";
 import { Rest, run } from "../console/quorate.ts";
@@ -17,10 +20,11 @@ const SECRET_KEY = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPY
 /** The next planned time. The schedule runs once a year, so all snapshots are from the journey. */
 const NEXT = `${new Date().getUTCFullYear() + 1}-01-01 00:00:00`;
 
-const schedule = (folder: string) => `
-[[storage]]
-name = "backups"
-url = "file://${folder}"
+const inFolder = (folder: string) => `[[storage]]\nname = "backups"\nurl = "file://${folder}"`;
+
+/** @param storage the table of the storage `backups` */
+const schedule = (storage: string) => `
+${storage}
 
 [[snapshots.schedules]]
 name = "yearly"
@@ -29,6 +33,14 @@ cron = "0 0 1 1 *"
 storage = ["backups"]
 encrypt_to = ["${PUBLIC_KEY}"]
 `;
+
+/** Decrypts and verifies a stored snapshot. Returns the output of the command. */
+function fetchSnapshot(id: string, config: string, file: string): string {
+  writeFileSync(`${file}.key`, `${SECRET_KEY}\n`);
+  const lines = run("snapshot", "fetch", id, "--config", config, "--identity", `${file}.key`, "--out", file);
+  expect(lines).toContain(`ok: ${file}`);
+  return lines.join("\n");
+}
 
 class SnapshotsPage {
   constructor(readonly page: Page) {}
@@ -61,7 +73,7 @@ class SnapshotsPage {
 test("runs a snapshot schedule on OpenBao", async ({ openbao, ownConsole, signedIn }, info) => {
   test.setTimeout(120_000);
   const folder = folderOf(info.outputPath(), "backups");
-  const console = await ownConsole(openbao.table("bao") + schedule(folder));
+  const console = await ownConsole(openbao.table("bao") + schedule(inFolder(folder)));
   const operator = await signedIn({ address: console.address, link: console.newLink("olga", "operator") });
   const snapshots = new SnapshotsPage(operator);
   await operator.goto(`${console.address}/snapshots`);
@@ -98,17 +110,36 @@ test("runs a snapshot schedule on OpenBao", async ({ openbao, ownConsole, signed
     const { items } = await Rest.withRole(console.address, "viewer", ["--config", console.config]).get("/snapshots");
     const stored = readFileSync(join(folder, "snapshots", "bao", `${items[0].id}.snap.age`));
     expect(stored.subarray(0, 21).toString()).toBe("age-encryption.org/v1");
-    const [key, file] = [info.outputPath("key"), info.outputPath("bao.snap")];
-    writeFileSync(key, `${SECRET_KEY}\n`);
-    const lines = run("snapshot", "fetch", items[0].id, "--config", console.config, "--identity", key, "--out", file);
-    expect(lines).toContain(`ok: ${file}`);
-    expect(lines.join("\n")).toMatch(/n1 +voter/);
+    expect(fetchSnapshot(items[0].id, console.config, info.outputPath("bao.snap"))).toMatch(/n1 +voter/);
   });
+});
+
+test("restores etcd from a snapshot in object storage", async ({ ownConsole, signedIn }, info) => {
+  test.setTimeout(180_000);
+  const etcd = await Etcd.start(info.outputPath("etcd"));
+  const storage = await ObjectStorage.start(folderOf(info.outputPath(), "storage"));
+  try {
+    expect(await etcd.put("city", "Utrecht")).toBe(true);
+    const cluster = `[[clusters]]\nname = "keys"\nkind = "etcd"\nseeds = ["${etcd.seed}"]\n`;
+    const console = await ownConsole(cluster + schedule(storage.table("backups")));
+    const snapshots = new SnapshotsPage(await signedIn(console));
+    await snapshots.page.goto(`${console.address}/snapshots`);
+    await snapshots.press("Run now");
+    await expect(snapshots.row("keys").getByRole("cell", { name: "backups", exact: true })).toBeVisible({ timeout: 60_000 });
+
+    const id = run("snapshot", "list", "--config", console.config)[0]!.split(/ +/)[2]!;
+    const [file, restored] = [info.outputPath("keys.snap"), info.outputPath("restored")];
+    fetchSnapshot(id, console.config, file);
+    execFileSync(ETCDCTL, ["snapshot", "restore", file, "--data-dir", restored], { stdio: "pipe" });
+    expect(readFileSync(join(restored, "member/snap/db")).includes("Utrecht")).toBe(true);
+  } finally {
+    await Promise.all([etcd.stop(), storage.stop()]);
+  }
 });
 
 test("runs a snapshot schedule with scripts off", async ({ ownConsole, signedIn }, info) => {
   const cluster = `[[clusters]]\nname = "sim"\nkind = "simulated"\n`;
-  const console = await ownConsole(cluster + schedule(folderOf(info.outputPath(), "backups")));
+  const console = await ownConsole(cluster + schedule(inFolder(folderOf(info.outputPath(), "backups"))));
   const page = await signedIn({ address: console.address, link: console.newLink("olga", "operator") }, { javaScriptEnabled: false });
   const snapshots = new SnapshotsPage(page);
   await page.goto(`${console.address}/snapshots`);

@@ -129,6 +129,7 @@ fn journeys(
     let mut command = playwright(workspace)?;
     command.env(openbao::LAUNCHER, openbao::launcher_of_tests(workspace)?);
     command.env(openziti::STAND_IN, openziti::stand_in(workspace)?);
+    command.env(seaweedfs::PROGRAM, seaweedfs::ensure(workspace)?);
     // Journeys build the example of the Dragonboat agent and the test program for raftadmin.
     golang::add_to_path(&mut command, golang::ensure(workspace)?.as_deref());
     let text = "journeys in Chromium, on the demo, on a stand-in for OpenZiti and on real clusters";

@@ -1,4 +1,4 @@
-//! Kills Quorate and the object storage, or freezes the storage, at random moments of a snapshot. Whatever
+//! Kills Quorate, the cluster and the object storage, or freezes the storage, at random moments of a snapshot. Whatever
 //! the storage lists afterwards must be complete.
 
 use std::{path::Path, time::Duration};
@@ -43,7 +43,7 @@ async fn killed_snapshot_is_never_listed_incomplete() {
     // The long rounds upload several parts.
     let (rounds, megabytes) = match etcd_cluster::is_slow_round() {
         true => (50, 20),
-        false => (4, 1),
+        false => (5, 1),
     };
     let shape = Shape {
         voters: 1,
@@ -53,7 +53,7 @@ async fn killed_snapshot_is_never_listed_incomplete() {
     let Some(mut storage) = ObjectStorage::start().await else {
         return;
     };
-    let Some(cluster) = etcd_cluster::start(shape).await else {
+    let Some(mut cluster) = etcd_cluster::start(shape).await else {
         return;
     };
     cluster.fill(megabytes, 1_000_000).await;
@@ -73,12 +73,16 @@ async fn killed_snapshot_is_never_listed_incomplete() {
         begin(&program).await;
         random = random * 48_271 % 2_147_483_647;
         tokio::time::sleep(Duration::from_millis(random % 1_000)).await;
-        match round % 4 {
+        match round % 5 {
             0 | 1 => program.configure(&configuration).await,
             2 => {
                 storage.process.freeze();
                 program.configure(&configuration).await;
                 storage.process.thaw();
+            }
+            3 => {
+                cluster.node_mut("n1").process.kill();
+                cluster.restart("n1");
             }
             _ => storage.restart().await,
         }
@@ -92,11 +96,21 @@ async fn killed_snapshot_is_never_listed_incomplete() {
     })
     .await;
     assert!(outcome.contains("Stored in backups"), "{outcome}");
-    let (_, text) = program.ctl(&["snapshots", "real", "--json"]).await;
-    let known: Value = serde_json::from_str(&text).unwrap();
-    let known = known["items"].as_array().unwrap().iter();
+    // Failed copies are repeated once a minute.
+    let is_missing = |it: &Value| it["here"] == true && it["copies"][0]["state"] != "stored";
+    let known = until("all snapshots are stored", 180, async || {
+        let (_, text) = program.ctl(&["snapshots", "real", "--json"]).await;
+        let known: Value = serde_json::from_str(&text).unwrap();
+        let known = known["items"].as_array().unwrap().clone();
+        let is_waiting = etcd_cluster::is_slow_round() && known.iter().any(is_missing);
+        (!is_waiting).then_some(known)
+    })
+    .await;
     let listed = check_listed(&storage, &identity).await;
-    for snapshot in known.filter(|it| it["copies"][0]["state"] == "stored") {
+    for snapshot in known
+        .iter()
+        .filter(|it| it["copies"][0]["state"] == "stored")
+    {
         let id = snapshot["id"].as_str().unwrap();
         assert!(listed.iter().any(|listed| listed == id), "{id} is lost");
     }

@@ -1,7 +1,7 @@
 //! A real S3-compatible server: SeaweedFS, which `cargo xtask test` installs from conda-forge into
 //! `target/tools`.
 
-use std::{fs, net::TcpListener, path::Path};
+use std::{fs, net::TcpListener, path::Path, process::Command};
 
 use quorate_control::StorageSettings;
 use tempfile::TempDir;
@@ -100,6 +100,26 @@ impl ObjectStorage {
             (denied.status() == 403).then_some(())
         })
         .await;
+    }
+
+    /// Sends a signed request for a path below the bucket. Returns the response with its status in the last
+    /// line.
+    pub fn request(&self, method: &str, path: &str, body: &str) -> String {
+        let mut curl = Command::new("curl");
+        curl.args([
+            "--silent",
+            "--noproxy",
+            "*",
+            "--write-out",
+            "\n%{http_code}",
+        ])
+        .args(["--aws-sigv4", "aws:amz:us-east-1:s3"])
+        .args(["--user", "quorate:only-for-tests"])
+        .args(["--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"])
+        .args(["--header", "content-type: application/xml"])
+        .args(["--request", method, "--data-binary", body])
+        .arg(format!("http://127.0.0.1:{}/{BUCKET}{path}", self.ports[6]));
+        String::from_utf8(curl.output().unwrap().stdout).unwrap()
     }
 
     /// Its `[[storage]]` block, with the name `backups`.

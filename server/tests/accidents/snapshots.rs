@@ -6,6 +6,7 @@ use std::{path::Path, process::Command, sync::Arc};
 use quorate_control::{Schedule, SnapshotSchedule};
 use quorate_domain::{cluster::Kind, snapshots::KeepRule};
 use quorate_drivers::Driver;
+use quorate_storage::{Digest, Manifest};
 use serde_json::{Value, json};
 
 use crate::{
@@ -165,4 +166,45 @@ async fn scheduled_openbao_snapshot_is_restored_from_object_storage() {
         found.to_string().contains("city/utrecht").then_some(())
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn locked_snapshot_survives_its_deletion() {
+    let Some(storage) = ObjectStorage::start().await else {
+        return;
+    };
+    let versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+    let lock = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>\
+        <DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention>\
+        </Rule></ObjectLockConfiguration>";
+    for (path, body) in [("?versioning=", versioning), ("?object-lock=", lock)] {
+        assert_eq!(storage.request("PUT", path, body), "\n200", "{path}");
+    }
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "the data").unwrap();
+    let digest = Digest::of_file(file.path()).unwrap();
+    let manifest = Manifest {
+        id: "first".to_owned(),
+        cluster: "real".to_owned(),
+        at: Default::default(),
+        index: None,
+        term: None,
+        content: digest.clone(),
+        object: digest,
+        encrypted: false,
+    };
+    let connected = storage.settings().connect().unwrap();
+    let saved = connected.save_snapshot(file.path(), manifest, None);
+    saved.await.unwrap();
+    let object = "quorate/snapshots/real/first.snap";
+    let query = format!("?prefix={}&versions=", object.replace('/', "%2F"));
+    let versions = storage.request("GET", &query, "");
+    let version = versions.split("<VersionId>").nth(1).expect(&versions);
+    let version = format!("/{object}?versionId={}", version.split('<').next().unwrap());
+
+    let listed = connected.snapshots().await.unwrap();
+    connected.delete_snapshot(&listed[0]).await.unwrap();
+    assert_eq!(connected.snapshots().await.unwrap(), []);
+    assert!(storage.request("DELETE", &version, "").ends_with("403"));
+    assert_eq!(storage.request("GET", &version, ""), "the data\n200");
 }
