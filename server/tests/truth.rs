@@ -24,6 +24,8 @@ mod hashicorp_raft;
 #[allow(dead_code)]
 #[path = "../drivers/tests/hashicorp_raft/nodes.rs"]
 mod hashicorp_raft_nodes;
+#[path = "../drivers/tests/settings/load_balancer.rs"]
+mod load_balancer;
 #[path = "truth/openbao.rs"]
 mod openbao;
 #[path = "../drivers/tests/openbao_cluster/mod.rs"]

@@ -10,8 +10,20 @@ use crate::{etcd, golang, openbao, step, toolchain, workspace::Workspace};
 
 /// Each backend with the settings that its rounds know.
 const BACKENDS: [(&str, &[&str]); 4] = [
-    ("openbao", &["defaults", "disable-standby-reads", "audit"]),
-    ("etcd", &["defaults", "authentication", "tls"]),
+    (
+        "openbao",
+        &[
+            "defaults",
+            "disable-standby-reads",
+            "audit",
+            "tls",
+            "load-balancer",
+        ],
+    ),
+    (
+        "etcd",
+        &["defaults", "authentication", "tls", "load-balancer"],
+    ),
     ("hashicorp-raft", &["defaults"]),
     ("openraft", &["defaults"]),
 ];
@@ -130,6 +142,9 @@ fn table(reports: &[Value]) -> String {
     table += &row("comparisons", &|report| {
         number(report, "samples").to_string()
     });
+    table += &row("of these, after a recovery", &|report| {
+        number(report, "stable_samples").to_string()
+    });
     table += &row("false safe", &|report| {
         number(report, "false_safe").to_string()
     });
@@ -186,8 +201,8 @@ mod tests {
     #[test]
     fn tests_all_settings_unless_some_are_named() {
         let rounds = |words: &[&str]| options(words).map(|options| options.rounds.len()).ok();
-        assert_eq!(rounds(&[]), Some(8));
-        assert_eq!(rounds(&["--backend", "etcd"]), Some(3));
+        assert_eq!(rounds(&[]), Some(11));
+        assert_eq!(rounds(&["--backend", "etcd"]), Some(4));
         assert_eq!(rounds(&["--setting", "defaults"]), Some(4));
         assert_eq!(rounds(&["--backend", "etcd", "--setting", "audit"]), None);
         assert_eq!(rounds(&["--setting", "none"]), None);

@@ -6,13 +6,16 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair}
 use tempfile::TempDir;
 use time::OffsetDateTime;
 
+/// How long a certificate is valid that ends soon.
+pub const SOON: Duration = Duration::from_secs(5);
+
 pub struct Certificates {
     issuer: CertifiedIssuer<'static, KeyPair>,
     dir: TempDir,
 }
 
 impl Certificates {
-    /// Writes `NAME.pem` and `NAME.key` for each name.
+    /// Writes `NAME.pem` and `NAME.key` for each name, and `authority.pem`.
     pub fn new(names: &[&str]) -> Self {
         let mut params = CertificateParams::new(Vec::<String>::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -21,6 +24,8 @@ impl Certificates {
             issuer: CertifiedIssuer::self_signed(params, key).unwrap(),
             dir: tempfile::tempdir().unwrap(),
         };
+        let authority = certificates.path().join("authority.pem");
+        fs::write(authority, certificates.authority()).unwrap();
         for name in names {
             certificates.issue(name, None);
         }

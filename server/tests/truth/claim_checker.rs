@@ -49,6 +49,8 @@ impl ActualState {
 #[derive(Debug, Default)]
 struct Score {
     samples: u64,
+    /// Samples after the cluster had enough time to recover. Only these can be false alarms.
+    stable_samples: u64,
     false_safe: u64,
     false_alarm: u64,
     late: u64,
@@ -106,18 +108,17 @@ impl ClaimChecker {
         if claim.is_some_and(|claim| claim >= 0 && claim > actual_state.max_failures()) {
             if since > self.times.detection {
                 score.false_safe += 1;
-                score.example("false safe", since, view);
+                score.example("false safe", actual_state, view);
             } else {
                 score.late += 1;
             }
         }
         let min_failures = actual_state.min_failures(self.times.recovery);
-        if min_failures >= 0
-            && since > self.times.recovery
-            && claim.is_none_or(|claim| claim < min_failures)
-        {
+        let is_stable = min_failures >= 0 && since > self.times.recovery;
+        score.stable_samples += u64::from(is_stable);
+        if is_stable && claim.is_none_or(|claim| claim < min_failures) {
             score.false_alarm += 1;
-            score.example("false alarm", since, view);
+            score.example("false alarm", actual_state, view);
         }
     }
 
@@ -167,6 +168,7 @@ impl ClaimChecker {
             .collect();
         json!({
             "backend": backend, "setting": setting, "seed": seed, "samples": score.samples,
+            "stable_samples": score.stable_samples,
             "false_safe": score.false_safe, "false_alarm": score.false_alarm, "late": score.late,
             "fatal_tries": score.fatal_tries, "fatal_allowed": score.fatal_allowed,
             "detection": detections, "first_findings": score.first_findings, "examples": score.examples,
@@ -175,7 +177,7 @@ impl ClaimChecker {
 }
 
 impl Score {
-    fn example(&mut self, what: &str, since: Duration, view: &Value) {
+    fn example(&mut self, what: &str, actual_state: &ActualState, view: &Value) {
         if self.examples.len() < 20 {
             let members: Vec<String> = view["members"]
                 .as_array()
@@ -188,9 +190,10 @@ impl Score {
                     )
                 })
                 .collect();
+            let effects: Vec<_> = actual_state.0.values().map(|it| it.effect).collect();
             let text = format!(
-                "{what} {} ms after the last event: {} [{}]",
-                since.as_millis(),
+                "{what} {} ms after the last event, with {effects:?}: {} [{}]",
+                actual_state.changed().elapsed().as_millis(),
                 view["sentence"],
                 members.join(", ")
             );

@@ -1,4 +1,4 @@
-//! etcd with its default settings, with authentication, or with TLS for clients.
+//! etcd with its default settings, with authentication, with TLS for clients, or behind a load balancer.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,24 +7,25 @@ use quorate_drivers::{Connection, Driver, Login, Secret};
 use serde_json::json;
 
 use crate::{
-    certificates::Certificates,
+    certificates::{Certificates, SOON},
     console,
     disks::Disks,
     etcd_cluster::{self, Cluster, Cut, Shape, hex},
+    load_balancer::LoadBalancer,
     subject::{Effect, Fault, Subject, Times, tail},
 };
 
-pub const SETTINGS: [&str; 3] = ["defaults", "authentication", "tls"];
+pub const SETTINGS: [&str; 4] = ["defaults", "authentication", "tls", "load-balancer"];
 
 const PASSWORD: &str = "a password of root";
-/// How long a certificate is valid that ends soon.
-const SOON: Duration = Duration::from_secs(5);
 
 pub struct Etcd {
     cluster: Cluster,
     disks: Disks,
     certificates: Option<Certificates>,
     has_authentication: bool,
+    /// The only seed, if there is one.
+    balancer: Option<LoadBalancer>,
 }
 
 /// `None`, with a message, if etcd is not available.
@@ -49,7 +50,13 @@ pub async fn start(setting: &str) -> Option<Etcd> {
     if has_authentication {
         cluster.enable_authentication(PASSWORD, "unused").await;
     }
+    let members = cluster.nodes.iter().map(|node| node.client.clone());
+    let balancer = match setting {
+        "load-balancer" => Some(LoadBalancer::start(members).await),
+        _ => None,
+    };
     Some(Etcd {
+        balancer,
         cluster,
         disks,
         certificates,
@@ -80,7 +87,11 @@ impl Subject for Etcd {
     };
 
     fn driver(&self) -> Arc<dyn Driver> {
-        let seeds = self.cluster.nodes.iter().map(|node| node.client.clone());
+        let members = self.cluster.nodes.iter().map(|node| node.client.clone());
+        let seeds = match &self.balancer {
+            Some(balancer) => vec![balancer.address.clone()],
+            None => members.collect(),
+        };
         let authority = self.certificates.as_ref().map(Certificates::authority);
         let login = self.has_authentication.then(|| Login {
             username: "root".to_owned(),
@@ -89,7 +100,7 @@ impl Subject for Etcd {
         let connection = Connection {
             ca_pem: authority.map(String::into_bytes),
             login,
-            ..console::connection(Kind::Etcd, seeds.collect())
+            ..console::connection(Kind::Etcd, seeds)
         };
         quorate_drivers::connect(connection).unwrap()
     }

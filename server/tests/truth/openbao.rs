@@ -1,19 +1,28 @@
-//! OpenBao with its default settings, with standbys that refuse reads, or with an audit log.
+//! OpenBao with its default settings, with standbys that refuse reads, with an audit log, with TLS, or
+//! behind a load balancer.
 
 use std::{os::unix::fs::symlink, sync::Arc, time::Duration};
 
 use quorate_domain::cluster::Kind;
-use quorate_drivers::Driver;
+use quorate_drivers::{Connection, Driver, Secret};
 use serde_json::json;
 
 use crate::{
+    certificates::{Certificates, SOON},
     console,
     disks::Disks,
-    openbao_cluster::{Cluster, Cut, Shape},
+    load_balancer::LoadBalancer,
+    openbao_cluster::{Certificate, Cluster, Cut, Shape},
     subject::{Effect, Fault, Subject, Times, tail},
 };
 
-pub const SETTINGS: [&str; 3] = ["defaults", "disable-standby-reads", "audit"];
+pub const SETTINGS: [&str; 5] = [
+    "defaults",
+    "disable-standby-reads",
+    "audit",
+    "tls",
+    "load-balancer",
+];
 
 /// All members need the same path, or none of them can follow the leader. It is relative to the data.
 const AUDIT_LOG: &str =
@@ -23,6 +32,9 @@ pub struct Openbao {
     cluster: Cluster,
     disks: Disks,
     has_audit_log: bool,
+    certificates: Option<Certificates>,
+    /// The only seed, if there is one.
+    balancer: Option<LoadBalancer>,
 }
 
 /// `None`, with a message, if OpenBao is not available.
@@ -37,7 +49,14 @@ pub async fn start(setting: &str) -> Option<Openbao> {
         }
         _ => String::new(),
     };
+    let certificates = (setting == "tls").then(|| Certificates::new(&["n1", "n2", "n3"]));
+    let certificate = certificates.as_ref().map(|it| Certificate {
+        certificate: it.path().join("{id}.pem"),
+        key: it.path().join("{id}.key"),
+        authority: it.path().join("authority.pem"),
+    });
     let shape = Shape {
+        certificate,
         voters: 3,
         learners: 0,
         default_timing: true,
@@ -50,10 +69,17 @@ pub async fn start(setting: &str) -> Option<Openbao> {
     let body = json!({ "type": "kv" });
     let (status, text) = cluster.put(&leader, "sys/mounts/truth", body).await;
     assert_eq!(status, 204, "{text}");
+    let members = cluster.nodes.iter().map(|node| node.api.clone());
+    let balancer = match setting {
+        "load-balancer" => Some(LoadBalancer::start(members).await),
+        _ => None,
+    };
     Some(Openbao {
         cluster,
         disks,
         has_audit_log,
+        certificates,
+        balancer,
     })
 }
 
@@ -75,8 +101,18 @@ impl Subject for Openbao {
     };
 
     fn driver(&self) -> Arc<dyn Driver> {
-        let seeds = self.cluster.nodes.iter().map(|node| node.api.clone());
-        console::driver(Kind::Openbao, seeds.collect(), &self.cluster.operator)
+        let members = self.cluster.nodes.iter().map(|node| node.api.clone());
+        let seeds = match &self.balancer {
+            Some(balancer) => vec![balancer.address.clone()],
+            None => members.collect(),
+        };
+        let authority = self.certificates.as_ref().map(Certificates::authority);
+        let connection = Connection {
+            token: Some(Secret::new(&self.cluster.operator)),
+            ca_pem: authority.map(String::into_bytes),
+            ..console::connection(Kind::Openbao, seeds)
+        };
+        quorate_drivers::connect(connection).unwrap()
     }
 
     fn voters(&self) -> Vec<String> {
@@ -100,7 +136,8 @@ impl Subject for Openbao {
             Fault::Restart => Some(Effect::Returns),
             Fault::FullAuditDisk if !self.has_audit_log => None,
             Fault::FullDisk | Fault::SlowDisk | Fault::FullAuditDisk => self.disks.effect(fault),
-            Fault::CertificateEnds => None,
+            // Raft has certificates of its own, but Quorate may not reach this member.
+            Fault::CertificateEnds => self.certificates.as_ref().map(|_| Effect::Uncertain),
         }
     }
 
@@ -130,7 +167,12 @@ impl Subject for Openbao {
                 node.stop().await;
                 node.start();
             }
-            Fault::CertificateEnds => unreachable!(),
+            Fault::CertificateEnds => {
+                node.stop().await;
+                let certificates = self.certificates.as_ref().unwrap();
+                certificates.issue(member, Some(SOON));
+                node.start();
+            }
         }
     }
 
@@ -161,7 +203,12 @@ impl Subject for Openbao {
             }
             Fault::FullAuditDisk => self.disks.free(&format!("{member}-audit")),
             Fault::SlowDisk => self.disks.speed_up(),
-            Fault::Restart | Fault::CertificateEnds => {}
+            Fault::CertificateEnds => {
+                node.stop().await;
+                self.certificates.as_ref().unwrap().issue(member, None);
+                node.start();
+            }
+            Fault::Restart => {}
         }
     }
 

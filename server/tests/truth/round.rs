@@ -16,6 +16,10 @@ use crate::{
 };
 
 const SAMPLE_EVERY: Duration = Duration::from_millis(100);
+/// In rounds of at least this many minutes, the cluster stays healthy for a while after every third fault.
+/// Only then can a false alarm be distinguished from a slow recovery.
+const LONG_ROUND_MINUTES: u64 = 5;
+const STABLE_PHASE: Duration = Duration::from_secs(20);
 
 /// The setting of the cluster to test, by default the first.
 pub fn setting(settings: &[&'static str]) -> &'static str {
@@ -39,9 +43,16 @@ pub async fn run<S: Subject>(mut subject: S, setting: &str) {
     wait_until_healthy(&subject, &console, Duration::from_secs(60)).await;
     let end = Instant::now() + Duration::from_secs(minutes * 60);
     let mut random = StdRng::seed_from_u64(seed);
+    let is_long = minutes >= LONG_ROUND_MINUTES;
     let faults = async {
-        while Instant::now() < end && !checker.has_allowed_a_fatal_change() {
+        for number in 1.. {
             one_fault(&mut subject, &console, &checker, &mut random).await;
+            if Instant::now() >= end || checker.has_allowed_a_fatal_change() {
+                break;
+            }
+            if is_long && number % 3 == 0 {
+                tokio::time::sleep(S::TIMES.recovery + STABLE_PHASE).await;
+            }
         }
     };
     tokio::select! {
@@ -55,10 +66,15 @@ pub async fn run<S: Subject>(mut subject: S, setting: &str) {
     }
     assert_eq!(report["fatal_allowed"], 0, "{report:#}");
     assert_eq!(report["false_safe"], 0, "{report:#}");
-    // On a busy machine a member may miss a heartbeat.
     let (alarms, samples) = (&report["false_alarm"], &report["samples"]);
     let share = alarms.as_f64().unwrap() / samples.as_f64().unwrap();
-    assert!(share < 0.01, "{report:#}");
+    if is_long {
+        assert_ne!(report["stable_samples"], 0, "{report:#}");
+        assert!(share < 0.001, "{report:#}");
+    } else {
+        // On a busy machine a member may miss a heartbeat.
+        assert!(share < 0.01, "{report:#}");
+    }
     console.running.stop().await;
 }
 
@@ -91,8 +107,7 @@ async fn one_fault<S: Subject>(
     if fault == Fault::FullDisk {
         checker.set(&member, Some(Effect::Uncertain));
         subject.inject(&member, fault).await;
-        write_until_missing(subject, &member).await;
-        since = Instant::now();
+        since = write_until_missing(subject, checker, &member).await;
         checker.set(&member, Some(effect));
     } else {
         checker.set(&member, Some(effect));
@@ -151,13 +166,26 @@ fn choose_fault<S: Subject>(
     *chosen.unwrap_or_else(|| panic!("{only:?} is no fault of this cluster"))
 }
 
-/// Writes until the member lacks entries. On a full disk, its files may have room for some. OpenBao can elect
-/// a leader with a full disk again and again, so the first write may take minutes.
-async fn write_until_missing<S: Subject>(subject: &mut S, member: &str) {
+/// Writes until the member lacks entries, and returns since when it certainly does. On a full disk, its files
+/// may have room for some. OpenBao can elect a leader with a full disk again and again, so the first write may
+/// take minutes.
+async fn write_until_missing<S: Subject>(
+    subject: &mut S,
+    checker: &ClaimChecker,
+    member: &str,
+) -> Instant {
     let (start, mut stored) = (Instant::now(), 0);
-    while stored < 10 || !subject.lacks_entries(member).await {
+    loop {
         for _ in 0..10 {
-            stored += u32::from(subject.write(60_000).await);
+            match subject.write(60_000).await {
+                true => stored += 1,
+                // The cluster has not recovered, so an alarm is not false.
+                false => checker.set(member, Some(Effect::Uncertain)),
+            }
+        }
+        let since = Instant::now();
+        if stored >= 10 && subject.lacks_entries(member).await {
+            return since;
         }
         let is_late = start.elapsed() > Duration::from_secs(240);
         assert!(!is_late, "{stored} values stored\n{}", subject.logs());
@@ -291,7 +319,7 @@ fn leader(view: &Value) -> Option<String> {
 /// The default is longer in slow rounds.
 fn usual_minutes() -> u64 {
     let slow = env::var("QUORATE_TEST_SLOW").is_ok_and(|slow| slow == "1");
-    if slow { 5 } else { 1 }
+    if slow { LONG_ROUND_MINUTES } else { 1 }
 }
 
 /// The name of the only fault to inject.

@@ -119,15 +119,17 @@ pub trait Subject: Send + 'static {
     /// Writes a value of this many bytes, at most 60,000. Returns whether it was stored.
     async fn write(&mut self, size: usize) -> bool;
 
-    /// Whether the member has not stored what the others had when the call began, half a second later.
+    /// Whether the member lacks what the others had when the call began, and has made no progress for two
+    /// seconds. On a busy machine, a member that still stores entries can lag too.
     async fn lacks_entries(&self, member: &str) -> bool {
         let others = self.voters().into_iter().filter(|id| id != member);
         let mut newest = None;
         for other in others {
             newest = newest.max(self.last_index(&other).await);
         }
-        tokio::time::sleep(Duration::from_millis(500)).await;
-        self.last_index(member).await < newest
+        let before = self.last_index(member).await;
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        before < newest && self.last_index(member).await <= before
     }
 
     /// The last index that a member reports itself; `None` if it does not respond.

@@ -50,7 +50,7 @@ pub struct Shape {
     pub default_timing: bool,
     /// Members send their id in every response. OpenBao disables this by default.
     pub node_id_header: bool,
-    /// More lines of the configuration file. `{id}` stands for the node's id.
+    /// More lines of the configuration file.
     pub options: String,
     /// For an API with TLS.
     pub certificate: Option<Certificate>,
@@ -59,7 +59,8 @@ pub struct Shape {
     pub disks: Option<PathBuf>,
 }
 
-/// PEM files: the server certificate, its key, and the authority that signed it.
+/// PEM files: the server certificate, its key, and the authority that signed it. In their paths, `{id}`
+/// stands for the node's id.
 #[derive(Clone, Debug)]
 pub struct Certificate {
     pub certificate: PathBuf,

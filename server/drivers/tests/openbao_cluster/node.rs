@@ -192,13 +192,14 @@ impl Node {
                 files.key.display()
             ),
         };
-        format!(
+        let configuration = format!(
             "listener \"tcp\" {{\n  address = \"127.0.0.1:{api}\"\n  \
              cluster_address = \"127.0.0.1:{cluster}\"\n  {tls}\n}}\n\
              api_addr = \"{advertised}\"\ncluster_addr = \"https://{}\"\n\
              {}storage \"raft\" {{\n{}}}\n",
             self.cluster, self.options, self.storage
-        )
+        );
+        configuration.replace("{id}", &self.id)
     }
 
     pub fn start(&mut self) {
