@@ -177,7 +177,12 @@ async fn setting_many_groups_behind_a_load_balancer() {
     let hosts = Hosts::start(60);
     let origins = ["host-1", "host-2", "host-3"].map(|name| hosts.origin(name));
     let balancer = LoadBalancer::start(origins).await;
-    assert_sound_card(driver(vec![balancer.address.clone()])).await;
+    let driver = driver(vec![balancer.address.clone()]);
+    assert_sound_card(Arc::clone(&driver)).await;
+    // The next connection through the load balancer would lead to another host.
+    let card = card(&mut WatchedCluster::new(Arc::clone(&driver)), &driver).await;
+    let mut polled = card.groups.unwrap().hosts.into_iter();
+    assert!(polled.all(|host| host.address != balancer.address));
 }
 
 fn raftadmin_driver(seeds: Vec<String>) -> Arc<dyn Driver> {

@@ -184,6 +184,7 @@ impl MultiGroup {
             let why = HttpError::Shape("another host now responds at this address".to_owned());
             self.write().miss(&before, &address, at, why.answer());
         }
+        self.prefer_reported_address(url, member);
         let alias = self.answers_elsewhere(url, member);
         let revision = Some(group_list.revision.clone()).filter(|_| !alias);
         let known = KnownHost {
@@ -197,6 +198,20 @@ impl MultiGroup {
         fleet.rename(&address, member);
         if !alias {
             fleet.hear(member, &address, at, group_list.news());
+        }
+    }
+
+    /// If the hosts report `url`, it replaces seeds that lead to the same host. A seed may be a load balancer,
+    /// which leads to another host the next time.
+    fn prefer_reported_address(&self, url: &Url, member: &str) {
+        let state = &mut *self.state();
+        if !state.host_addresses.contains(url) {
+            return;
+        }
+        for (other, known) in &mut state.hosts {
+            if !state.host_addresses.contains(other) && known.member.as_deref() == Some(member) {
+                (known.alias, known.revision) = (true, None);
+            }
         }
     }
 
