@@ -12,18 +12,22 @@ use crate::{
     object_storage::{ObjectStorage, new_identity},
 };
 
-/// Downloads everything that the storage lists as complete, and compares it with its manifest.
-async fn check_listed(storage: &ObjectStorage, identity: &Path) -> Vec<String> {
+/// Downloads what the storage lists as complete, except `checked`, and compares it with its manifest. Returns
+/// all IDs.
+async fn check_listed(storage: &ObjectStorage, identity: &Path, checked: &[String]) -> Vec<String> {
     let connected = storage.settings().connect().unwrap();
     let folder = tempfile::tempdir().unwrap();
     let mut ids = Vec::new();
     for snapshot in connected.snapshots().await.unwrap() {
+        ids.push(snapshot.id.clone());
+        if checked.contains(&snapshot.id) {
+            continue;
+        }
         let manifest = connected.manifest(&snapshot).await.unwrap();
         let out = folder.path().join(&snapshot.id);
         let fetched = connected.fetch_snapshot(&manifest, Some(identity), &out);
         fetched.await.unwrap();
         std::fs::remove_file(out).unwrap();
-        ids.push(snapshot.id);
     }
     ids
 }
@@ -68,7 +72,7 @@ async fn killed_snapshot_is_never_listed_incomplete() {
         new_identity(&identity),
     );
     let mut program = Program::start(&configuration, &[]).await;
-    let mut random = 1_u64;
+    let (mut random, mut checked) = (1_u64, Vec::new());
     for round in 0..rounds {
         begin(&program).await;
         random = random * 48_271 % 2_147_483_647;
@@ -86,7 +90,7 @@ async fn killed_snapshot_is_never_listed_incomplete() {
             }
             _ => storage.restart().await,
         }
-        check_listed(&storage, &identity).await;
+        checked = check_listed(&storage, &identity, &checked).await;
     }
 
     let outcome = until("the next snapshot succeeds", 90, async || {
@@ -106,7 +110,7 @@ async fn killed_snapshot_is_never_listed_incomplete() {
         (!is_waiting).then_some(known)
     })
     .await;
-    let listed = check_listed(&storage, &identity).await;
+    let listed = check_listed(&storage, &identity, &[]).await;
     for snapshot in known
         .iter()
         .filter(|it| it["copies"][0]["state"] == "stored")
