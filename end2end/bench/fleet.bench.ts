@@ -1,10 +1,14 @@
-// 500 clusters: the fleet page in a browser, then 50 more event streams of the same page.
+// 500 clusters: the fleet page in a browser, then 50 more event streams of the same page. And the list of
+// 10,000 groups.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
+import { GroupHosts } from "../clusters/group_hosts.ts";
 import { OpenBaoStandIn } from "../clusters/openbao_stand_in.ts";
+import { until } from "../clusters/program.ts";
 import { folderOf } from "../console/fixtures.ts";
+import type { Rest } from "../console/quorate.ts";
 import { liveStatus } from "../pages/frame.ts";
 import { clusterNames, simulatedClusters, untilAllAreHealthy } from "./clusters.ts";
 import { test, type CountedConsole } from "./fixtures.ts";
@@ -13,6 +17,7 @@ import { report } from "./report.ts";
 import { Viewers } from "./viewers.ts";
 
 const CLUSTERS = 500;
+const GROUPS = 10_000;
 const VIEWERS = 50;
 
 /** Records the tasks that block the page for more than 50 ms; browsers do not report shorter ones. */
@@ -32,16 +37,25 @@ async function longestTask(page: Page): Promise<number | string> {
 }
 
 async function scrollToEnd(page: Page) {
-  for (let turn = 0; turn < 30; turn += 1) {
+  const hasAllRows = async () => {
     await page.mouse.wheel(0, 1_500);
-    await pause(0.1);
-  }
+    return (await page.evaluate(() => document.querySelectorAll("[data-cluster]").length)) === CLUSTERS || undefined;
+  };
+  await until("the last row", hasAllRows, { every: 100 });
+}
+
+/** The issues in the history of all clusters. */
+async function alarms(rest: Rest): Promise<number> {
+  const events: { event: string }[] = [];
+  for (const name of clusterNames(CLUSTERS)) events.push(...(await rest.get(`/clusters/${name}/history`)).items);
+  return events.filter(({ event }) => event === "finding_raised").length;
 }
 
 async function measure(kind: string, served: CountedConsole, page: Page) {
   const fleet = `${CLUSTERS} ${kind}, fleet page open`;
   const { server, proxy } = served;
-  await untilAllAreHealthy(server.rest("viewer"), CLUSTERS);
+  const rest = server.rest("viewer");
+  await untilAllAreHealthy(rest, CLUSTERS);
   await recordLongTasks(page);
   await page.goto(served.address);
   await liveStatus(page).waitFor();
@@ -60,6 +74,7 @@ async function measure(kind: string, served: CountedConsole, page: Page) {
   report(`${fleet} ${VIEWERS + 1} times: processor time of the console`, many.processor * 100, "% of a core");
   report(`${fleet} ${VIEWERS + 1} times: memory of the console`, memory(server.pid), "MB");
   viewers.stop();
+  report(`${fleet}: false alarms since the start`, await alarms(rest));
 }
 
 test("500 simulated clusters", async ({ countedConsole, signedIn }) => {
@@ -74,4 +89,24 @@ test("500 stand-ins for OpenBao clusters", async ({ countedConsole, signedIn }, 
   const served = await countedConsole(standIn.tables(clusterNames(CLUSTERS), token));
   await measure("stand-ins for OpenBao clusters, polled over HTTP", served, await signedIn(served));
   standIn.stop();
+});
+
+test("10,000 groups", async ({ countedConsole, signedIn }, info) => {
+  const hosts = await GroupHosts.start(GROUPS);
+  const served = await countedConsole(hosts.table("orders", folderOf(info.outputPath(), "hosts")));
+  await untilAllAreHealthy(served.server.rest("viewer"), 1);
+  const page = await signedIn(served);
+  await recordLongTasks(page);
+  await page.goto(`${served.address}/clusters/orders/groups`);
+  await liveStatus(page).waitFor();
+  await pause(3);
+  const list = `${GROUPS.toLocaleString("en")} groups of a stand-in, list open`;
+  report(`${list}: longest browser task while it loads`, await longestTask(page), "ms");
+  for (let group = 0; group < 100; group += 1) {
+    hosts.elect(group);
+    await page.mouse.wheel(0, 50);
+    await pause(0.1);
+  }
+  report(`${list}: longest browser task while it scrolls and leaders change`, await longestTask(page), "ms");
+  hosts.stop();
 });

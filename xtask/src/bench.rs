@@ -12,11 +12,13 @@ use std::{
 
 use anyhow::bail;
 
-use crate::{compile, golang, openbao, step, test, toolchain, workspace::Workspace};
+use crate::{
+    apt, compile, golang, openbao, seaweedfs, step, test, toolchain, workspace::Workspace,
+};
 use results::Results;
 
 /// The measurements in `end2end/bench`, each in a file of this name.
-const IN_BROWSER: [(&str, &str); 9] = [
+const IN_BROWSER: [(&str, &str); 10] = [
     ("page", "bytes, requests and time to open a cluster's page"),
     ("leader", "time until a new leader is visible"),
     ("watching", "audit lines and processor time for OpenBao"),
@@ -26,8 +28,10 @@ const IN_BROWSER: [(&str, &str); 9] = [
     ("rest", "three clusters without a page, REST reads"),
     ("size", "size of the program"),
     (ENDURANCE, "memory over an hour"),
+    (SNAPSHOT, "a snapshot of 2 GB: time and memory"),
 ];
 const ENDURANCE: &str = "endurance";
+const SNAPSHOT: &str = "snapshot";
 /// Measurements outside of the browser.
 const OTHERS: [(&str, &str); 3] = [
     ("build", "the first `cargo xtask demo` in a new checkout"),
@@ -71,7 +75,8 @@ fn options<'a>(words: &[&'a str]) -> anyhow::Result<Options<'a>> {
     }
     if options.names.is_empty() {
         let names = IN_BROWSER.iter().map(|(name, _)| *name);
-        options.names = names.filter(|name| *name != ENDURANCE).collect();
+        let is_short = |name: &&str| ![ENDURANCE, SNAPSHOT].contains(name);
+        options.names = names.filter(is_short).collect();
     }
     Ok(options)
 }
@@ -86,7 +91,7 @@ fn usage() -> String {
         .collect();
     format!(
         "usage: cargo xtask bench [NAME…] [--seconds N] [--runs N] [--program PATH]\n{names}\
-         Without a name: all but the last four. --seconds sets the length of each observation, \
+         Without a name: all but the last five. --seconds sets the length of each observation, \
          --runs the number of elections, --program measures a finished program."
     )
 }
@@ -129,15 +134,37 @@ fn measure(workspace: &Workspace, options: &Options, results: &Results) -> anyho
         Some(program) => program.clone(),
         None => compile::release(workspace)?,
     };
+    let mut playwright = test::playwright_for(workspace, &program)?;
+    if options.names.contains(&SNAPSHOT) {
+        install_snapshot_tools()?;
+        playwright.env(seaweedfs::PROGRAM, seaweedfs::ensure(workspace)?);
+    }
     step::run(
         "measuring",
-        test::playwright_for(workspace, &program)?
+        playwright
             .env(openbao::LAUNCHER, openbao::launcher(workspace)?)
             .env(results::FILE, &results.path)
             .envs(options.variables.iter().copied())
             .args(["--config", "bench.config.ts"])
             .args(files),
     )
+}
+
+/// The standard tools that Quorate's snapshots are compared with.
+fn install_snapshot_tools() -> anyhow::Result<()> {
+    let tools = [
+        ("age", "--version"),
+        ("rclone", "version"),
+        ("openssl", "version"),
+    ];
+    if tools
+        .iter()
+        .all(|(tool, option)| step::succeeds(tool, &[option]))
+    {
+        return Ok(());
+    }
+    let why = "snapshots are compared with standard tools";
+    apt::install(why, &tools.map(|(tool, _)| tool))
 }
 
 /// Prints its own results.

@@ -16,9 +16,7 @@ use crate::{compile, step, workspace::Workspace};
 /// If the build fails or the program cannot be started.
 pub fn run(workspace: &Workspace, arguments: &[String]) -> anyhow::Result<ExitCode> {
     if !workspace.target().join("debug/quorate").is_file() {
-        step::log(
-            "the first build takes ten to fifteen minutes on two cores, later ones take seconds",
-        );
+        step::log("the first build takes about ten minutes on two cores, later ones take seconds");
     }
     let program = compile::demo(workspace)?;
     step::log("starting the demo: its address, a one-time sign-in link, then its nodes");
