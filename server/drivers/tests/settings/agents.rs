@@ -180,9 +180,16 @@ async fn setting_many_groups_behind_a_load_balancer() {
     let driver = driver(vec![balancer.address.clone()]);
     assert_sound_card(Arc::clone(&driver)).await;
     // The next connection through the load balancer would lead to another host.
-    let card = card(&mut WatchedCluster::new(Arc::clone(&driver)), &driver).await;
-    let mut polled = card.groups.unwrap().hosts.into_iter();
-    assert!(polled.all(|host| host.address != balancer.address));
+    let (mut watched, start) = (WatchedCluster::new(Arc::clone(&driver)), Instant::now());
+    loop {
+        let hosts = card(&mut watched, &driver).await.groups.unwrap().hosts;
+        if hosts.iter().all(|host| host.address != balancer.address) {
+            break;
+        }
+        // If a search for addresses times out, the next one follows after 30 s.
+        assert!(start.elapsed().as_secs() < 45, "{hosts:#?}");
+        tokio::time::sleep(Duration::from_millis(400)).await;
+    }
 }
 
 fn raftadmin_driver(seeds: Vec<String>) -> Arc<dyn Driver> {
