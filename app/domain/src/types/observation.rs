@@ -35,6 +35,27 @@ pub struct Observation {
     pub capabilities: Vec<Capability>,
 }
 
+impl Observation {
+    /// Adds the last known membership to a poll of a driver that has none, for example after a restart.
+    /// Such a driver names nodes by their address; they get the ID of the member that was there.
+    pub fn use_remembered(&mut self, membership: Membership) {
+        for member in &membership.members {
+            let address = &member.api_address;
+            let at_address = membership.members.iter();
+            let is_unique = at_address.filter(|it| it.api_address == *address).count() == 1;
+            if !is_unique || self.nodes.iter().any(|node| node.id == member.id) {
+                continue;
+            }
+            let mut nodes = self.nodes.iter_mut();
+            if let Some(node) = nodes.find(|node| Some(&node.id.0) == address.as_ref()) {
+                node.id = member.id.clone();
+            }
+        }
+        self.membership = Some(membership);
+        self.membership_remembered = true;
+    }
+}
+
 /// The answer of one node in one poll.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeReport {

@@ -34,9 +34,8 @@ pub(super) fn apply_observation(
     let membership = match observation.membership.clone() {
         Some(membership) if !observation.membership_remembered => Some(membership),
         reported => {
-            if reported.is_none() {
-                observation.membership = monitor.membership();
-                observation.membership_remembered = observation.membership.is_some();
+            if let (None, Some(last)) = (reported, monitor.membership()) {
+                observation.use_remembered(last);
             }
             None
         }

@@ -135,9 +135,6 @@ async fn openbao_credential_and_policy_can_be_repaired() {
         .collect();
     policy(&without.join("\n")).await;
     let program = Program::start(&configured(&cluster), &[("token", short)]).await;
-    let has = |view: &Value, code: &str, words: &str| {
-        finding(view, code, None).is_some_and(|it| it["hint"].to_string().contains(words))
-    };
     program
         .wait_for_view("bao", "both findings", |view| {
             has(
@@ -165,19 +162,66 @@ async fn openbao_credential_and_policy_can_be_repaired() {
         .await;
     let (code, lines) = program.check().await;
     assert_eq!(code, 0, "{lines}");
+}
 
-    let limited = json!({ "policies": ["quorate"], "num_uses": 100 });
+/// One voter, and Quorate with a valid token in a file.
+async fn with_token_file() -> Option<(Cluster, Program)> {
+    let shape = Shape {
+        voters: 1,
+        learners: 0,
+        ..Shape::default()
+    };
+    let cluster = Cluster::start(shape).await?;
+    let program = Program::start(&configured(&cluster), &[("token", &cluster.operator)]).await;
+    program.wait_for_view("bao", "a leader", is_led).await;
+    Some((cluster, program))
+}
+
+fn is_led(view: &Value) -> bool {
+    view["leader"]["status"] == "agreed"
+}
+
+fn has(view: &Value, code: &str, words: &str) -> bool {
+    finding(view, code, None).is_some_and(|it| it["hint"].to_string().contains(words))
+}
+
+/// Neither a new driver nor a new process knows the members, so both know nodes only by their address.
+#[tokio::test(flavor = "multi_thread")]
+async fn rejected_new_token_is_not_reported_as_silence() {
+    let Some((cluster, mut program)) = with_token_file().await else {
+        return;
+    };
+    let is_denied = |view: &Value| view["findings"][0]["code"] == "member-denied";
+    program.replace_credential("bao", "token", "s.wrong").await;
+    let view = program.wait_for_view("bao", "denied", is_denied).await;
+    assert_eq!(view["findings"].as_array().unwrap().len(), 1, "{view:#}");
+    program.configure(&configured(&cluster)).await;
+    let view = program.wait_for_view("bao", "denied", is_denied).await;
+    assert_eq!(view["findings"][0]["member"], "n1", "{view:#}");
+    std::fs::write(program.path("token"), &cluster.operator).unwrap();
+    program.wait_for_view("bao", "a leader", is_led).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn b2_token_with_limited_uses_is_refused_and_replaced() {
+    let Some((cluster, program)) = with_token_file().await else {
+        return;
+    };
+    let limited = json!({ "policies": ["quorate"], "num_uses": 300 });
     let (_, made) = cluster.put("n1", "auth/token/create", limited).await;
     let limited = made["auth"]["client_token"].as_str().unwrap();
-    std::fs::write(program.path("token"), limited).unwrap();
+    program.replace_credential("bao", "token", limited).await;
     let (code, lines) = program.check().await;
     assert!(
         code == 1 && lines.contains("without a limited number of uses"),
         "{lines}"
     );
     // Polling alone would need minutes.
-    let is_usable = async || program.check().await.1.contains("omit -use-limit");
-    while is_usable().await {}
+    assert!(lines.contains("omit -use-limit"), "{lines}");
+    let url = format!("{}/v1/auth/token/lookup-self", cluster.nodes[0].api);
+    let http = crate::support::client();
+    let use_once = || http.get(&url).header("x-vault-token", limited).send();
+    while use_once().await.unwrap().status() != 403 {}
     program
         .wait_for_view("bao", "the token is used up", |view| {
             has(

@@ -79,6 +79,21 @@ impl Program {
         .await;
     }
 
+    /// Replaces a credential in its file, and waits until Quorate has polled with the new one.
+    pub async fn replace_credential(&self, cluster: &str, file: &str, credential: &str) {
+        let reloads = || self.process.log().matches("reloaded the cred").count();
+        let before = reloads();
+        std::fs::write(self.path(file), credential).unwrap();
+        let is_reloaded = async || (reloads() > before).then_some(());
+        until("the file is read again", 60, is_reloaded).await;
+        // The next poll to end may have begun before.
+        let mut view = self.wait_for_view(cluster, "a view", |_| true).await;
+        for _ in 0..2 {
+            let is_newer = |next: &Value| next["observed_at"] != view["observed_at"];
+            view = self.wait_for_view(cluster, "a poll", is_newer).await;
+        }
+    }
+
     /// Runs `quorate check`: exit code and output.
     pub async fn check(&self) -> (i32, String) {
         let config = self.path("quorate.toml");
