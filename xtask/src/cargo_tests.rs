@@ -106,7 +106,7 @@ impl<'a> CargoTests<'a> {
         let Some((names, targets)) = run.to_retry() else {
             return Ok(());
         };
-        let mut retried = CargoRun::default();
+        let (mut retried, mut have_ended_well) = (CargoRun::default(), true);
         for target in targets {
             step::log(&format!("retrying alone: {}", target.join(" ")));
             // Without the package filter, for which cargo would rebuild everything with other
@@ -117,11 +117,9 @@ impl<'a> CargoTests<'a> {
             arguments.extend(names.iter().map(String::as_str));
             let (alone, _, ended) = self.tests(&arguments, None)?;
             retried.join(alone);
-            if ended.is_err() {
-                return Ok(());
-            }
+            have_ended_well &= ended.is_ok();
         }
-        if retried.has_passed(names) {
+        if have_ended_well && retried.has_passed(names) {
             summary.mark_passed_on_retry("cargo test", names);
         }
         Ok(())
