@@ -54,6 +54,10 @@ struct MultiGroupState {
     /// Addresses of hosts, as memberships report them.
     host_addresses: BTreeSet<Url>,
     hosts: BTreeMap<Url, KnownHost>,
+    /// Hosts at whose address another one has answered in this poll.
+    displaced: BTreeMap<String, Url>,
+    /// How many more times to search for addresses, if there are fewer than hosts.
+    searches_left: u8,
     cluster_id: Option<String>,
     /// Addresses where nodes of another cluster answer.
     foreign: BTreeSet<String>,
@@ -160,6 +164,7 @@ impl MultiGroup {
             self.discover(agent, wait.min(left), full).await;
         }
         let now = clock::now();
+        self.record_displaced(now);
         self.write().settle(full, now);
         agent.followers.follow(self.answering());
         let mut observation = self.observation(&polled, now);
@@ -195,6 +200,9 @@ impl MultiGroup {
         let full = state
             .full_at
             .is_none_or(|at| at.elapsed() >= READ_ALL_EVERY);
+        if state.full_at.is_none() {
+            state.search_again();
+        }
         if full {
             state.full_at = Some(Instant::now());
             state.refused.clear();

@@ -186,8 +186,7 @@ async fn setting_many_groups_behind_a_load_balancer() {
         if hosts.iter().all(|host| host.address != balancer.address) {
             break;
         }
-        // If a search for addresses times out, the next one follows after 30 s.
-        assert!(start.elapsed().as_secs() < 45, "{hosts:#?}");
+        assert!(start.elapsed().as_secs() < 15, "{hosts:#?}");
         tokio::time::sleep(Duration::from_millis(400)).await;
     }
 }

@@ -16,18 +16,23 @@ use crate::{
 
 /// How many groups each poll asks for their members, to find hosts.
 const MAX_GROUP_QUERIES: usize = 8;
+/// A search can time out, and a host that has just started knows only some addresses. But an agent may also
+/// have none to report.
+const SEARCHES: u8 = 10;
 
 impl MultiGroup {
     /// Asks some groups for their members, to find the addresses of other hosts.
     pub(super) async fn discover(&self, agent: &Agent, wait: Duration, full: bool) {
         let mut wanted: Vec<(Arc<str>, Arc<str>)> = Vec::new();
+        let hosts = self.write().hosts().count();
+        let is_searching = self.state().take_search(hosts);
         {
             let mut fleet = self.write();
             // Evaluates the new data, so that unknown hosts appear in `strangers`.
             fleet.settle(false, clock::now());
             wanted.extend(fleet.strangers(MAX_GROUP_QUERIES / 2));
             wanted.extend(fleet.take_incomplete(MAX_GROUP_QUERIES / 4));
-            if full {
+            if full || is_searching {
                 let hosts: Vec<Arc<str>> = fleet.hosts().map(|host| Arc::clone(&host.id)).collect();
                 for host in hosts {
                     let some = fleet.sample(&host, 2).into_iter();
@@ -66,6 +71,18 @@ impl MultiGroup {
 }
 
 impl MultiGroupState {
+    /// Makes the next polls search for the addresses that are missing.
+    pub(super) const fn search_again(&mut self) {
+        self.searches_left = SEARCHES;
+    }
+
+    /// Whether to search now for the address of one of this many hosts.
+    fn take_search(&mut self, hosts: usize) -> bool {
+        let is_due = self.searches_left > 0 && self.host_addresses.len() < hosts;
+        self.searches_left -= u8::from(is_due);
+        is_due
+    }
+
     /// Adds addresses of hosts. At the limit, they replace addresses where no host answers. Returns
     /// false if there is no room.
     fn add_host_addresses(&mut self, reported: Vec<Url>) -> bool {

@@ -180,9 +180,10 @@ impl MultiGroup {
             .known_host(url)
             .member
             .filter(|before| before != member);
-        if let Some(before) = before.filter(|before| !self.answers_elsewhere(url, before)) {
-            let why = HttpError::Shape("another host now responds at this address".to_owned());
-            self.write().miss(&before, &address, at, why.answer());
+        if let Some(before) = before {
+            let mut state = self.state();
+            state.displaced.insert(before, url.clone());
+            state.search_again();
         }
         self.prefer_reported_address(url, member);
         let alias = self.answers_elsewhere(url, member);
@@ -198,6 +199,17 @@ impl MultiGroup {
         fleet.rename(&address, member);
         if !alias {
             fleet.hear(member, &address, at, group_list.news());
+        }
+    }
+
+    /// Ends a poll. A host is missing if another one has taken its address, and it was found nowhere else.
+    pub(super) fn record_displaced(&self, at: Timestamp) {
+        let displaced = std::mem::take(&mut self.state().displaced);
+        for (host, url) in displaced {
+            if !self.answers_elsewhere(&url, &host) {
+                let why = HttpError::Shape("another host now responds at this address".to_owned());
+                self.write().miss(&host, &address_of(&url), at, why.answer());
+            }
         }
     }
 
