@@ -88,7 +88,7 @@ fn about(member: Option<String>, text: &str, below: String) -> EventText {
 /// A request as it follows the requester's name: "promoted node-5 to voter", or, if it was not
 /// done, "requested: Promote node-5 to voter".
 fn request_text(title: &str, state: ChangeState) -> String {
-    const VERBS: [(&str, &str); 10] = [
+    const VERBS: [(&str, &str); 11] = [
         ("Add", "added"),
         ("Promote", "promoted"),
         ("Demote", "demoted"),
@@ -99,6 +99,7 @@ fn request_text(title: &str, state: ChangeState) -> String {
         ("Check", "checked"),
         ("Compact", "compacted"),
         ("Disarm", "disarmed"),
+        ("Accept", "accepted"),
     ];
     let (first, rest) = title.split_once(' ').unwrap_or((title, ""));
     match VERBS.iter().find(|(verb, _)| *verb == first) {

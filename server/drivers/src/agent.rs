@@ -40,6 +40,7 @@ use crate::{
         check::certificates,
         events::Followers,
         notes::client_certificate,
+        replacement::Decision,
         replication,
     },
     http::Client,
@@ -156,6 +157,13 @@ impl Driver for Agent {
         };
         let (observation, follow) = {
             let mut memory = self.memory();
+            // A group cannot be accepted without its program.
+            if self.multi_group.is_some() {
+                let known = memory.cluster_id.clone();
+                memory
+                    .replacement
+                    .detect(known.as_deref(), responses.values());
+            }
             let mut observation = poll_result::build_observation(&mut memory, &responses);
             let notes = &mut observation.notes;
             notes.extend(client_certificate(self.client.connections()));
@@ -170,7 +178,15 @@ impl Driver for Agent {
     }
 
     async fn apply(&self, step: &Step, _target: &SnapshotTarget) -> Applied {
-        change::apply(self, step).await
+        let decision = self.memory().replacement.decide(step);
+        match decision {
+            Decision::Send => change::apply(self, step).await,
+            Decision::Refuse(refused) => refused,
+            Decision::Accept(cluster_id, accepted) => {
+                self.memory().continue_with(cluster_id);
+                accepted
+            }
+        }
     }
 
     fn pushes(&self) -> Option<watch::Receiver<u64>> {

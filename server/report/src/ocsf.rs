@@ -172,7 +172,8 @@ fn of_api(action: &str) -> (u32, &'static str) {
     match action {
         "add_learner" | "snapshot" => (1, "Create"),
         "remove" => (4, "Delete"),
-        "promote" | "demote" | "transfer" | "defragment" | "compact" | "disarm" => (3, "Update"),
+        "promote" | "demote" | "transfer" | "defragment" | "compact" | "disarm"
+        | "accept_cluster" => (3, "Update"),
         "check_integrity" => (2, "Read"),
         _ if ends(&["_read", "_exported", "_downloaded"]) => (2, "Read"),
         _ if ends(&["_created", "_added"]) => (1, "Create"),

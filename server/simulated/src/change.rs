@@ -135,7 +135,8 @@ fn possible(world: &World, action: &Action) -> Result<(), Refusal> {
         | Action::Defragment { .. }
         | Action::CheckIntegrity
         | Action::Compact
-        | Action::Disarm => Ok(()),
+        | Action::Disarm
+        | Action::AcceptCluster => Ok(()),
     }
 }
 

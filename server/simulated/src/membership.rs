@@ -53,7 +53,8 @@ impl World {
             | Action::Defragment { .. }
             | Action::CheckIntegrity
             | Action::Compact
-            | Action::Disarm => {}
+            | Action::Disarm
+            | Action::AcceptCluster => {}
         }
         self.replicate();
     }

@@ -91,6 +91,8 @@ enum Command {
     Compact(ClusterChange),
     /// Clear all alarms, after their cause is fixed (etcd)
     Disarm(ClusterChange),
+    /// Continue with a cluster that was restored or initialized again and has a new ID
+    AcceptCluster(ClusterChange),
     /// Transfer leadership, to a specific member if the backend supports it
     Transfer {
         /// Name of the cluster
@@ -275,6 +277,7 @@ async fn execute(client: &Client, command: Command) -> Exit {
         Command::CheckIntegrity(change) => change.request(client, "check_integrity").await,
         Command::Compact(change) => change.request(client, "compact").await,
         Command::Disarm(change) => change.request(client, "disarm").await,
+        Command::AcceptCluster(change) => change.request(client, "accept_cluster").await,
         Command::Transfer {
             cluster,
             member,

@@ -134,7 +134,11 @@ fn action(fields: &mut Fields) -> Result<Action, HttpError> {
         )
     })?;
     let member = match verb {
-        Verb::Snapshot | Verb::CheckIntegrity | Verb::Compact | Verb::Disarm => None,
+        Verb::Snapshot
+        | Verb::CheckIntegrity
+        | Verb::Compact
+        | Verb::Disarm
+        | Verb::AcceptCluster => None,
         _ => fields.text("member")?.map(MemberId),
     };
     let needed = |member: Option<MemberId>| {
@@ -171,6 +175,7 @@ fn action(fields: &mut Fields) -> Result<Action, HttpError> {
         Verb::CheckIntegrity => Action::CheckIntegrity,
         Verb::Compact => Action::Compact,
         Verb::Disarm => Action::Disarm,
+        Verb::AcceptCluster => Action::AcceptCluster,
     })
 }
 

@@ -105,6 +105,7 @@ fn example(verb: Verb) -> Action {
         Verb::CheckIntegrity => Action::CheckIntegrity,
         Verb::Compact => Action::Compact,
         Verb::Disarm => Action::Disarm,
+        Verb::AcceptCluster => Action::AcceptCluster,
     }
 }
 

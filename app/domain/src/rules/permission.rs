@@ -20,7 +20,7 @@ pub const fn roles_with(permission: Permission) -> &'static [AccessRole] {
             | Verb::Compact
             | Verb::Disarm,
         ) => &[AccessRole::Operator, AccessRole::Admin],
-        Permission::Act(Verb::Demote | Verb::Remove)
+        Permission::Act(Verb::Demote | Verb::Remove | Verb::AcceptCluster)
         | Permission::OverrideState
         | Permission::DownloadSnapshot
         | Permission::Administer => &[AccessRole::Admin],
@@ -113,6 +113,7 @@ mod tests {
             (Act(Verb::Disarm), [false, true, true, false, false]),
             (Act(Verb::Demote), [false, false, true, false, false]),
             (Act(Verb::Remove), [false, false, true, false, false]),
+            (Act(Verb::AcceptCluster), [false, false, true, false, false]),
             (OverrideState, [false, false, true, false, false]),
             (DownloadSnapshot, [false, false, true, false, false]),
             (Administer, [false, false, true, false, false]),

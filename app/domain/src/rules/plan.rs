@@ -54,7 +54,10 @@ fn steps(view: &ClusterView, action: &Action) -> Vec<StepText> {
         rest,
     };
     vec![
-        step(&text::ask(view.backend()), text::request(view, action)),
+        step(
+            &text::lead(view.backend(), action),
+            text::request(view, action),
+        ),
         step(text::WAIT, text::waiting(view, action, timeout_ms(action))),
         step(text::CHECK, text::final_check(view, action)),
     ]
@@ -64,7 +67,7 @@ fn steps(view: &ClusterView, action: &Action) -> Vec<StepText> {
 const fn timeout_ms(action: &Action) -> u64 {
     match action {
         Action::AddLearner { .. } | Action::Promote { .. } | Action::Demote { .. } => 60_000,
-        Action::Remove { .. } | Action::Disarm => 30_000,
+        Action::Remove { .. } | Action::Disarm | Action::AcceptCluster => 30_000,
         Action::Transfer { .. } => 15_000,
         Action::Defragment { .. } | Action::CheckIntegrity | Action::Compact => 600_000,
         // Enough for 10 GB at 4 MB/s.

@@ -20,14 +20,16 @@ pub fn check(view: &ClusterView, action: &Action) -> Vec<Check> {
         action,
         list: Vec::new(),
     };
-    if checks.check_preconditions() {
+    if *action == Action::AcceptCluster {
+        checks.accept_cluster();
+    } else if checks.check_preconditions() {
         match action {
             Action::AddLearner { address, member } => checks.add_learner(address, member.as_ref()),
             Action::Promote { member } => checks.promote(member),
             Action::Demote { member } => checks.demote(member),
             Action::Remove { member } => checks.remove(member),
             Action::Transfer { member } => checks.transfer(member.as_ref()),
-            Action::Snapshot | Action::CheckIntegrity => {}
+            Action::Snapshot | Action::CheckIntegrity | Action::AcceptCluster => {}
             Action::Defragment { member } => checks.defragment(member),
             Action::Compact => checks.compact(),
             Action::Disarm => checks.disarm(),

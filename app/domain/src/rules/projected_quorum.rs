@@ -75,7 +75,8 @@ fn configs(view: &ClusterView, action: &Action) -> Vec<Vec<MemberId>> {
         | Action::Defragment { .. }
         | Action::CheckIntegrity
         | Action::Compact
-        | Action::Disarm => now.clone(),
+        | Action::Disarm
+        | Action::AcceptCluster => now.clone(),
     }
 }
 

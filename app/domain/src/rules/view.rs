@@ -156,10 +156,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     view.kind = observation.kind;
     view.title = title(observation);
     view.version.clone_from(&observation.version);
-    view.revision = observation
-        .membership
-        .as_ref()
-        .map(|membership| membership.revision.clone());
+    view.revision = observation.revision();
     view.observed_at = Some(observation.taken_at);
     view.age_ms = Some(status.age_ms());
     view.sentence = if status.is_stale() {

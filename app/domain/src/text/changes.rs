@@ -17,6 +17,7 @@ pub const fn verb(verb: Verb) -> &'static str {
         Verb::CheckIntegrity => "Check integrity",
         Verb::Compact => "Compact",
         Verb::Disarm => "Disarm",
+        Verb::AcceptCluster => "Accept new cluster",
     }
 }
 
@@ -68,6 +69,7 @@ pub fn change_title(view: &ClusterView, action: &Action) -> String {
         Action::CheckIntegrity => format!("Check the integrity of {cluster}"),
         Action::Compact => format!("Compact old revisions of {cluster}"),
         Action::Disarm => format!("Disarm all alarms of {cluster}"),
+        Action::AcceptCluster => format!("Accept the new cluster as {cluster}"),
     }
 }
 
@@ -126,6 +128,7 @@ pub fn request(view: &ClusterView, action: &Action) -> String {
         Action::CheckIntegrity => "to check the leader's data model for inconsistencies".to_owned(),
         Action::Compact => "to delete all revisions before the current one".to_owned(),
         Action::Disarm => "to clear all alarms".to_owned(),
+        Action::AcceptCluster => "the members of the former cluster; nothing is sent".to_owned(),
     }
 }
 
@@ -161,6 +164,7 @@ pub fn waiting(view: &ClusterView, action: &Action, timeout_ms: u64) -> String {
         Action::CheckIntegrity => "until the leader reports the end of the check".to_owned(),
         Action::Compact => "until the leader has deleted them".to_owned(),
         Action::Disarm => "until no member reports an alarm".to_owned(),
+        Action::AcceptCluster => "until the new cluster has been polled".to_owned(),
     };
     format!("{until}, at most {}", duration_in_seconds(timeout_ms))
 }
@@ -183,6 +187,7 @@ pub fn final_check(view: &ClusterView, action: &Action) -> String {
         }
         Action::Snapshot => "the complete file against its own checksums".to_owned(),
         Action::CheckIntegrity => "the result; nothing is repaired".to_owned(),
+        Action::AcceptCluster => "that no other cluster has taken its place".to_owned(),
         _ => "that the majority and the leader are as expected".to_owned(),
     }
 }
@@ -232,7 +237,8 @@ pub fn notes(view: &ClusterView, action: &Action, may_choose: bool) -> Vec<Strin
         Action::Promote { .. }
         | Action::Demote { .. }
         | Action::Transfer { .. }
-        | Action::Snapshot => Vec::new(),
+        | Action::Snapshot
+        | Action::AcceptCluster => Vec::new(),
         Action::Compact => vec![super::compacting_frees_space()],
         Action::Disarm => vec![super::replace_damaged_member_first()],
         Action::Defragment { member } => vec![
@@ -313,8 +319,24 @@ pub const WAIT: &str = "Wait";
 /// The first word of a step that checks.
 pub const CHECK: &str = "Check";
 
-/// The first words of a step that asks the backend.
+/// The first words of the step that makes the change.
 #[must_use]
-pub fn ask(backend: &str) -> String {
-    format!("Ask {backend}")
+pub fn lead(backend: &str, action: &Action) -> String {
+    match action {
+        Action::AcceptCluster => "Forget".to_owned(),
+        _ => format!("Ask {backend}"),
+    }
+}
+
+/// Warns before a new cluster is accepted.
+#[must_use]
+pub fn accepting_new_cluster(name: &str) -> String {
+    format!(
+        "From now on, changes and scheduled snapshots of {name} concern the new cluster. Its snapshots count towards the same retention, so copy those of the former cluster that you need."
+    )
+}
+
+#[must_use]
+pub fn not_replaced() -> String {
+    "No other cluster has replaced this one, so there is nothing to accept.".to_owned()
 }

@@ -33,6 +33,7 @@ pub(crate) fn line(view: &ClusterView, action: &Action) -> String {
         Action::CheckIntegrity => vec!["check-integrity", cluster],
         Action::Compact => vec!["compact", cluster],
         Action::Disarm => vec!["disarm", cluster],
+        Action::AcceptCluster => vec!["accept-cluster", cluster],
     };
     if let Some(group) = &view.group {
         words.extend(["--group", group]);

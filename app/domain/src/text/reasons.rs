@@ -40,6 +40,8 @@ pub const fn reason(code: ReasonCode) -> &'static str {
         ReasonCode::ClusterUnhealthy => "a voter is missing; remove it first",
         ReasonCode::StoreFull => "a store is still full",
         ReasonCode::NoAlarm => "no alarm",
+        ReasonCode::NotReplaced => "not replaced",
+        ReasonCode::OtherCluster => "another cluster takes this name",
         ReasonCode::IdNotGiven => "the ID of the new member is missing",
         ReasonCode::ToleranceFalls => "fewer failures tolerated",
         ReasonCode::NoTolerance => "no failure tolerated",

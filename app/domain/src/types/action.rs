@@ -41,6 +41,8 @@ pub enum Action {
     Compact,
     /// Clears all alarms of the program.
     Disarm,
+    /// Quorate continues with the cluster that has replaced the known one. Nothing is sent to it.
+    AcceptCluster,
 }
 
 /// The deserialized form of an action: the verb next to all optional fields. In the browser this
@@ -72,6 +74,7 @@ impl TryFrom<ActionFields> for Action {
             Verb::CheckIntegrity => Self::CheckIntegrity,
             Verb::Compact => Self::Compact,
             Verb::Disarm => Self::Disarm,
+            Verb::AcceptCluster => Self::AcceptCluster,
         })
     }
 }
@@ -90,10 +93,11 @@ pub enum Verb {
     CheckIntegrity,
     Compact,
     Disarm,
+    AcceptCluster,
 }
 
 impl Verb {
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::AddLearner,
         Self::Promote,
         Self::Demote,
@@ -104,6 +108,7 @@ impl Verb {
         Self::CheckIntegrity,
         Self::Compact,
         Self::Disarm,
+        Self::AcceptCluster,
     ];
 
     /// Every driver covers these, if only to explain why it does not support them. The others are
@@ -131,6 +136,7 @@ impl Verb {
             Self::CheckIntegrity => "check_integrity",
             Self::Compact => "compact",
             Self::Disarm => "disarm",
+            Self::AcceptCluster => "accept_cluster",
         }
     }
 }
@@ -149,6 +155,7 @@ impl Action {
             Self::CheckIntegrity => Verb::CheckIntegrity,
             Self::Compact => Verb::Compact,
             Self::Disarm => Verb::Disarm,
+            Self::AcceptCluster => Verb::AcceptCluster,
         }
     }
 
@@ -161,7 +168,11 @@ impl Action {
             | Self::Demote { member }
             | Self::Remove { member }
             | Self::Defragment { member } => Some(member),
-            Self::Snapshot | Self::CheckIntegrity | Self::Compact | Self::Disarm => None,
+            Self::Snapshot
+            | Self::CheckIntegrity
+            | Self::Compact
+            | Self::Disarm
+            | Self::AcceptCluster => None,
         }
     }
 

@@ -60,7 +60,10 @@ pub enum ReasonCode {
     /// The program would raise its alarm again.
     StoreFull,
     NoAlarm,
+    NotReplaced,
     // Warnings.
+    /// The name of the cluster stands for other data afterwards.
+    OtherCluster,
     ToleranceFalls,
     NoTolerance,
     EvenVoters,
@@ -106,6 +109,7 @@ impl ReasonCode {
             | Self::NoSpare
             | Self::RemovesSilentMember
             | Self::LastVoter
+            | Self::OtherCluster
             | Self::OldRevisionsLost => Axis::Durability,
             _ => Axis::Availability,
         }

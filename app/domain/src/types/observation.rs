@@ -36,6 +36,17 @@ pub struct Observation {
 }
 
 impl Observation {
+    /// What a decision about this cluster is based on: the membership, or the ID of a cluster that has
+    /// replaced it.
+    #[must_use]
+    pub fn revision(&self) -> Option<Revision> {
+        let replacement = self.notes.iter().find_map(|note| match note {
+            Note::ClusterReplaced { cluster_id, .. } => Some(Revision(cluster_id.clone())),
+            _ => None,
+        });
+        replacement.or_else(|| Some(self.membership.as_ref()?.revision.clone()))
+    }
+
     /// Adds the last known membership to a poll of a driver that has none, for example after a restart.
     /// Such a driver names nodes by their address; they get the ID of the member that was there.
     pub fn use_remembered(&mut self, membership: Membership) {
@@ -228,8 +239,10 @@ pub enum Note {
     TwoClusters { addresses: Vec<String> },
     /// All nodes that answer belong to another cluster than before.
     ClusterReplaced {
-        /// Seeds that do not lead to it.
-        missing: Vec<String>,
+        /// The ID of the new cluster.
+        cluster_id: String,
+        /// Where it answers.
+        addresses: Vec<String>,
     },
     /// The program has raised an alarm about one member, named as the program names it (etcd:
     /// `NOSPACE`, `CORRUPT`).

@@ -89,6 +89,8 @@ pub enum Expectation {
     },
     /// The program reports no alarm.
     NoAlarm,
+    /// The cluster that responds is the one that Quorate knows.
+    NotReplaced,
 }
 
 impl Expectation {
@@ -120,6 +122,7 @@ enum ExpectedKind {
     Receipt,
     MemberAnswers,
     NoAlarm,
+    NotReplaced,
 }
 
 impl TryFrom<ExpectationFields> for Expectation {
@@ -144,6 +147,7 @@ impl TryFrom<ExpectationFields> for Expectation {
                 member: fields.member.ok_or("missing field `member`")?,
             },
             ExpectedKind::NoAlarm => Self::NoAlarm,
+            ExpectedKind::NotReplaced => Self::NotReplaced,
         })
     }
 }

@@ -3,10 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    Capability, ChangeId, ClusterName, Finding, GroupsView, Kind, LagSource, Leader, LeaderStatus,
-    Level, MemberId, MemberState, Override, Participation, PictureMember, Quorum, Readiness, Reads,
-    ReasonCode, ResponseStatus, Revision, Role, SnapshotStatus, Term, Thresholds, Timestamp, Verb,
-    Verdict,
+    Capability, ChangeId, ClusterName, Finding, FindingCode, GroupsView, Kind, LagSource, Leader,
+    LeaderStatus, Level, MemberId, MemberState, Override, Participation, PictureMember, Quorum,
+    Readiness, Reads, ReasonCode, ResponseStatus, Revision, Role, SnapshotStatus, Term, Thresholds,
+    Timestamp, Verb, Verdict,
 };
 
 /// Whether an action on a member (or on the cluster) is allowed, and if not, why.
@@ -181,6 +181,12 @@ impl MemberView {
 }
 
 impl ClusterView {
+    /// The most urgent finding with this code.
+    #[must_use]
+    pub fn finding(&self, code: FindingCode) -> Option<&Finding> {
+        self.findings.iter().find(|finding| finding.code == code)
+    }
+
     #[must_use]
     pub fn member(&self, id: &MemberId) -> Option<&MemberView> {
         self.members.iter().find(|member| member.id == *id)

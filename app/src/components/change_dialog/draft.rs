@@ -53,6 +53,7 @@ impl ActionInput {
             Verb::CheckIntegrity => Action::CheckIntegrity,
             Verb::Compact => Action::Compact,
             Verb::Disarm => Action::Disarm,
+            Verb::AcceptCluster => Action::AcceptCluster,
         })
     }
 }

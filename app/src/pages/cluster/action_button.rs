@@ -73,6 +73,7 @@ pub fn action(verb: Verb, member: Option<&MemberId>, leads: bool) -> Action {
         Verb::CheckIntegrity => Action::CheckIntegrity,
         Verb::Compact => Action::Compact,
         Verb::Disarm => Action::Disarm,
+        Verb::AcceptCluster => Action::AcceptCluster,
     }
 }
 

@@ -30,7 +30,8 @@ pub(super) fn with_member_id(view: &ClusterView, action: Action) -> Result<Actio
         | Action::Snapshot
         | Action::CheckIntegrity
         | Action::Compact
-        | Action::Disarm) => other,
+        | Action::Disarm
+        | Action::AcceptCluster) => other,
     })
 }
 

@@ -248,6 +248,11 @@ fn leadership(change: &Change, view: &ClusterView) -> Option<String> {
 
 /// Describes the current state of the change's target.
 pub(super) fn describe_result(change: &Change, view: &ClusterView) -> String {
+    let finding_or = |code, otherwise| {
+        view.finding(code)
+            .map_or(otherwise, |it| it.text.as_str())
+            .to_owned()
+    };
     match &change.plan.expectation {
         Expectation::MemberHasRole {
             member, address, ..
@@ -286,10 +291,10 @@ pub(super) fn describe_result(change: &Change, view: &ClusterView) -> String {
         Expectation::MemberAnswers { member } => {
             format!("{} responds.", view.name_of(member))
         }
-        Expectation::NoAlarm => {
-            let mut findings = view.findings.iter();
-            let alarm = findings.find(|finding| finding.code == FindingCode::BackendAlarm);
-            alarm.map_or_else(|| "No alarm is raised.".to_owned(), |it| it.text.clone())
-        }
+        Expectation::NoAlarm => finding_or(FindingCode::BackendAlarm, "No alarm is raised."),
+        Expectation::NotReplaced => finding_or(
+            FindingCode::ClusterReplaced,
+            "Quorate now watches the new cluster.",
+        ),
     }
 }

@@ -48,6 +48,7 @@ const ALLOWED_ACTIONS: [(AccessRole, &[Verb]); 5] = [
             Verb::CheckIntegrity,
             Verb::Compact,
             Verb::Disarm,
+            Verb::AcceptCluster,
         ],
     ),
     (AccessRole::Approver, &[]),
@@ -72,6 +73,7 @@ fn action(verb: Verb) -> Action {
         Verb::CheckIntegrity => Action::CheckIntegrity,
         Verb::Compact => Action::Compact,
         Verb::Disarm => Action::Disarm,
+        Verb::AcceptCluster => Action::AcceptCluster,
     }
 }
 

@@ -10,7 +10,9 @@ use url::Url;
 
 use super::probe::NodeResponse;
 use crate::{
-    common::{address_book::AddressBook, node::own, notes::DifferingViews},
+    common::{
+        address_book::AddressBook, node::own, notes::DifferingViews, replacement::Replacement,
+    },
     http::{may_follow, origin},
 };
 
@@ -19,6 +21,7 @@ pub(super) struct ClusterMemory {
     pub address_book: AddressBook,
     /// `None` until a node has reported one.
     pub cluster_id: Option<String>,
+    pub replacement: Replacement,
     /// The last reported membership.
     pub membership: Option<Membership>,
     pub capabilities: Vec<Capability>,
@@ -34,6 +37,7 @@ impl ClusterMemory {
         Self {
             address_book,
             cluster_id: None,
+            replacement: Replacement::default(),
             membership: None,
             capabilities: Vec::new(),
             program: None,
@@ -41,6 +45,13 @@ impl ClusterMemory {
             differing: DifferingViews::default(),
             has_been_accepted: false,
         }
+    }
+
+    /// Forgets the members, to continue with another cluster.
+    pub fn continue_with(&mut self, cluster_id: String) {
+        self.cluster_id = Some(cluster_id);
+        self.membership = None;
+        self.address_book.forget_members();
     }
 
     /// All addresses to poll.

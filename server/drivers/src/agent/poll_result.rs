@@ -35,7 +35,8 @@ pub(super) fn build_observation(
             .as_ref()
             .is_some_and(super::answers::View::is_leader)
     });
-    let mut notes = notes_on_addresses(responses, &foreign);
+    let mut notes = about_addresses(responses.values());
+    notes.extend(memory.replacement.note().or_else(|| two_clusters(&foreign)));
     notes.extend(differing(memory, &ours, leader));
     let mut nodes: Vec<NodeReport> = match &membership {
         Some(membership) => {
@@ -199,16 +200,9 @@ fn report_by_address(response: &NodeResponse) -> NodeReport {
     report_of(id, response)
 }
 
-fn notes_on_addresses(
-    responses: &BTreeMap<Url, NodeResponse>,
-    foreign: &[&NodeResponse],
-) -> Vec<Note> {
-    let mut notes = about_addresses(responses.values());
-    if !foreign.is_empty() {
-        let addresses = foreign.iter().map(|response| response.address()).collect();
-        notes.push(Note::TwoClusters { addresses });
-    }
-    notes
+fn two_clusters(foreign: &[&NodeResponse]) -> Option<Note> {
+    let addresses = foreign.iter().map(|response| response.address()).collect();
+    (!foreign.is_empty()).then_some(Note::TwoClusters { addresses })
 }
 
 /// Nodes that are not members but have data of this cluster.

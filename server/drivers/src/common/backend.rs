@@ -16,8 +16,8 @@ use super::{
     cluster::{Cluster, ClusterState},
     node::{NodeResponse, NodeStatus, membership_source},
     observation::Poll,
-    outcome::not_sent,
     pulse::Pulse,
+    replacement::Decision,
 };
 use crate::{Applied, Depth, Diagnosis, Driver, SnapshotTarget, http::Connections};
 
@@ -201,11 +201,16 @@ impl<B: Backend> Driver for PolledDriver<B> {
     }
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
-        if self.backend.cluster().state().replacement.is_some() {
-            let text = "Another cluster responds at the seeds. Nothing was sent.";
-            return not_sent("cluster-replaced", text);
+        let decision = self.backend.cluster().state().replacement.decide(step);
+        match decision {
+            Decision::Send => self.backend.apply(step, target).await,
+            Decision::Refuse(refused) => refused,
+            Decision::Accept(cluster_id, accepted) => {
+                self.backend.cluster().state().continue_with(cluster_id);
+                self.pulse.reset();
+                accepted
+            }
         }
-        self.backend.apply(step, target).await
     }
 
     async fn confirm_replication(

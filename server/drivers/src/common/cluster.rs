@@ -37,7 +37,7 @@ pub(crate) struct ClusterState<M> {
     /// The polled cluster, once a node has reported its ID.
     pub cluster_id: Option<String>,
     /// Another cluster that answers in place of the polled one.
-    pub replacement: Option<Replacement>,
+    pub replacement: Replacement,
     /// The last leader.
     pub leader: Option<MemberId>,
     /// Addresses that answered the last poll.
@@ -57,7 +57,7 @@ impl<M> Cluster<M> {
             address_book: AddressBook::new(connection, preference)?,
             membership: None,
             cluster_id: None,
-            replacement: None,
+            replacement: Replacement::default(),
             leader: None,
             answered: BTreeSet::new(),
             memory,
@@ -83,6 +83,14 @@ impl<M> Cluster<M> {
 }
 
 impl<M> ClusterState<M> {
+    /// Forgets the members, to continue with another cluster.
+    pub(crate) fn continue_with(&mut self, cluster_id: String) {
+        self.cluster_id = Some(cluster_id);
+        self.membership = None;
+        self.leader = None;
+        self.address_book.forget_members();
+    }
+
     /// The API address of a member.
     pub(crate) fn url_of(&self, member: &MemberId) -> Option<Url> {
         self.address_book

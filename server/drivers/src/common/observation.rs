@@ -220,10 +220,7 @@ fn unanswered_report<B: Backend>(poll: &Poll<'_, B>, member: &Member) -> NodeRep
 fn notes<B: Backend>(backend: &B, poll: &Poll<'_, B>) -> Vec<Note> {
     let mut notes = about_addresses(poll.responses);
     notes.extend(client_certificate(backend.connections()));
-    notes.extend(match &poll.state.replacement {
-        Some(replacement) => Some(replacement.note()),
-        None => two_clusters(poll),
-    });
+    notes.extend(poll.state.replacement.note().or_else(|| two_clusters(poll)));
     if let Some(membership) = poll.membership {
         notes.extend(removed(backend, poll, membership));
         notes.extend(views_differ(differing_members(poll.own, membership)));

@@ -46,7 +46,8 @@ pub(super) async fn read<B: Backend>(backend: &B, until: Instant) -> Responses<B
         B::update_leader(leader, details);
     }
     let mut state = backend.cluster().state();
-    state.detect_replacement(&responses, Instant::now());
+    let known = state.cluster_id.clone();
+    state.replacement.detect(known.as_deref(), &responses);
     learn(backend, &mut state, &mut responses, details.as_ref());
     drop(state);
     (responses, details)

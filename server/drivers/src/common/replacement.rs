@@ -1,136 +1,146 @@
 //! Notices that another cluster has taken the place of the polled one, for example because it was
-//! initialized again.
+//! initialized again. The driver continues with it only after an administrator has accepted it.
 
-use std::{
-    collections::BTreeSet,
-    time::{Duration, Instant},
+use std::collections::BTreeSet;
+
+use quorate_domain::{action::Action, observation::Note, plan::Step};
+use serde_json::json;
+
+use super::{
+    node::NodeResponse,
+    outcome::{accepted, not_sent},
 };
-
-use quorate_domain::observation::Note;
-
-use super::{cluster::ClusterState, node::NodeResponse};
-use crate::http::address_of;
-
-/// How long all seeds must lead to the new cluster before Quorate continues with it.
-const ACCEPTED_AFTER: Duration = Duration::from_secs(30);
+use crate::{Applied, Exchange};
 
 /// Another cluster that answers, while no node of the polled one does.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Replacement {
-    cluster_id: String,
-    /// Seeds that do not lead to it.
-    missing: Vec<String>,
-    /// Since when all seeds lead to it.
-    complete_since: Option<Instant>,
+    /// `None` if there is no such cluster.
+    cluster_id: Option<String>,
+    /// Where it answers.
+    addresses: Vec<String>,
 }
 
 impl Replacement {
-    pub(crate) fn note(&self) -> Note {
-        Note::ClusterReplaced {
-            missing: self.missing.clone(),
+    /// Reads all responses of one poll of the cluster with the ID `known`.
+    pub(crate) fn detect<'a, S: 'a>(
+        &mut self,
+        known: Option<&str>,
+        responses: impl IntoIterator<Item = &'a NodeResponse<S>>,
+    ) {
+        let identified = responses.into_iter().filter_map(|node| {
+            let id = node.cluster_id.as_deref()?;
+            Some((id, node.address()))
+        });
+        let (ids, addresses): (BTreeSet<&str>, BTreeSet<String>) = identified.unzip();
+        // A poll without any response shows nothing.
+        let (Some(known), Some(first)) = (known, ids.first()) else {
+            return;
+        };
+        let is_replaced = ids.len() == 1 && *first != known;
+        self.cluster_id = is_replaced.then(|| (*first).to_owned());
+        self.addresses = addresses.into_iter().collect();
+    }
+
+    pub(crate) fn note(&self) -> Option<Note> {
+        Some(Note::ClusterReplaced {
+            cluster_id: self.cluster_id.clone()?,
+            addresses: self.addresses.clone(),
+        })
+    }
+
+    /// Decides what happens with a step before the backend gets it.
+    pub(crate) fn decide(&mut self, step: &Step) -> Decision {
+        if step.action != Action::AcceptCluster {
+            let text = "Another cluster responds at the seeds. Nothing was sent.";
+            return match self.cluster_id {
+                Some(_) => Decision::Refuse(not_sent("cluster-replaced", text)),
+                None => Decision::Send,
+            };
         }
+        let Some(cluster_id) = self.cluster_id.take_if(|id| id == step.revision.as_str()) else {
+            let text = "The cluster of the preview no longer responds in place of the known one.";
+            return Decision::Refuse(not_sent("not-replaced", text));
+        };
+        let exchange = Exchange {
+            received: json!({ "cluster_id": cluster_id, "addresses": self.addresses }),
+            ..Exchange::default()
+        };
+        Decision::Accept(cluster_id, accepted(exchange, None))
     }
 }
 
-impl<M> ClusterState<M> {
-    /// Reads all responses of one poll. Another cluster replaces the polled one only if all seeds
-    /// lead there for some time, and nothing answers for the old one. Then everything about the old
-    /// one is dropped.
-    pub(crate) fn detect_replacement<S>(&mut self, responses: &[NodeResponse<S>], now: Instant) {
-        let reported = responses.iter().filter_map(|node| node.cluster_id.as_ref());
-        let reported: BTreeSet<&String> = reported.collect();
-        let Some(known) = &self.cluster_id else {
-            return;
-        };
-        let mut others = reported.iter().filter(|id| **id != known);
-        let only = others.next().filter(|_| others.next().is_none());
-        let Some(new) = only.filter(|_| !reported.contains(known)) else {
-            // A poll without any response shows nothing.
-            if !reported.is_empty() {
-                self.replacement = None;
-            }
-            return;
-        };
-        let leads_there = |seed: &&url::Url| {
-            let mut nodes = responses.iter();
-            nodes.any(|node| node.url == **seed && node.cluster_id.as_ref() == Some(*new))
-        };
-        let seeds = self.address_book.seeds().iter();
-        let missing = seeds.filter(|seed| !leads_there(seed));
-        let missing: Vec<String> = missing.map(address_of).collect();
-        let before = self.replacement.take();
-        let before = before.filter(|before| before.cluster_id == **new);
-        let complete_since = before.and_then(|before| before.complete_since);
-        let complete_since = missing.is_empty().then(|| complete_since.unwrap_or(now));
-        let cluster_id = (*new).clone();
-        let is_accepted = complete_since
-            .is_some_and(|since| now.saturating_duration_since(since) >= ACCEPTED_AFTER);
-        if is_accepted {
-            tracing::warn!(%cluster_id, "the cluster was replaced by another one");
-            self.cluster_id = Some(cluster_id);
-            self.membership = None;
-            self.leader = None;
-            self.address_book.forget_members();
-            return;
-        }
-        self.replacement = Some(Replacement {
-            cluster_id,
-            missing,
-            complete_since,
-        });
-    }
+pub(crate) enum Decision {
+    /// The step is for the backend.
+    Send,
+    Refuse(Applied),
+    /// The driver must forget the known cluster and continue with the one that has this ID.
+    Accept(String, Applied),
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_domain::{cluster::Kind, observation::Answer};
+    use quorate_domain::{cluster::Revision, observation::Answer};
     use url::Url;
 
     use super::*;
-    use crate::{
-        Connection,
-        common::{address_book::Preference, cluster::Cluster},
-    };
 
-    const SEEDS: [&str; 2] = ["https://a:1", "https://b:1"];
-
-    fn responses(ids: [Option<&str>; 2]) -> Vec<NodeResponse<()>> {
-        let nodes = SEEDS.iter().zip(ids).map(|(seed, id)| {
+    fn detect(replacement: &mut Replacement, ids: [Option<&str>; 2]) {
+        let seeds = ["https://a:1", "https://b:1"].into_iter();
+        let nodes = seeds.zip(ids).map(|(seed, id)| {
             let url = Url::parse(seed).unwrap();
-            let mut response = NodeResponse::new(url, None, Answer::Answered);
+            let mut response = NodeResponse::<()>::new(url, None, Answer::Answered);
             response.cluster_id = id.map(str::to_owned);
             response
         });
-        nodes.collect()
+        replacement.detect(Some("old"), &nodes.collect::<Vec<_>>());
     }
 
     #[test]
-    fn accepts_new_cluster_only_if_all_seeds_lead_there() {
-        let seeds = SEEDS.map(str::to_owned).to_vec();
-        let connection = Connection::new("tested", Kind::Etcd, seeds);
-        let cluster = Cluster::new(&connection, Preference::Confirmed, ()).unwrap();
-        let start = Instant::now();
-        cluster.state().cluster_id = Some("old".to_owned());
-        let table = [
-            (0, [Some("old"), Some("old")], "old", None),
-            (1, [Some("old"), Some("new")], "old", None),
-            (2, [None, Some("new")], "old", Some(1)),
-            (60, [None, Some("new")], "old", Some(1)),
-            (61, [Some("new"), Some("new")], "old", Some(0)),
-            (70, [None, None], "old", Some(0)),
-            (80, [Some("other"), Some("other")], "old", Some(0)),
-            (100, [Some("new"), Some("new")], "old", Some(0)),
-            (129, [Some("new"), Some("new")], "old", Some(0)),
-            (130, [Some("new"), Some("new")], "new", None),
-        ];
-        for (seconds, ids, expected, missing) in table {
-            let mut state = cluster.state();
-            state.detect_replacement(&responses(ids), start + Duration::from_secs(seconds));
-            assert_eq!(state.cluster_id.as_deref(), Some(expected), "{seconds} s");
-            let found = state.replacement.as_ref().map(|it| it.missing.len());
-            assert_eq!(found, missing, "{seconds} s");
+    fn cluster_is_replaced_if_only_one_other_answers() {
+        let mut replacement = Replacement::default();
+        for (ids, expected) in [
+            ([Some("old"), Some("old")], None),
+            ([Some("old"), Some("new")], None),
+            ([None, Some("new")], Some("new")),
+            ([None, None], Some("new")),
+            ([Some("other"), Some("new")], None),
+            ([Some("new"), Some("new")], Some("new")),
+            ([Some("old"), None], None),
+        ] {
+            detect(&mut replacement, ids);
+            assert_eq!(replacement.cluster_id.as_deref(), expected, "{ids:?}");
         }
+    }
+
+    #[test]
+    fn accepts_only_the_cluster_of_the_preview() {
+        let step = |action, revision: &str| Step {
+            action,
+            revision: Revision(revision.to_owned()),
+            leader: None,
+            address: None,
+        };
+        let mut replacement = Replacement::default();
+        detect(&mut replacement, [Some("new"), None]);
+        let mut decide = |action, revision| replacement.decide(&step(action, revision));
+        assert!(matches!(
+            decide(Action::Snapshot, "new"),
+            Decision::Refuse(_)
+        ));
+        assert!(matches!(
+            decide(Action::AcceptCluster, "other"),
+            Decision::Refuse(_)
+        ));
+        assert!(
+            matches!(decide(Action::AcceptCluster, "new"), Decision::Accept(id, _) if id == "new")
+        );
+        assert!(matches!(
+            decide(Action::AcceptCluster, "new"),
+            Decision::Refuse(_)
+        ));
+        assert!(matches!(decide(Action::Snapshot, "7"), Decision::Send));
     }
 }

@@ -161,7 +161,8 @@ fn request(action: &Action) -> Result<Request, (&'static str, &'static str)> {
         | Action::Defragment { .. }
         | Action::CheckIntegrity
         | Action::Compact
-        | Action::Disarm => Err((
+        | Action::Disarm
+        | Action::AcceptCluster => Err((
             "not-supported",
             "This action does not change the membership.",
         )),

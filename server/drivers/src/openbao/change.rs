@@ -49,7 +49,7 @@ impl Openbao {
             Action::Defragment { .. } => {
                 not_sent("not-supported", "OpenBao compacts its store automatically.")
             }
-            Action::Compact | Action::Disarm => {
+            Action::Compact | Action::Disarm | Action::AcceptCluster => {
                 not_sent("not-supported", "OpenBao does not support this.")
             }
             Action::CheckIntegrity => not_sent("not-supported", "OpenBao has no integrity check."),

@@ -459,27 +459,6 @@ async fn cause_openbao_autopilot_removes_silent_member() {
     assert_eq!(watched.poll().await.members.len(), 4);
 }
 
-/// Quorate continues with the new cluster without a restart.
-#[tokio::test]
-async fn cause_openbao_cluster_is_initialized_again() {
-    let Some(mut cluster) = Cluster::start(three_voters()).await else {
-        return;
-    };
-    let token = json!({ "policies": ["quorate"], "id": "the-same-token" });
-    let token_before = cluster.create_token(token.clone()).await;
-    let mut watched = WatchedCluster::new(driver_with_token(&cluster, &token_before));
-    watched.assert_no_findings().await;
-    cluster.rebuild().await;
-    assert_eq!(cluster.create_token(token).await, token_before);
-    let found = watched
-        .until_first_finding(FindingCode::ClusterReplaced, 20)
-        .await;
-    assert!(found.hint.unwrap().contains("wait 30 seconds"));
-    let view = watched.poll().await;
-    assert_eq!(view.findings.len(), 1, "{:?}", view.findings);
-    watched.assert_no_findings().await;
-}
-
 /// Writes an authority and a certificate for 127.0.0.1 into `dir`.
 fn certificate(dir: &Path) -> Certificate {
     let mut root = CertificateParams::new(Vec::<String>::new()).unwrap();

@@ -14,6 +14,7 @@ mod openraft;
 mod openziti;
 pub mod program;
 mod raftadmin;
+mod rebuilt;
 
 /// The finding with this code, optionally about one member.
 fn finding<'a>(view: &'a Value, code: &str, member: Option<&str>) -> Option<&'a Value> {

@@ -125,13 +125,16 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             Severity::Bad,
             text::two_clusters(addresses),
         ),
-        Note::ClusterReplaced { missing } => {
+        Note::ClusterReplaced {
+            cluster_id,
+            addresses,
+        } => {
             // The members of the old cluster are gone, which needs no finding for each.
             found.retain(|finding| !finding.code.affects_verdict());
             cluster_finding(
                 FindingCode::ClusterReplaced,
                 Severity::Bad,
-                text::cluster_replaced(missing),
+                text::cluster_replaced(cluster_id, addresses),
             )
         }
         Note::Alarm { member, alarm } => match alarm_finding(status, member, alarm) {

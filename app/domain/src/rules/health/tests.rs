@@ -555,7 +555,8 @@ fn nodes_that_answer_without_membership_lack_a_leader() {
 #[test]
 fn replaced_cluster_is_one_finding() {
     let note = Note::ClusterReplaced {
-        missing: Vec::new(),
+        cluster_id: "new".to_owned(),
+        addresses: Vec::new(),
     };
     let cluster = TestCluster::voters(3)
         .silent("n1")

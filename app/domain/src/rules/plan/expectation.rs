@@ -41,6 +41,7 @@ pub(super) fn of(view: &ClusterView, action: &Action) -> Expectation {
             None => Expectation::Receipt,
         },
         Action::Disarm => Expectation::NoAlarm,
+        Action::AcceptCluster => Expectation::NotReplaced,
     }
 }
 
@@ -50,10 +51,11 @@ pub(super) fn of(view: &ClusterView, action: &Action) -> Expectation {
 /// The reason why it does not yet, as a sentence ("OpenBao has accepted it and not carried it out
 /// yet, because: …").
 pub fn met(expectation: &Expectation, view: &ClusterView) -> Result<(), String> {
-    if *expectation == Expectation::Receipt {
-        return Ok(());
+    // A new cluster may still lack a leader, or reject the old credential.
+    if !matches!(expectation, Expectation::Receipt | Expectation::NotReplaced) {
+        require_reliable_view(view)?;
     }
-    require_reliable_view(view)?;
+    let is_gone = |code| view.finding(code).map_or(Ok(()), |it| Err(it.text.clone()));
     match expectation {
         Expectation::MemberHasRole {
             member,
@@ -73,13 +75,8 @@ pub fn met(expectation: &Expectation, view: &ClusterView) -> Result<(), String> 
             Some(member) => Err(text::waits_for_answer(&member.name)),
             None => Err(text::waits_for_member(member.as_str())),
         },
-        Expectation::NoAlarm => {
-            let mut findings = view.findings.iter();
-            match findings.find(|finding| finding.code == FindingCode::BackendAlarm) {
-                Some(alarm) => Err(alarm.text.clone()),
-                None => Ok(()),
-            }
-        }
+        Expectation::NoAlarm => is_gone(FindingCode::BackendAlarm),
+        Expectation::NotReplaced => is_gone(FindingCode::ClusterReplaced),
     }
 }
 
@@ -155,9 +152,7 @@ fn delay_reason(view: &ClusterView, member: &MemberView) -> Option<String> {
     if !member.answering {
         return Some(text::not_taking_part(member));
     }
-    view.findings
-        .iter()
-        .find(|finding| finding.code == FindingCode::BackendUnhealthy)
+    view.finding(FindingCode::BackendUnhealthy)
         .map(|finding| finding.text.clone())
 }
 

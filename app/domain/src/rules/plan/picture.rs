@@ -27,7 +27,8 @@ pub(super) fn after(view: &ClusterView, action: &Action) -> Picture {
         | Action::Defragment { .. }
         | Action::CheckIntegrity
         | Action::Compact
-        | Action::Disarm => {}
+        | Action::Disarm
+        | Action::AcceptCluster => {}
     }
     after
 }

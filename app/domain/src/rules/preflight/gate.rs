@@ -24,6 +24,19 @@ impl Checks<'_> {
         true
     }
 
+    /// Sends nothing, so it needs no leader, and a read-only cluster allows it.
+    pub(super) fn accept_cluster(&mut self) {
+        let view = self.view;
+        if view.finding(FindingCode::ClusterReplaced).is_none() {
+            return self.refuse(ReasonCode::NotReplaced, text::not_replaced());
+        }
+        if view.running_change.is_some() {
+            self.refuse(ReasonCode::ChangeRunning, text::change_running());
+        }
+        let text = text::accepting_new_cluster(view.name.as_str());
+        self.warn(ReasonCode::OtherCluster, text);
+    }
+
     fn check_capability(&mut self) {
         let capability = capability::of(&self.view.capabilities, self.action.verb());
         if !capability.is_some_and(|capability| capability.supported) {
@@ -60,11 +73,7 @@ impl Checks<'_> {
             self.refuse(ReasonCode::JointConfiguration, text::change_while_joint());
         }
         self.check_membership_views();
-        if let Some(unhealthy) = view
-            .findings
-            .iter()
-            .find(|finding| finding.code == FindingCode::BackendUnhealthy)
-        {
+        if let Some(unhealthy) = view.finding(FindingCode::BackendUnhealthy) {
             let text = text::backend_reports_unhealthy(view.kind, &unhealthy.text);
             self.warn(ReasonCode::BackendUnhealthy, text);
         }

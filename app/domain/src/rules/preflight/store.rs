@@ -52,8 +52,7 @@ impl Checks<'_> {
     /// The alarm returns with the next write unless there is space.
     pub(super) fn disarm(&mut self) {
         let view = self.view;
-        let mut findings = view.findings.iter();
-        if !findings.any(|finding| finding.code == FindingCode::BackendAlarm) {
+        if view.finding(FindingCode::BackendAlarm).is_none() {
             self.refuse(ReasonCode::NoAlarm, text::no_alarm());
         }
         if let Some(full) = view.members.iter().find(|member| member.store_full) {

@@ -695,3 +695,23 @@ fn raftadmin_needs_id_of_new_member() {
     allowed(&view, &add("", None));
     allowed(&roomy().view(), &add("10.0.0.9:7000", None));
 }
+
+#[test]
+fn only_a_replaced_cluster_is_accepted() {
+    let action = Action::AcceptCluster;
+    refused(&three().view(), &action, ReasonCode::NotReplaced);
+    let note = Note::ClusterReplaced {
+        cluster_id: "new".to_owned(),
+        addresses: Vec::new(),
+    };
+    let cluster = three().silent("n1").silent("n2").silent("n3");
+    let mut view = cluster.note(note).view();
+    view.read_only = true;
+    let codes: Vec<_> = check(&view, &action)
+        .iter()
+        .map(|it| (it.code, it.level))
+        .collect();
+    assert_eq!(codes, [(ReasonCode::OtherCluster, Level::Warn)]);
+    // So a preview for one cluster does not accept another.
+    assert_eq!(view.revision.unwrap().as_str(), "new");
+}

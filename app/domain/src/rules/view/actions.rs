@@ -31,10 +31,14 @@ pub(super) fn add_actions(view: &mut ClusterView) {
         let compact = verdict_of(view, &Action::Compact);
         view.actions.push(compact);
     }
-    let mut findings = view.findings.iter();
-    if findings.any(|finding| finding.code == FindingCode::BackendAlarm) {
-        let disarm = verdict_of(view, &Action::Disarm);
-        view.actions.push(disarm);
+    for (code, action) in [
+        (FindingCode::BackendAlarm, Action::Disarm),
+        (FindingCode::ClusterReplaced, Action::AcceptCluster),
+    ] {
+        if view.finding(code).is_some() {
+            let verdict = verdict_of(view, &action);
+            view.actions.push(verdict);
+        }
     }
     for (member, actions) in view.members.iter_mut().zip(rows) {
         member.actions = actions;

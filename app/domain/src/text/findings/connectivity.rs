@@ -2,7 +2,7 @@
 
 use super::say;
 use crate::text::{duration, listed};
-use crate::types::{Kind, Statement, Timestamp};
+use crate::types::{Action, Kind, NextStep, Statement, Timestamp};
 
 #[must_use]
 pub fn invalid_response(address: &str, why: &str) -> Statement {
@@ -86,21 +86,24 @@ pub fn two_clusters(addresses: &[String]) -> Statement {
     )
 }
 
-/// `missing`: seeds that do not lead to the new cluster.
+/// `addresses`: where the new cluster responds.
 #[must_use]
-pub fn cluster_replaced(missing: &[String]) -> Statement {
-    let text =
-        "A different cluster responds at these addresses. It may have been initialized again.";
-    let step = match missing {
-        [] => {
-            "If this was planned, wait 30 seconds until Quorate accepts the new cluster. Otherwise, correct the seeds. Until then, Quorate sends no changes.".to_owned()
-        }
-        missing => format!(
-            "If this was planned, start {} as part of the new cluster, or remove it from the seeds. Until then, Quorate sends no changes.",
-            listed(missing)
+pub fn cluster_replaced(cluster_id: &str, addresses: &[String]) -> Statement {
+    Statement {
+        text: format!(
+            "A different cluster responds, and no member of the known one does. It may have been restored or initialized again. Its ID is {cluster_id}, and it responds at {}.",
+            listed(addresses)
         ),
-    };
-    say(text, &step)
+        next_steps: vec![
+            NextStep::change(
+                "If this was planned, accept the new cluster. Until then, Quorate sends no changes and takes no snapshots.",
+                Action::AcceptCluster,
+            ),
+            NextStep::manual(
+                "Otherwise, start the members of the known cluster, or correct the seeds.",
+            ),
+        ],
+    }
 }
 
 #[must_use]

@@ -208,7 +208,8 @@ impl MultiGroup {
         for (host, url) in displaced {
             if !self.answers_elsewhere(&url, &host) {
                 let why = HttpError::Shape("another host now responds at this address".to_owned());
-                self.write().miss(&host, &address_of(&url), at, why.answer());
+                self.write()
+                    .miss(&host, &address_of(&url), at, why.answer());
             }
         }
     }

@@ -93,12 +93,14 @@ pub(super) fn plan_call(
         }
         Action::Transfer { member: None } => Ok(alone(Method::LeadershipTransfer)),
         Action::Snapshot => Ok(alone(Method::Snapshot)),
-        Action::Defragment { .. } | Action::CheckIntegrity | Action::Compact | Action::Disarm => {
-            Err(not_sent(
-                "not-supported",
-                "raftadmin does not support this.",
-            ))
-        }
+        Action::Defragment { .. }
+        | Action::CheckIntegrity
+        | Action::Compact
+        | Action::Disarm
+        | Action::AcceptCluster => Err(not_sent(
+            "not-supported",
+            "raftadmin does not support this.",
+        )),
     }
 }
 
