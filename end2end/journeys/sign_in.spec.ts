@@ -5,7 +5,7 @@ import { liveStatus, signOut } from "../pages/frame.ts";
 
 test.describe("signing in", () => {
   for (const scripts of [true, false]) {
-    test(`a one-time link works once with scripts ${scripts ? "on" : "off"}`, async ({ browser, browserErrors, demo }) => {
+    test(`E7: a one-time link asks for a password and works once with scripts ${scripts ? "on" : "off"}`, async ({ browser, browserErrors, demo }) => {
       const link = run("user", "link", "admin", "--data", demo.data).at(-1)!;
       const context = await browser.newContext({ javaScriptEnabled: scripts });
       browserErrors.listen(context);

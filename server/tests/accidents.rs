@@ -18,6 +18,8 @@ mod etcd;
 mod etcd_cluster;
 #[path = "accidents/etcd_repair.rs"]
 mod etcd_repair;
+#[path = "accidents/first_seconds.rs"]
+mod first_seconds;
 #[path = "../drivers/tests/built/go_program.rs"]
 mod go_program;
 #[allow(dead_code)]

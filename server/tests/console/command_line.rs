@@ -118,7 +118,7 @@ fn root_leaves_new_files_to_the_owner_of_the_data_directory() {
 }
 
 #[test]
-fn user_add_with_single_sign_on_says_how_to_grant_access() {
+fn e6_user_add_with_single_sign_on_says_how_to_grant_access() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("quorate.toml");
     let secret = folder.path().join("secret");

@@ -62,10 +62,13 @@ async fn metrics_with_token_include_visible_clusters() {
 
 /// A description without a sample would look like a broken metric.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_described_metric_has_a_sample() {
+async fn e3_every_described_metric_has_a_sample() {
     let console = Running::start().await;
     let text = console.get("/metrics").send().await.unwrap().text().await;
     let text = text.unwrap();
+    for name in ["quorate_cluster_verdict{", "quorate_cluster_findings{"] {
+        assert!(text.contains(name), "{name}: {text}");
+    }
     let described = text.lines().filter_map(|line| line.strip_prefix("# TYPE "));
     for name in described.filter_map(|line| line.split(' ').next()) {
         let is_sample = |line: &str| line.starts_with(name);

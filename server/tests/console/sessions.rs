@@ -164,7 +164,7 @@ async fn session_ends_after_idle_timeout() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn watching_keeps_session_alive() {
+async fn e7_watching_keeps_session_alive() {
     let console = Running::with(|settings| settings.session_idle = Duration::from_secs(4)).await;
     let cookie = console.session(AccessRole::Viewer).await;
     let stream = console.get("/events?page=rail").header("cookie", &cookie);

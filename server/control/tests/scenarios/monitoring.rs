@@ -58,7 +58,7 @@ async fn reports_leader_loss_and_following_election() {
 
 /// Members that answer only the second poll must not appear in the history as lost.
 #[tokio::test]
-async fn incomplete_first_poll_leaves_no_history() {
+async fn e2_incomplete_first_poll_leaves_no_history() {
     let cluster = Cluster::healthy(3, 0);
     cluster.hide("n2");
     cluster.hide("n3");

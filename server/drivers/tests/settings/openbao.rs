@@ -103,7 +103,7 @@ async fn setting_openbao_node_id_header() {
 
 /// Only the status of a standby itself proves anything: its leader answers all other requests.
 #[tokio::test]
-async fn setting_openbao_disable_standby_reads() {
+async fn b1_setting_openbao_disable_standby_reads() {
     let Some(mut cluster) = Cluster::start(with_options("disable_standby_reads = true\n")).await
     else {
         return;
@@ -175,7 +175,7 @@ async fn cause_openbao_moved_member_that_forwards_requests() {
 }
 
 #[tokio::test]
-async fn cause_openbao_token_is_used_up() {
+async fn b2_cause_openbao_token_is_used_up() {
     let Some(cluster) = Cluster::start(three_voters()).await else {
         return;
     };
@@ -418,7 +418,7 @@ async fn setting_openbao_namespaces() {
 
 /// Autopilot removes a member by itself. It is announced, and afterwards it is known who did it.
 #[tokio::test]
-async fn cause_openbao_autopilot_removes_silent_member() {
+async fn d3_cause_openbao_autopilot_removes_silent_member() {
     let Some(mut cluster) = Cluster::start(Shape::default()).await else {
         return;
     };

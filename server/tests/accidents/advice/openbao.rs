@@ -239,3 +239,22 @@ async fn b2_token_with_limited_uses_is_refused_and_replaced() {
         })
         .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn b3_check_finds_all_members_from_the_leader() {
+    let shape = Shape {
+        learners: 0,
+        ..Shape::default()
+    };
+    let Some(cluster) = Cluster::start(shape).await else {
+        return;
+    };
+    let leader = cluster.node(&cluster.leader().await.unwrap());
+    let clusters = configured(&cluster).replace(&cluster.nodes[0].api, &leader.api);
+    let program = Program::start(&clusters, &[("token", &cluster.operator)]).await;
+    let is_whole = |view: &Value| view["quorum"]["tolerates"] == 1;
+    program.wait_for_view("bao", "all members", is_whole).await;
+    let (code, lines) = program.check().await;
+    assert_eq!(code, 0, "{lines}");
+    assert_eq!(lines.matches("member-reached").count(), 3, "{lines}");
+}

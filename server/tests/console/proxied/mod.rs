@@ -119,6 +119,21 @@ async fn unsigned_identity_is_labelled_unsigned() {
     assert!(entries[0].text.contains("unsigned"), "{}", entries[0].text);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn e5_user_without_role_is_told_whom_to_ask() {
+    let console = by_headers(TRUST_LOCALHOST).await;
+    let page = console.get("/").by_proxy("nina", "sales,support");
+    let html = page.send().await.unwrap().text().await.unwrap();
+    for shown in [
+        "You have no role.",
+        "Ask an administrator",
+        "Your groups: sales, support.",
+    ] {
+        assert!(html.contains(shown), "{shown}");
+    }
+    assert!(!html.contains("[[clusters]]"));
+}
+
 /// Caddy GHSA-7r4p-vjf4-gxv4: a header that the proxy does not set may come from the client. Without a group
 /// header the user has no groups, and none are cached from an earlier request (Grafana's `sync_ttl`).
 #[tokio::test(flavor = "multi_thread")]

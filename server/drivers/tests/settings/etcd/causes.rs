@@ -32,7 +32,7 @@ async fn cause_dead_etcd_member() {
 }
 
 #[tokio::test]
-async fn cause_unstable_etcd_leadership() {
+async fn d2_cause_unstable_etcd_leadership() {
     let Some(cluster) = etcd_cluster::start(Shape::default()).await else {
         return;
     };
@@ -193,7 +193,7 @@ async fn cause_http_seed_of_etcd_with_tls() {
 }
 
 #[tokio::test]
-async fn cause_expired_etcd_certificate() {
+async fn d1_cause_expired_etcd_certificate() {
     let mut signed = Signed::new();
     signed.renew(Some(Duration::from_secs(2 * 24 * 3_600 + 600)));
     let Some(cluster) = etcd_cluster::start(signed.shape(false)).await else {

@@ -73,12 +73,12 @@ async fn assert_full_store_is_repaired(version: Version) {
 }
 
 #[tokio::test]
-async fn cause_full_etcd_store() {
+async fn d4_cause_full_etcd_store() {
     assert_full_store_is_repaired(Version::Old).await;
 }
 
 #[tokio::test]
-async fn cause_full_store_of_newer_etcd() {
+async fn d4_cause_full_store_of_newer_etcd() {
     if is_slow_round() {
         assert_full_store_is_repaired(Version::Middle).await;
         assert_full_store_is_repaired(Version::New).await;
