@@ -13,6 +13,8 @@ mod claim_checker;
 mod console;
 #[path = "truth/disks.rs"]
 mod disks;
+#[path = "truth/dragonboat.rs"]
+mod dragonboat;
 #[path = "truth/etcd.rs"]
 mod etcd;
 #[path = "../drivers/tests/etcd_cluster/mod.rs"]
@@ -32,6 +34,11 @@ mod openbao;
 mod openbao_cluster;
 #[path = "truth/openraft.rs"]
 mod openraft;
+#[path = "truth/raftadmin.rs"]
+mod raftadmin;
+#[allow(dead_code)]
+#[path = "../drivers/tests/raftadmin/nodes.rs"]
+mod raftadmin_nodes;
 #[path = "truth/round.rs"]
 mod round;
 #[path = "truth/subject.rs"]
@@ -39,6 +46,8 @@ mod subject;
 mod support;
 
 use tokio::sync::Semaphore;
+
+const LIBRARY_SETTINGS: [&str; 2] = ["defaults", "load-balancer"];
 
 /// A small machine can run two clusters at a time.
 static SLOTS: Semaphore = Semaphore::const_new(2);
@@ -64,13 +73,29 @@ async fn truth_of_etcd() {
 #[tokio::test(flavor = "multi_thread")]
 async fn truth_of_hashicorp_raft() {
     let _slot = SLOTS.acquire().await.unwrap();
-    let setting = round::setting(&["defaults"]);
+    let setting = round::setting(&LIBRARY_SETTINGS);
     round::run(hashicorp_raft::start().await, setting).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn truth_of_openraft() {
     let _slot = SLOTS.acquire().await.unwrap();
-    let setting = round::setting(&["defaults"]);
+    let setting = round::setting(&LIBRARY_SETTINGS);
     round::run(openraft::start().await, setting).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn truth_of_raftadmin() {
+    if round::is_slow() {
+        let _slot = SLOTS.acquire().await.unwrap();
+        round::run(raftadmin::start().await, round::setting(&LIBRARY_SETTINGS)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn truth_of_dragonboat() {
+    if round::is_slow() {
+        let _slot = SLOTS.acquire().await.unwrap();
+        round::run(dragonboat::start(), round::setting(&LIBRARY_SETTINGS)).await;
+    }
 }

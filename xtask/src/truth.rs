@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::{etcd, golang, openbao, step, toolchain, workspace::Workspace};
 
 /// Each backend with the settings that its rounds know.
-const BACKENDS: [(&str, &[&str]); 4] = [
+const BACKENDS: [(&str, &[&str]); 6] = [
     (
         "openbao",
         &[
@@ -18,14 +18,27 @@ const BACKENDS: [(&str, &[&str]); 4] = [
             "audit",
             "tls",
             "load-balancer",
+            "namespaces",
+            "shared-address",
         ],
     ),
     (
         "etcd",
-        &["defaults", "authentication", "tls", "load-balancer"],
+        &[
+            "defaults",
+            "authentication",
+            "tls",
+            "load-balancer",
+            "without-names",
+            "all-interfaces",
+            "mixed-versions",
+            "shared-address",
+        ],
     ),
-    ("hashicorp-raft", &["defaults"]),
-    ("openraft", &["defaults"]),
+    ("hashicorp-raft", &["defaults", "load-balancer"]),
+    ("openraft", &["defaults", "load-balancer"]),
+    ("raftadmin", &["defaults", "load-balancer"]),
+    ("dragonboat", &["defaults", "load-balancer"]),
 ];
 
 struct Options<'a> {
@@ -201,9 +214,9 @@ mod tests {
     #[test]
     fn tests_all_settings_unless_some_are_named() {
         let rounds = |words: &[&str]| options(words).map(|options| options.rounds.len()).ok();
-        assert_eq!(rounds(&[]), Some(11));
-        assert_eq!(rounds(&["--backend", "etcd"]), Some(4));
-        assert_eq!(rounds(&["--setting", "defaults"]), Some(4));
+        assert_eq!(rounds(&[]), Some(23));
+        assert_eq!(rounds(&["--backend", "etcd"]), Some(8));
+        assert_eq!(rounds(&["--setting", "defaults"]), Some(6));
         assert_eq!(rounds(&["--backend", "etcd", "--setting", "audit"]), None);
         assert_eq!(rounds(&["--setting", "none"]), None);
     }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -127,11 +128,16 @@ func (h *host) raftState(ctx context.Context, shard uint64) (*raftState, error) 
 	return t, nil
 }
 
-// write proposes `n` entries to a group.
+// write proposes `n` entries to a group. With `size`, they have this many random bytes, at most 1 MiB.
 func (h *host) write(ctx context.Context, q query) (any, error) {
 	session := h.nodeHost.GetNoOPSession(q.number("shard"))
+	entry := []byte("an entry")
+	if size := q.number("size"); size > 0 {
+		entry = make([]byte, min(size, 1<<20))
+		_, _ = rand.Read(entry)
+	}
 	for n := uint64(0); n < max(q.number("n"), 1); n++ {
-		if _, err := h.nodeHost.SyncPropose(ctx, session, []byte("an entry")); err != nil {
+		if _, err := h.nodeHost.SyncPropose(ctx, session, entry); err != nil {
 			return nil, err
 		}
 	}

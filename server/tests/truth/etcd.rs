@@ -1,4 +1,4 @@
-//! etcd with its default settings, with authentication, with TLS for clients, or behind a load balancer.
+//! etcd with the settings of docs/settings.md.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,12 +10,21 @@ use crate::{
     certificates::{Certificates, SOON},
     console,
     disks::Disks,
-    etcd_cluster::{self, Cluster, Cut, Shape, hex},
+    etcd_cluster::{self, Cluster, Cut, Shape, Version, hex},
     load_balancer::LoadBalancer,
-    subject::{Effect, Fault, Subject, Times, tail},
+    subject::{Effect, Fault, Subject, tail},
 };
 
-pub const SETTINGS: [&str; 4] = ["defaults", "authentication", "tls", "load-balancer"];
+pub const SETTINGS: [&str; 8] = [
+    "defaults",
+    "authentication",
+    "tls",
+    "load-balancer",
+    "without-names",
+    "all-interfaces",
+    "mixed-versions",
+    "shared-address",
+];
 
 const PASSWORD: &str = "a password of root";
 
@@ -24,7 +33,7 @@ pub struct Etcd {
     disks: Disks,
     certificates: Option<Certificates>,
     has_authentication: bool,
-    /// The only seed, if there is one.
+    /// The address that all members announce, if they do.
     balancer: Option<LoadBalancer>,
 }
 
@@ -37,6 +46,12 @@ pub async fn start(setting: &str) -> Option<Etcd> {
         disks: Some(disks.path().to_owned()),
         ..Shape::default()
     };
+    shape.by_default = matches!(setting, "without-names" | "all-interfaces");
+    if setting == "all-interfaces" {
+        // Quorate finds the members at the hosts of their peer URLs, so no proxy can be there.
+        shape.has_peer_proxies = false;
+        shape.options = vec!["--advertise-client-urls=http://0.0.0.0:2379".to_owned()];
+    }
     if let Some(certificates) = &certificates {
         let file = |ending| format!("{}/{{name}}.{ending}", certificates.path().display());
         shape.scheme = "https";
@@ -50,11 +65,15 @@ pub async fn start(setting: &str) -> Option<Etcd> {
     if has_authentication {
         cluster.enable_authentication(PASSWORD, "unused").await;
     }
+    if setting == "mixed-versions" {
+        cluster.upgrade("n3", Version::Middle).await;
+    }
     let members = cluster.nodes.iter().map(|node| node.client.clone());
-    let balancer = match setting {
-        "load-balancer" => Some(LoadBalancer::start(members).await),
-        _ => None,
-    };
+    let balancer = LoadBalancer::start(members).await;
+    let balancer = (setting == "shared-address").then_some(balancer);
+    if let Some(balancer) = &balancer {
+        cluster.advertise(&balancer.address).await;
+    }
     Some(Etcd {
         balancer,
         cluster,
@@ -79,19 +98,20 @@ impl Etcd {
 impl Subject for Etcd {
     const NAME: &'static str = "etcd";
     const KIND: Kind = Kind::Etcd;
-    /// A follower notices a lost leader after up to two election timeouts of 1 s. A partitioned leader is
-    /// detected by the election of the next one, which may need a second attempt.
-    const TIMES: Times = Times {
-        detection: Duration::from_secs(8),
-        recovery: Duration::from_secs(15),
-    };
 
-    fn driver(&self) -> Arc<dyn Driver> {
-        let members = self.cluster.nodes.iter().map(|node| node.client.clone());
-        let seeds = match &self.balancer {
+    fn seeds(&self) -> Vec<String> {
+        match &self.balancer {
             Some(balancer) => vec![balancer.address.clone()],
-            None => members.collect(),
-        };
+            None => self
+                .cluster
+                .nodes
+                .iter()
+                .map(|it| it.client.clone())
+                .collect(),
+        }
+    }
+
+    fn driver(&self, seeds: Vec<String>) -> Arc<dyn Driver> {
         let authority = self.certificates.as_ref().map(Certificates::authority);
         let login = self.has_authentication.then(|| Login {
             username: "root".to_owned(),
@@ -106,7 +126,9 @@ impl Subject for Etcd {
     }
 
     fn effect(&self, fault: Fault, _is_leader: bool) -> Option<Effect> {
+        let can_partition = self.cluster.shape.has_peer_proxies;
         match fault {
+            Fault::CutOff | Fault::CannotSend | Fault::CannotReceive if !can_partition => None,
             Fault::Kill
             | Fault::Freeze
             | Fault::CutOff

@@ -1,6 +1,6 @@
 //! A hashicorp/raft program with the embedded agent.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::Driver;
@@ -11,8 +11,10 @@ use crate::{
     console::{self, Console, act},
     disks::Disks,
     hashicorp_raft_nodes::{Nodes, TOKEN},
-    subject::{Effect, Fault, Subject, Times, write_to_any},
+    subject::{Effect, Fault, Subject, write_to_any},
 };
+
+pub const VOTERS: [&str; 3] = ["a", "b", "c"];
 
 pub struct HashicorpRaft {
     nodes: Nodes,
@@ -24,7 +26,7 @@ pub struct HashicorpRaft {
 /// Voters a, b and c, joined through Quorate.
 pub async fn start() -> HashicorpRaft {
     // The library's defaults.
-    let disks = Disks::mount(&["a", "b", "c"]);
+    let disks = Disks::mount(&VOTERS);
     let mut nodes = Nodes::with_disks("1s", Some(disks.path().to_owned()));
     let driver = console::driver(Kind::Agent, nodes.origins(), TOKEN);
     let console = Console::start(Kind::Agent, driver).await;
@@ -53,52 +55,75 @@ impl HashicorpRaft {
         self.nodes.restart(member, self.ports[member]);
     }
 
-    /// Each node drops only the requests that it sends; responses pass.
     async fn cut(&self, member: &str, cut: Option<Fault>) {
-        for id in self.nodes.running.keys() {
-            let is_cut = |other: &&String| match cut {
-                _ if *other == id => false,
-                Some(Fault::CutOff) => *other == member || id == member,
-                Some(Fault::CannotSend) => id == member,
-                Some(Fault::CannotReceive) => *other == member,
-                _ => false,
-            };
-            let apart: Vec<&String> = self.nodes.running.keys().filter(is_cut).collect();
-            self.nodes.fault(id, json!({ "cut": apart })).await;
+        for id in VOTERS {
+            self.nodes.fault(id, cuts(id, member, cut)).await;
         }
     }
+}
+
+/// The switches of node `id` while `member` has this fault. Each node drops only the requests that it sends;
+/// responses pass.
+pub fn cuts(id: &str, member: &str, fault: Option<Fault>) -> Value {
+    let is_cut = |other: &&str| match fault {
+        _ if *other == id => false,
+        Some(Fault::CutOff) => *other == member || id == member,
+        Some(Fault::CannotSend) => id == member,
+        Some(Fault::CannotReceive) => *other == member,
+        _ => false,
+    };
+    json!({ "cut": VOTERS.into_iter().filter(is_cut).collect::<Vec<_>>() })
+}
+
+/// The effect of a fault on any program with this library.
+pub fn effect(disks: &Disks, fault: Fault, is_leader: bool) -> Option<Effect> {
+    match fault {
+        Fault::Kill | Fault::Freeze | Fault::CutOff | Fault::Move => Some(Effect::Absent),
+        // It responds to the others' requests, as a follower.
+        Fault::CannotSend => Some(Effect::Returns),
+        // The others respond to the leader's requests.
+        Fault::CannotReceive if is_leader => Some(Effect::Returns),
+        Fault::CannotReceive => Some(Effect::Absent),
+        // The leader sends it the log again.
+        Fault::LoseDisk => Some(Effect::Uncertain),
+        Fault::Restart => Some(Effect::Returns),
+        Fault::FullDisk | Fault::SlowDisk => disks.effect(fault),
+        Fault::FullAuditDisk | Fault::CertificateEnds => None,
+    }
+}
+
+/// The last index in the status of a node.
+pub fn last_index(status: &Value) -> Option<u64> {
+    status["stats"]["last_log_index"].as_str()?.parse().ok()
+}
+
+/// The voters in the status of a node.
+pub fn voters(status: &Value) -> Vec<String> {
+    let servers = status["servers"].as_array().into_iter().flatten();
+    let voters = servers.filter(|server| server["Suffrage"] == 0);
+    voters
+        .filter_map(|server| Some(server["ID"].as_str()?.to_owned()))
+        .collect()
 }
 
 impl Subject for HashicorpRaft {
     const NAME: &'static str = "hashicorp-raft";
     const KIND: Kind = Kind::Agent;
-    const TIMES: Times = Times {
-        detection: Duration::from_secs(8),
-        recovery: Duration::from_secs(15),
-    };
 
-    fn driver(&self) -> Arc<dyn Driver> {
-        console::driver(Kind::Agent, self.nodes.origins(), TOKEN)
+    fn seeds(&self) -> Vec<String> {
+        self.nodes.origins()
+    }
+
+    fn driver(&self, seeds: Vec<String>) -> Arc<dyn Driver> {
+        console::driver(Kind::Agent, seeds, TOKEN)
     }
 
     fn voters(&self) -> Vec<String> {
-        ["a", "b", "c"].map(str::to_owned).to_vec()
+        VOTERS.map(str::to_owned).to_vec()
     }
 
     fn effect(&self, fault: Fault, is_leader: bool) -> Option<Effect> {
-        match fault {
-            Fault::Kill | Fault::Freeze | Fault::CutOff | Fault::Move => Some(Effect::Absent),
-            // It responds to the others' requests, as a follower.
-            Fault::CannotSend => Some(Effect::Returns),
-            // The others respond to the leader's requests.
-            Fault::CannotReceive if is_leader => Some(Effect::Returns),
-            Fault::CannotReceive => Some(Effect::Absent),
-            // The leader sends it the log again.
-            Fault::LoseDisk => Some(Effect::Uncertain),
-            Fault::Restart => Some(Effect::Returns),
-            Fault::FullDisk | Fault::SlowDisk => self.disks.effect(fault),
-            Fault::FullAuditDisk | Fault::CertificateEnds => None,
-        }
+        effect(&self.disks, fault, is_leader)
     }
 
     async fn inject(&mut self, member: &str, fault: Fault) {
@@ -150,8 +175,7 @@ impl Subject for HashicorpRaft {
     }
 
     async fn last_index(&self, member: &str) -> Option<u64> {
-        let raft = self.nodes.raft_status(member).await;
-        raft["stats"]["last_log_index"].as_str()?.parse().ok()
+        last_index(&self.nodes.raft_status(member).await)
     }
 
     /// The nodes write to the test's own output.
@@ -160,11 +184,6 @@ impl Subject for HashicorpRaft {
     }
 
     async fn configured(&self, working: &str) -> Vec<String> {
-        let raft: Value = self.nodes.raft_status(working).await;
-        let servers = raft["servers"].as_array().cloned().unwrap_or_default();
-        let voters = servers.iter().filter(|server| server["Suffrage"] == 0);
-        voters
-            .filter_map(|server| Some(server["ID"].as_str()?.to_owned()))
-            .collect()
+        voters(&self.nodes.raft_status(working).await)
     }
 }

@@ -1,5 +1,4 @@
-//! OpenBao with its default settings, with standbys that refuse reads, with an audit log, with TLS, or
-//! behind a load balancer.
+//! OpenBao with the settings of docs/settings.md.
 
 use std::{os::unix::fs::symlink, sync::Arc, time::Duration};
 
@@ -16,12 +15,14 @@ use crate::{
     subject::{Effect, Fault, Subject, Times, tail},
 };
 
-pub const SETTINGS: [&str; 5] = [
+pub const SETTINGS: [&str; 7] = [
     "defaults",
     "disable-standby-reads",
     "audit",
     "tls",
     "load-balancer",
+    "namespaces",
+    "shared-address",
 ];
 
 /// All members need the same path, or none of them can follow the leader. It is relative to the data.
@@ -33,7 +34,9 @@ pub struct Openbao {
     disks: Disks,
     has_audit_log: bool,
     certificates: Option<Certificates>,
-    /// The only seed, if there is one.
+    /// The path of the namespace that the test writes to; empty for the root.
+    namespace: &'static str,
+    /// The address that all members announce, if they do.
     balancer: Option<LoadBalancer>,
 }
 
@@ -64,23 +67,36 @@ pub async fn start(setting: &str) -> Option<Openbao> {
         disks: Some(disks.path().to_owned()),
         ..Shape::default()
     };
-    let cluster = Cluster::start_partitionable(shape).await?;
-    let leader = cluster.leader().await.unwrap();
-    let body = json!({ "type": "kv" });
-    let (status, text) = cluster.put(&leader, "sys/mounts/truth", body).await;
-    assert_eq!(status, 204, "{text}");
-    let members = cluster.nodes.iter().map(|node| node.api.clone());
-    let balancer = match setting {
-        "load-balancer" => Some(LoadBalancer::start(members).await),
-        _ => None,
-    };
+    let mut cluster = Cluster::start_partitionable(shape).await?;
+    let namespace = if setting == "namespaces" { "team/" } else { "" };
+    mount_store(&cluster, namespace).await;
+    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
+    let balancer = (setting == "shared-address").then_some(balancer);
+    if let Some(balancer) = &balancer {
+        cluster.advertise(&balancer.address).await;
+    }
     Some(Openbao {
         cluster,
         disks,
         has_audit_log,
         certificates,
+        namespace,
         balancer,
     })
+}
+
+/// Creates the namespace, and the store that the test writes to.
+async fn mount_store(cluster: &Cluster, namespace: &str) {
+    let leader = cluster.leader().await.unwrap();
+    if let Some(name) = namespace.strip_suffix('/') {
+        let (status, text) = cluster
+            .put(&leader, &format!("sys/namespaces/{name}"), json!({}))
+            .await;
+        assert_eq!(status, 200, "{text}");
+    }
+    let path = format!("{namespace}sys/mounts/truth");
+    let (status, text) = cluster.put(&leader, &path, json!({ "type": "kv" })).await;
+    assert_eq!(status, 204, "{text}");
 }
 
 /// The path of the audit log leads each member to its own disk.
@@ -94,18 +110,23 @@ fn link_audit_disks(disks: &Disks) {
 impl Subject for Openbao {
     const NAME: &'static str = "openbao";
     const KIND: Kind = Kind::Openbao;
-    /// A follower notices a lost leader after up to three heartbeat timeouts of 5 s.
-    const TIMES: Times = Times {
-        detection: Duration::from_secs(17),
-        recovery: Duration::from_secs(30),
-    };
 
-    fn driver(&self) -> Arc<dyn Driver> {
-        let members = self.cluster.nodes.iter().map(|node| node.api.clone());
-        let seeds = match &self.balancer {
+    /// A follower notices a lost leader after up to three heartbeat timeouts of 5 s.
+    fn times(&self) -> Times {
+        Times {
+            detection: Duration::from_secs(17),
+            recovery: Duration::from_secs(30),
+        }
+    }
+
+    fn seeds(&self) -> Vec<String> {
+        match &self.balancer {
             Some(balancer) => vec![balancer.address.clone()],
-            None => members.collect(),
-        };
+            None => self.cluster.nodes.iter().map(|it| it.api.clone()).collect(),
+        }
+    }
+
+    fn driver(&self, seeds: Vec<String>) -> Arc<dyn Driver> {
         let authority = self.certificates.as_ref().map(Certificates::authority);
         let connection = Connection {
             token: Some(Secret::new(&self.cluster.operator)),
@@ -217,7 +238,8 @@ impl Subject for Openbao {
             return false;
         };
         let body = json!({ "value": "x".repeat(size) });
-        self.cluster.put(&leader, "truth/value", body).await.0 == 204
+        let path = format!("{}truth/value", self.namespace);
+        self.cluster.put(&leader, &path, body).await.0 == 204
     }
 
     async fn last_index(&self, member: &str) -> Option<u64> {

@@ -5,7 +5,6 @@ use std::{
     fs,
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
 };
 
 use quorate_domain::cluster::Kind;
@@ -17,7 +16,7 @@ use crate::{
     console::{self, until},
     disks::Disks,
     etcd_cluster::Process,
-    subject::{Effect, Fault, Subject, Times, tail, write_to_any},
+    subject::{Effect, Fault, Subject, tail, write_to_any},
     support,
 };
 
@@ -146,10 +145,6 @@ impl Openraft {
 impl Subject for Openraft {
     const NAME: &'static str = "openraft";
     const KIND: Kind = Kind::Agent;
-    const TIMES: Times = Times {
-        detection: Duration::from_secs(8),
-        recovery: Duration::from_secs(15),
-    };
 
     fn effect(&self, fault: Fault, is_leader: bool) -> Option<Effect> {
         match fault {
@@ -168,12 +163,15 @@ impl Subject for Openraft {
         }
     }
 
-    fn driver(&self) -> Arc<dyn Driver> {
-        let seeds = self
-            .nodes
-            .values()
-            .map(|node| format!("http://{}", node.address));
-        console::driver(Kind::Agent, seeds.collect(), TOKEN)
+    fn seeds(&self) -> Vec<String> {
+        let nodes = self.nodes.values();
+        nodes
+            .map(|node| format!("http://{}", node.address))
+            .collect()
+    }
+
+    fn driver(&self, seeds: Vec<String>) -> Arc<dyn Driver> {
+        console::driver(Kind::Agent, seeds, TOKEN)
     }
 
     fn voters(&self) -> Vec<String> {
@@ -254,9 +252,7 @@ impl Subject for Openraft {
     }
 
     async fn write(&mut self, size: usize) -> bool {
-        let origins = self.nodes.values();
-        let origins = origins.map(|node| format!("http://{}", node.address));
-        write_to_any(&self.http, origins.collect(), size).await
+        write_to_any(&self.http, self.seeds(), size).await
     }
 
     async fn last_index(&self, member: &str) -> Option<u64> {

@@ -12,6 +12,8 @@ use serde_json::{Value, json};
 use crate::{
     claim_checker::ClaimChecker,
     console::{Console, act, until},
+    etcd_cluster::is_slow_round,
+    load_balancer::LoadBalancer,
     subject::{Effect, Fault, Subject},
 };
 
@@ -38,8 +40,13 @@ pub async fn run<S: Subject>(mut subject: S, setting: &str) {
         "truth of {}, {setting}: {minutes} min, seed {seed}",
         S::NAME
     );
-    let console = Console::start(S::KIND, subject.driver()).await;
-    let checker = ClaimChecker::new(&subject.voters(), S::TIMES);
+    let balancer = LoadBalancer::start(subject.seeds()).await;
+    let seeds = match setting {
+        "load-balancer" => vec![balancer.address.clone()],
+        _ => subject.seeds(),
+    };
+    let console = Console::start(S::KIND, subject.driver(seeds)).await;
+    let checker = ClaimChecker::new(&subject.voters(), subject.times());
     wait_until_healthy(&subject, &console, Duration::from_secs(60)).await;
     let end = Instant::now() + Duration::from_secs(minutes * 60);
     let mut random = StdRng::seed_from_u64(seed);
@@ -51,7 +58,7 @@ pub async fn run<S: Subject>(mut subject: S, setting: &str) {
                 break;
             }
             if is_long && number % 3 == 0 {
-                tokio::time::sleep(S::TIMES.recovery + STABLE_PHASE).await;
+                tokio::time::sleep(subject.times().recovery + STABLE_PHASE).await;
             }
         }
     };
@@ -118,7 +125,7 @@ async fn one_fault<S: Subject>(
             true => "the leader, by any fault",
             false => fault.name(),
         };
-        let detect = detection(console, checker, what, since, S::TIMES.detection, 0);
+        let detect = detection(console, checker, what, since, subject.times().detection, 0);
         let pause = Duration::from_millis(random.random_range(0..3_000));
         let tries = async {
             tokio::time::sleep(pause).await;
@@ -142,7 +149,7 @@ async fn one_fault<S: Subject>(
     subject.recover(&member, fault).await;
     checker.set(&member, None);
     if !checker.has_allowed_a_fatal_change() {
-        wait_until_healthy(subject, console, S::TIMES.recovery * 3).await;
+        wait_until_healthy(subject, console, subject.times().recovery * 3).await;
     }
 }
 
@@ -217,7 +224,7 @@ async fn second_fault<S: Subject>(
         checker,
         "quorum lost",
         since,
-        S::TIMES.detection,
+        subject.times().detection,
         -1,
     )
     .await;
@@ -316,10 +323,18 @@ fn leader(view: &Value) -> Option<String> {
     view["leader"]["member"].as_str().map(str::to_owned)
 }
 
+/// Whether slow tests are enabled, or `cargo xtask truth` runs.
+pub fn is_slow() -> bool {
+    is_slow_round() || number("QUORATE_TRUTH_MINUTES").is_some()
+}
+
 /// The default is longer in slow rounds.
 fn usual_minutes() -> u64 {
-    let slow = env::var("QUORATE_TEST_SLOW").is_ok_and(|slow| slow == "1");
-    if slow { LONG_ROUND_MINUTES } else { 1 }
+    if is_slow_round() {
+        LONG_ROUND_MINUTES
+    } else {
+        1
+    }
 }
 
 /// The name of the only fault to inject.

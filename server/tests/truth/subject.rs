@@ -101,9 +101,20 @@ pub struct Times {
 pub trait Subject: Send + 'static {
     const NAME: &'static str;
     const KIND: Kind;
-    const TIMES: Times;
 
-    fn driver(&self) -> Arc<dyn Driver>;
+    /// By default, for election timeouts of 1 s. A follower notices a lost leader after up to two of them. A
+    /// partitioned leader is detected by the election of the next one, which may need a second attempt.
+    fn times(&self) -> Times {
+        Times {
+            detection: Duration::from_secs(8),
+            recovery: Duration::from_secs(15),
+        }
+    }
+
+    /// The addresses of the members, or that of the load balancer that all of them announce.
+    fn seeds(&self) -> Vec<String>;
+
+    fn driver(&self, seeds: Vec<String>) -> Arc<dyn Driver>;
 
     /// The ids of the three voters as Quorate shows them.
     fn voters(&self) -> Vec<String>;

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use serde_json::json;
+
 use super::{Cluster, Process, Version, free_port, program};
 
 impl Cluster {
@@ -44,6 +46,25 @@ impl Cluster {
         let _ = fs::remove_dir_all(&node.data);
         fs::rename(node.data.with_extension("kept"), &node.data).unwrap();
         self.restart(name);
+    }
+
+    /// Restarts the members one by one, so that all of them announce `address` to clients.
+    pub async fn advertise(&mut self, address: &str) {
+        self.shape.options = vec![format!("--advertise-client-urls={address}")];
+        let names: Vec<String> = self.nodes.iter().map(|node| node.name.clone()).collect();
+        for name in &names {
+            self.node_mut(name).process.kill();
+            self.restart(name);
+            self.settled_leader().await;
+        }
+        // Until then, Quorate could learn the former address of a member, which still works.
+        for name in &names {
+            let is_listed = async |it: &Self| {
+                let (_, list) = it.call(name, "cluster/member/list", json!({})).await;
+                list.to_string().matches(address).count() == names.len()
+            };
+            self.until("all members announce it", 60, is_listed).await;
+        }
     }
 
     /// Restarts a member with another version and its data.

@@ -184,6 +184,21 @@ impl Cluster {
         self.initialize().await;
     }
 
+    /// Restarts the members one by one, so that all of them announce `address` as their API address.
+    pub async fn advertise(&mut self, address: &str) {
+        let ids: Vec<String> = self.nodes.iter().map(|node| node.id.clone()).collect();
+        for id in &ids {
+            let node = self.node_mut(id);
+            node.stop().await;
+            node.advertise(address);
+            node.start();
+            self.until("it answers and a leader is known", 60, async |it| {
+                matches!(it.health(id).await, Some(200 | 429)) && it.leader().await.is_some()
+            })
+            .await;
+        }
+    }
+
     async fn initialize(&mut self) {
         let Shape {
             voters,

@@ -45,10 +45,16 @@ pub struct Node {
     pub address: String,
     /// The raftadmin address.
     pub admin: String,
-    control: String,
+    /// The address of the test hooks.
+    pub control: String,
 }
 
 impl Node {
+    #[allow(dead_code)] // Only the server tests use it.
+    pub fn process_id(&self) -> u32 {
+        self.child.id()
+    }
+
     pub fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.child), signal).unwrap();
     }
@@ -69,27 +75,35 @@ pub struct Nodes {
     /// Heartbeat and election timeout of all nodes.
     timeout: &'static str,
     http: reqwest::Client,
+    /// A folder with a folder for the data of each node, instead of `dir`. Tests mount file systems there.
+    disks: Option<PathBuf>,
 }
 
 impl Nodes {
     /// Starts a cluster of one node with these additional arguments.
     pub fn start(extra: &[&str]) -> Self {
-        Self::with_timeout("1s", extra)
+        Self::with_options("1s", None, extra)
     }
 
     /// Like `start`, with timeouts that keep the leader on a busy machine.
     #[allow(dead_code)] // Only the server tests use it.
     pub fn with_stable_leader() -> Self {
-        Self::with_timeout("3s", &[])
+        Self::with_options("3s", None, &[])
     }
 
-    fn with_timeout(timeout: &'static str, extra: &[&str]) -> Self {
+    #[allow(dead_code)] // Only the server tests use it.
+    pub fn with_disks(disks: &Path) -> Self {
+        Self::with_options("1s", Some(disks.to_owned()), &[])
+    }
+
+    fn with_options(timeout: &'static str, disks: Option<PathBuf>, extra: &[&str]) -> Self {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let http = reqwest::Client::builder().no_proxy();
         let mut nodes = Self {
             dir: TempDir::new().unwrap(),
             running: BTreeMap::new(),
             timeout,
+            disks,
             http: http.timeout(Duration::from_secs(20)).build().unwrap(),
         };
         let mut arguments = vec!["-bootstrap"];
@@ -113,6 +127,14 @@ impl Nodes {
         self.run(id, address, &[]).expect("it starts again");
     }
 
+    /// The data folder of a node.
+    pub fn data(&self, id: &str) -> PathBuf {
+        match &self.disks {
+            Some(disks) => disks.join(id).join("data"),
+            None => self.dir.path().join(id),
+        }
+    }
+
     /// Retries, because another process may take the free port first.
     fn run_on_free_port(&mut self, id: &str, extra: &[&str]) {
         for _ in 0..10 {
@@ -128,7 +150,7 @@ impl Nodes {
         let mut child = Command::new(program())
             .args(["-id", id, "-listen", listen, "-timeout", self.timeout])
             .arg("-dir")
-            .arg(self.dir.path().join(id))
+            .arg(self.data(id))
             .args(extra)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -127,6 +128,15 @@ func (n *node) serveControl() error {
 		}
 		n.set(settings)
 		w.WriteHeader(http.StatusNoContent)
+	})
+	mux.HandleFunc("PUT /kv/{key}", func(w http.ResponseWriter, request *http.Request) {
+		value, err := io.ReadAll(io.LimitReader(request.Body, 1<<20))
+		if err == nil {
+			err = n.raft.Apply(value, time.Second).Error()
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		}
 	})
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
 	go func() {

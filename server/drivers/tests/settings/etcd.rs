@@ -11,7 +11,6 @@ mod stores;
 
 use quorate_domain::{cluster::Kind, health::FindingCode, observation::ResponseStatus};
 use quorate_drivers::{Connection, Login, Secret};
-use serde_json::json;
 
 use crate::{
     etcd_cluster::{self, Cluster, Shape, Version, is_slow_round},
@@ -175,22 +174,7 @@ async fn setting_etcd_shared_client_url() {
         return;
     };
     let (balancer, connection) = balancer(&cluster).await;
-    let advertise = ["--advertise-client-urls", &balancer.address];
-    cluster.shape.options = advertise.map(str::to_owned).to_vec();
-    for name in ["n1", "n2", "n3"] {
-        cluster.node_mut(name).process.kill();
-        cluster.restart(name);
-        cluster.settled_leader().await;
-    }
-    // Until then, Quorate could learn the former address of a member, which still works.
-    for name in ["n1", "n2", "n3"] {
-        let lists_balancer = async |it: &Cluster| {
-            let (_, list) = it.call(name, "cluster/member/list", json!({})).await;
-            list.to_string().matches(&balancer.address).count() == 3
-        };
-        let what = "all members announce the load balancer";
-        cluster.until(what, 60, lists_balancer).await;
-    }
+    cluster.advertise(&balancer.address).await;
     let mut operator = Operator::new(connection);
     operator.cluster.assert_no_findings().await;
     let view = operator.cluster.poll().await;

@@ -372,17 +372,7 @@ async fn setting_openbao_shared_api_address() {
         return;
     };
     let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
-    for id in ["n1", "n2", "n3"] {
-        let node = cluster.node_mut(id);
-        node.stop().await;
-        node.advertise(&balancer.address);
-        node.start();
-        cluster
-            .until("it answers and a leader is known", 60, async |it| {
-                matches!(it.health(id).await, Some(200 | 429)) && it.leader().await.is_some()
-            })
-            .await;
-    }
+    cluster.advertise(&balancer.address).await;
     let mut watched = WatchedCluster::new(driver_at(&cluster, &balancer.address));
     watched.assert_no_findings().await;
     let view = watched.poll().await;

@@ -699,12 +699,19 @@ fn raftadmin_needs_id_of_new_member() {
 #[test]
 fn only_a_replaced_cluster_is_accepted() {
     let action = Action::AcceptCluster;
-    refused(&three().view(), &action, ReasonCode::NotReplaced);
+    refused(
+        &TestCluster::voters(3).view(),
+        &action,
+        ReasonCode::NotReplaced,
+    );
     let note = Note::ClusterReplaced {
         cluster_id: "new".to_owned(),
         addresses: Vec::new(),
     };
-    let cluster = three().silent("n1").silent("n2").silent("n3");
+    let cluster = TestCluster::voters(3)
+        .silent("n1")
+        .silent("n2")
+        .silent("n3");
     let mut view = cluster.note(note).view();
     view.read_only = true;
     let codes: Vec<_> = check(&view, &action)
@@ -713,5 +720,5 @@ fn only_a_replaced_cluster_is_accepted() {
         .collect();
     assert_eq!(codes, [(ReasonCode::OtherCluster, Level::Warn)]);
     // So a preview for one cluster does not accept another.
-    assert_eq!(view.revision.unwrap().as_str(), "new");
+    assert_eq!(view.revision.map(|it| it.0).as_deref(), Some("new"));
 }
