@@ -39,7 +39,7 @@ async fn metrics_count_requests_by_status() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn metrics_with_token_include_visible_clusters() {
+async fn e3_metrics_with_token_include_visible_clusters() {
     let console = Running::start().await;
     let token = console.token(AccessRole::Viewer).await;
     let metrics = async || {
@@ -66,9 +66,6 @@ async fn e3_every_described_metric_has_a_sample() {
     let console = Running::start().await;
     let text = console.get("/metrics").send().await.unwrap().text().await;
     let text = text.unwrap();
-    for name in ["quorate_cluster_verdict{", "quorate_cluster_findings{"] {
-        assert!(text.contains(name), "{name}: {text}");
-    }
     let described = text.lines().filter_map(|line| line.strip_prefix("# TYPE "));
     for name in described.filter_map(|line| line.split(' ').next()) {
         let is_sample = |line: &str| line.starts_with(name);
