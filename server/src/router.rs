@@ -1,5 +1,7 @@
 //! All routes and their guards, the outermost one last.
 
+use std::{collections::BTreeSet, sync::LazyLock};
+
 use axum::{
     Router,
     extract::{DefaultBodyLimit, Request},
@@ -7,7 +9,7 @@ use axum::{
     middleware::{from_fn, from_fn_with_state},
     routing::{MethodRouter, get, post},
 };
-use leptos_axum::{AxumRouteListing, generate_route_list};
+use leptos_axum::generate_route_list;
 use quorate_limits::REQUEST_BODY;
 use tower_http::{
     compression::{
@@ -183,16 +185,16 @@ fn with_session(console: &Console, life: std::time::Duration) -> Router<Console>
 }
 
 /// The app's pages as paths for axum.
+///
+/// Listed only once, before the first request: while Leptos lists routes, it suppresses resources in the
+/// whole process, and a page that begins to load one never finishes.
 #[must_use]
 pub fn page_paths() -> Vec<String> {
-    let mut paths: Vec<String> = generate_route_list(quorate_app::app::App)
-        .iter()
-        .map(AxumRouteListing::path)
-        .map(str::to_owned)
-        .collect();
-    paths.sort();
-    paths.dedup();
-    paths
+    static PATHS: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
+        let routes = generate_route_list(quorate_app::app::App);
+        routes.iter().map(|route| route.path().to_owned()).collect()
+    });
+    PATHS.iter().cloned().collect()
 }
 
 /// Accepts both `/quorate/audit` and `/audit`, because a proxy may strip the base path or keep it.

@@ -1,6 +1,7 @@
 //! Static files for the browser.
 
 use quorate::assets;
+use quorate_domain::permission::AccessRole;
 
 use crate::support::Running;
 
@@ -76,4 +77,20 @@ async fn assets_are_not_compressed_per_request() {
     assert!(response.headers().get("content-encoding").is_none());
     let content = response.bytes().await.unwrap();
     assert!(content.starts_with(b"\0asm"));
+}
+
+/// Each listener lists them when it starts, while others may already serve.
+#[tokio::test(flavor = "multi_thread")]
+async fn pages_load_while_routes_are_listed() {
+    let console = Running::start().await;
+    let cookie = console.session(AccessRole::Admin).await;
+    for _ in 0..10 {
+        let page = console.get("/access").header("cookie", &cookie);
+        let page = tokio::spawn(async { page.send().await.unwrap().text().await.unwrap() });
+        while !page.is_finished() {
+            assert!(quorate::router::page_paths().contains(&"/access".to_owned()));
+            tokio::task::yield_now().await;
+        }
+        assert!(page.await.unwrap().contains("</html>"));
+    }
 }
