@@ -56,7 +56,7 @@ struct MultiGroupState {
     hosts: BTreeMap<Url, KnownHost>,
     /// Hosts at whose address another one has answered in this poll.
     displaced: BTreeMap<String, Url>,
-    /// How many more times to search for addresses, if there are fewer than hosts.
+    /// How many more times to search while a host has not answered at a reported address.
     searches_left: u8,
     cluster_id: Option<String>,
     /// Addresses where nodes of another cluster answer.

@@ -1,7 +1,7 @@
 //! Finds the addresses of hosts. The driver asks for the members of groups that name an unknown
 //! host, or that have more members than hosts report.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use quorate_limits::GROUP_HOSTS;
@@ -40,14 +40,13 @@ impl MultiGroup {
                 }
             }
         }
-        wanted.truncate(MAX_GROUP_QUERIES);
         let queries = wanted.iter().filter_map(|(host, group)| {
             let state = self.state();
             let mut of = state.hosts.iter();
             let (url, _) = of.find(|(_, it)| it.member.as_deref() == Some(host))?;
             Some((url.clone(), group_url(url, group, None)))
         });
-        let queries: Vec<(Url, Url)> = queries.collect();
+        let queries: Vec<(Url, Url)> = queries.take(MAX_GROUP_QUERIES).collect();
         let answers = queries.iter().map(|(source, url)| async {
             let call = agent.client.get(url).within(wait);
             let view: Result<View, HttpError> =
@@ -78,7 +77,11 @@ impl MultiGroupState {
 
     /// Whether to search now for the address of one of this many hosts.
     fn take_search(&mut self, hosts: usize) -> bool {
-        let is_due = self.searches_left > 0 && self.host_addresses.len() < hosts;
+        let found = self
+            .host_addresses
+            .iter()
+            .filter_map(|url| self.hosts.get(url)?.member.as_ref());
+        let is_due = self.searches_left > 0 && found.collect::<BTreeSet<_>>().len() < hosts;
         self.searches_left -= u8::from(is_due);
         is_due
     }

@@ -207,6 +207,7 @@ impl MultiGroup {
         let displaced = std::mem::take(&mut self.state().displaced);
         for (host, url) in displaced {
             if !self.answers_elsewhere(&url, &host) {
+                self.try_other_addresses(&host);
                 let why = HttpError::Shape("another host now responds at this address".to_owned());
                 self.write()
                     .miss(&host, &address_of(&url), at, why.answer());
@@ -241,13 +242,17 @@ impl MultiGroup {
         }
         self.state().hosts.insert(url.clone(), known);
         if !self.answers_elsewhere(url, &name) {
-            // The next poll tries the other addresses of this host again.
-            for other in self.state().hosts.values_mut() {
-                other.alias &= other.member.as_deref() != Some(name.as_str());
-            }
+            self.try_other_addresses(&name);
             if self.has_room_for_host(url, &name) {
                 self.write().miss(&name, &address, at, why.answer());
             }
+        }
+    }
+
+    /// Makes the next poll try the other addresses of this host again.
+    fn try_other_addresses(&self, host: &str) {
+        for other in self.state().hosts.values_mut() {
+            other.alias &= other.member.as_deref() != Some(host);
         }
     }
 
