@@ -134,6 +134,10 @@ impl Driver for ReloadingDriver {
         self.current().confirm_replication(members, deadline).await
     }
 
+    fn cluster_id(&self) -> Option<String> {
+        self.current().cluster_id()
+    }
+
     fn seeds(&self) -> Vec<String> {
         self.seeds.clone()
     }
@@ -202,7 +206,12 @@ async fn watch_files(
             invalid = None;
             continue;
         }
-        match connect(now.clone()) {
+        // Other credentials do not make another cluster acceptable.
+        let cluster_id = reloading.upgrade().and_then(|it| it.cluster_id());
+        match connect(Connection {
+            cluster_id,
+            ..now.clone()
+        }) {
             Ok(driver) => {
                 tracing::info!(cluster = now.name, "reloaded the credentials");
                 if let Some(reloading) = reloading.upgrade() {

@@ -40,7 +40,7 @@ use crate::{
         check::certificates,
         events::Followers,
         notes::client_certificate,
-        replacement::Decision,
+        replacement::{Decision, Replacement},
         replication,
     },
     http::Client,
@@ -76,8 +76,10 @@ impl Agent {
         };
         let address_book = AddressBook::new(&connection, Preference::Reported)?;
         let client = Client::new(&connection)?;
+        let mut memory = ClusterMemory::new(address_book);
+        memory.cluster_id.clone_from(&connection.cluster_id);
         Ok(Arc::new(Self {
-            memory: Mutex::new(ClusterMemory::new(address_book)),
+            memory: Mutex::new(memory),
             timeouts: AdaptiveTimeout::default(),
             followers: Followers::new(AgentEvents {
                 client: client.clone(),
@@ -157,12 +159,10 @@ impl Driver for Agent {
         };
         let (observation, follow) = {
             let mut memory = self.memory();
-            // A group cannot be accepted without its program.
+            // Only the program's driver does this, not that of one of its groups.
             if self.multi_group.is_some() {
-                let known = memory.cluster_id.clone();
-                memory
-                    .replacement
-                    .detect(known.as_deref(), responses.values());
+                let known = memory.cluster_id.as_deref();
+                memory.replacement = Replacement::detect(known, responses.values());
             }
             let mut observation = poll_result::build_observation(&mut memory, &responses);
             let notes = &mut observation.notes;
@@ -187,6 +187,10 @@ impl Driver for Agent {
                 accepted
             }
         }
+    }
+
+    fn cluster_id(&self) -> Option<String> {
+        self.memory().cluster_id.clone()
     }
 
     fn pushes(&self) -> Option<watch::Receiver<u64>> {

@@ -277,6 +277,10 @@ impl Driver for DiscoveringDriver {
             .await
     }
 
+    fn cluster_id(&self) -> Option<String> {
+        self.shared.driver.cluster_id()
+    }
+
     fn set_fallback_addresses(&self, addresses: &[Url]) {
         self.shared.driver.set_fallback_addresses(addresses);
     }

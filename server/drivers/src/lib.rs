@@ -76,6 +76,11 @@ pub trait Driver: Send + Sync {
         deadline: Duration,
     ) -> Option<Vec<MemberId>>;
 
+    /// The ID of the polled cluster, once a member has reported one.
+    fn cluster_id(&self) -> Option<String> {
+        None
+    }
+
     /// The configured seeds. Saved state of a cluster is valid only for the same seeds.
     fn seeds(&self) -> Vec<String> {
         Vec::new()
@@ -208,6 +213,8 @@ pub struct Connection {
     pub api_address_pattern: Option<String>,
     /// Where members last answered, for when no seed answers.
     pub remembered: Vec<String>,
+    /// The ID of the cluster, if an earlier driver knew it. Otherwise the first responses decide.
+    pub cluster_id: Option<String>,
     /// How to resolve host names and sources among the seeds.
     pub lookups: Lookups,
     /// Timeout for a status call.
@@ -230,6 +237,7 @@ impl Connection {
             client_pem: None,
             api_address_pattern: None,
             remembered: Vec::new(),
+            cluster_id: None,
             lookups: Lookups::default(),
             status_timeout: Duration::from_secs(1),
             change_timeout: Duration::from_secs(30),

@@ -79,6 +79,7 @@ impl Cluster {
             client_pem: self.client_pem()?,
             api_address_pattern: access.api_address_pattern.clone(),
             remembered: Vec::new(),
+            cluster_id: None,
             lookups: Lookups {
                 are_local: false,
                 resolver: self.resolver,

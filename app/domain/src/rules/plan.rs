@@ -55,7 +55,7 @@ fn steps(view: &ClusterView, action: &Action) -> Vec<StepText> {
     };
     vec![
         step(
-            &text::lead(view.backend(), action),
+            &text::step_prefix(view.backend(), action),
             text::request(view, action),
         ),
         step(text::WAIT, text::waiting(view, action, timeout_ms(action))),

@@ -187,7 +187,7 @@ pub fn final_check(view: &ClusterView, action: &Action) -> String {
         }
         Action::Snapshot => "the complete file against its own checksums".to_owned(),
         Action::CheckIntegrity => "the result; nothing is repaired".to_owned(),
-        Action::AcceptCluster => "that no other cluster has taken its place".to_owned(),
+        Action::AcceptCluster => "that it is no longer reported as a different cluster".to_owned(),
         _ => "that the majority and the leader are as expected".to_owned(),
     }
 }
@@ -321,18 +321,18 @@ pub const CHECK: &str = "Check";
 
 /// The first words of the step that makes the change.
 #[must_use]
-pub fn lead(backend: &str, action: &Action) -> String {
+pub fn step_prefix(backend: &str, action: &Action) -> String {
     match action {
         Action::AcceptCluster => "Forget".to_owned(),
         _ => format!("Ask {backend}"),
     }
 }
 
-/// Warns before a new cluster is accepted.
+/// Warns before a new cluster is accepted. `finding` describes it.
 #[must_use]
-pub fn accepting_new_cluster(name: &str) -> String {
+pub fn accepting_new_cluster(name: &str, finding: &str) -> String {
     format!(
-        "From now on, changes and scheduled snapshots of {name} concern the new cluster. Its snapshots count towards the same retention, so copy those of the former cluster that you need."
+        "{finding} From now on, changes and scheduled snapshots of {name} apply to it. Its snapshots count towards the same retention, so copy those of the former cluster that you need."
     )
 }
 

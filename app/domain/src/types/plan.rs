@@ -97,7 +97,10 @@ impl Expectation {
     /// Whether the cluster shows that the step was done, so that a poll can settle a lost answer.
     #[must_use]
     pub const fn is_observable(&self) -> bool {
-        !matches!(self, Self::Receipt | Self::MemberAnswers { .. })
+        !matches!(
+            self,
+            Self::Receipt | Self::MemberAnswers { .. } | Self::NotReplaced
+        )
     }
 }
 

@@ -221,6 +221,10 @@ impl<B: Backend> Driver for PolledDriver<B> {
         Some(self.backend.confirm_replication(members, deadline).await)
     }
 
+    fn cluster_id(&self) -> Option<String> {
+        self.backend.cluster().state().cluster_id.clone()
+    }
+
     fn set_seeds(&self, seeds: &[Url]) {
         let mut state = self.backend.cluster().state();
         state.address_book.set_seeds(seeds);

@@ -56,7 +56,7 @@ impl<M> Cluster<M> {
         let state = ClusterState {
             address_book: AddressBook::new(connection, preference)?,
             membership: None,
-            cluster_id: None,
+            cluster_id: connection.cluster_id.clone(),
             replacement: Replacement::default(),
             leader: None,
             answered: BTreeSet::new(),

@@ -18,6 +18,7 @@ use super::{
     backend::{Backend, Node, State},
     node::{NodeResponse, NodeStatus, cluster_id, differing_members, find_leader, own},
     observation,
+    replacement::Replacement,
 };
 use crate::Depth;
 
@@ -46,8 +47,7 @@ pub(super) async fn read<B: Backend>(backend: &B, until: Instant) -> Responses<B
         B::update_leader(leader, details);
     }
     let mut state = backend.cluster().state();
-    let known = state.cluster_id.clone();
-    state.replacement.detect(known.as_deref(), &responses);
+    state.replacement = Replacement::detect(state.cluster_id.as_deref(), &responses);
     learn(backend, &mut state, &mut responses, details.as_ref());
     drop(state);
     (responses, details)

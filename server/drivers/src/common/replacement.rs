@@ -3,7 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::{action::Action, observation::Note, plan::Step};
+use quorate_domain::{
+    action::Action,
+    observation::{Answer, Note},
+    plan::Step,
+};
 use serde_json::json;
 
 use super::{
@@ -24,22 +28,28 @@ pub(crate) struct Replacement {
 impl Replacement {
     /// Reads all responses of one poll of the cluster with the ID `known`.
     pub(crate) fn detect<'a, S: 'a>(
-        &mut self,
         known: Option<&str>,
         responses: impl IntoIterator<Item = &'a NodeResponse<S>>,
-    ) {
-        let identified = responses.into_iter().filter_map(|node| {
-            let id = node.cluster_id.as_deref()?;
-            Some((id, node.address()))
-        });
-        let (ids, addresses): (BTreeSet<&str>, BTreeSet<String>) = identified.unzip();
-        // A poll without any response shows nothing.
-        let (Some(known), Some(first)) = (known, ids.first()) else {
-            return;
-        };
-        let is_replaced = ids.len() == 1 && *first != known;
-        self.cluster_id = is_replaced.then(|| (*first).to_owned());
-        self.addresses = addresses.into_iter().collect();
+    ) -> Self {
+        let (mut ids, mut addresses) = (BTreeSet::new(), Vec::new());
+        for node in responses {
+            match (&node.cluster_id, &node.answer) {
+                (Some(id), _) => {
+                    ids.insert(id.as_str());
+                    addresses.push(node.address());
+                }
+                // It may be a member of the known cluster.
+                (None, Answer::Sealed | Answer::Denied(_)) => return Self::default(),
+                (None, _) => {}
+            }
+        }
+        addresses.sort();
+        let only = ids.first().filter(|_| ids.len() == 1);
+        let other = only.filter(|id| known.is_some_and(|known| known != **id));
+        Self {
+            cluster_id: other.map(|id| (*id).to_owned()),
+            addresses,
+        }
     }
 
     pub(crate) fn note(&self) -> Option<Note> {
@@ -82,36 +92,39 @@ pub(crate) enum Decision {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_domain::{cluster::Revision, observation::Answer};
+    use quorate_domain::cluster::Revision;
     use url::Url;
 
     use super::*;
 
-    fn detect(replacement: &mut Replacement, ids: [Option<&str>; 2]) {
+    /// `"sealed"` stands for a sealed node, which reports no ID.
+    fn detect(ids: [Option<&str>; 2]) -> Replacement {
         let seeds = ["https://a:1", "https://b:1"].into_iter();
         let nodes = seeds.zip(ids).map(|(seed, id)| {
             let url = Url::parse(seed).unwrap();
             let mut response = NodeResponse::<()>::new(url, None, Answer::Answered);
-            response.cluster_id = id.map(str::to_owned);
+            match id {
+                None => response.answer = Answer::Silent("refused".to_owned()),
+                Some("sealed") => response.answer = Answer::Sealed,
+                Some(id) => response.cluster_id = Some(id.to_owned()),
+            }
             response
         });
-        replacement.detect(Some("old"), &nodes.collect::<Vec<_>>());
+        Replacement::detect(Some("old"), &nodes.collect::<Vec<_>>())
     }
 
     #[test]
     fn cluster_is_replaced_if_only_one_other_answers() {
-        let mut replacement = Replacement::default();
         for (ids, expected) in [
             ([Some("old"), Some("old")], None),
             ([Some("old"), Some("new")], None),
-            ([None, Some("new")], Some("new")),
-            ([None, None], Some("new")),
+            ([Some("sealed"), Some("new")], None),
             ([Some("other"), Some("new")], None),
+            ([None, None], None),
+            ([None, Some("new")], Some("new")),
             ([Some("new"), Some("new")], Some("new")),
-            ([Some("old"), None], None),
         ] {
-            detect(&mut replacement, ids);
-            assert_eq!(replacement.cluster_id.as_deref(), expected, "{ids:?}");
+            assert_eq!(detect(ids).cluster_id.as_deref(), expected, "{ids:?}");
         }
     }
 
@@ -123,8 +136,7 @@ mod tests {
             leader: None,
             address: None,
         };
-        let mut replacement = Replacement::default();
-        detect(&mut replacement, [Some("new"), None]);
+        let mut replacement = detect([Some("new"), None]);
         let mut decide = |action, revision| replacement.decide(&step(action, revision));
         assert!(matches!(
             decide(Action::Snapshot, "new"),

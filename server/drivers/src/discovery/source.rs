@@ -126,6 +126,7 @@ fn without_credentials_for(connection: &Connection, catalogue: &Url) -> Connecti
         login: None,
         client_pem: None,
         remembered: Vec::new(),
+        cluster_id: None,
         lookups: Lookups {
             consul_token: None,
             ..connection.lookups.clone()

@@ -102,7 +102,7 @@ async fn raised_autopilot_limit_makes_members_healthy() {
 }
 
 /// The `[[clusters]]` of a configuration that reads its token from a file.
-fn configured(cluster: &Cluster) -> String {
+pub fn configured(cluster: &Cluster) -> String {
     let seed = &cluster.nodes[0].api;
     format!(
         "[[clusters]]\nname = \"bao\"\nkind = \"openbao\"\nseeds = [\"{seed}\"]\n\
@@ -177,7 +177,7 @@ async fn with_token_file() -> Option<(Cluster, Program)> {
     Some((cluster, program))
 }
 
-fn is_led(view: &Value) -> bool {
+pub fn is_led(view: &Value) -> bool {
     view["leader"]["status"] == "agreed"
 }
 

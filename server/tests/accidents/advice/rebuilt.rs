@@ -5,7 +5,12 @@ use std::path::Path;
 use quorate_domain::cluster::Kind;
 use serde_json::{Value, json};
 
-use super::{next_steps, offered, run_printed_command};
+use super::{
+    next_steps, offered,
+    openbao::{configured, is_led},
+    program::Program,
+    run_printed_command,
+};
 use crate::{
     console::{Console, driver, until},
     etcd_cluster::{Process, free_host},
@@ -103,4 +108,36 @@ async fn e9_cause_cluster_with_agents_is_initialized_again() {
     let _new = openraft(dir.path(), &address, "new").await;
     accept(&console).await;
     console.running.stop().await;
+}
+
+/// Credentials are often renewed automatically.
+#[tokio::test(flavor = "multi_thread")]
+async fn new_credential_does_not_accept_another_cluster() {
+    let shape = Shape {
+        voters: 1,
+        learners: 0,
+        ..Shape::default()
+    };
+    let Some(mut cluster) = Cluster::start(shape).await else {
+        return;
+    };
+    let program = Program::start(&configured(&cluster), &[("token", &cluster.operator)]).await;
+    program.wait_for_view("bao", "a leader", is_led).await;
+    cluster.rebuild().await;
+    program
+        .replace_credential("bao", "token", &cluster.operator)
+        .await;
+    let asks = |view: &Value| view["findings"][0]["code"] == "cluster-replaced";
+    program.wait_for_view("bao", "it asks", asks).await;
+    let accept = [
+        "accept-cluster",
+        "bao",
+        "--reason",
+        "rebuilt",
+        "--yes",
+        "--wait",
+    ];
+    let (code, output) = program.ctl(&accept).await;
+    assert_eq!(code, 0, "{output}");
+    program.wait_for_view("bao", "a leader", is_led).await;
 }

@@ -27,13 +27,16 @@ impl Checks<'_> {
     /// Sends nothing, so it needs no leader, and a read-only cluster allows it.
     pub(super) fn accept_cluster(&mut self) {
         let view = self.view;
-        if view.finding(FindingCode::ClusterReplaced).is_none() {
+        let Some(replaced) = view.finding(FindingCode::ClusterReplaced) else {
             return self.refuse(ReasonCode::NotReplaced, text::not_replaced());
+        };
+        if let Some(age) = view.age_ms.filter(|age| *age > CLAIM_HOLDS_MS) {
+            self.refuse(ReasonCode::PollTooOld, text::poll_too_old(age));
         }
         if view.running_change.is_some() {
             self.refuse(ReasonCode::ChangeRunning, text::change_running());
         }
-        let text = text::accepting_new_cluster(view.name.as_str());
+        let text = text::accepting_new_cluster(view.name.as_str(), &replaced.text);
         self.warn(ReasonCode::OtherCluster, text);
     }
 
