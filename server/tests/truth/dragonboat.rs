@@ -1,6 +1,12 @@
 //! The example of the Dragonboat agent with one group, one process per host.
 
-use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::Driver;
@@ -89,6 +95,20 @@ impl Dragonboat {
         self.process(name).start(&arguments);
     }
 
+    /// Waits until a host without data has got the log again, or has crashed.
+    async fn catches_up(&mut self, name: &str) -> bool {
+        let start = Instant::now();
+        while self.process(name).runs() {
+            let state = self.switch(name, "truth?shard=1").await.unwrap_or_default();
+            if state["Readable"] == "" && !state["Membership"].is_null() {
+                return true;
+            }
+            assert!(start.elapsed().as_secs() < 30, "{state}\n{}", self.logs());
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        false
+    }
+
     /// Calls a test hook, which bypasses the agent. `None` if it fails.
     async fn switch(&self, name: &str, switch: &str) -> Option<Value> {
         let url = format!("http://{}/switches/{switch}", self.hosts[name].agent);
@@ -117,7 +137,7 @@ impl Subject for Dragonboat {
     fn effect(&self, fault: Fault, _is_leader: bool) -> Option<Effect> {
         match fault {
             Fault::Kill | Fault::Freeze | Fault::CutOff => Some(Effect::Absent),
-            // It crashes as soon as a leader refers to an entry that it has lost.
+            // It gets the log again, or crashes if a heartbeat refers to a lost entry first.
             Fault::LoseDisk => Some(Effect::Uncertain),
             Fault::Restart => Some(Effect::Returns),
             Fault::FullDisk | Fault::SlowDisk => self.disks.effect(fault),
@@ -153,6 +173,8 @@ impl Subject for Dragonboat {
             Fault::Kill => self.restart(member),
             Fault::Freeze => self.process(member).thaw(),
             Fault::CutOff => assert!(self.switch(member, "partition?cut=0").await.is_some()),
+            // Its former data would lack entries that it has acknowledged since.
+            Fault::LoseDisk if self.catches_up(member).await => {}
             Fault::LoseDisk => {
                 self.process(member).kill();
                 let data = self.data(member);
@@ -166,6 +188,11 @@ impl Subject for Dragonboat {
             }
             Fault::SlowDisk => self.disks.speed_up(),
             _ => {}
+        }
+        let start = Instant::now();
+        while self.last_index(member).await.is_none() {
+            assert!(start.elapsed().as_secs() < 30, "{}", self.logs());
+            tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
 
