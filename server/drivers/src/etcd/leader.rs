@@ -94,6 +94,12 @@ impl Etcd {
     }
 
     pub(super) async fn query_leader(&self, url: &Url, wait: Duration) -> Option<LeaderDetails> {
+        if self.cluster.state().memory.shared.contains(url) {
+            return Some(LeaderDetails {
+                matched: self.read_shared_progress(url, wait).await?,
+                ..LeaderDetails::default()
+            });
+        }
         let (progress, received) = tokio::join!(
             self.read_progress(url, wait),
             self.read_received_bytes_if_due(url, wait)
@@ -142,8 +148,9 @@ impl Etcd {
         let (status, variables) =
             tokio::join!(self.read_status(url, wait), variables.json::<Variables>());
         let status = status.ok()?;
-        let matched = variables.map_or_else(|_| BTreeMap::new(), |found| matched(&found, &status));
-        Some((status, matched))
+        let member = member_id(status.header.member_id);
+        let matched = variables.ok().and_then(|found| matched(&found, &member));
+        Some((status, matched.unwrap_or_default()))
     }
 
     /// Only learners need this check: a voter that is cut off reports that it has no leader.
@@ -161,15 +168,12 @@ impl Etcd {
     }
 }
 
-/// The last index each member has acknowledged. Valid only if the response comes from the leader.
-fn matched(reported: &Variables, status: &Status) -> BTreeMap<MemberId, u64> {
-    let leader = member_id(status.header.member_id);
-    if reported.raft.state != "StateLeader" || leader.as_str() != reported.raft.id {
-        return BTreeMap::new();
-    }
+/// The last index each member has acknowledged; `None` unless the response comes from `leader`, and it leads.
+pub(super) fn matched(reported: &Variables, leader: &MemberId) -> Option<BTreeMap<MemberId, u64>> {
+    let leads = reported.raft.state == "StateLeader" && leader.as_str() == reported.raft.id;
     let rows = reported.raft.progress.iter();
-    rows.map(|(id, followed)| (MemberId::from(id.as_str()), followed.matched))
-        .collect()
+    let rows = rows.map(|(id, followed)| (MemberId::from(id.as_str()), followed.matched));
+    leads.then(|| rows.collect())
 }
 
 /// Replaces the leader's status by the newest.

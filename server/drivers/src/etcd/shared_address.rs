@@ -5,22 +5,25 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    pin::pin,
     time::{Duration, Instant},
 };
 
-use futures::future::join_all;
+use futures::{StreamExt as _, future::join_all, stream};
 use quorate_domain::{
     cluster::MemberId,
     observation::{Answer, Observation, ResponseStatus},
     plan::Step,
 };
+use reqwest::Method;
 use serde_json::json;
 use url::Url;
 
 use super::{
     Etcd,
-    answers::{Status, member_id},
-    gateway::{api_url, read_with},
+    answers::{Status, Variables, member_id},
+    gateway::{api_url, page, read_with},
+    leader::matched,
     probe::{MemberStatus, NodeResponse},
 };
 use crate::{
@@ -109,6 +112,37 @@ impl Etcd {
             ..MemberStatus::default()
         };
         Some((id, response))
+    }
+
+    /// The last index that each member has acknowledged, from the leader behind `url`. Only this shows a member
+    /// that cannot send.
+    pub(super) async fn read_shared_progress(
+        &self,
+        url: &Url,
+        wait: Duration,
+    ) -> Option<BTreeMap<MemberId, u64>> {
+        let (leader, members) = {
+            let state = self.cluster.state();
+            (
+                state.leader.clone()?,
+                state.membership.as_ref()?.members.len(),
+            )
+        };
+        let (variables, until) = (page(url, "debug/vars"), Instant::now() + wait);
+        let read = || async {
+            let left = until.saturating_duration_since(Instant::now());
+            let call = self.client.change(Method::GET, &variables).within(left);
+            call.json::<Variables>().await.ok()
+        };
+        let calls = stream::repeat_with(read).take(ROUNDS * members);
+        let mut responses = pin!(calls.buffer_unordered(members));
+        while let Some(response) = responses.next().await {
+            let found = response.and_then(|response| matched(&response, &leader));
+            if found.is_some() || Instant::now() >= until {
+                return found;
+            }
+        }
+        None
     }
 
     /// How often to call `url`. A balancer may lead to a member that does not answer, and the next call to
