@@ -155,6 +155,7 @@ impl Subject for Dragonboat {
             Fault::LoseDisk => {
                 self.process(member).kill();
                 let data = self.data(member);
+                let _ = fs::remove_dir_all(data.with_extension("kept"));
                 fs::rename(&data, data.with_extension("kept")).unwrap();
                 self.restart(member);
             }

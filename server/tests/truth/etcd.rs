@@ -1,6 +1,9 @@
 //! etcd with the settings of docs/settings.md.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, Driver, Login, Secret};
@@ -87,6 +90,23 @@ impl Etcd {
     fn name(&self, member: &str) -> String {
         let found = self.cluster.nodes.iter().find(|node| node.id == member);
         found.unwrap().name.clone()
+    }
+
+    /// Waits until a member without data has got the log again, or has crashed.
+    async fn catches_up(&mut self, member: &str) -> bool {
+        let (name, start) = (self.name(member), Instant::now());
+        while self.cluster.runs(&name) {
+            let mut newest = None;
+            for voter in self.voters() {
+                newest = newest.max(self.last_index(&voter).await);
+            }
+            if newest.is_some() && self.last_index(member).await >= newest {
+                return true;
+            }
+            assert!(start.elapsed().as_secs() < 60, "{}", self.logs());
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        false
     }
 
     fn restart(&mut self, name: &str) {
@@ -191,7 +211,7 @@ impl Subject for Etcd {
                 self.cluster.network.repair();
             }
             Fault::Move => self.cluster.move_back(&name),
-            Fault::LoseDisk if self.cluster.runs(&name) => {}
+            Fault::LoseDisk if self.catches_up(member).await => {}
             Fault::LoseDisk => self.cluster.restore_disk(&name),
             Fault::FullDisk => {
                 self.disks.free(&name);
