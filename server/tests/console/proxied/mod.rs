@@ -120,7 +120,7 @@ async fn unsigned_identity_is_labelled_unsigned() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn e5_user_without_role_is_told_whom_to_ask() {
+async fn e5_user_without_role_sees_whom_to_ask() {
     let console = by_headers(TRUST_LOCALHOST).await;
     let page = console.get("/").by_proxy("nina", "sales,support");
     let html = page.send().await.unwrap().text().await.unwrap();
