@@ -173,7 +173,16 @@ impl Memory {
             true => now.minus_ms(LONG_ELECTION_MS),
             false => now,
         };
-        let before = std::mem::take(&mut self.lacks_entries_since);
+        // A stalled voter counts again only when a poll shows that it stores entries.
+        let still_stalled = participation::connections(observation).filter_map(|connection| {
+            let id = &connection.member.id;
+            participation::stalled_since(self, id, observation.taken_at)?;
+            let entry = (id.clone(), *self.lacks_entries_since.get(id)?);
+            let is_follower = leader.member.as_ref() != Some(id);
+            (is_follower && connection.stored_index().is_none()).then_some(entry)
+        });
+        let still_stalled = still_stalled.collect();
+        let before = std::mem::replace(&mut self.lacks_entries_since, still_stalled);
         for (id, stored) in participation::lacking_entries(observation, &leader) {
             let unchanged = before.get(id).filter(|(index, _)| *index == stored);
             let since = unchanged.copied().unwrap_or((stored, observation.taken_at));

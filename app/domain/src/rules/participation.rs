@@ -96,6 +96,17 @@ impl<'a> Connection<'a> {
         }
     }
 
+    /// The last index that the member has stored; `None` if the poll does not show it.
+    pub(crate) fn stored_index(&self) -> Option<u64> {
+        match self.kind {
+            // The lag of simulated members is a setting.
+            Kind::Simulated => None,
+            // Its own index includes entries whose acknowledgement never reached the leader.
+            Kind::Etcd => self.progress?.last_index,
+            _ => self.status.last_index,
+        }
+    }
+
     fn has_lost_contact(&self) -> bool {
         let age = self.progress.and_then(|progress| progress.last_contact_ms);
         age.zip(contact_lost_ms(self.kind))
@@ -144,13 +155,7 @@ pub(crate) fn lacking_entries<'a>(
         .and_then(|says| says.commit_index);
     connections(observation).filter_map(move |connection| {
         let id = &connection.member.id;
-        let stored = match connection.kind {
-            // The lag of simulated members is a setting.
-            Kind::Simulated => None,
-            // Its own index includes entries whose acknowledgement never reached the leader.
-            Kind::Etcd => connection.progress.and_then(|progress| progress.last_index),
-            _ => connection.status.last_index,
-        };
+        let stored = connection.stored_index();
         let stored = stored.filter(|stored| committed.is_some_and(|index| *stored < index))?;
         let follows = connection.member.role.votes() && agreed.as_ref() != Some(id);
         follows.then_some((id, stored))

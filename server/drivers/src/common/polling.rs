@@ -242,10 +242,18 @@ async fn probe<B: Backend>(
     response
 }
 
+/// The leader's own address, if it answered there. At that of a load balancer, the next call may reach
+/// another member.
 pub(super) fn leader_url<B: Backend>(backend: &B, responses: &[Node<B>]) -> Option<Url> {
-    let known = backend.cluster().state().cluster_id.clone();
-    let id = cluster_id(responses, known.as_deref());
-    find_leader(&own(responses, id.as_deref())).map(|node| node.url.clone())
+    let state = backend.cluster().state();
+    let id = cluster_id(responses, state.cluster_id.as_deref());
+    let own = own(responses, id.as_deref());
+    let leader = find_leader(&own)?;
+    let own_address = leader.id().and_then(|id| state.url_of(id));
+    let is_there = |node: &&&Node<B>| {
+        Some(&node.url) == own_address.as_ref() && node.answered() && node.id() == leader.id()
+    };
+    Some(own.iter().find(is_there).unwrap_or(&leader).url.clone())
 }
 
 /// The address of any node of the cluster that answered.

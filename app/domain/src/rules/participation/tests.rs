@@ -127,6 +127,19 @@ fn stalled_voter_does_not_count_again_when_it_loses_its_leader() {
 }
 
 #[test]
+fn stalled_voter_counts_again_only_with_evidence() {
+    let cluster = TestCluster::voters(3).poll().later(500);
+    let cluster = cluster
+        .indexes("n1", 9_000, 9_000)
+        .indexes("n2", 9_000, 9_000);
+    let stalled = cluster.poll().later(3_500).poll().later(500);
+    let unknown = stalled.applied_only("n3", 1).poll();
+    assert_eq!(unknown.clone().view().quorum.tolerates, Some(0));
+    let recovered = unknown.later(500).indexes("n3", 9_000, 9_000).poll();
+    assert_eq!(recovered.view().quorum.tolerates, Some(1));
+}
+
+#[test]
 fn voter_that_stores_no_new_entries_does_not_count() {
     let cluster = TestCluster::voters(3).poll().later(500);
     let behind = cluster
