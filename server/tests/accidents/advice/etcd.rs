@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{next_steps, offered, run_printed_command, wait_until_resolved};
+use super::{finding, next_steps, offered, run_printed_command, wait_until_resolved};
 use crate::{
     etcd::{console, leader},
     etcd_cluster::{self, Shape},
@@ -24,6 +24,16 @@ async fn full_etcd_store_accepts_writes_after_repair() {
         .until("the store is full", 30, async |it| {
             it.put(&leader, "same", 200_000).await.0 != 200
         })
+        .await;
+    // A member may apply the last writes later than the others.
+    let names_all = |view: &Value| {
+        let steps = finding(view, "backend-alarm", None).map(|it| &it["next_steps"]);
+        steps
+            .and_then(Value::as_array)
+            .is_some_and(|steps| steps.len() == 5)
+    };
+    console
+        .wait_for_view("all stores are full", 60, names_all)
         .await;
     let steps = next_steps(&console, "backend-alarm", None, "Disarm the alarm").await;
     let changes: Vec<Value> = steps

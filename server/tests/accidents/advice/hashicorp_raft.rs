@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_domain::cluster::Kind;
+use quorate_domain::{action::Action, cluster::Kind, plan::Step};
+use quorate_drivers::SnapshotTarget;
 use serde_json::{Value, json};
 
 use super::{next_steps, offered, wait_until_resolved};
@@ -391,15 +392,27 @@ async fn member_with_stale_membership_catches_up() {
     let behind = cluster.follower().await;
     let words = "check that the leader can reach it";
     let mut was_shown = false;
-    // After two seconds without replication the member no longer counts, and this finding ends. On a busy
-    // machine, the change can take longer than that.
+    // After two seconds without replication the member no longer counts, and this finding ends. So the
+    // learner is added without a preview and an audit entry, which take longer on a busy machine.
+    let other = driver(Kind::Agent, cluster.nodes.origins(), TOKEN);
+    let unused = SnapshotTarget::new(cluster.nodes.dir.path().join("unused"));
     for id in ["e", "f", "g", "h"] {
         let address = cluster.new_member(id);
-        let add = json!({ "action": "add_learner", "address": address });
+        let leader = Some(cluster.leader().await.as_str().into());
+        let membership = other.observe(Duration::from_secs(5)).await.membership;
+        let add = Step {
+            action: Action::AddLearner {
+                address,
+                member: None,
+            },
+            revision: membership.unwrap().revision,
+            leader,
+            address: None,
+        };
         cluster.cut_off(std::slice::from_ref(&behind)).await;
         let steps = next_steps(&cluster.console, "views-differ", Some(&behind), words);
         let (_, shown) = tokio::join!(
-            cluster.console.done(&add),
+            other.apply(&add, &unused),
             tokio::time::timeout(Duration::from_secs(10), steps),
         );
         cluster.cut_off(&[]).await;
