@@ -358,7 +358,16 @@ proptest! {
                 .iter()
                 .enumerate()
                 .any(|(at, node)| node.claims && !answering.contains(&name(at)));
-            prop_assert!(view.verdict != Verdict::NoQuorum || lost || leader_is_silent);
+            // Nor do they after longer than an election takes.
+            let follows = |id: &&String| {
+                let mut nodes = world.nodes.iter().enumerate();
+                nodes.any(|(at, node)| name(at) == **id && node.names == Some(0) && node.term == 4)
+            };
+            let following = answering.iter().filter(follows).cloned().collect();
+            let too_few_follow =
+                world.viewed_after_ms >= 5_000 && !has_majority(&following, &world.voter_names());
+            let is_explained = lost || leader_is_silent || too_few_follow;
+            prop_assert!(view.verdict != Verdict::NoQuorum || is_explained);
             if view.verdict == Verdict::Ok {
                 prop_assert_eq!(alive, world.voter_names().len());
             }
