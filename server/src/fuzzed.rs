@@ -116,8 +116,8 @@ pub fn configuration(bytes: &[u8]) -> bool {
 
 /// An exported part of the audit log.
 pub fn bundle(bytes: &[u8]) -> bool {
-    let known = quorate_audit::verify::TrustedInputs::default();
-    let Ok(report) = quorate_audit::verify::bundle(Cursor::new(bytes), known) else {
+    let known = quorate_audit_verify::verify::TrustedInputs::default();
+    let Ok(report) = quorate_audit_verify::verify::bundle(Cursor::new(bytes), known) else {
         return false;
     };
     assert_eq!(report.holds(), report.faults().is_empty());

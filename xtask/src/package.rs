@@ -132,7 +132,7 @@ fn program_archive(contents: &Contents) -> anyhow::Result<Vec<u8>> {
 }
 
 /// The license of the fonts inside the program.
-const FONT_LICENSE: &str = "server/report/fonts/OFL.txt";
+const FONT_LICENSE: &str = "server/audit-report/fonts/OFL.txt";
 
 /// `SOURCE_DATE_EPOCH` replaces the time of the commit, as in other tools for reproducible builds. Without
 /// either, as in an archive of the source code, it is 1970.

@@ -1,7 +1,7 @@
 //! Compares the log with its own hashes at runtime. If an entry was changed, nothing is signed
 //! until an administrator acknowledges it.
 
-use quorate_audit::tree::{BLOCK, Frontier};
+use quorate_audit_verify::tree::{BLOCK, Frontier};
 
 use super::{Log, trouble::Trouble};
 use crate::tables::{acknowledgements, checkpoints, removals};

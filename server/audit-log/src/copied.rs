@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_audit::{external_copies::ExternalCopies, report::Report, tree::leaf};
+use quorate_audit_verify::{external_copies::ExternalCopies, report::Report, tree::leaf};
 use sqlx::{Connection as _, SqliteConnection};
 
 use super::verification::connect;

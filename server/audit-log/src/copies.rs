@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
-use quorate_audit::{
+use quorate_audit_verify::{
     checkpoint::{Checkpoint, Signed},
     tree::{BLOCK, BLOCK_LEVEL, Frontier, Hash},
 };

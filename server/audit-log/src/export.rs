@@ -6,11 +6,11 @@
 
 use std::fs::File;
 
-use quorate_audit::{
+use quorate_audit_report::{CheckpointCopy, Language};
+use quorate_audit_verify::{
     checkpoint::Signed, manifest::hex, note::verifier_keys, personal::People, tree::Hash,
 };
 use quorate_domain::{audit::Filter, operator::Operator};
-use quorate_report::{CheckpointCopy, Language};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use sqlx::SqlitePool;
@@ -305,7 +305,7 @@ fn stem(size: u64, conditions: &str) -> String {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_audit::verify::{self, TrustedInputs};
+    use quorate_audit_verify::verify::{self, TrustedInputs};
 
     use super::*;
     use crate::{

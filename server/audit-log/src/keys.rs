@@ -12,7 +12,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_audit::note::SigningKey;
+use quorate_audit_verify::note::SigningKey;
 use quorate_domain::secret::Secret;
 
 use super::trouble::Trouble;

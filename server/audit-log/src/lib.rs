@@ -11,8 +11,8 @@ use std::{
     time::Duration,
 };
 
+use quorate_database::Reserve;
 use quorate_domain::{audit::Entry, timestamp::Timestamp};
-use quorate_store::Reserve;
 use sqlx::SqlitePool;
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -128,7 +128,7 @@ impl Log {
         let write = writer::open_first(&file, signing, &shared).await;
         let write = write.map_err(opening)?;
         let current = Arc::clone(&shared);
-        let read = quorate_store::readers(&file, move |age| current.is_current(age)).await;
+        let read = quorate_database::readers(&file, move |age| current.is_current(age)).await;
         let read = read.map_err(opening)?;
         let (orders, waiting) = mpsc::channel(QUEUE);
         // An interrupted run may have left destroyed keys in the write-ahead log.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_audit::{
+use quorate_audit_verify::{
     proof::{self, Subtrees},
     tlog_proof,
     tree::{BLOCK, BLOCK_LEVEL, Hash, node},

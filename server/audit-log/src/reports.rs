@@ -5,11 +5,11 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
+use quorate_audit_report::Language;
 use quorate_domain::{
     audit::{Filter, Outcome, ReportStatus},
     timestamp::Timestamp,
 };
-use quorate_report::Language;
 use quorate_schedule::{Schedule, was_clock_wrong};
 use serde_json::json;
 

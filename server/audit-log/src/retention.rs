@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_audit::{manifest::hex, personal::People, tree::BLOCK};
+use quorate_audit_verify::{manifest::hex, personal::People, tree::BLOCK};
 use quorate_domain::{
     audit::{Filter, Outcome},
     timestamp::Timestamp,
@@ -197,7 +197,7 @@ async fn run(log: Log, retention: Retention) {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_audit::verify::TrustedInputs;
+    use quorate_audit_verify::verify::TrustedInputs;
     use quorate_domain::audit::{Entry, EntryKind};
 
     use super::*;

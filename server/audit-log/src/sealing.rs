@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_audit::personal::{self, Binding, PersonKey, Personal, PersonalError};
+use quorate_audit_verify::personal::{self, Binding, PersonKey, Personal, PersonalError};
 use quorate_domain::audit::{AuthMethod, Entry};
 use sqlx::{SqliteConnection, SqlitePool};
 

@@ -3,7 +3,7 @@
 //! While two keys sign, each checkpoint links the new key to the old one. A lost key cannot vouch
 //! for its successor; verification reports that.
 
-use quorate_audit::note::SigningKey;
+use quorate_audit_verify::note::SigningKey;
 use quorate_domain::operator::Operator;
 use serde_json::json;
 

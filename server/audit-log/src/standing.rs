@@ -17,7 +17,7 @@ impl Log {
         let newest = self.shared.newest.borrow().clone();
         let signed = newest
             .as_ref()
-            .and_then(|stored| quorate_audit::checkpoint::Signed::parse(&stored.note).ok());
+            .and_then(|stored| quorate_audit_verify::checkpoint::Signed::parse(&stored.note).ok());
         let size = signed.as_ref().map_or(0, |it| it.checkpoint.size);
         let keys = signed
             .iter()
@@ -27,7 +27,7 @@ impl Log {
         let acknowledged = acknowledgements::all(&self.read).await?;
         Ok(LogStatus {
             entries: entries::size(&self.read).await?,
-            removed: gone * quorate_audit::tree::BLOCK,
+            removed: gone * quorate_audit_verify::tree::BLOCK,
             log: signed.map(|it| it.checkpoint.origin),
             signed: size,
             signed_at: newest.map(|stored| stored.time),

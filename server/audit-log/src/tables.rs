@@ -1,6 +1,6 @@
 //! Tables of the log's own file. All SQL of this crate is here, except for the write-ahead log.
 
-use quorate_store::{from_json, signed, to_json, unsigned};
+use quorate_database::{from_json, signed, to_json, unsigned};
 
 pub(crate) mod acknowledgements;
 pub(crate) mod checkpoints;

@@ -3,12 +3,12 @@
 
 use std::{path::Path, sync::Arc};
 
+use quorate_database::Reserve;
 use quorate_domain::{
     audit::{Actor, AuthMethod, Source},
     operator::Operator,
     timestamp::Timestamp,
 };
-use quorate_store::Reserve;
 use tokio_util::sync::CancellationToken;
 
 use crate::{Draft, Log, clock::Clock};

@@ -3,7 +3,7 @@
 //! When the tree is loaded, it is compared with the newest checkpoint first. A log that contradicts
 //! its signature is neither written nor signed.
 
-use quorate_audit::{
+use quorate_audit_verify::{
     checkpoint::{Checkpoint, Signed},
     note::{NoteError, SigningKey, VerifierKey},
     tree::{BLOCK, BLOCK_LEVEL, Frontier, Hash, leaf},

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_audit::{
+use quorate_audit_verify::{
     checkpoint::Signed,
     note::verifier_keys,
     personal::People,

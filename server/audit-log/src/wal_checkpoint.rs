@@ -49,7 +49,7 @@ pub(super) async fn truncate_wal(connection: &mut SqliteConnection) -> sqlx::Res
     let cut = sqlx::query_scalar::<_, i64>("PRAGMA wal_checkpoint(TRUNCATE)")
         .fetch_one(&mut *connection)
         .await;
-    waiting_for(connection, quorate_store::BUSY_TIMEOUT).await?;
+    waiting_for(connection, quorate_database::BUSY_TIMEOUT).await?;
     Ok(cut? == 0)
 }
 
@@ -79,7 +79,7 @@ async fn waiting_for(connection: &mut SqliteConnection, timeout: Duration) -> sq
 /// Moves everything into the log's file at the end of a run, so that a copy of that file alone is
 /// complete.
 pub(crate) async fn finish(directory: &Path) -> sqlx::Result<()> {
-    let options = quorate_store::options(&directory.join(AUDIT_FILE)).create_if_missing(false);
+    let options = quorate_database::options(&directory.join(AUDIT_FILE)).create_if_missing(false);
     let mut connection = options.connect().await?;
     truncate_wal(&mut connection).await?;
     connection.close().await
@@ -126,7 +126,7 @@ async fn round(
     let mut connection = match connection {
         Some(connection) => connection,
         None => {
-            let options = quorate_store::options(file).create_if_missing(false);
+            let options = quorate_database::options(file).create_if_missing(false);
             options.connect().await?
         }
     };

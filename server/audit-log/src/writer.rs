@@ -7,8 +7,8 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use quorate_audit::note::VerifierKey;
-use quorate_store::Reserve;
+use quorate_audit_verify::note::VerifierKey;
+use quorate_database::Reserve;
 use sqlx::{Connection as _, Sqlite, SqliteConnection, Transaction};
 use tokio::{
     sync::{mpsc, watch},

@@ -13,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_audit::{
+use quorate_audit_verify::{
     bundle::{Bundle, BundleTrailer},
     checkpoint::Checkpoint,
     note::SigningKey,

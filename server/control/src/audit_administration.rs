@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use quorate_audit::verify::ACKNOWLEDGED;
 use quorate_audit_log::{Draft, erasure, holds, signing_keys};
+use quorate_audit_verify::verify::ACKNOWLEDGED;
 use quorate_domain::{audit::Entry, timestamp::Timestamp};
 
 use crate::{

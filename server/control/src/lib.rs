@@ -92,10 +92,10 @@ pub use quorate_audit_log::{
     retention::Retention,
     verify_copied_entries, verify_log,
 };
+pub use quorate_audit_report::Language;
 pub use quorate_domain::operator::Operator;
-pub use quorate_report::Language;
+pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;
-pub use quorate_storage::{Recipients, StorageSettings};
 pub use role_mapping::{GroupOrUser, RoleMapping};
 pub use schedules::{Schedules, StartedRun};
 pub use sessions::{RotationReason, SessionRotation, Sessions};

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorate_audit_log::LogFinding;
+use quorate_database::Reserve;
 use quorate_domain::{
     cluster::ClusterName,
     health::{Finding, FindingCode, Severity},
@@ -14,7 +15,6 @@ use quorate_domain::{
     timestamp::Timestamp,
     view::findings_by_severity,
 };
-use quorate_store::Reserve;
 
 use crate::{Monitor, Operator, cluster_metrics};
 

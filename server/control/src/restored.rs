@@ -9,8 +9,8 @@ use std::{
     sync::Arc,
 };
 
-use quorate_audit::checkpoint::Signed;
 use quorate_audit_log::Draft;
+use quorate_audit_verify::checkpoint::Signed;
 use quorate_domain::{audit::Entry, permission::Grant, timestamp::Timestamp};
 
 use crate::{Core, Result, store::Store};

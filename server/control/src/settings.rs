@@ -4,7 +4,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use quorate_domain::health::Registration;
 use quorate_drivers::Driver;
-use quorate_storage::StorageSettings;
+use quorate_object_storage::StorageSettings;
 
 use crate::{ApprovalPolicy, PollIntervals, RoleMapping, SnapshotSchedule};
 

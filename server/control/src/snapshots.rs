@@ -14,7 +14,7 @@ use quorate_domain::{
     text::{grouped, listed, size},
 };
 use quorate_drivers::{Exchange, SnapshotReceipt};
-use quorate_storage::Digest;
+use quorate_object_storage::Digest;
 
 use crate::{
     Access, ControlError, Core, Operator, Result, Snapshot, SnapshotCopy,
@@ -55,7 +55,7 @@ pub(crate) fn file(data_dir: &Path, cluster: &ClusterName, change: &ChangeId) ->
 /// Creates the snapshot directory, accessible to its owner only.
 pub(crate) fn prepare(data_dir: &Path) -> Result<()> {
     let directory = data_dir.join(DIRECTORY);
-    quorate_store::private_directory(&directory).map_err(ControlError::file(&directory))
+    quorate_database::private_directory(&directory).map_err(ControlError::file(&directory))
 }
 
 /// Sets, for each cluster, when its newest snapshot was taken.

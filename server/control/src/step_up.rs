@@ -9,8 +9,8 @@ use std::{sync::Arc, time::Instant};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use parking_lot::RwLock;
-use quorate_audit::verify::ACKNOWLEDGED;
 use quorate_audit_log::Draft;
+use quorate_audit_verify::verify::ACKNOWLEDGED;
 use quorate_domain::{
     audit::{AuthMethod, Outcome},
     timestamp::Timestamp,

@@ -10,7 +10,7 @@ use std::{
     sync::Arc,
 };
 
-use quorate_store::{Reserve, migrate, options, private_directory, private_file, readers};
+use quorate_database::{Reserve, migrate, options, private_directory, private_file, readers};
 use sqlx::{Connection as _, sqlite::SqlitePoolOptions};
 
 use crate::{ControlError, Result};
@@ -131,7 +131,7 @@ impl Store {
     pub(crate) async fn probe(&self) -> Result<()> {
         let write = async {
             let mut connection = self.database.write.acquire().await?;
-            quorate_store::probe(&mut connection).await
+            quorate_database::probe(&mut connection).await
         };
         write
             .await

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use quorate_audit::{
+use quorate_audit_verify::{
     manifest::{Digesting, hex},
     note::VerifierKey,
 };

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use quorate_storage::{Manifest, Storage, StorageSettings, StoredSnapshot};
+use quorate_object_storage::{Manifest, Storage, StorageSettings, StoredSnapshot};
 
 use super::{INSTALLED_CONFIGURATION, output};
 use crate::{configuration::Configuration, exit::Exit};

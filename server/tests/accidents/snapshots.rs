@@ -6,7 +6,7 @@ use std::{path::Path, process::Command, sync::Arc};
 use quorate_control::{Schedule, SnapshotSchedule};
 use quorate_domain::{cluster::Kind, snapshots::KeepRule};
 use quorate_drivers::Driver;
-use quorate_storage::{Digest, Manifest};
+use quorate_object_storage::{Digest, Manifest};
 use serde_json::{Value, json};
 
 use crate::{

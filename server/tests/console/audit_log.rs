@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use quorate_audit::{
+use quorate_audit_verify::{
     manifest::Manifest,
     note::{Note, verifier_keys},
 };
@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::support::Running;
 
-#[path = "../../report/src/tests/pdf_text.rs"]
+#[path = "../../audit-report/src/tests/pdf_text.rs"]
 #[allow(dead_code)]
 mod pdf_text;
 
@@ -247,7 +247,7 @@ async fn audit_page_shows_progress_of_external_copy() {
     .await;
     let copied = std::fs::read_to_string(&file).unwrap();
     assert!(
-        !quorate_audit::checkpoint::Signed::all(&copied)
+        !quorate_audit_verify::checkpoint::Signed::all(&copied)
             .unwrap()
             .is_empty()
     );

@@ -7,7 +7,7 @@ mod support;
 #[path = "../../control/tests/support/authenticator.rs"]
 mod authenticator;
 
-#[path = "../../sinks/tests/receivers/debian.rs"]
+#[path = "../../audit-sinks/tests/receivers/debian.rs"]
 mod debian;
 
 mod access_coverage;

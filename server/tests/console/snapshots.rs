@@ -4,7 +4,7 @@ use std::{path::Path, process::Command};
 
 use quorate::configuration::Configuration;
 use quorate_domain::{permission::AccessRole, timestamp::Timestamp};
-use quorate_storage::Manifest;
+use quorate_object_storage::Manifest;
 
 use crate::support::{Form as _, Running, json, until};
 

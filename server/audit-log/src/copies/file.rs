@@ -74,7 +74,7 @@ fn append(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
         .append(true)
         .open(path)?;
     if is_new {
-        quorate_store::make_group_readable(&file);
+        quorate_database::make_group_readable(&file);
     }
     // A single write, so that concurrent readers see whole records.
     file.write_all(bytes)?;

@@ -8,7 +8,8 @@ use std::{
     path::Path,
 };
 
-use quorate_audit::{
+use quorate_audit_report::{CheckpointCopy, Language, ReportContext, ReportData, ReportError};
+use quorate_audit_verify::{
     bundle::{Bundle, BundleError, BundleTrailer},
     checkpoint::Signed,
     manifest::{self, Digesting, Manifest},
@@ -21,7 +22,6 @@ use quorate_domain::{
     audit::{Entry, Filter},
     timestamp::Timestamp,
 };
-use quorate_report::{CheckpointCopy, Language, ReportContext, ReportData, ReportError};
 use tokio::sync::mpsc;
 
 use super::{
@@ -128,13 +128,13 @@ impl Plan {
             signed_at: self.signed_at,
             note: &self.note,
             keys: &self.own,
-            bundle: &quorate_report::BundleFile {
+            bundle: &quorate_audit_report::BundleFile {
                 name: bundle.name.clone(),
                 sha256: bundle.sha256,
             },
             copies: &self.copies,
         };
-        let report = quorate_report::pdf(&data, &context).map_err(|error| match error {
+        let report = quorate_audit_report::pdf(&data, &context).map_err(|error| match error {
             ReportError::Write(error) => BundleError::Write(error),
             ReportError::Font => BundleError::Write(std::io::Error::other(error)),
         })?;
@@ -205,7 +205,7 @@ impl Plan {
             Format::Csv => out.write_all(table::row(&entry()?).as_bytes())?,
             Format::Ocsf => {
                 let log = &self.signed.checkpoint.origin;
-                let event = quorate_report::ocsf_event(&entry()?, log, bytes);
+                let event = quorate_audit_report::ocsf_event(&entry()?, log, bytes);
                 out.write_all(event.to_string().as_bytes())?;
                 out.write_all(LINE_END)?;
             }

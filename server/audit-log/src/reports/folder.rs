@@ -104,7 +104,7 @@ impl PendingFiles {
             .mode(0o640)
             .open(self.folder.join(part))?;
         // The umask may have removed the group's read permission.
-        quorate_store::make_group_readable(&file);
+        quorate_database::make_group_readable(&file);
         self.bytes += write(&mut file)?;
         file.sync_all()
     }

@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-use quorate_audit::manifest::{Digesting, hex};
+use quorate_audit_verify::manifest::{Digesting, hex};
 use quorate_domain::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 

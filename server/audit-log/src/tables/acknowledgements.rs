@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_audit::verify::ACKNOWLEDGED;
+use quorate_audit_verify::verify::ACKNOWLEDGED;
 use quorate_domain::timestamp::Timestamp;
 use sha2::{Digest as _, Sha256};
 use sqlx::{SqliteConnection, SqliteExecutor};

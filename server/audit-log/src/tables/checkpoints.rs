@@ -1,7 +1,7 @@
 //! Data of the log's hash tree, in the log's own file: block hashes, signed checkpoints, the public
 //! keys that signed them, and the progress of external copies.
 
-use quorate_audit::tree::Hash;
+use quorate_audit_verify::tree::Hash;
 use quorate_domain::timestamp::Timestamp;
 use sqlx::{QueryBuilder, Sqlite, SqliteConnection, SqliteExecutor};
 

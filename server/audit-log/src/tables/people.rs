@@ -1,7 +1,7 @@
 //! Keys that encrypt identities in the log, in the log's own file. Deleting a row makes everything
 //! encrypted with its key unreadable for good.
 
-use quorate_audit::personal::{People, PersonKey, PersonalError};
+use quorate_audit_verify::personal::{People, PersonKey, PersonalError};
 use quorate_domain::audit::Actor;
 use sqlx::{QueryBuilder, Sqlite, SqliteConnection, SqliteExecutor};
 

@@ -1,7 +1,7 @@
 //! Retention data: the leaf hashes of removed entries, with a block of 256 in each row; the
 //! declared removals; and the holds.
 
-use quorate_audit::tree::{BLOCK, Hash, leaf};
+use quorate_audit_verify::tree::{BLOCK, Hash, leaf};
 use quorate_domain::timestamp::Timestamp;
 use sqlx::{SqliteConnection, SqliteExecutor};
 

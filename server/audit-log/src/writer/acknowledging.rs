@@ -1,6 +1,6 @@
 //! Acknowledging suspected tampering: records it and signs the log again, starting with that entry.
 
-use quorate_audit::checkpoint::Signed;
+use quorate_audit_verify::checkpoint::Signed;
 use quorate_domain::audit::Entry;
 use serde_json::{Value, json};
 use sqlx::{Connection as _, SqliteConnection};

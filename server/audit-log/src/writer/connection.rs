@@ -47,7 +47,7 @@ impl Writer {
         let tree = self.tree(&mut transaction).await?;
         transaction.commit().await?;
         self.tree = Some(tree);
-        quorate_store::probe(connection).await
+        quorate_database::probe(connection).await
     }
 
     pub(super) async fn connected(&mut self) -> sqlx::Result<SqliteConnection> {
@@ -149,11 +149,11 @@ impl Writer {
 
 /// Opens the log in this file; creates and migrates it.
 async fn open_log(file: &Path, signing: Signing) -> sqlx::Result<SqliteConnection> {
-    quorate_store::private_file(file)
+    quorate_database::private_file(file)
         .map_err(LogError::file(file))
         .map_err(|error| sqlx::Error::Configuration(Box::new(error)))?;
     let mut connection = options(file, signing).connect().await?;
-    quorate_store::migrate(&mut connection, tables::MIGRATIONS).await?;
+    quorate_database::migrate(&mut connection, tables::MIGRATIONS).await?;
     Ok(connection)
 }
 
@@ -199,7 +199,7 @@ async fn check_integrity(mut log: SqliteConnection) -> sqlx::Result<SqliteConnec
 /// Options of the writer's connection. In the server, commits never stop to checkpoint the WAL.
 fn options(file: &Path, signing: Signing) -> SqliteConnectOptions {
     // Overwrites deleted data: identity keys and removed entries.
-    let options = quorate_store::options(file).pragma("secure_delete", "ON");
+    let options = quorate_database::options(file).pragma("secure_delete", "ON");
     match signing {
         Signing::EverySecond => options.pragma("wal_autocheckpoint", "0"),
         Signing::AtOnce => options,

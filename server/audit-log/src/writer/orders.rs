@@ -1,6 +1,6 @@
 //! Orders for the writer, executed one at a time.
 
-use quorate_audit::note::VerifierKey;
+use quorate_audit_verify::note::VerifierKey;
 use quorate_domain::audit::Entry;
 use tokio::{sync::oneshot, time::Instant};
 

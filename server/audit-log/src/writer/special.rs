@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_audit::tree::{BLOCK, Frontier, leaf};
+use quorate_audit_verify::tree::{BLOCK, Frontier, leaf};
 use quorate_domain::audit::Entry;
 use serde_json::json;
 use sqlx::{Connection as _, SqliteConnection};
@@ -131,7 +131,7 @@ impl Writer {
         for block in &blocks {
             let changed = |_| Trouble::Changed { size: upto };
             frontier
-                .append_subtree(quorate_audit::tree::BLOCK_LEVEL, *block)
+                .append_subtree(quorate_audit_verify::tree::BLOCK_LEVEL, *block)
                 .map_err(changed)?;
         }
         if let Some(sent) = draft.sent.as_object_mut() {

@@ -3,6 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use quorate_audit_log::Intent;
+use quorate_database::free_bytes;
 use quorate_domain::{
     cluster::MemberId,
     health::FindingCode,
@@ -12,7 +13,6 @@ use quorate_domain::{
     view::ClusterView,
 };
 use quorate_drivers::SnapshotTarget;
-use quorate_store::free_bytes;
 use tokio::time::Instant;
 
 use super::{Ending, Job, StepResponse, response::StepResult, steps};

@@ -5,7 +5,7 @@ use std::{path::Path, time::Duration};
 
 use quorate_audit_log::Draft;
 use quorate_domain::{audit::Outcome, text::listed};
-use quorate_storage::{Digest, Manifest};
+use quorate_object_storage::{Digest, Manifest};
 use serde_json::json;
 
 use crate::{CopyState, Result, Snapshot, SnapshotCopy, Snapshots};

@@ -11,7 +11,7 @@ use quorate_domain::{
     cluster::ClusterName,
     snapshots::{PastSnapshot, expired},
 };
-use quorate_storage::{Storage, StoredSnapshot};
+use quorate_object_storage::{Storage, StoredSnapshot};
 use serde_json::json;
 
 use crate::{CopyState, Result, Snapshot, SnapshotCopy, SnapshotSchedule, Snapshots};

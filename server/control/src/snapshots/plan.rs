@@ -10,8 +10,8 @@ use quorate_domain::{
     snapshots::KeepRule,
     text::listed,
 };
+use quorate_object_storage::{Recipients, StorageSettings};
 use quorate_schedule::{Progress, Schedule};
-use quorate_storage::{Recipients, StorageSettings};
 use serde::{Deserialize, Serialize};
 
 use crate::{ControlError, Result};

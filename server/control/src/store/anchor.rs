@@ -1,7 +1,7 @@
 //! What the store knows about the audit log: the newest checkpoint, and a counter of starts and
 //! stops. The log has the same counter, so an older store next to a newer log is detected.
 
-use quorate_store::{signed, unsigned};
+use quorate_database::{signed, unsigned};
 
 use super::database::Database;
 use crate::{ControlError, Result};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use quorate_database::{Reserve, signed, unsigned};
 use quorate_domain::{cluster::ClusterName, event::Event, timestamp::Timestamp};
-use quorate_store::{Reserve, signed, unsigned};
 
 use super::database::{Database, Json};
 use crate::{ControlError, Result};

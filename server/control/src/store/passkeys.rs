@@ -1,7 +1,7 @@
 //! Rows of passkeys: public keys, owners, and signature counters.
 
+use quorate_database::{signed, unsigned};
 use quorate_domain::timestamp::Timestamp;
-use quorate_store::{signed, unsigned};
 use sqlx::{FromRow, Row as _, sqlite::SqliteRow};
 
 use super::database::{Database, optional_time, time};

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use quorate_database::Reserve;
 use quorate_domain::{
     cluster::ClusterName,
     event::Event,
     timestamp::Timestamp,
     view::{ClusterSummary, ClusterView, risk_order},
 };
-use quorate_store::Reserve;
 use tokio::sync::watch;
 
 use super::{MAX_POLL_AGE_MS, POLL_TIMEOUT};

@@ -4,7 +4,7 @@
 
 use std::{io::Cursor, path::Path};
 
-use quorate_audit::{
+use quorate_audit_verify::{
     note::{VerifierKey, verifier_keys},
     personal::People,
     tlog_proof::TlogProof,

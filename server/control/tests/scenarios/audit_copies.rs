@@ -10,7 +10,7 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use quorate_audit::external_copies::ExternalCopies;
+use quorate_audit_verify::external_copies::ExternalCopies;
 use quorate_control::{
     AuditSink, CopyDelivery, CopyKind, DeliveryContent, FileSink, SinkSettings,
     verify_copied_entries, verify_log,
@@ -321,7 +321,7 @@ async fn entries_copied_to_file_reveal_replacement() {
     let held = async |kept: &str| {
         let mut gathered = ExternalCopies::default();
         gathered.read(kept).unwrap();
-        let known = quorate_audit::verify::TrustedInputs::default();
+        let known = quorate_audit_verify::verify::TrustedInputs::default();
         let directory = fixture.directory.path();
         let mut report = verify_log(directory, known).await.unwrap();
         verify_copied_entries(directory, &gathered, &mut report)

@@ -122,7 +122,7 @@ async fn every_change_writes_exactly_its_entries() {
         .await
         .unwrap();
     ledger.made(&[("audit_key_added", EntryKind::Access)]).await;
-    let public = quorate_audit::note::VerifierKey::parse(&public).unwrap();
+    let public = quorate_audit_verify::note::VerifierKey::parse(&public).unwrap();
     let id = public.key().to_string();
     fixture
         .control

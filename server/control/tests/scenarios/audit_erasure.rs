@@ -2,7 +2,7 @@
 
 use std::{io::Cursor, path::Path};
 
-use quorate_audit::{personal::People, table, verify};
+use quorate_audit_verify::{personal::People, table, verify};
 use quorate_control::{Control, ControlError, Format, Operator, verify_log};
 use quorate_domain::{
     audit::{ERASED, Entry, Filter, SCHEMA},

@@ -1,6 +1,6 @@
 //! Exports for auditors: bundles, parts, lines and tables, and inclusion proofs.
 
-use quorate_audit::{table, tlog_proof::TlogProof};
+use quorate_audit_verify::{table, tlog_proof::TlogProof};
 use quorate_control::{ControlError, Format};
 use quorate_domain::{
     audit::{EntryKind, Filter, Outcome},

@@ -10,7 +10,7 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use quorate_audit::{
+use quorate_audit_verify::{
     manifest::hex,
     note::verifier_keys,
     verify::{self, TrustedInputs},

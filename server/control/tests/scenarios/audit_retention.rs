@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_audit::{checkpoint::Signed, verify};
+use quorate_audit_verify::{checkpoint::Signed, verify};
 use quorate_control::{AuditSink, Control, ControlError, FileSink, Format, Retention};
 use quorate_domain::{
     audit::{EntryKind, Filter},
@@ -114,7 +114,7 @@ async fn remaining_entries_and_old_checkpoints_verify_after_removal() {
             .proof(&fixture.ada, seq)
             .await
             .unwrap();
-        let proof = quorate_audit::tlog_proof::TlogProof::parse(&proof).unwrap();
+        let proof = quorate_audit_verify::tlog_proof::TlogProof::parse(&proof).unwrap();
         assert!(proof.check(&entry, &public).is_ok(), "{seq}");
     }
     let gone = fixture.control.audit_log.proof(&fixture.ada, 5).await;
@@ -313,7 +313,7 @@ async fn entries_are_archived_before_removal() {
     assert!(report.shown >= 256);
     // The archive contains no keys, so a later erasure covers it too.
     let mut opened = Vec::new();
-    let none = quorate_audit::personal::People::default();
+    let none = quorate_audit_verify::personal::People::default();
     verify::read(std::io::Cursor::new(&bytes), &none, &mut opened).unwrap();
     assert!(!String::from_utf8(opened).unwrap().contains("10.7.0.1"));
     let people = quorate_control::audit_people(fixture.directory.path())

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use quorate_audit::{
+use quorate_audit_verify::{
     checkpoint::Signed,
     note::{VerifierKey, verifier_keys},
     report::Report,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use quorate_audit::{
+use quorate_audit_verify::{
     personal::People,
     verify::{self, VerifyError},
 };

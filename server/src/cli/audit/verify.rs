@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use quorate_audit::{
+use quorate_audit_verify::{
     external_copies::ExternalCopies,
     manifest::{Digesting, Manifest},
     note::{Note, VerifierKey, verifier_keys},

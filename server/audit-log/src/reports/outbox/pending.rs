@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_audit::manifest::hex;
+use quorate_audit_verify::manifest::hex;
 use quorate_domain::timestamp::Timestamp;
 
 use super::{DeliveryManifest, FileEntry, MANIFEST_FILE, OUTBOX, delete_folder, digest, outbox_of};

@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::Context as _;
 use flate2::read::DeflateDecoder;
-use quorate_audit::verify::TrustedInputs;
+use quorate_audit_verify::verify::TrustedInputs;
 use rawzip::{FileReader, RECOMMENDED_BUFFER_SIZE, ZipArchive, ZipArchiveEntryWayfinder};
 
 use super::{bundle, signed_export};

@@ -4,11 +4,11 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::BoxFuture;
-use quorate_audit::manifest::hex;
 use quorate_audit_log::{
     copies::{AuditSink, CopyDelivery, DeliveryContent, SinkSettings},
     reports::{ReportFile, ReportRecipient},
 };
+use quorate_audit_verify::manifest::hex;
 use quorate_drivers::Secret;
 use reqwest::{Client, RequestBuilder, header};
 use ring::hmac;

@@ -1,7 +1,7 @@
 //! AWS Signature Version 4 in headers, for S3-compatible object storage. The time is a parameter.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
-use quorate_audit::manifest::hex;
+use quorate_audit_verify::manifest::hex;
 use quorate_drivers::Secret;
 use ring::hmac;
 use sha2::{Digest as _, Sha256};

@@ -10,7 +10,7 @@ mod layout;
 mod mapping;
 mod pdf_text;
 
-use quorate_audit::{
+use quorate_audit_verify::{
     checkpoint::{Checkpoint, Signed},
     manifest::hex,
     note::SigningKey,

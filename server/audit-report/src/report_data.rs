@@ -3,7 +3,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use quorate_audit::{personal::People, verify::ACKNOWLEDGED};
+use quorate_audit_verify::{personal::People, verify::ACKNOWLEDGED};
 use quorate_domain::{
     audit::{AuthMethod, Entry, EntryKind, Outcome},
     timestamp::Timestamp,

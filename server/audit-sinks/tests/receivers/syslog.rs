@@ -10,14 +10,14 @@ use std::{
     },
 };
 
-use quorate_audit::{
-    external_copies::ExternalCopies, note::verifier_keys, report::Report, verify::TrustedInputs,
-};
 use quorate_audit_log::{
     copies::{AuditSink, CopyKind, SinkSettings},
     verify_copied_entries, verify_log,
 };
 use quorate_audit_sinks::{Syslog, SyslogSettings, TlsCredentials, Transport};
+use quorate_audit_verify::{
+    external_copies::ExternalCopies, note::verifier_keys, report::Report, verify::TrustedInputs,
+};
 use quorate_control::Control;
 use quorate_domain::audit::Source;
 use tokio::net::{TcpListener, TcpStream};

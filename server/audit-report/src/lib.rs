@@ -23,7 +23,7 @@ mod verification;
 mod words;
 
 pub use ocsf::event as ocsf_event;
-use quorate_audit::{
+use quorate_audit_verify::{
     checkpoint::{Checkpoint, Signed},
     note::VerifierKey,
 };

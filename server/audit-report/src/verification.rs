@@ -1,6 +1,6 @@
 //! The last page: how to check the report with the bundle, and what that proves.
 
-use quorate_audit::manifest::hex;
+use quorate_audit_verify::manifest::hex;
 use quorate_domain::{audit::Filter, timestamp::Timestamp};
 
 use crate::{
