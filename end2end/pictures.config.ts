@@ -6,7 +6,7 @@ export default defineConfig({
   testDir: "pictures",
   testMatch: "pictures.ts",
   workers: 1,
-  retries: 1,
+  retries: 0,
   timeout: 60_000,
   outputDir: "test-results/pictures",
   reporter: [["line"]],

@@ -1,18 +1,40 @@
 import { defineConfig } from "@playwright/test";
 import { chromium } from "./console/chromium.ts";
 
-/** One worker: the clusters under test need the machine's two cores. */
+/**
+ * Tests without a tag are the main journeys. `cargo xtask test` runs them with the unoptimised program, so they must
+ * not depend on its size or speed. Tests with the tag `@full` run only with `--full`, with the release program.
+ */
 export default defineConfig({
-  testDir: "journeys",
-  workers: 1,
-  fullyParallel: false,
-  // `cargo xtask test` lists the tests that pass only when retried.
-  retries: 1,
+  workers: 2,
+  retries: 0,
   forbidOnly: true,
-  timeout: 60_000,
+  timeout: 180_000,
   globalTimeout: 30 * 60_000,
-  expect: { timeout: 10_000 },
   outputDir: "test-results",
   reporter: [["list"], ["json", { outputFile: process.env.PLAYWRIGHT_JSON_OUTPUT_FILE ?? "test-results/report.json" }]],
-  use: { ...chromium, screenshot: "only-on-failure", trace: "retain-on-failure" },
+  // Recording traces slows every test down. To see why one fails, run it with `--trace on`.
+  use: { ...chromium, screenshot: "only-on-failure" },
+  projects: [
+    {
+      name: "journeys",
+      testDir: "journeys",
+      expect: { timeout: 30_000 },
+    },
+    {
+      // Real proxies and a real OpenID provider in front of the console.
+      name: "proxies",
+      testDir: "proxies",
+      expect: { timeout: 60_000 },
+      use: {
+        ignoreHTTPSErrors: true,
+        navigationTimeout: 60_000,
+        actionTimeout: 60_000,
+        launchOptions: {
+          ...chromium.launchOptions,
+          args: [...chromium.launchOptions.args, "--host-resolver-rules=MAP raft.example 127.0.0.1"],
+        },
+      },
+    },
+  ],
 });

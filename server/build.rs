@@ -14,8 +14,11 @@ use std::{
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-env-changed=QUORATE_SITE");
     let manifest = PathBuf::from(variable("CARGO_MANIFEST_DIR")?);
-    let site =
-        env::var_os("QUORATE_SITE").map_or_else(|| manifest.join("../target/site"), PathBuf::from);
+    let usual = match variable("PROFILE")?.as_str() {
+        "release" => "../target/site",
+        _ => "../target/site-dev",
+    };
+    let site = env::var_os("QUORATE_SITE").map_or_else(|| manifest.join(usual), PathBuf::from);
     // Without `site.json` the site is missing or half built; its folder is watched only where it
     // is whole, because cargo takes a missing path for a changed one.
     let named = site.join("site.json");

@@ -157,9 +157,9 @@ func TestAnswersPeersOnlyAboutOwnCluster(t *testing.T) {
 	a.poll()
 	at := func(address string) string { return `"membership":{"ccid":4,"non_votings":{"7":"` + address + `"}}` }
 	for _, c := range []struct{ method, path, body, want string }{
-		{"GET", "dragonboat/words?cluster=c2", "", "newcomer-other-cluster"},
-		{"GET", "dragonboat/words?cluster=c1&shard=x", "", "malformed"},
-		{"GET", "dragonboat/words?cluster=c1&shard=1", "", `"member":"host-1"`},
+		{"GET", "dragonboat/reports?cluster=c2", "", "newcomer-other-cluster"},
+		{"GET", "dragonboat/reports?cluster=c1&shard=x", "", "malformed"},
+		{"GET", "dragonboat/reports?cluster=c1&shard=1", "", `"member":"host-1"`},
 		{"POST", "dragonboat/groups/nothing/join", "{}", "unknown-group"},
 		{"POST", "dragonboat/groups/group-00001/join", "{", "malformed"},
 		{"POST", "dragonboat/groups/group-00001/join", `{"kind":"joined-non-voting"}`, "malformed"},

@@ -40,7 +40,7 @@ type peerResponse struct {
 	Cluster string        `json:"cluster"`
 	Member  string        `json:"member"`
 	Hosts   []Host        `json:"hosts"`
-	Reports []shardReport `json:"words"`
+	Reports []shardReport `json:"reports"`
 }
 
 // joinRequest asks a new member's agent to start a replica whose addition was committed.
@@ -59,7 +59,7 @@ type joinResponse struct {
 // peerRoutes returns the additional routes that only other Dragonboat agents call.
 func (a *Agent) peerRoutes() []protocol.Call {
 	return []protocol.Call{
-		{Method: http.MethodGet, Path: "dragonboat/words", Needs: protocol.MayChange, Serve: a.serveReports},
+		{Method: http.MethodGet, Path: "dragonboat/reports", Needs: protocol.MayChange, Serve: a.serveReports},
 		{Method: http.MethodPost, Path: "dragonboat/groups/{group}/join", Needs: protocol.MayChange, Serve: a.serveJoin},
 		{Method: http.MethodPost, Path: "dragonboat/groups/{group}/stop", Needs: protocol.MayChange, Serve: a.serveStop},
 	}
@@ -186,7 +186,7 @@ func (a *Agent) askPeers(ctx context.Context, shards []uint64) (answers []peerRe
 	for _, shard := range shards {
 		query.Add("shard", strconv.FormatUint(shard, 10))
 	}
-	path := "dragonboat/words?" + query.Encode()
+	path := "dragonboat/reports?" + query.Encode()
 	otherHosts := a.otherHosts()
 	var mu sync.Mutex
 	var asking sync.WaitGroup

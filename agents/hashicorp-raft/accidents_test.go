@@ -17,6 +17,7 @@ import (
 // Where this is cheap to reproduce, the test shows the library's own result as well.
 
 func TestAccident_06_never_adds_absent_voter_to_one(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	_, err := c.requestChange(protocol.AddLearner, "b", "http://127.0.0.1:1")
@@ -41,6 +42,7 @@ func TestAccident_06_never_adds_absent_voter_to_one(t *testing.T) {
 }
 
 func TestAccident_07_never_adds_absent_voter_to_three(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.start("d")
@@ -135,6 +137,7 @@ func TestAccident_11_refuses_to_remove_unknown_member(t *testing.T) {
 }
 
 func TestAccident_12_watched_transport_keeps_pre_vote(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	// With a wrapper that hides pre-vote, a node that reconnects deposes the leader.
 	withoutPreVote := newCluster(t, 3, func(o *node.Options) { o.HidePreVote = true })
@@ -191,6 +194,7 @@ func (c *cluster) allExcept(id string) []raft.ServerID {
 }
 
 func TestAccident_13_applied_excludes_queued_entries(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader, slow := c.leader(), c.follower()

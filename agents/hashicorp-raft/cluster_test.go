@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -49,6 +48,14 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// skipIfShort marks a test that takes more than about three seconds.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("takes several seconds; runs without -short")
+	}
+}
+
 // cluster is a set of nodes in this process that use real TCP connections and files.
 type cluster struct {
 	t            testing.TB
@@ -86,19 +93,20 @@ func newCluster(t testing.TB, voters int, change ...func(*node.Options)) *cluste
 	return c
 }
 
-// nextPort starts at a random port. These tests use no port twice, because Raft does not
+// nextPort depends on the process. These tests use no port twice, because Raft does not
 // distinguish a node of another cluster from one of its own.
 var nextPort = func() *atomic.Int64 {
 	var next atomic.Int64
-	next.Store(2 * rand.Int64N(3000))
+	next.Store(2 * int64(os.Getpid()))
 	return &next
 }()
 
-// freePort returns a port whose successor is free too, below the range that the system assigns.
+// freePort returns a port whose successor is free too, above the ports of the repository's other
+// tests and below the range that the system assigns.
 func freePort(t testing.TB) string {
 	t.Helper()
-	for range 3000 {
-		port := 20000 + nextPort.Add(2)%6000
+	for range 650 {
+		port := 30000 + nextPort.Add(2)%1300
 		if isFree(port) && isFree(port+1) {
 			return fmt.Sprintf("127.0.0.1:%d", port)
 		}

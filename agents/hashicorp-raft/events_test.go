@@ -60,6 +60,7 @@ func (l *listener) received(parts ...string) bool {
 }
 
 func TestSendsObservationsAsEvents(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader, lost := c.leader(), c.follower()
@@ -132,6 +133,7 @@ func TestFormerMemberIDsSurviveRestart(t *testing.T) {
 }
 
 func TestRefusesInvalidNewMembers(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	otherCluster := newCluster(t, 1, func(o *nodeOptions) { o.ClusterID = "another" })

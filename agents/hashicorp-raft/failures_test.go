@@ -14,6 +14,7 @@ import (
 )
 
 func TestMemberFailsDuringEachChange(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for _, how := range []string{"killed", "frozen", "cut off"} {
 		t.Run(how, func(t *testing.T) {
@@ -159,6 +160,7 @@ func TestAllowsOnlySnapshotWithoutQuorum(t *testing.T) {
 }
 
 func TestReportsDeadCore(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	frozen := c.follower()
@@ -188,6 +190,7 @@ func TestReportsDeadCore(t *testing.T) {
 }
 
 func TestHangingLeaderDoesNotClaimLeadership(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()

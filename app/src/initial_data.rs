@@ -5,7 +5,7 @@ use leptos::prelude::SharedValue;
 use quorate_domain::{problem::Problem, timestamp::Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::{json, live::PageState, session::UserSession, theme::Theme};
+use crate::{live::PageState, session::UserSession, theme::Theme};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct InitialData {
@@ -30,7 +30,7 @@ impl InitialData {
     #[must_use]
     pub fn from_page() -> Self {
         let text = SharedValue::new_str(serialized).into_inner();
-        json::text(&text).unwrap_or_default()
+        serde_json::from_str(&text).unwrap_or_default()
     }
 }
 

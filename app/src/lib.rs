@@ -19,7 +19,6 @@ pub mod assets;
 pub mod base;
 pub mod components;
 pub mod initial_data;
-pub mod json;
 pub mod lazy_part;
 pub mod live;
 pub mod pages;

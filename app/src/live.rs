@@ -9,14 +9,13 @@ use quorate_domain::{
     timestamp::Timestamp,
     view::{ClusterSummary, ClusterView},
 };
-use serde::{Deserialize, Serialize};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, Error as _},
+};
 use serde_json::Value;
 
-use crate::{
-    base::segment,
-    json::{self, Unreadable},
-    title,
-};
+use crate::{base::segment, title};
 
 #[cfg(feature = "ssr")]
 mod content;
@@ -61,12 +60,15 @@ impl PageState {
     ///
     /// # Errors
     /// If a field does not have the expected type.
-    pub fn apply(&mut self, changes: &Value) -> Result<(), Unreadable> {
-        for (name, change) in changes.as_object().ok_or(Unreadable)? {
+    pub fn apply(&mut self, changes: &Value) -> serde_json::Result<()> {
+        let changes = changes
+            .as_object()
+            .ok_or_else(|| serde_json::Error::custom("the changes are not an object"))?;
+        for (name, change) in changes {
             match name.as_str() {
-                "navigation" => self.navigation = json::value(change)?,
+                "navigation" => self.navigation = Navigation::deserialize(change)?,
                 "fleet" => apply_to_list(&mut self.fleet, change)?,
-                "cluster" => self.cluster = json::value(change)?,
+                "cluster" => self.cluster = Option::deserialize(change)?,
                 "events" => apply_to_list(&mut self.events, change)?,
                 "changes" => apply_to_list(&mut self.changes, change)?,
                 _ => {}
@@ -82,17 +84,17 @@ impl PageState {
     }
 }
 
-fn apply_to_list<T: for<'a> Deserialize<'a>>(
-    list: &mut Vec<T>,
-    change: &Value,
-) -> Result<(), Unreadable> {
+fn apply_to_list<T: DeserializeOwned>(list: &mut Vec<T>, change: &Value) -> serde_json::Result<()> {
     let Some(elements) = change.as_object() else {
-        *list = json::value(change)?;
+        *list = Vec::deserialize(change)?;
         return Ok(());
     };
     for (position, element) in elements {
-        let position: usize = position.parse().map_err(|_| Unreadable)?;
-        *list.get_mut(position).ok_or(Unreadable)? = json::value(element)?;
+        let position: usize = position.parse().map_err(serde_json::Error::custom)?;
+        let target = list
+            .get_mut(position)
+            .ok_or_else(|| serde_json::Error::custom("the list has no such element"))?;
+        *target = T::deserialize(element)?;
     }
     Ok(())
 }
@@ -225,6 +227,7 @@ pub fn emergency_notice(open: bool) -> Memo<Option<String>> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use quorate_domain::{event::EventKind, job::ChangeState};
     use serde_json::json;
 
     use super::*;
@@ -262,6 +265,25 @@ mod tests {
         state.apply(&json!({"fleet": [], "cluster": null})).unwrap();
         assert_eq!(state, PageState::default());
         let unknown = json!({ "fleet": { "0": sample::healthy("a") } });
-        assert_eq!(state.apply(&unknown), Err(Unreadable));
+        assert!(state.apply(&unknown).is_err());
+    }
+
+    #[test]
+    fn page_state_survives_serialization() {
+        let state = PageState {
+            cluster: Some(sample::view()),
+            events: vec![Event {
+                id: u64::MAX,
+                at: Timestamp::from_unix_ms(1_795_270_972_412),
+                cluster: sample::view().name,
+                what: EventKind::LeaderLost {
+                    member: "n1".into(),
+                },
+            }],
+            changes: vec![crate::rendered::change(ChangeState::Running)],
+            ..PageState::default()
+        };
+        let json = serde_json::to_string(&state).unwrap();
+        assert_eq!(serde_json::from_str::<PageState>(&json).unwrap(), state);
     }
 }

@@ -4,9 +4,9 @@ use leptos::prelude::*;
 use quorate_domain::{
     action::Action,
     audit::{Actor, AuthMethod},
+    change::{Expectation, Picture, PictureMember, PreparedChange, Preview, Step, StepText},
     cluster::{MemberId, Revision, Role},
     job::{Change, ChangeId, ChangeState, StepRecord, StepState},
-    plan::{Expectation, Picture, PictureMember, Plan, Preview, Step, StepText},
     preflight::{Axis, Check, Level, ReasonCode},
     quorum::{Quorum, majority},
     timestamp::Timestamp,
@@ -64,7 +64,7 @@ pub fn picture(voters: u32, learners: u32) -> Picture {
     let quorum = Quorum {
         voters,
         answering: voters,
-        participating: Some(voters),
+        participating: voters,
         majority: majority(voters),
         tolerates: Some(i64::from(voters - majority(voters))),
         configs: Vec::new(),
@@ -164,7 +164,7 @@ pub fn change(state: ChangeState) -> Change {
         before: picture(3, 1),
         after: picture(4, 0),
         seen: state.is_final().then(|| picture(4, 0)),
-        plan: Plan {
+        prepared: PreparedChange {
             step: Step {
                 action: promote(),
                 revision: Revision::from("a91f03d4c2b1e0ff"),

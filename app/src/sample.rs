@@ -171,7 +171,7 @@ pub fn view() -> ClusterView {
         quorum: Quorum {
             voters: 5,
             answering: 4,
-            participating: Some(4),
+            participating: 4,
             majority: 3,
             tolerates: Some(1),
             configs: vec![voters],
@@ -182,7 +182,7 @@ pub fn view() -> ClusterView {
                 code: FindingCode::MemberUnreachable,
                 member: Some(id("bao-eu2-b")),
                 since: now().minus_ms(41_000),
-                severity: Severity::Warn,
+                severity: Severity::Warning,
                 text: "bao-eu2-b is unreachable. No response for 41 s: connection refused."
                     .to_owned(),
                 hint: Some("If bao-eu2-b does not come back, remove it.".to_owned()),
@@ -197,7 +197,7 @@ pub fn view() -> ClusterView {
                 code: FindingCode::MemberLagging,
                 member: Some(id("bao-eu2-a")),
                 since: now().minus_ms(61_000),
-                severity: Severity::Warn,
+                severity: Severity::Warning,
                 text: "bao-eu2-a is catching up. Lag: 1,870 entries.".to_owned(),
                 hint: Some("Check whether its disk or network is slow.".to_owned()),
                 next_steps: vec![NextStep::manual(
@@ -268,7 +268,7 @@ pub fn healthy(name: &str) -> ClusterSummary {
     view.quorum = Quorum {
         voters: 3,
         answering: 3,
-        participating: Some(3),
+        participating: 3,
         majority: 2,
         tolerates: Some(1),
         configs: vec![voters],

@@ -9,15 +9,14 @@ use std::{
 
 use leptos::prelude::*;
 use leptos_router::hooks::use_location;
-use quorate_domain::timestamp::Timestamp;
+use quorate_domain::{problem::Problem, timestamp::Timestamp};
+use serde::Deserialize as _;
 use serde_json::Value;
 use wasm_bindgen::{JsCast, JsValue, closure::Closure};
 use web_sys::{MessageEvent, MessagePort, SharedWorker, Worker};
 
 use crate::{
     base::BasePath,
-    components::decimal::round,
-    json,
     live::{Connection, Live, Topic, use_live},
     pages::fleet::rows_on_screen,
     session::use_session,
@@ -80,7 +79,7 @@ pub fn follow() {
     let listener = Rc::clone(&follower);
     let message = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
         let message = event.data().as_string();
-        if let Some(message) = message.and_then(|text| json::json(&text).ok()) {
+        if let Some(message) = message.and_then(|text| serde_json::from_str::<Value>(&text).ok()) {
             listener.receive(&message);
         }
     });
@@ -201,7 +200,7 @@ impl Follower {
             self.show(changes);
         }
         if let Some(problem) = message.get("problem") {
-            self.live.problem.set(json::value(problem).ok());
+            self.live.problem.set(Problem::deserialize(problem).ok());
         }
         if let Some(connection) = message.get("connection").and_then(Value::as_str) {
             self.set_reported_connection(connection);
@@ -324,5 +323,6 @@ fn browser_ms() -> u64 {
     let milliseconds = window()
         .performance()
         .map_or(0.0, |performance| performance.now());
-    round(milliseconds)
+    let elapsed = Duration::try_from_secs_f64(milliseconds / 1_000.0).unwrap_or_default();
+    u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
 }

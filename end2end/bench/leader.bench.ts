@@ -127,7 +127,7 @@ test("new leader of OpenBao in its own interface", async ({ browser, openbao }) 
 
 test("killed leader", async ({ ownDemo, signedIn }) => {
   // A long delay, so that the killed leader does not restart and win the election.
-  const demo = await ownDemo(["--restart-after", "5"]);
+  const demo = await ownDemo(["--restart-after", "5s"]);
   const page = await signedIn(demo);
   const cluster = await new ClusterPage(page).open(demo.address, "demo");
   await recordLeader(page);

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Browser, BrowserContext } from "@playwright/test";
 import type { OpenBao } from "../clusters/openbao.ts";
 import { Program } from "../clusters/program.ts";
+import { tool } from "../clusters/tools.ts";
 
 export const INTERFACE = "OpenBao's web interface";
 export const LIST_PEERS = "`bao operator raft list-peers` every second";
@@ -27,7 +28,7 @@ export async function signInToOpenBao(browser: Browser, address: string, openbao
 /** Runs `list-peers` against one node, as an administrator would with `watch`. */
 export function listPeers(openbao: OpenBao, folder: string): Program {
   const options = { env: openbao.variables("n1"), log: join(folder, "list-peers.log") };
-  return new Program("sh", ["-c", 'while :; do "$0" operator raft list-peers; sleep 1; done', openbao.executable], options);
+  return new Program("sh", ["-c", 'while :; do "$0" operator raft list-peers; sleep 1; done', tool("bao")], options);
 }
 
 /** Whether this line of `list-peers` has the member as the leader. */

@@ -5,9 +5,10 @@ import { execFile, execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { promisify } from "node:util";
-import { ETCDCTL, Etcd } from "../clusters/etcd.ts";
+import { Etcd } from "../clusters/etcd.ts";
 import { ObjectStorage } from "../clusters/object_storage.ts";
 import { until } from "../clusters/program.ts";
+import { tool } from "../clusters/tools.ts";
 import { folderOf } from "../console/fixtures.ts";
 import { ConsoleServer } from "../console/server.ts";
 import { untilAllAreHealthy } from "./clusters.ts";
@@ -114,7 +115,7 @@ test("snapshot of etcd", async ({}, info) => {
       {
         name: "etcd",
         table: `[[clusters]]\nname = "etcd"\nkind = "etcd"\nseeds = ["${etcd.seed}"]`,
-        commands: `${ETCDCTL} snapshot save snapshot; ${ETCDCTL} snapshot status snapshot`,
+        commands: `${tool("etcdctl")} snapshot save snapshot; ${tool("etcdutl")} snapshot status snapshot`,
         variables: { ETCDCTL_ENDPOINTS: etcd.seed },
         write: (key, value) => etcd.put(key, value),
       },
@@ -131,7 +132,7 @@ test("snapshot of OpenBao", async ({ openbao }, info) => {
     {
       name: "OpenBao",
       table: openbao.table("bao"),
-      commands: `${openbao.executable} operator raft snapshot save snapshot; tar -xzOf snapshot state.bin | openssl dgst -sha256`,
+      commands: `${tool("bao")} operator raft snapshot save snapshot; tar -xzOf snapshot state.bin | openssl dgst -sha256`,
       variables: { ...openbao.variables(leader), BAO_CLIENT_TIMEOUT: `${TIMEOUT_MS}ms` },
       write: async (key, value) => (await openbao.call(leader, "POST", `cubbyhole/${key}`, { value }, 30_000)) !== undefined,
     },

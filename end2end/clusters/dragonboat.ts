@@ -1,11 +1,10 @@
 // A real Dragonboat program with many groups: three hosts and a spare one, each a process that embeds the
 // agent. It is the agent's own example. Tests read Dragonboat's own state from it, without the console.
 
-import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { Program, until } from "./program.ts";
+import { tool } from "./tools.ts";
 
 /** The example's built-in token. */
 const TOKEN = "a-token-for-tests";
@@ -21,16 +20,10 @@ export class Dragonboat {
   ) {}
 
   static async start(folder: string, groups: number): Promise<Dragonboat> {
-    const example = join(folder, "example");
-    execFileSync("go", ["build", "-o", example, "./example"], {
-      cwd: fileURLToPath(new URL("../../agents/dragonboat", import.meta.url)),
-      env: { ...process.env, CGO_ENABLED: "0" },
-      stdio: ["ignore", "ignore", "pipe"],
-    });
     const tokenFile = join(folder, "token");
     writeFileSync(tokenFile, TOKEN, { mode: 0o600 });
     const arguments_ = ["cluster", "--groups", `${groups}`, "--rtt", "40", "--dir", join(folder, "hosts")];
-    const program = new Program(example, arguments_, { log: join(folder, "dragonboat.log") });
+    const program = new Program(tool("dragonboat-node"), arguments_, { log: join(folder, "dragonboat.log") });
     try {
       return new Dragonboat(program, await program.until("four hosts", announced, 120_000), tokenFile);
     } catch (error) {

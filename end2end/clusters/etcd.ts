@@ -1,11 +1,11 @@
-// A real etcd 3.4 cluster: three members that run Debian's program, and addresses for a new member, which
+// A real etcd 3.6 cluster: three members, and addresses for a new member, which
 // the test starts with the command that the console prints. Tests also query the members directly.
 
-import { existsSync, mkdirSync } from "node:fs";
-import { createServer } from "node:net";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { reservePorts } from "./ports.ts";
 import { Program, signal, until } from "./program.ts";
+import { tool } from "./tools.ts";
 
 /** An entry of etcd's member list. A member that was never started has no name. */
 export interface EtcdMember {
@@ -19,9 +19,7 @@ interface NodeAddresses {
   peer: string;
 }
 
-/** The drivers' tests download Debian's packages and unpack them into this folder. */
-const PROGRAM = fileURLToPath(new URL("../../target/tools/etcd-debian/usr/bin/etcd", import.meta.url));
-export const ETCDCTL = `${PROGRAM}ctl`;
+const PROGRAM = "etcd-3.6";
 /** Long timeouts, so that a busy machine does not change the leader. */
 const TIMEOUTS = ["--heartbeat-interval", "200", "--election-timeout", "2000"];
 
@@ -32,13 +30,12 @@ export class Etcd {
 
   /** @param options more arguments for every member */
   static async start(folder: string, options: string[] = []): Promise<Etcd> {
-    if (!existsSync(PROGRAM)) throw new Error(`${PROGRAM} is not there; \`cargo test -p quorate-drivers --test etcd\` fetches it`);
     mkdirSync(folder, { recursive: true });
-    const [spare, ...addresses] = await freeAddresses(4);
+    const [spare, ...addresses] = await Promise.all(Array.from({ length: 4 }, reserveAddresses));
     const etcd = new Etcd(folder, new Map(addresses.map((address, at) => [`n${at + 1}`, address])), spare!);
     try {
       const all = [...etcd.addresses].map(([name, { peer }]) => `${name}=${peer}`).join(",");
-      for (const [name, address] of etcd.addresses) etcd.run(name, [PROGRAM, ...initialArguments(name, address, all), ...options]);
+      for (const [name, address] of etcd.addresses) etcd.run(name, [tool(PROGRAM), ...initialArguments(name, address, all), ...options]);
       await etcd.leader();
       return etcd;
     } catch (error) {
@@ -56,7 +53,7 @@ export class Etcd {
   startNewMember(command: string) {
     const rest = /^etcd (.*)$/.exec(command)?.[1];
     if (rest === undefined) throw new Error(`not a command for etcd: ${command}`);
-    this.run("new-member", ["/bin/sh", "-c", `exec ${PROGRAM} ${rest} ${TIMEOUTS.join(" ")}`]);
+    this.run("new-member", ["/bin/sh", "-c", `exec "$0" ${rest} ${TIMEOUTS.join(" ")}`, tool(PROGRAM)]);
   }
 
   /** Kills a member's process. */
@@ -132,24 +129,8 @@ function hex(id: string): string {
   return BigInt(id).toString(16);
 }
 
-/** Two adjacent ports each, as usual for etcd, below the range that the system assigns. */
-async function freeAddresses(count: number): Promise<NodeAddresses[]> {
-  const found: NodeAddresses[] = [];
-  let port = 21_000 + (process.pid % 400) * 20;
-  while (found.length < count) {
-    if ((await isFree(port)) && (await isFree(port + 1))) {
-      found.push({ client: `http://127.0.0.1:${port}`, peer: `http://127.0.0.1:${port + 1}` });
-    }
-    port += 2;
-    if (port > 32_000) throw new Error("no free ports");
-  }
-  return found;
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.on("error", () => resolve(false));
-    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
-  });
+/** Two adjacent ports, as usual for etcd. */
+async function reserveAddresses(): Promise<NodeAddresses> {
+  const port = await reservePorts(2);
+  return { client: `http://127.0.0.1:${port}`, peer: `http://127.0.0.1:${port + 1}` };
 }

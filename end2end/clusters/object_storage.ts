@@ -1,9 +1,10 @@
-// A real S3-compatible server with one empty bucket: SeaweedFS, which `cargo xtask test` installs.
+// A real S3-compatible server with one empty bucket: SeaweedFS.
 
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts } from "./ports.ts";
+import { reservePorts } from "./ports.ts";
 import { Program, signal, until } from "./program.ts";
+import { tool } from "./tools.ts";
 
 const BUCKET = "backups";
 const ACCESS_KEY = "quorate";
@@ -15,19 +16,18 @@ export class ObjectStorage {
   private constructor(private readonly program: Program, private readonly folder: string, private readonly ports: number[]) {}
 
   static async start(folder: string): Promise<ObjectStorage> {
-    const weed = process.env.QUORATE_TEST_SEAWEEDFS;
-    if (weed === undefined) throw new Error("QUORATE_TEST_SEAWEEDFS names no program; run `cargo xtask test`");
     const identity = { name: "quorate", actions: ["Admin"], credentials: [{ accessKey: ACCESS_KEY, secretKey: SECRET_KEY }] };
     writeFileSync(join(folder, "s3.json"), JSON.stringify({ identities: [identity] }));
     writeFileSync(join(folder, "access-key"), ACCESS_KEY);
     writeFileSync(join(folder, "secret-key"), SECRET_KEY);
-    const ports = await freePorts(2 * PARTS.length);
+    const first = await reservePorts(2 * PARTS.length);
+    const ports = Array.from({ length: 2 * PARTS.length }, (_, at) => first + at);
     const options = [
       ...["-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-metricsPort=0", "-s3.port.iceberg=0", "-volume.max=16"],
       ...["-dir=.", "-s3.config=s3.json", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"],
       ...PARTS.flatMap((part, at) => [`-${part}.port=${ports[2 * at]}`, `-${part}.port.grpc=${ports[2 * at + 1]}`]),
     ];
-    const program = new Program(weed, ["-logtostderr=true", "server", "-filer", "-s3", ...options], { log: join(folder, "log"), cwd: folder });
+    const program = new Program(tool("weed"), ["-logtostderr=true", "server", "-filer", "-s3", ...options], { log: join(folder, "log"), cwd: folder });
     const storage = new ObjectStorage(program, folder, ports);
     const responds = (status: number, url: string, method: string) => async () =>
       (await fetch(url, { method }).catch(() => undefined))?.status === status ? true : undefined;

@@ -1,9 +1,10 @@
-// A real OpenBao cluster: three voters, a learner, and a new node that belongs to no cluster. The drivers'
-// launcher starts it. Tests read its own state from it, without the console.
+// A real OpenBao cluster: three voters, a learner, and a new node that belongs to no cluster. The example
+// `fixture` starts it. Tests read its own state from it, without the console.
 
-import { readFileSync, readlinkSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Program, signal, until } from "./program.ts";
+import { debugProgram } from "./tools.ts";
 
 export interface Server {
   node_id: string;
@@ -31,13 +32,12 @@ export class OpenBao {
   ) {}
 
   /**
-   * Takes about ten seconds; the first run downloads OpenBao.
+   * Takes about ten seconds.
    * @param options more lines for the configuration of every node
    */
   static async start(folder: string, options = ""): Promise<OpenBao> {
-    const launcher = process.env.QUORATE_TEST_OPENBAO;
-    if (launcher === undefined) throw new Error("QUORATE_TEST_OPENBAO names no launcher; run `cargo xtask test`");
-    const program = new Program(launcher, [join(folder, "nodes"), options], { log: join(folder, "openbao.log") });
+    const args = ["openbao", join(folder, "nodes"), options];
+    const program = new Program(debugProgram("examples/fixture"), args, { log: join(folder, "openbao.log") });
     try {
       const lines = await program.until("an OpenBao cluster", startupLines, 120_000);
       const nodes = lines.flatMap((line) => (line.node === undefined ? [] : [line as BaoNode]));
@@ -57,11 +57,6 @@ kind = "openbao"
 seeds = ${JSON.stringify(this.seeds)}
 token_file = ${JSON.stringify(this.tokenFile)}
 join_allowed = [${JSON.stringify(this.fresh.api)}]`;
-  }
-
-  /** The path of the program `bao`. */
-  get executable(): string {
-    return readlinkSync(`/proc/${this.fresh.pid}/exe`);
   }
 
   get token(): string {
@@ -139,7 +134,7 @@ join_allowed = [${JSON.stringify(this.fresh.api)}]`;
   }
 }
 
-/** The launcher's output, parsed, once it is complete. */
+/** The program's output, parsed, once it is complete. */
 function startupLines(lines: string[]): any[] | undefined {
   const parsed = lines.filter((line) => line.startsWith("{")).map((line) => JSON.parse(line));
   return parsed.some((line) => line.token_file !== undefined) ? parsed : undefined;

@@ -1,9 +1,10 @@
 // Stand-ins for OpenZiti controllers: three voters, a learner, and one that belongs to no cluster. They are
-// not OpenZiti; they implement its documented API. An example in the drivers' crate runs them and prints the
+// not OpenZiti; they implement its documented API. The example `fixture` runs them and prints the
 // state of the simulated Raft, so tests can read it without the console.
 
 import { mkdirSync } from "node:fs";
 import { Program } from "./program.ts";
+import { debugProgram } from "./tools.ts";
 
 export interface Controller {
   node: string;
@@ -28,10 +29,8 @@ export class OpenZiti {
   ) {}
 
   static async start(folder: string): Promise<OpenZiti> {
-    const standIn = process.env.QUORATE_TEST_OPENZITI;
-    if (standIn === undefined) throw new Error("QUORATE_TEST_OPENZITI names no stand-in; run `cargo xtask test`");
     mkdirSync(folder, { recursive: true });
-    const program = new Program(standIn, [folder], { log: `${folder}/openziti.log` });
+    const program = new Program(debugProgram("examples/fixture"), ["openziti", folder], { log: `${folder}/openziti.log` });
     try {
       const lines = await program.until("controllers", startupLines, 60_000);
       const controllers = lines.filter((line) => line.node !== undefined);

@@ -1,11 +1,10 @@
-// A cluster of programs with hashicorp/raft that raftadmin administers: the drivers' test program, one process
+// A cluster of programs with hashicorp/raft that raftadmin administers: `raftadmin-node`, one process
 // per node. Its control port returns Raft's own state, so tests can read it without the console.
 
-import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { Program, until } from "./program.ts";
+import { tool } from "./tools.ts";
 
 interface Node {
   program: Program;
@@ -20,19 +19,12 @@ const TIMEOUT = "3s";
 export class Raftadmin {
   private readonly nodes = new Map<string, Node>();
 
-  private constructor(private readonly folder: string, private readonly program: string) {}
+  private constructor(private readonly folder: string) {}
 
   /** Starts a cluster with the single node `a`. */
   static async start(folder: string): Promise<Raftadmin> {
     mkdirSync(folder, { recursive: true });
-    // A fixed path, so that Go does not rebuild an unchanged program.
-    const program = fileURLToPath(new URL("../../target/tmp/raftadmin-cluster-journeys", import.meta.url));
-    execFileSync("go", ["build", "-o", program, "."], {
-      cwd: fileURLToPath(new URL("../../server/drivers/tests/raftadmin_cluster", import.meta.url)),
-      env: { ...process.env, CGO_ENABLED: "0" },
-      stdio: ["ignore", "ignore", "pipe"],
-    });
-    const cluster = new Raftadmin(folder, program);
+    const cluster = new Raftadmin(folder);
     try {
       await cluster.run("a", ["-bootstrap"]);
       await cluster.leader("a");
@@ -79,7 +71,7 @@ export class Raftadmin {
 
   private async run(id: string, more: string[]) {
     const args = ["-id", id, "-dir", join(this.folder, id), "-timeout", TIMEOUT, ...more];
-    const program = new Program(this.program, args, { log: join(this.folder, `${id}.log`) });
+    const program = new Program(tool("raftadmin-node"), args, { log: join(this.folder, `${id}.log`) });
     // `a raft 127.0.0.1:41 admin 127.0.0.1:41 control 127.0.0.1:42`
     const addresses = (lines: string[]) => /^\S+ raft (\S+) admin \S+ control (\S+)$/.exec(lines[0] ?? "") ?? undefined;
     try {

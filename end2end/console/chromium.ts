@@ -1,10 +1,12 @@
+import { tool } from "../clusters/tools.ts";
+
 /** Playwright options for the installed Chromium: headless, without background network traffic. */
 export const chromium = {
   browserName: "chromium" as const,
   headless: true,
   viewport: { width: 1280, height: 900 },
   launchOptions: {
-    executablePath: process.env.QUORATE_TEST_CHROMIUM ?? "/usr/bin/chromium",
+    executablePath: tool("chromium"),
     args: [
       "--headless",
       "--no-sandbox",

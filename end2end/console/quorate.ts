@@ -1,11 +1,11 @@
 // The program under test, its command line and its REST API.
 
 import { execFileSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { debugProgram } from "../clusters/tools.ts";
 
-/** The release build, unless QUORATE_TEST_PROGRAM is set. */
+/** The debug build, unless QUORATE_TEST_PROGRAM is set. */
 export function quorate(): string {
-  return process.env.QUORATE_TEST_PROGRAM ?? fileURLToPath(new URL("../../target/release/quorate", import.meta.url));
+  return process.env.QUORATE_TEST_PROGRAM ?? debugProgram("quorate");
 }
 
 /** Runs one command and returns its output lines. */

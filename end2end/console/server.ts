@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts } from "../clusters/ports.ts";
+import { reservePort } from "../clusters/ports.ts";
 import { Program, until } from "../clusters/program.ts";
 import { Rest, quorate, run } from "./quorate.ts";
 
@@ -20,9 +20,9 @@ export class ConsoleServer {
    * @param outside the address for browsers if it differs; may be computed from the port
    */
   static async start(folder: string, clusters: string, outside?: string | ((port: number) => string)): Promise<ConsoleServer> {
-    const [port] = await freePorts(1);
+    const port = await reservePort();
     const address = `http://127.0.0.1:${port}`;
-    const reached = typeof outside === "function" ? outside(port!) : outside ?? address;
+    const reached = typeof outside === "function" ? outside(port) : outside ?? address;
     const config = join(folder, "quorate.toml");
     writeFileSync(
       config,

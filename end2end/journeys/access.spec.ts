@@ -8,7 +8,7 @@ import { liveStatus } from "../pages/frame.ts";
 
 for (const colorScheme of ["light", "dark"] as const) {
   test.describe(`${colorScheme} theme`, () => {
-    test("pages pass axe", async ({ demo, signedIn }) => {
+    test("pages pass axe", { tag: colorScheme === "light" ? [] : "@full" }, async ({ demo, signedIn }) => {
       const page = await signedIn(demo, { colorScheme, reducedMotion: "reduce" });
       for (const [path] of PAGES) {
         await page.goto(`${demo.address}${path}`);
@@ -21,7 +21,7 @@ for (const colorScheme of ["light", "dark"] as const) {
       }
     });
 
-    test("change dialog and sign-in page pass axe", async ({ demo, signedIn, browser, browserErrors }) => {
+    test("change dialog and sign-in page pass axe", { tag: "@full" }, async ({ demo, signedIn, browser, browserErrors }) => {
       const page = await signedIn(demo, { colorScheme, reducedMotion: "reduce" });
       const cluster = await new ClusterPage(page).open(demo.address, "demo");
       const dialog = await cluster.openDialog("Promote", "node-4");
@@ -61,7 +61,7 @@ test("pages fit a 390 px wide screen", async ({ demo, signedIn }) => {
   await expect(dialog).toBeHidden();
 });
 
-test("promotes a learner by keyboard only", async ({ ownDemo, signedIn }) => {
+test("promotes a learner by keyboard only", { tag: "@full" }, async ({ ownDemo, signedIn }) => {
   const demo = await ownDemo();
   const page = await signedIn(demo);
   const cluster = await new ClusterPage(page).open(demo.address, "demo");

@@ -79,6 +79,7 @@ actions = ["promote"]`,
 
       const ended = ada.getByText(/^(Succeeded|Cancelled|Failed|Result unknown)$/).first();
       await expect(ended).toBeVisible({ timeout: 90_000 });
+      await expect(ended).toHaveText(/^(Succeeded|Cancelled)$/);
       done = (await ended.innerText()) === "Succeeded";
     }
     expect(done, "approved and done").toBe(true);

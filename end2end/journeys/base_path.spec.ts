@@ -8,7 +8,7 @@ import { ClusterPage } from "../pages/cluster.ts";
 import { signOut } from "../pages/frame.ts";
 
 for (const strip of [true, false]) {
-  test(`works under a base path that the proxy ${strip ? "removes" : "keeps"}`, async ({ ownDemo, signedIn }, info) => {
+  test(`works under a base path that the proxy ${strip ? "removes" : "keeps"}`, { tag: "@full" }, async ({ ownDemo, signedIn }, info) => {
     const demo = await ownDemo();
     const proxy = await Proxy.listen("/quorate");
     const folder = info.outputPath("console");

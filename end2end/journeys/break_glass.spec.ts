@@ -28,7 +28,7 @@ const test = base.extend<{ socket: string; tunnel: Tunnel }>({
   },
 });
 
-test("break-glass access works and is visible to everyone", async ({ demo, socket, tunnel, ownConsole, signedIn, context, browserErrors }) => {
+test("break-glass access works and is visible to everyone", { tag: "@full" }, async ({ demo, socket, tunnel, ownConsole, signedIn, context, browserErrors }) => {
   test.setTimeout(240_000);
   const console = await ownConsole(`[identity.break_glass]
 socket = ${JSON.stringify(socket)}

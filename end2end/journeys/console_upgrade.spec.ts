@@ -14,7 +14,7 @@ async function blockParts(page: Page) {
   await page.route(PART, (route) => route.fulfill({ status: 404, body: "" }));
 }
 
-test("a page with a missing part offers a reload", async ({ demo, signedIn, browserErrors }) => {
+test("a page with a missing part offers a reload", { tag: "@full" }, async ({ demo, signedIn, browserErrors }) => {
   browserErrors.expect(/404|WebAssembly|wasm|HTTP status/i);
   const page = await signedIn(demo);
   const cluster = await new ClusterPage(page).open(demo.address, "demo");
@@ -38,7 +38,7 @@ test("a page with a missing part offers a reload", async ({ demo, signedIn, brow
   await expect(liveStatus(page)).toBeVisible();
 });
 
-test("a dialog with a missing part offers a reload", async ({ demo, signedIn, browserErrors }) => {
+test("a dialog with a missing part offers a reload", { tag: "@full" }, async ({ demo, signedIn, browserErrors }) => {
   browserErrors.expect(/404|WebAssembly|wasm|HTTP status/i);
   const page = await signedIn(demo);
   const cluster = await new ClusterPage(page).open(demo.address, "demo");
@@ -57,7 +57,7 @@ test("a dialog with a missing part offers a reload", async ({ demo, signedIn, br
   await cluster.dialog.getByRole("button", { name: "Cancel" }).click();
 });
 
-test("a page that cannot hydrate keeps the server's HTML", async ({ demo, signedIn, browserErrors }) => {
+test("a page that cannot hydrate keeps the server's HTML", { tag: "@full" }, async ({ demo, signedIn, browserErrors }) => {
   browserErrors.expect(/404|WebAssembly|wasm|HTTP status/i);
   const page = await signedIn(demo);
   await blockParts(page);
@@ -70,7 +70,7 @@ test("a page that cannot hydrate keeps the server's HTML", async ({ demo, signed
   await expect(liveStatus(page)).toBeVisible();
 });
 
-test("announces a newer version of the console", async ({ demo, signedIn }) => {
+test("announces a newer version of the console", { tag: "@full" }, async ({ demo, signedIn }) => {
   const page = await signedIn(demo);
   const navigation = { clusters: 1, issues: 0, is_alert: false, running_changes: 0, console: [], emergency: null, build: "/assets/another.js" };
   const snapshot = `id: 1\npage: 0\nevent: snapshot\ndata: ${JSON.stringify({ navigation })}\n\n`;

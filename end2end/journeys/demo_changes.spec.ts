@@ -5,7 +5,6 @@ import { Rest } from "../console/quorate.ts";
 import { ClusterPage, type Verb } from "../pages/cluster.ts";
 
 test("runs all changes on the demo cluster", async ({ ownDemo, signedIn }) => {
-  test.setTimeout(180_000);
   const demo = await ownDemo();
   const rest = Rest.withRole(demo.address, "auditor", ["--data", demo.data]);
   const page = await signedIn(demo);
@@ -84,7 +83,7 @@ test("a refused change shows the reason and is disabled", async ({ ownDemo, sign
   expect(await demo.role(leader.member)).toBe("voter");
 });
 
-test("an open dialog is disabled when the cluster changes", async ({ ownDemo, signedIn }) => {
+test("an open dialog is disabled when the cluster changes", { tag: "@full" }, async ({ ownDemo, signedIn }) => {
   const demo = await ownDemo(["--restart-after", "0"]);
   const page = await signedIn(demo);
   const cluster = await new ClusterPage(page).open(demo.address, "demo");

@@ -1,4 +1,4 @@
-// Runs all changes on etcd 3.4. Where etcd needs manual steps, the test follows the instructions on the page.
+// Runs all changes on etcd 3.6. Where etcd needs manual steps, the test follows the instructions on the page.
 // After each change, the test reads the result from etcd itself.
 
 import { Etcd } from "../clusters/etcd.ts";

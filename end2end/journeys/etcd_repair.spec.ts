@@ -19,7 +19,7 @@ const test = base.extend<{ etcd: Etcd }>({
   ],
 });
 
-test("the banner guides the replacement of a dead etcd member", async ({ etcd, ownConsole, signedIn }) => {
+test("the banner guides the replacement of a dead etcd member", { tag: "@full" }, async ({ etcd, ownConsole, signedIn }) => {
   test.setTimeout(300_000);
   const console = await ownConsole(`[[clusters]]
 name = "keys"

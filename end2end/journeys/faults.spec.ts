@@ -6,7 +6,7 @@ import { ClusterPage, recordLeader, shownLeaders } from "../pages/cluster.ts";
 import { liveStatus } from "../pages/frame.ts";
 
 for (const [how, fault] of [["killed", "kill"], ["frozen", "freeze"]] as const) {
-  test(`shows the new leader after the old one was ${how}`, async ({ ownDemo, signedIn }) => {
+  test(`shows the new leader after the old one was ${how}`, { tag: "@full" }, async ({ ownDemo, signedIn }) => {
     const demo = await ownDemo(["--restart-after", "0"]);
     const page = await signedIn(demo);
     const cluster = await new ClusterPage(page).open(demo.address, "demo");
@@ -37,8 +37,8 @@ for (const [how, fault] of [["killed", "kill"], ["frozen", "freeze"]] as const) 
   });
 }
 
-test("shows the recovery of a killed node without a reload", async ({ ownDemo, signedIn }) => {
-  const demo = await ownDemo(["--restart-after", "2"]);
+test("shows the recovery of a killed node without a reload", { tag: "@full" }, async ({ ownDemo, signedIn }) => {
+  const demo = await ownDemo(["--restart-after", "2s"]);
   const page = await signedIn(demo);
   const cluster = await new ClusterPage(page).open(demo.address, "demo");
   const leader = await demo.waitForLeader();
@@ -71,7 +71,7 @@ test("disables changes while the majority is lost", async ({ ownDemo, signedIn }
   await expect(promote).not.toHaveAttribute("aria-disabled", "true", { timeout: 20_000 });
 });
 
-test("reconnects after the console was unreachable", async ({ ownDemo, signedIn, browserErrors }) => {
+test("reconnects after the console was unreachable", { tag: "@full" }, async ({ ownDemo, signedIn, browserErrors }) => {
   const demo = await ownDemo();
   const page = await signedIn(demo);
   const cluster = await new ClusterPage(page).open(demo.address, "demo");

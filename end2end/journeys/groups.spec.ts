@@ -13,7 +13,6 @@ import { ClusterPage } from "../pages/cluster.ts";
 const GROUPS = 12;
 
 const test = base.extend<{ hosts: Dragonboat; many: SignIn & { config: string } }>({
-  // The first run compiles Dragonboat.
   hosts: [
     async ({}, use, info) => {
       const folder = info.outputPath("dragonboat");
@@ -22,7 +21,7 @@ const test = base.extend<{ hosts: Dragonboat; many: SignIn & { config: string } 
       await use(hosts);
       await hosts.stop();
     },
-    { scope: "test", timeout: 300_000 },
+    { scope: "test", timeout: 150_000 },
   ],
 
   many: async ({ hosts }, use, info) => {

@@ -10,8 +10,7 @@ import { liveStatus } from "../pages/frame.ts";
 const CLUSTERS = 300;
 const GROUPS = 10_000;
 
-test("a fleet of 300 clusters loads rows while it scrolls", async ({ ownConsole, signedIn }) => {
-  test.setTimeout(180_000);
+test("a fleet of 300 clusters loads rows while it scrolls", { tag: "@full" }, async ({ ownConsole, signedIn }) => {
   const served = await ownConsole(simulatedClusters(CLUSTERS));
   const rest = Rest.withRole(served.address, "operator", ["--config", served.config]);
   await untilAllAreHealthy(rest, CLUSTERS);
@@ -36,8 +35,7 @@ test("a fleet of 300 clusters loads rows while it scrolls", async ({ ownConsole,
   await expect(unscripted.getByRole("main").locator("tbody").getByRole("row")).toHaveCount(CLUSTERS);
 });
 
-test("a list of 10,000 groups is read page by page", async ({ ownConsole, signedIn }, info) => {
-  test.setTimeout(180_000);
+test("a list of 10,000 groups is read page by page", { tag: "@full" }, async ({ ownConsole, signedIn }, info) => {
   const hosts = await GroupHosts.start(GROUPS);
   const served = await ownConsole(hosts.table("orders", folderOf(info.outputPath(), "hosts")));
   const rest = Rest.withRole(served.address, "viewer", ["--config", served.config]);

@@ -3,7 +3,7 @@ import { ClusterPage } from "../pages/cluster.ts";
 
 test.describe("manual state", () => {
   for (const scripts of [true, false]) {
-    test(`can be set and removed with scripts ${scripts ? "on" : "off"}`, async ({ demo, signedIn }) => {
+    test(`can be set and removed with scripts ${scripts ? "on" : "off"}`, { tag: "@full" }, async ({ demo, signedIn }) => {
       const page = await signedIn(demo, { javaScriptEnabled: scripts });
       const inspected = `${demo.address}/clusters/demo?member=node-4`;
       await page.goto(inspected);
@@ -28,7 +28,7 @@ test.describe("manual state", () => {
     });
   }
 
-  test("shows why it was not saved", async ({ demo, signedIn }) => {
+  test("shows why it was not saved", { tag: "@full" }, async ({ demo, signedIn }) => {
     const page = await signedIn(demo);
     await page.goto(`${demo.address}/clusters/demo?member=node-4`);
     await new ClusterPage(page).waitUntilLive();

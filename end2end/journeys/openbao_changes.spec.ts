@@ -70,7 +70,7 @@ test("runs all changes on OpenBao", async ({ openbao: bao, openbaoConsole: serve
   });
 });
 
-test("refuses an address that is not allowed", async ({ openbao: bao, openbaoConsole: served, signedIn, browserErrors }) => {
+test("refuses an address that is not allowed", { tag: "@full" }, async ({ openbao: bao, openbaoConsole: served, signedIn, browserErrors }) => {
   // Chromium logs every 4xx response as an error.
   browserErrors.expect(/status of 422/);
   const page = await signedIn(served);

@@ -17,7 +17,7 @@ const test = base.extend<{ ziti: OpenZiti }>({
   },
 });
 
-test("runs all changes on OpenZiti", async ({ ziti, ownConsole, signedIn }) => {
+test("runs all changes on OpenZiti", { tag: "@full" }, async ({ ziti, ownConsole, signedIn }) => {
   test.setTimeout(240_000);
   const console = await ownConsole(ziti.configuration("ziti"));
   const page = await signedIn(console);

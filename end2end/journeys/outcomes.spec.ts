@@ -5,7 +5,7 @@ import { expect, test } from "../console/fixtures.ts";
 import { ClusterPage } from "../pages/cluster.ts";
 import { liveStatus } from "../pages/frame.ts";
 
-test("a link in the dialog closes the dialog", async ({ demo, signedIn }) => {
+test("a link in the dialog closes the dialog", { tag: "@full" }, async ({ demo, signedIn }) => {
   const page = await signedIn(demo);
   const cluster = await new ClusterPage(page).open(demo.address, "demo");
   const dialog = await cluster.openDialog("Take snapshot");
@@ -21,7 +21,7 @@ test("a link in the dialog closes the dialog", async ({ demo, signedIn }) => {
   await expect(page.getByRole("heading", { level: 1, name: /snapshot of demo/ })).toBeVisible();
 });
 
-test("a new token is visible and has the focus", async ({ demo, signedIn }) => {
+test("a new token is visible and has the focus", { tag: "@full" }, async ({ demo, signedIn }) => {
   const page = await signedIn(demo, { viewport: { width: 1280, height: 600 } });
   await page.goto(`${demo.address}/access?section=tokens`);
   await expect(liveStatus(page)).toBeVisible();

@@ -31,7 +31,7 @@ test.describe("reading", () => {
     }
   });
 
-  test("an unknown cluster returns 404", async ({ demo, signedIn, browserErrors }) => {
+  test("an unknown cluster returns 404", { tag: "@full" }, async ({ demo, signedIn, browserErrors }) => {
     browserErrors.expect(/404/);
     const page = await signedIn(demo);
     const response = await page.goto(`${demo.address}/clusters/no-such-cluster`);
@@ -52,8 +52,7 @@ test.describe("reading", () => {
     await expect(liveStatus(page)).toBeVisible();
   });
 
-  test("twelve tabs follow a change over six connections", async ({ ownDemo, signedIn }) => {
-    test.setTimeout(120_000);
+  test("twelve tabs follow a change over six connections", { tag: "@full" }, async ({ ownDemo, signedIn }) => {
     const demo = await ownDemo();
     const context = (await signedIn(demo)).context();
     const tabs: ClusterPage[] = [];
@@ -71,7 +70,7 @@ test.describe("reading", () => {
     }
   });
 
-  test("hidden tabs free their connection without a shared worker", async ({ demo, signedIn }) => {
+  test("hidden tabs free their connection without a shared worker", { tag: "@full" }, async ({ demo, signedIn }) => {
     const context = (await signedIn(demo)).context();
     await withoutSharedWorker(context);
     // Playwright reports every page as visible; this makes only the selected one visible.
@@ -93,7 +92,7 @@ test.describe("reading", () => {
     await show(tabs[0]!, "#1");
   });
 
-  test("a member's details open by click and by URL", async ({ demo, signedIn }) => {
+  test("a member's details open by click and by URL", { tag: "@full" }, async ({ demo, signedIn }) => {
     const page = await signedIn(demo);
     const cluster = await new ClusterPage(page).open(demo.address, "demo");
     const inspector = page.getByRole("region", { name: "node-2" });
@@ -111,7 +110,7 @@ test.describe("reading", () => {
     await expect(page.getByRole("region", { name: "node-3" })).toBeVisible();
   });
 
-  test("remembers the selected theme", async ({ demo, signedIn }) => {
+  test("remembers the selected theme", { tag: "@full" }, async ({ demo, signedIn }) => {
     const page = await signedIn(demo);
     await expect(liveStatus(page)).toBeVisible();
     await openUserMenu(page);

@@ -24,7 +24,7 @@ async function tooSmall(page: Page): Promise<string[]> {
   }, MIN_HEIGHT);
 }
 
-test("touch targets are large enough", async ({ demo, signedIn }) => {
+test("touch targets are large enough", { tag: "@full" }, async ({ demo, signedIn }) => {
   test.setTimeout(240_000);
   const page = await signedIn(demo, PHONE);
   for (const [path] of PAGES) {
@@ -34,7 +34,7 @@ test("touch targets are large enough", async ({ demo, signedIn }) => {
   }
 });
 
-test("a member's menu and details open on the screen", async ({ demo, signedIn }) => {
+test("a member's menu and details open on the screen", { tag: "@full" }, async ({ demo, signedIn }) => {
   test.setTimeout(240_000);
   const page = await signedIn(demo, PHONE);
   await page.goto(`${demo.address}/clusters/demo`);

@@ -10,18 +10,17 @@ import { ClusterPage } from "../pages/cluster.ts";
 const LONG = { timeout: 60_000 };
 
 const test = base.extend<{ queue: Raftadmin }>({
-  // The first run compiles the program.
   queue: [
     async ({}, use, info) => {
       const queue = await Raftadmin.start(info.outputPath("queue"));
       await use(queue);
       await queue.stop();
     },
-    { scope: "test", timeout: 300_000 },
+    { scope: "test", timeout: 120_000 },
   ],
 });
 
-test("runs all changes through raftadmin", async ({ queue, ownConsole, signedIn }) => {
+test("runs all changes through raftadmin", { tag: "@full" }, async ({ queue, ownConsole, signedIn }) => {
   test.setTimeout(240_000);
   const address = await queue.startSpare("b");
   const console = await ownConsole(`[[clusters]]

@@ -5,7 +5,7 @@ import { liveStatus, signOut } from "../pages/frame.ts";
 
 test.describe("signing in", () => {
   for (const scripts of [true, false]) {
-    test(`E7: a one-time link asks for a password and works once with scripts ${scripts ? "on" : "off"}`, async ({ browser, browserErrors, demo }) => {
+    test(`E7: a one-time link asks for a password and works once with scripts ${scripts ? "on" : "off"}`, { tag: scripts ? [] : "@full" }, async ({ browser, browserErrors, demo }) => {
       const link = run("user", "link", "admin", "--data", demo.data).at(-1)!;
       const context = await browser.newContext({ javaScriptEnabled: scripts });
       browserErrors.listen(context);
@@ -41,7 +41,7 @@ test.describe("signing in", () => {
     await expect(page.getByText("Name or password is wrong.")).toBeVisible();
   });
 
-  test("shows that the session was ended elsewhere", async ({ ownDemo, signedIn, browserErrors }) => {
+  test("shows that the session was ended elsewhere", { tag: "@full" }, async ({ ownDemo, signedIn, browserErrors }) => {
     const demo = await ownDemo();
     const page = await signedIn(demo);
     const other = await signedIn({ address: demo.address, link: run("user", "link", "admin", "--data", demo.data).at(-1)! });

@@ -5,8 +5,9 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
-import { ETCDCTL, Etcd } from "../clusters/etcd.ts";
+import { Etcd } from "../clusters/etcd.ts";
 import { ObjectStorage } from "../clusters/object_storage.ts";
+import { tool } from "../clusters/tools.ts";
 import { checkAccessibility } from "../console/accessibility.ts";
 import { expect, folderOf, test } from "../console/fixtures.ts";
 import { Rest, run } from "../console/quorate.ts";
@@ -70,8 +71,7 @@ class SnapshotsPage {
   }
 }
 
-test("runs a snapshot schedule on OpenBao", async ({ openbao, ownConsole, signedIn }, info) => {
-  test.setTimeout(120_000);
+test("runs a snapshot schedule on OpenBao", { tag: "@full" }, async ({ openbao, ownConsole, signedIn }, info) => {
   const folder = folderOf(info.outputPath(), "backups");
   const console = await ownConsole(openbao.table("bao") + schedule(inFolder(folder)));
   const operator = await signedIn({ address: console.address, link: console.newLink("olga", "operator") });
@@ -114,8 +114,7 @@ test("runs a snapshot schedule on OpenBao", async ({ openbao, ownConsole, signed
   });
 });
 
-test("restores etcd from a snapshot in object storage", async ({ ownConsole, signedIn }, info) => {
-  test.setTimeout(180_000);
+test("restores etcd from a snapshot in object storage", { tag: "@full" }, async ({ ownConsole, signedIn }, info) => {
   const etcd = await Etcd.start(info.outputPath("etcd"));
   const storage = await ObjectStorage.start(folderOf(info.outputPath(), "storage"));
   try {
@@ -130,7 +129,7 @@ test("restores etcd from a snapshot in object storage", async ({ ownConsole, sig
     const id = run("snapshot", "list", "--config", console.config)[0]!.split(/ +/)[2]!;
     const [file, restored] = [info.outputPath("keys.snap"), info.outputPath("restored")];
     fetchSnapshot(id, console.config, file);
-    execFileSync(ETCDCTL, ["snapshot", "restore", file, "--data-dir", restored], { stdio: "pipe" });
+    execFileSync(tool("etcdutl"), ["snapshot", "restore", file, "--data-dir", restored], { stdio: "pipe" });
     expect(readFileSync(join(restored, "member/snap/db")).includes("Utrecht")).toBe(true);
   } finally {
     await Promise.all([etcd.stop(), storage.stop()]);

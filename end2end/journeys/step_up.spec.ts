@@ -34,7 +34,7 @@ class VirtualAuthenticator {
   }
 }
 
-test("removing a member requires a passkey", async ({ ownDemo, signedIn, browserErrors }, info) => {
+test("removing a member requires a passkey", { tag: "@full" }, async ({ ownDemo, signedIn, browserErrors }, info) => {
   test.setTimeout(240_000);
   const demo = await ownDemo();
   const seeds = [...demo.nodes.values()].map((node) => node.address);

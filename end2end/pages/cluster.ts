@@ -12,9 +12,6 @@ export interface CompletedChange {
   outcome: number;
 }
 
-/** The cluster refused the change; nothing was changed. */
-class ChangeFailed extends Error {}
-
 export class ClusterPage {
   constructor(readonly page: Page) {}
 
@@ -91,7 +88,7 @@ export class ClusterPage {
         await confirm.click();
         await expect(done.or(again).or(failed)).toBeVisible({ timeout: 45_000 });
       }
-      if (await failed.isVisible()) throw new ChangeFailed(await this.dialog.getByRole("status").first().innerText());
+      if (await failed.isVisible()) throw new Error(await this.dialog.getByRole("status").first().innerText());
       if (await done.isVisible()) return;
       await again.click();
     }
@@ -101,18 +98,10 @@ export class ClusterPage {
   /** Opens the dialog, fills in what this verb needs, and runs the change. */
   async change(verb: Verb, member?: string, prepare?: (dialog: Locator) => Promise<void>): Promise<CompletedChange> {
     const reason = `Journey: ${verb} ${member ?? ""}`.trim();
-    for (let attempt = 1; ; attempt += 1) {
-      await this.openDialog(verb, member);
-      await prepare?.(this.dialog);
-      try {
-        await this.confirmChange(verb, reason);
-        return { reason, ...(await this.closeAndReadEntries()) };
-      } catch (error) {
-        // A node that could not answer in time on a busy machine refuses the change. Nothing was changed: retry.
-        if (!(error instanceof ChangeFailed) || attempt === 4) throw error;
-        await this.closeAndReadEntries();
-      }
-    }
+    await this.openDialog(verb, member);
+    await prepare?.(this.dialog);
+    await this.confirmChange(verb, reason);
+    return { reason, ...(await this.closeAndReadEntries()) };
   }
 
   /** Closes the dialog after a change and returns the numbers of its audit entries. */

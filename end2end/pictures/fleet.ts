@@ -36,7 +36,7 @@ url = "file://${folder}"
 name = "every-6h"
 clusters = ["*"]
 cron = "0 */6 * * *"
-jitter_ms = 600000
+jitter = "10m"
 storage = ["backups"]
 keep = { last = 4, daily = 7, weekly = 4, monthly = 12 }
 `;
@@ -50,7 +50,7 @@ kind = "simulated"
 seeds = ${JSON.stringify(members.map((member) => `member:${member}`))}
 tags = ${JSON.stringify(tags)}
 zones = { ${zones.join(", ")} }
-thresholds = { lost_after_ms = 5000 }
+thresholds = { lost_after = "5s" }
 `;
 }
 

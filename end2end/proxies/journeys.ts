@@ -11,12 +11,11 @@ const STREAM_TIMEOUT_MS = 20_000;
 const NAVIGATES = { "sec-fetch-mode": "navigate", accept: "text/html" };
 
 export function journeys(kind: ProxyKind) {
-  test.describe(`behind ${kind.name}`, () => {
+  test.describe(`behind ${kind.name}`, { tag: "@full" }, () => {
     test.describe.configure({ mode: "default" });
     let setup: ProxySetup;
 
     test.beforeAll(async ({}, info) => {
-      test.setTimeout(180_000);
       setup = await ProxySetup.start(kind, folderOf(info, "setup"));
     });
     test.afterAll(async () => setup?.stop());

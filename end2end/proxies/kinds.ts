@@ -3,8 +3,8 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { Program } from "../clusters/program.ts";
+import { tool } from "../clusters/tools.ts";
 import { CLIENT, type ProxyFolder, type ProxyKind } from "./setup.ts";
-import { DEBIAN, LIBRARIES, program } from "./programs.ts";
 import { write } from "./recipe.ts";
 
 const HEADERS = ["X-Auth-Request-User", "X_Auth_Request_User", "x-auth-request_user", "X-Forwarded-User", "Remote-User"];
@@ -43,7 +43,7 @@ ${site}
 }
 `,
   );
-  return new Program(program("debian/usr/sbin/nginx"), ["-p", folder, "-c", main, "-e", "stderr"], {
+  return new Program(tool("web-servers/usr/sbin/nginx"), ["-p", folder, "-c", main, "-e", "stderr"], {
     log: join(folder, "nginx.log"),
   });
 }
@@ -57,7 +57,7 @@ export const caddy: ProxyKind = {
     const site = place.recipe("caddy/Caddyfile").replace("\nraft.example {", `\nraft.example:${place.port} {\n    bind 127.0.0.1`);
     const options = "{\n    admin off\n    auto_https disable_redirects\n    persist_config off\n}\n";
     const file = place.write("Caddyfile", options + site);
-    return new Program(program("caddy"), ["run", "--adapter", "caddyfile", "--config", file], {
+    return new Program(tool("caddy"), ["run", "--adapter", "caddyfile", "--config", file], {
       log: log(place, "caddy"),
       env: { HOME: place.folder, XDG_DATA_HOME: place.folder, XDG_CONFIG_HOME: place.folder },
     });
@@ -77,7 +77,7 @@ export const traefik: ProxyKind = {
       .replace('":443"', `"127.0.0.1:${place.port}"`)
       .replace("/etc/traefik/raft.yml", dynamic);
     const file = place.write("traefik.yml", options + fixed);
-    return new Program(program("traefik"), ["--configFile", file], {
+    return new Program(tool("traefik"), ["--configFile", file], {
       log: log(place, "traefik"),
       env: { HOME: place.folder, QUORATE_PROXY_SECRET: place.secret },
     });
@@ -99,7 +99,7 @@ export const apache: ProxyKind = {
       .replace("/etc/apache2/quorate-secrets.conf", secrets)
       .replace("*:443", `127.0.0.1:${place.port}`)
       .replace("ServerName raft.example", `ServerName raft.example:${place.port}`);
-    const modules = join(DEBIAN, "usr/lib/apache2/modules");
+    const modules = tool("web-servers/usr/lib/apache2/modules");
     const names = ["mpm_event", "authn_core", "authz_core", "authz_user", "headers", "proxy", "proxy_http", "ssl", "http2", "socache_shmcb", "auth_openidc"];
     const runtime = join(place.folder, "apache");
     mkdirSync(runtime, { recursive: true });
@@ -125,9 +125,9 @@ ${names.map((name) => `LoadModule ${name}_module ${join(modules, `mod_${name}.so
 ${site}
 `,
     );
-    return new Program(program("debian/usr/sbin/apache2"), ["-DFOREGROUND", "-f", main], {
+    return new Program(tool("web-servers/usr/sbin/apache2"), ["-DFOREGROUND", "-f", main], {
       log: log(place, "apache"),
-      env: LIBRARIES,
+      env: { LD_LIBRARY_PATH: join(tool("web-servers"), "usr/lib/x86_64-linux-gnu") },
     });
   },
 };

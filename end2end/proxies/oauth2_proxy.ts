@@ -1,14 +1,11 @@
-// The real oauth2-proxy, started as documented in docs/proxies/README.md. Only the slow tests build it; the
-// others use the stand-in in oauth2_proxy_stand_in.ts.
+// The real oauth2-proxy, started as documented in docs/proxies/README.md.
 
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
+import { reservePort } from "../clusters/ports.ts";
 import { Program, until } from "../clusters/program.ts";
-import { fixedPorts } from "./ports.ts";
+import { tool } from "../clusters/tools.ts";
 import { CLIENT } from "./provider.ts";
-
-/** The path of the program; undefined except in the slow tests. */
-export const OAUTH2_PROXY = process.env.QUORATE_TEST_OAUTH2_PROXY;
 
 export class OAuth2Proxy {
   private constructor(
@@ -18,11 +15,11 @@ export class OAuth2Proxy {
   ) {}
 
   /** @param outside the proxy's address for browsers, without a trailing slash */
-  static async start(path: string, outside: string, issuer: string, folder: string): Promise<OAuth2Proxy> {
-    const [port] = await fixedPorts(1);
+  static async start(outside: string, issuer: string, folder: string): Promise<OAuth2Proxy> {
+    const port = await reservePort();
     const launch = () =>
       new Program(
-        path,
+        tool("oauth2-proxy"),
         [
           "--reverse-proxy",
           "--set-xauthrequest",
@@ -50,7 +47,7 @@ export class OAuth2Proxy {
           },
         },
       );
-    const proxy = new OAuth2Proxy(launch(), port!, launch);
+    const proxy = new OAuth2Proxy(launch(), port, launch);
     await proxy.ready();
     return proxy;
   }

@@ -3,9 +3,9 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, type Page } from "@playwright/test";
+import { reservePort } from "../clusters/ports.ts";
 import { Program, until } from "../clusters/program.ts";
 import { quorate, run } from "../console/quorate.ts";
-import { fixedPorts } from "./ports.ts";
 import { CLIENT, OpenId } from "./provider.ts";
 import { write } from "./recipe.ts";
 import { liveStatus, signOut } from "../pages/frame.ts";
@@ -17,22 +17,19 @@ interface OidcSetup {
   stop: () => Promise<void>;
 }
 
-/** @param parent the folder in which each attempt creates its own */
-async function start(parent: string): Promise<OidcSetup> {
-  for (let attempt = 1; ; attempt += 1) {
-    const folder = join(parent, String(attempt));
-    mkdirSync(folder, { recursive: true });
-    const [port] = await fixedPorts(1);
-    const address = `http://127.0.0.1:${port}`;
-    const openId = await OpenId.start([`${address}/sign-in/callback`], {
-      post_logout_redirect_uris: [`${address}/sign-in`],
-      backchannel_logout_uri: `${address}/back-channel-logout`,
-      backchannel_logout_session_required: true,
-    });
-    const config = write(
-      folder,
-      "quorate.toml",
-      `[server]
+async function start(folder: string): Promise<OidcSetup> {
+  mkdirSync(folder, { recursive: true });
+  const port = await reservePort();
+  const address = `http://127.0.0.1:${port}`;
+  const openId = await OpenId.start([`${address}/sign-in/callback`], {
+    post_logout_redirect_uris: [`${address}/sign-in`],
+    backchannel_logout_uri: `${address}/back-channel-logout`,
+    backchannel_logout_session_required: true,
+  });
+  const config = write(
+    folder,
+    "quorate.toml",
+    `[server]
 listen = "127.0.0.1:${port}"
 data_dir = "${join(folder, "data")}"
 
@@ -42,7 +39,7 @@ issuer = "${openId.issuer}"
 client_id = "${CLIENT.id}"
 client_secret_file = "${write(folder, "secret", CLIENT.secret)}"
 scopes = ["openid", "profile", "groups"]
-leeway_ms = 1000
+leeway = "1s"
 provider_name = "Example Corp"
 
 [[identity.grants]]
@@ -59,42 +56,39 @@ clusters = ["*"]
 name = "blue"
 kind = "simulated"
 `,
-    );
-    const console = new Program(quorate(), ["serve", "--config", config], { log: join(folder, "console.log") });
-    let over = false;
-    void console.ended.then(() => (over = true));
-    const ready = await until(
-      "the console is ready, or has ended",
-      async () => {
-        if (over) return "ended";
-        try {
-          return (await fetch(`${address}/readyz`)).ok ? "ready" : undefined;
-        } catch {
-          return undefined;
-        }
-      },
-      { timeout: 90_000 },
-    );
-    const stop = async () => {
-      await console.stop();
-      await openId.stop();
-    };
-    if (ready === "ready") {
-      const token = run("token", "create", "program", "--role", "admin", "--config", config).at(-1)!;
-      return { address, openId, token, stop };
-    }
-    // Another process may have taken the port in the meantime.
+  );
+  const console = new Program(quorate(), ["serve", "--config", config], { log: join(folder, "console.log") });
+  let over = false;
+  void console.ended.then(() => (over = true));
+  const ready = await until(
+    "the console is ready, or has ended",
+    async () => {
+      if (over) return "ended";
+      try {
+        return (await fetch(`${address}/readyz`)).ok ? "ready" : undefined;
+      } catch {
+        return undefined;
+      }
+    },
+    { timeout: 90_000 },
+  );
+  const stop = async () => {
+    await console.stop();
+    await openId.stop();
+  };
+  if (ready === "ended") {
     await stop();
-    if (attempt === 5) throw new Error(`the console ended at once; its log is in ${folder}`);
+    throw new Error(`the console ended at once; its log is in ${folder}`);
   }
+  const token = run("token", "create", "program", "--role", "admin", "--config", config).at(-1)!;
+  return { address, openId, token, stop };
 }
 
-test.describe("signing in at an OpenID provider", () => {
+test.describe("signing in at an OpenID provider", { tag: "@full" }, () => {
   test.describe.configure({ mode: "default" });
   let setup: OidcSetup;
 
   test.beforeAll(async ({}, info) => {
-    test.setTimeout(180_000);
     setup = await start(`${info.project.outputDir}/oidc-${info.workerIndex}-${process.pid}-${Date.now()}`);
   });
   test.afterAll(async () => setup?.stop());

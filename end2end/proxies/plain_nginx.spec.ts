@@ -2,18 +2,18 @@
 
 import { mkdirSync } from "node:fs";
 import { expect, test } from "@playwright/test";
+import { reservePort } from "../clusters/ports.ts";
 import { until } from "../clusters/program.ts";
 import { ConsoleServer } from "../console/server.ts";
 import { ClusterPage } from "../pages/cluster.ts";
 import { startNginx } from "./kinds.ts";
-import { fixedPorts } from "./ports.ts";
 import { certificate, recipe } from "./recipe.ts";
 import { HOST } from "./setup.ts";
 
-test("local accounts and live pages work behind nginx", async ({ page }, info) => {
+test("local accounts and live pages work behind nginx", { tag: "@full" }, async ({ page }, info) => {
   const folder = info.outputPath("plain");
   mkdirSync(folder, { recursive: true });
-  const [port] = await fixedPorts(1);
+  const port = await reservePort();
   const clusters = `[[clusters]]\nname = "blue"\nkind = "simulated"`;
   const server = await ConsoleServer.start(folder, clusters, `https://${HOST}:${port}`);
   const { certificate: cert, key } = certificate(folder);

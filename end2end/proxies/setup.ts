@@ -2,13 +2,11 @@
 
 import type { IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
-import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { reservePort } from "../clusters/ports.ts";
 import { Program, until } from "../clusters/program.ts";
 import { quorate, run } from "../console/quorate.ts";
-import { OAuth2ProxyStandIn } from "./oauth2_proxy_stand_in.ts";
-import { OAUTH2_PROXY, OAuth2Proxy } from "./oauth2_proxy.ts";
-import { fixedPorts } from "./ports.ts";
+import { OAuth2Proxy } from "./oauth2_proxy.ts";
 import { OpenId, CLIENT } from "./provider.ts";
 import { certificate, recipe, write, type Values } from "./recipe.ts";
 
@@ -48,30 +46,16 @@ export class ProxySetup {
     /** The address for browsers, without a trailing slash. */
     readonly address: string,
     readonly openId: OpenId,
-    readonly signOnService: OAuth2ProxyStandIn | OAuth2Proxy | undefined,
+    readonly signOnService: OAuth2Proxy | undefined,
     readonly token: string,
     private readonly programs: Program[],
   ) {}
 
-  /** @param parent the folder in which this setup creates its own */
-  static async start(kind: ProxyKind, parent: string, mount = "/quorate"): Promise<ProxySetup> {
-    for (let attempt = 1; ; attempt += 1) {
-      const folder = join(parent, String(attempt));
-      mkdirSync(folder, { recursive: true });
-      try {
-        return await ProxySetup.begin(kind, folder, mount);
-      } catch (error) {
-        // Another process may have taken a port in the meantime.
-        if (!(error instanceof EndedAtOnce) || attempt === 5) throw error;
-      }
-    }
-  }
-
-  private static async begin(kind: ProxyKind, folder: string, mount: string): Promise<ProxySetup> {
-    const [port, inner] = await fixedPorts(2);
+  static async start(kind: ProxyKind, folder: string, mount = "/quorate"): Promise<ProxySetup> {
+    const [port, inner] = [await reservePort(), await reservePort()];
     const outside = `https://${HOST}:${port}`;
     const openId = await OpenId.start([`${outside}/oauth2/callback`, `${outside}/quorate-sso`]);
-    const signOnService = kind.signIn === "service" ? await signOn(outside, openId.issuer, folder) : undefined;
+    const signOnService = kind.signIn === "service" ? await OAuth2Proxy.start(outside, openId.issuer, folder) : undefined;
     const { certificate: cert, key } = certificate(folder);
     const values: Values = {
       "/etc/ssl/raft.example.pem": cert,
@@ -83,7 +67,7 @@ export class ProxySetup {
       "https://raft.example": outside,
       "https%3A%2F%2Fraft.example": encodeURIComponent(outside),
       "https://sso.example": openId.issuer,
-      "[server]\n": `[server]\nstream_renewal_ms = ${RENEWAL * 1_000}\n`,
+      "[server]\n": `[server]\nstream_renewal = "${RENEWAL}s"\n`,
     };
     const clusters = `\n[[clusters]]\nname = "blue"\nkind = "simulated"\n`;
     const config = write(folder, "quorate.toml", recipe(kind.console, values, mount) + clusters);
@@ -102,7 +86,7 @@ export class ProxySetup {
       const lines = run("token", "create", "program", "--role", "admin", "--config", config);
       const place: ProxyFolder = {
         folder,
-        port: port!,
+        port,
         mount,
         secret: SECRET,
         recipe: (file) => recipe(file, values, mount),
@@ -111,7 +95,7 @@ export class ProxySetup {
       const proxy = kind.start(place);
       programs.push(proxy);
       const proxyEnded = endOf(proxy);
-      const setup = new ProxySetup(kind, port!, mount, `${outside}${mount}`, openId, signOnService, lines.at(-1)!, programs);
+      const setup = new ProxySetup(kind, port, mount, `${outside}${mount}`, openId, signOnService, lines.at(-1)!, programs);
       await until(`${kind.name} answers`, async () => {
         proxyEnded(kind.name, folder);
         try {
@@ -192,24 +176,16 @@ export interface HttpResponse {
   body: string;
 }
 
-class EndedAtOnce extends Error {}
-
 /** Returns a function that throws once the program has ended. */
 function endOf(program: Program): (name: string, folder: string) => void {
   let over = false;
   void program.ended.then(() => (over = true));
   return (name, folder) => {
-    if (over) throw new EndedAtOnce(`${name} ended at once; its log is in ${folder}`);
+    if (over) throw new Error(`${name} ended at once; its log is in ${folder}`);
   };
 }
 
-/** The real oauth2-proxy if it is available, otherwise its stand-in. */
-function signOn(outside: string, issuer: string, folder: string): Promise<OAuth2ProxyStandIn | OAuth2Proxy> {
-  if (OAUTH2_PROXY === undefined) return OAuth2ProxyStandIn.start(outside, issuer);
-  return OAuth2Proxy.start(OAUTH2_PROXY, outside, issuer, folder);
-}
-
-async function stop(programs: Program[], openId: OpenId, signOnService: OAuth2ProxyStandIn | OAuth2Proxy | undefined) {
+async function stop(programs: Program[], openId: OpenId, signOnService: OAuth2Proxy | undefined) {
   await Promise.all(programs.map((program) => program.stop()));
   await Promise.all([openId.stop(), signOnService?.stop()]);
 }

@@ -6,7 +6,9 @@ mod break_glass;
 mod check;
 mod ctl;
 mod demo;
+pub mod exit;
 mod instance;
+mod logs;
 mod notify;
 mod output;
 mod privileges;
@@ -20,7 +22,7 @@ mod tokens;
 use clap::{Parser, Subcommand};
 use rustix::fs::Mode;
 
-use crate::exit::Exit;
+use exit::Exit;
 
 /// The configuration file of the installed service, used if no other is given.
 const INSTALLED_CONFIGURATION: &str = "/etc/quorate/quorate.toml";

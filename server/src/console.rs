@@ -1,12 +1,16 @@
 //! The server: built from its settings, bound to its port, and run until it is stopped. `serve`,
 //! `demo` and the tests start it the same way.
 
+pub(crate) mod copies;
+pub(crate) mod credential_reload;
+pub mod notifications;
+
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use quorate_control::{
-    ApprovalPolicy, AuditSink, ClusterSetup, Control, ReportRecipient, Retention, SnapshotLimits,
-    SnapshotSchedule, StorageSettings,
+    ApprovalPolicy, AuditSink, ClusterSetup, Control, ReportPlan, ReportRecipient, Retention,
+    SnapshotLimits, SnapshotSchedule, StorageSettings,
     step_up::{RelyingParty, StepUpRules},
 };
 use tokio_util::sync::CancellationToken;
@@ -14,17 +18,21 @@ use tower::{Layer as _, util::MapRequestLayer};
 use url::Url;
 
 use crate::{
-    assets,
-    configuration::{Listen, Reports},
-    events, health,
-    identity::{Identity, TrustedProxies},
-    listening::{
-        HttpService, OpenConnections, Socket,
-        break_glass::{BoundSocket, BreakGlassSocket},
-        tls::TlsFiles,
+    configuration::Listen,
+    http::{
+        assets,
+        auth::sessions,
+        health,
+        listening::{
+            HttpService, OpenConnections, Socket,
+            break_glass::{BoundSocket, BreakGlassSocket},
+            tls::TlsFiles,
+        },
+        live::events,
+        router,
+        state::{Console, ProxySettings},
     },
-    notifications, router, sessions,
-    state::{Console, ProxySettings},
+    identity::{Identity, TrustedProxies},
 };
 
 /// Files in the data directory for commands on this machine: the URL for browsers, and the identity
@@ -57,7 +65,7 @@ pub struct Settings {
     /// Destinations of the audit log's copies.
     pub copies: Vec<Arc<dyn AuditSink>>,
     /// Scheduled reports of the audit log.
-    pub reports: Reports,
+    pub reports: Vec<ReportPlan>,
     /// How long the audit log is kept; `None`: forever.
     pub retention: Option<Retention>,
     /// Destinations of reports.
@@ -94,7 +102,7 @@ impl Settings {
             streams_renewed: events::RENEWED_EVERY,
             clusters: Vec::new(),
             copies: Vec::new(),
-            reports: Reports::default(),
+            reports: Vec::new(),
             retention: None,
             recipients: Vec::new(),
             snapshots: SnapshotLimits::default(),
@@ -160,10 +168,9 @@ impl Application {
             ..settings.step_up
         });
         control.audit_log.start_copies(settings.copies).await?;
-        let reports = settings.reports;
         control
             .audit_log
-            .start_reports(reports.plans, reports.keeping, settings.recipients);
+            .start_reports(settings.reports, settings.recipients);
         if let Some(retention) = settings.retention {
             control.audit_log.start_retention(retention);
         }

@@ -10,7 +10,7 @@ use quorate_drivers::Secret;
 
 use crate::{
     configuration::Configuration,
-    guards::client,
+    http::guards::client,
     identity::{
         AssertionSource, HeaderNames, Identity, PeerCredentials, Preset, SignOnProxy,
         TrustedHeaders, TrustedProxies, claims_identity, fuzzing,

@@ -4,16 +4,15 @@
 mod first_build;
 mod results;
 
-use std::{
-    io::Write as _,
-    path::PathBuf,
-    process::{Command, ExitCode},
-};
+use std::{io::Write as _, path::PathBuf, process::ExitCode};
 
 use anyhow::bail;
 
 use crate::{
-    apt, compile, golang, openbao, seaweedfs, step, test, toolchain, workspace::Workspace,
+    compile, golang, step, system,
+    test::{Tier, journeys},
+    toolchain, tools,
+    workspace::Workspace,
 };
 use results::Results;
 
@@ -129,42 +128,31 @@ fn measure(workspace: &Workspace, options: &Options, results: &Results) -> anyho
     if files.is_empty() {
         return Ok(());
     }
-    openbao::ensure_pip()?;
+    tools::ensure(workspace, Tier::Default)?;
+    step::run(
+        "compiling the launcher of OpenBao clusters",
+        toolchain::cargo()
+            .current_dir(workspace.root())
+            .args(["build", "--package", "quorate-test-support"])
+            .args(["--example", "fixture"]),
+    )?;
     let program = match &options.program {
         Some(program) => program.clone(),
         None => compile::release(workspace)?,
     };
-    let mut playwright = test::playwright_for(workspace, &program)?;
+    let mut playwright = journeys::playwright(workspace, &program);
     if options.names.contains(&SNAPSHOT) {
-        install_snapshot_tools()?;
-        playwright.env(seaweedfs::PROGRAM, seaweedfs::ensure(workspace)?);
+        // The standard tools that Quorate's snapshots are compared with.
+        system::require(&[("age", "age"), ("rclone", "rclone")])?;
     }
     step::run(
         "measuring",
         playwright
-            .env(openbao::LAUNCHER, openbao::launcher(workspace)?)
             .env(results::FILE, &results.path)
             .envs(options.variables.iter().copied())
             .args(["--config", "bench.config.ts"])
             .args(files),
     )
-}
-
-/// The standard tools that Quorate's snapshots are compared with.
-fn install_snapshot_tools() -> anyhow::Result<()> {
-    let tools = [
-        ("age", "--version"),
-        ("rclone", "version"),
-        ("openssl", "version"),
-    ];
-    if tools
-        .iter()
-        .all(|(tool, option)| step::succeeds(tool, &[option]))
-    {
-        return Ok(());
-    }
-    let why = "snapshots are compared with standard tools";
-    apt::install(why, &tools.map(|(tool, _)| tool))
 }
 
 /// Prints its own results.
@@ -186,7 +174,7 @@ fn audit_log(workspace: &Workspace) -> anyhow::Result<()> {
 /// without the agent, in turns. Takes about ten minutes and prints its own results; run nothing else
 /// meanwhile.
 fn agents(workspace: &Workspace) -> anyhow::Result<()> {
-    let bin = golang::ensure(workspace)?;
+    golang::ensure(workspace)?;
     step::run(
         "building the nodes on openraft",
         toolchain::cargo().current_dir(workspace.root()).args([
@@ -203,19 +191,17 @@ fn agents(workspace: &Workspace) -> anyhow::Result<()> {
         ("agents/go", "./protocol", "BulkState|Delta"),
         ("agents/dragonboat", ".", "."),
         ("agents/hashicorp-raft", ".", "WhatTheAgentCosts"),
-        ("agents/dragonboat", "./trials", "WhatTheAgentCosts"),
+        ("agents/dragonboat", "./integration", "WhatTheAgentCosts"),
         ("agents/go", "./cost", "WhatTheAgentOfOpenraftCosts"),
     ];
     for (module, package, measured) in all {
-        let mut command = Command::new("go");
-        golang::add_to_path(&mut command, bin.as_deref());
+        let mut command = golang::go(workspace, module);
         let times = if measured.starts_with("WhatTheAgent") {
             "1x"
         } else {
             "1s"
         };
         command
-            .current_dir(workspace.root().join(module))
             .env("QUORATE_TEST_OPENRAFT_NODES", &nodes)
             .args(["test", package, "-run", "^$", "-timeout", "20m"])
             .args(["-bench", measured, "-benchtime", times]);

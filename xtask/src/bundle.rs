@@ -26,25 +26,8 @@ pub enum BuildProfile {
     Release,
     /// Quick to build again after a change.
     Development,
-    /// Quick to build from nothing.
-    Demo,
-}
-
-impl BuildProfile {
-    /// What differs from the profile in `Cargo.toml`. Concerns only the crates of this repository: the
-    /// dependencies are the same for all builds without optimisation.
-    pub fn cargo_arguments(self) -> &'static [&'static str] {
-        match self {
-            Self::Release | Self::Development => &[],
-            // Both take time in the first build and help only developers, who use `cargo xtask dev`.
-            Self::Demo => &[
-                "--config",
-                "profile.dev.incremental=false",
-                "--config",
-                "profile.dev.debug=false",
-            ],
-        }
-    }
+    /// Like `Development`, and a lint fails the build.
+    Test,
 }
 
 /// The browser's program: files that refer to each other by name.
@@ -90,21 +73,21 @@ pub fn compile(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<P
     toolchain::ensure_browser_target()?;
     let (cargo_profile, folder) = match profile {
         BuildProfile::Release => ("wasm-release", "wasm-release"),
-        BuildProfile::Development | BuildProfile::Demo => ("dev", "debug"),
+        BuildProfile::Development | BuildProfile::Test => ("dev", "debug"),
     };
     let mut command = toolchain::cargo();
     command
         .current_dir(workspace.root())
         .args(["rustc", "--package", "quorate-hydrate"])
-        .args(["--profile", cargo_profile, "--target", BROWSER])
-        .args(profile.cargo_arguments());
+        .args(["--profile", cargo_profile, "--target", BROWSER]);
     if profile != BuildProfile::Release {
         // Without any optimisation, the program is so large that processing and loading it takes
         // longer than optimising it. Build scripts and macros keep the settings of the profile, so
         // the server's build reuses them.
-        command
-            .args(["--config", "profile.dev.opt-level=1"])
-            .args(["--config", "profile.dev.debug=false"]);
+        command.args(["--config", "profile.dev.opt-level=1"]);
+    }
+    if profile == BuildProfile::Test {
+        toolchain::lint_while_compiling(&mut command);
     }
     // The splitter needs relocations to find the code of each page.
     command.args(["--", "-Clink-args=--emit-relocs"]);

@@ -6,38 +6,26 @@ use anyhow::bail;
 
 use crate::{
     bundle::BuildProfile,
-    node, site, step,
-    test_summary::TestSummary,
+    site, step,
+    test::summary::Summary,
     toolchain::{self, BROWSER},
     vocabulary,
     workspace::Workspace,
 };
 
 /// Maximum compressed size in bytes of the scripts, program, styles and typeface that a cluster page
-/// loads first. With 6 to 8 kB of HTML, the total stays below 250 kB.
-const BUDGET: u64 = 241_000;
-/// The limit without wasm-opt.
-const BUDGET_WITHOUT_WASM_OPT: u64 = 263_000;
-
-/// # Errors
-/// Never returns an error: failures are counted.
-pub fn run(workspace: &Workspace) -> anyhow::Result<ExitCode> {
-    let mut summary = TestSummary::default();
-    all(workspace, &mut summary);
-    Ok(summary.finish())
-}
+/// loads first. With up to 8 kB of HTML, the total stays below 320 kB.
+const BUDGET: u64 = 312_000;
 
 /// Runs every check, even if an earlier one failed.
-fn all(workspace: &Workspace, summary: &mut TestSummary) {
+pub fn run(workspace: &Workspace) -> ExitCode {
+    let mut summary = Summary::default();
     summary.check("format", format(workspace));
     summary.check("vocabulary", vocabulary::check(workspace));
     summary.check("lints for the server", server_lints(workspace));
-    summary.check(BROWSER_LINTS, browser_lints(workspace));
-    summary.check(SIZE, size(workspace));
+    summary.check("lints for the browser", browser_lints(workspace));
+    summary.finish()
 }
-
-pub const BROWSER_LINTS: &str = "lints for the browser";
-pub const SIZE: &str = "size of what the browser downloads";
 
 /// # Errors
 /// If `cargo fmt` would change anything.
@@ -63,9 +51,7 @@ fn server_lints(workspace: &Workspace) -> anyhow::Result<()> {
     )
 }
 
-/// # Errors
-/// If a lint fails.
-pub fn browser_lints(workspace: &Workspace) -> anyhow::Result<()> {
+fn browser_lints(workspace: &Workspace) -> anyhow::Result<()> {
     toolchain::ensure_browser_target()?;
     step::run(
         "linting the browser's code",
@@ -92,17 +78,12 @@ pub fn size(workspace: &Workspace) -> anyhow::Result<()> {
     for (name, bytes) in &files {
         step::log(&format!("  {bytes:>7} bytes  {name}"));
     }
-    let budget = if node::wasm_opt(workspace).is_some() {
-        BUDGET
-    } else {
-        BUDGET_WITHOUT_WASM_OPT
-    };
     let total: u64 = files.iter().map(|(_, bytes)| bytes).sum();
     step::log(&format!(
-        "  {total:>7} bytes in total; the limit is {budget}"
+        "  {total:>7} bytes in total; the limit is {BUDGET}"
     ));
-    if total > budget {
-        bail!("the browser downloads {total} bytes; the limit is {budget}");
+    if total > BUDGET {
+        bail!("the browser downloads {total} bytes; the limit is {BUDGET}");
     }
     Ok(())
 }

@@ -3,44 +3,31 @@
 //! All messages go to stderr. stdout is reserved for the program that runs (`demo`) or for the
 //! final line with the counts (`test`).
 
-// The lints in `test` compile this program only with its tests, so unused code is denied here.
-#![deny(unused)]
-
-mod apt;
 mod bench;
 mod bindings;
-mod browsers;
 mod bundle;
-mod cargo_tests;
 mod check;
 mod compile;
-mod conda;
 mod demo;
 mod dev;
-mod etcd;
-mod flaky;
 mod fuzz;
 mod golang;
 mod node;
-mod openbao;
-mod openziti;
 mod package;
 mod pictures;
-mod proxies;
-mod seaweedfs;
 mod site;
 mod step;
 mod style;
+mod system;
 mod test;
-mod test_summary;
-mod test_threads;
 mod toolchain;
-mod truth;
+mod tools;
 mod vocabulary;
 mod workspace;
 
 use std::process::ExitCode;
 
+use test::Tier;
 use workspace::Workspace;
 
 const USAGE: &str = "\
@@ -51,17 +38,17 @@ usage: cargo xtask COMMAND
                   --site: only the files for browsers, target/site)
   demo [ARGS]     build, then run `quorate demo ARGS`
   dev [ARGS]      run the demo, and restart it whenever a source file changes
-  check           check format, vocabulary, lints and the size of the browser's download
-  test [--all]    run all checks, tests and browser journeys; --all includes the slow tests
-                  (--journeys: only the journeys, after `cargo xtask test` has built the rest)
-  truth           inject random faults into real clusters, and compare what the console reports
-                  with the real state
-                  (--minutes 10, --backend NAME, --setting NAME, --fault NAME, --seed N)
+  check           check format, vocabulary and lints
+  test [FILTER]   run the checks and the main tests, also on real clusters and in a browser
+                  (--quick: only tests that need no other program;
+                  --full: also the release build, packages, proxies, all settings and versions;
+                  --soak: only the long runs;
+                  FILTER: only tests with this text in their name)
+  tools [--full]  install the programs that tests run
   fuzz [TARGET]   coverage-guided fuzzing of the parsers for external input
                   (--seconds 60 for each target)
   package         create the Debian package, the archive and the container image in target/package
                   (--test: also install, upgrade and purge them in a fresh Debian)
-  proxies         install nginx, Apache, Caddy and Traefik for the journeys behind proxies
   bench [NAME…]   build, then measure what Quorate costs and how fast it is, next to what people use
                   without it, and print a table (--help lists the measurements)
   pictures        build, then take the pictures in docs/pictures
@@ -90,21 +77,18 @@ fn run(command: &str, rest: &[String]) -> anyhow::Result<ExitCode> {
         ("build", ["--site"]) => site::build(&workspace, bundle::BuildProfile::Release).map(done),
         ("demo", _) => demo::run(&workspace, rest),
         ("dev", _) => dev::run(&workspace, rest).map(|()| ExitCode::SUCCESS),
-        ("check", []) => check::run(&workspace),
-        ("test", []) => test::run(&workspace, test::TestScope::Normal),
-        ("test", ["--all"]) => test::run(&workspace, test::TestScope::All),
-        ("test", ["--journeys"]) => test::journeys_only(&workspace),
-        (test_threads::COMMAND, [program, arguments @ ..]) => {
-            test_threads::exec(program, arguments)
-        }
+        ("check", []) => Ok(check::run(&workspace)),
+        ("test", arguments) => test::run(&workspace, arguments),
+        ("tools", []) => tools::ensure(&workspace, Tier::Default).map(|()| ExitCode::SUCCESS),
+        ("tools", ["--full"]) => tools::ensure(&workspace, Tier::Full).map(|()| ExitCode::SUCCESS),
         ("package", []) => package::build(&workspace).map(|_| ExitCode::SUCCESS),
         ("package", ["--test"]) => {
-            package::test(&workspace, test::TestScope::All).map(|()| ExitCode::SUCCESS)
+            let packages = package::build(&workspace)?;
+            package::check_contents(&workspace, &packages)?;
+            package::test_installation(&workspace, &packages).map(|()| ExitCode::SUCCESS)
         }
-        ("proxies", []) => proxies::ensure(&workspace).map(done),
         ("bench", arguments) => bench::run(&workspace, arguments),
         ("pictures", _) => pictures::run(&workspace, rest).map(|()| ExitCode::SUCCESS),
-        ("truth", arguments) => truth::run(&workspace, arguments),
         ("fuzz", arguments) => fuzz::run(&workspace, arguments),
         ("" | "help" | "--help" | "-h", []) => {
             eprintln!("{USAGE}");

@@ -6,25 +6,13 @@ use std::{
     process::Command,
 };
 
-use crate::{apt, step, workspace::Workspace};
+use crate::{step, workspace::Workspace};
 
 /// The version of the npm package with wasm-opt. A new version rebuilds the site.
 const BINARYEN: &str = "132.0.0";
 
-pub fn is_installed() -> bool {
+fn is_installed() -> bool {
     step::succeeds("node", &["--version"]) && step::succeeds("npm", &["--version"])
-}
-
-/// # Errors
-/// If Node is missing and cannot be installed.
-pub fn ensure() -> anyhow::Result<()> {
-    if is_installed() {
-        return Ok(());
-    }
-    apt::install(
-        "the end-to-end tests need Node 18 or newer, with npm",
-        &["nodejs", "npm"],
-    )
 }
 
 /// Returns the path of the Node script `wasm-opt`, and downloads it if necessary. Returns `None` if
@@ -70,7 +58,6 @@ pub fn wasm_opt(workspace: &Workspace) -> Option<PathBuf> {
 /// # Errors
 /// If npm fails.
 pub fn ensure_journey_packages(workspace: &Workspace) -> anyhow::Result<()> {
-    ensure()?;
     let folder = workspace.path("end2end");
     let lock = fs::read(folder.join("package-lock.json"))?;
     let stamp = folder.join("node_modules/.locked");

@@ -18,8 +18,10 @@ use std::{
 use anyhow::Context as _;
 use sha2::{Digest as _, Sha256};
 
-use crate::{compile, step, test::TestScope, workspace::Workspace};
+use crate::{compile, step, workspace::Workspace};
 use archive::{Archive, gzip};
+pub use contents_check::run as check_contents;
+pub use installation_test::run as test_installation;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -28,19 +30,6 @@ pub struct Packages {
     debian: PathBuf,
     archive: PathBuf,
     image: PathBuf,
-}
-
-/// Creates the packages and checks their content. `TestScope::All` also installs them.
-///
-/// # Errors
-/// If something cannot be built, or the first problem.
-pub fn test(workspace: &Workspace, scope: TestScope) -> anyhow::Result<()> {
-    let packages = build(workspace)?;
-    contents_check::run(workspace, &packages)?;
-    match scope {
-        TestScope::Normal => Ok(()),
-        TestScope::All => installation_test::run(workspace, &packages),
-    }
 }
 
 /// Creates the packages in `target/package`.

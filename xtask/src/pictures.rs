@@ -6,21 +6,21 @@ use std::{
     process::Command,
 };
 
-use crate::{apt, step, test, workspace::Workspace};
+use crate::{
+    compile, step, system,
+    test::{Tier, journeys},
+    tools,
+    workspace::Workspace,
+};
 
 /// `arguments` go to Playwright, for example to take only some pictures (`--grep cluster`).
 ///
 /// # Errors
 /// If something cannot be built or downloaded, or a page does not appear.
 pub fn run(workspace: &Workspace, arguments: &[String]) -> anyhow::Result<()> {
-    if !step::succeeds("pngquant", &["--version"]) {
-        apt::install("small pictures need pngquant", &["pngquant"])?;
-    }
-    if !step::succeeds("pdftoppm", &["-v"]) {
-        let package = "poppler-utils";
-        apt::install("pictures of the PDF report need pdftoppm", &[package])?;
-    }
-    let mut playwright = test::playwright(workspace)?;
+    system::require(&[("pngquant", "pngquant"), ("pdftoppm", "poppler-utils")])?;
+    tools::ensure(workspace, Tier::Default)?;
+    let mut playwright = journeys::playwright(workspace, &compile::release(workspace)?);
     playwright.args(["--config", "pictures.config.ts"]);
     step::run("taking the pictures", playwright.args(arguments))?;
     let pictures = png_files(&workspace.path("docs/pictures"))?;

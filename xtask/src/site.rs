@@ -34,7 +34,15 @@ const BUILD_SOURCES: [&str; 6] = [
 /// The typeface, as the style sheet names it.
 const FONT: &str = "inter.woff2";
 
-/// Builds `target/site`, for development `target/site-dev`, unless it is already up to date.
+/// `target/site`, or `target/site-dev` without optimisation.
+pub fn folder(workspace: &Workspace, profile: BuildProfile) -> PathBuf {
+    workspace.target().join(match profile {
+        BuildProfile::Release => "site",
+        BuildProfile::Development | BuildProfile::Test => "site-dev",
+    })
+}
+
+/// Builds the site's [`folder`], unless it is already up to date.
 ///
 /// # Errors
 /// If the browser program does not compile or the folder cannot be written.
@@ -42,17 +50,14 @@ pub fn build(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<Pat
     let compiled = bundle::compile(workspace, profile)?;
     let wasm_opt = match profile {
         BuildProfile::Release => node::wasm_opt(workspace),
-        BuildProfile::Development | BuildProfile::Demo => None,
+        BuildProfile::Development | BuildProfile::Test => None,
     };
     let font = fs::read(workspace.path("style/fonts").join(FONT))?;
     let font_name = hashed_name("inter", "woff2", &font);
     // The style sheet then depends on the font's content, and so does the fingerprint below.
     let sheet = style::join(&workspace.path("style"))?.replace(FONT, &font_name);
     let icons = icons(&workspace.path("public"))?;
-    let site = workspace.target().join(match profile {
-        BuildProfile::Release => "site",
-        BuildProfile::Development | BuildProfile::Demo => "site-dev",
-    });
+    let site = folder(workspace, profile);
     let stamp = site.with_extension("built-from");
     let inputs = fingerprint(
         &fs::read(&compiled)?,
@@ -183,10 +188,15 @@ impl Writer<'_> {
     /// Writes the file and, if they are smaller, its compressed copies.
     fn write(&self, name: &str, content: &[u8]) -> anyhow::Result<()> {
         fs::write(self.folder.join(name), content)?;
-        if self.profile != BuildProfile::Release {
-            return Ok(());
-        }
-        for (extension, compressed) in [("br", brotli(content)?), ("gz", gzip(content)?)] {
+        let (quality, level) = match self.profile {
+            BuildProfile::Release => (11, Compression::best()),
+            BuildProfile::Development | BuildProfile::Test => (1, Compression::fast()),
+        };
+        let copies = [
+            ("br", brotli(content, quality)?),
+            ("gz", gzip(content, level)?),
+        ];
+        for (extension, compressed) in copies {
             if compressed.len() < content.len() {
                 fs::write(self.folder.join(format!("{name}.{extension}")), compressed)?;
             }
@@ -200,9 +210,9 @@ fn hashed_name(stem: &str, extension: &str, content: &[u8]) -> String {
     format!("{stem}-{}.{extension}", &hash[..8])
 }
 
-fn brotli(mut content: &[u8]) -> anyhow::Result<Vec<u8>> {
+fn brotli(mut content: &[u8], quality: i32) -> anyhow::Result<Vec<u8>> {
     let parameters = brotli::enc::BrotliEncoderParams {
-        quality: 11,
+        quality,
         lgwin: 22,
         ..Default::default()
     };
@@ -211,8 +221,8 @@ fn brotli(mut content: &[u8]) -> anyhow::Result<Vec<u8>> {
     Ok(out)
 }
 
-fn gzip(content: &[u8]) -> anyhow::Result<Vec<u8>> {
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
+fn gzip(content: &[u8], level: Compression) -> anyhow::Result<Vec<u8>> {
+    let mut encoder = GzEncoder::new(Vec::new(), level);
     encoder.write_all(content)?;
     Ok(encoder.finish()?)
 }

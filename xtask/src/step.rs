@@ -22,6 +22,14 @@ pub fn log(text: &str) {
 /// If it cannot be started or does not exit with 0.
 pub fn run(text: &str, command: &mut Command) -> anyhow::Result<()> {
     log(text);
+    run_quietly(command)
+}
+
+/// Like [`run`], without a text.
+///
+/// # Errors
+/// If it cannot be started or does not exit with 0.
+pub fn run_quietly(command: &mut Command) -> anyhow::Result<()> {
     let name = command.get_program().to_string_lossy().into_owned();
     // The command may print to stdout, which is reserved for our results.
     let status = command
@@ -32,6 +40,30 @@ pub fn run(text: &str, command: &mut Command) -> anyhow::Result<()> {
         bail!("{name} ended with {status}");
     }
     Ok(())
+}
+
+/// Runs the command and returns its stdout. Its stderr is shown.
+///
+/// # Errors
+/// If it cannot be started or does not exit with 0.
+pub fn read(command: &mut Command) -> anyhow::Result<String> {
+    let name = command.get_program().to_string_lossy().into_owned();
+    let output = command.stderr(Stdio::inherit()).output();
+    let output = output.with_context(|| format!("could not start {name}"))?;
+    if !output.status.success() {
+        bail!("{name} ended with {}", output.status);
+    }
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+/// The processor time of all finished child processes, in seconds. 0 on systems other than Linux.
+pub fn processor_seconds() -> u64 {
+    const TICKS_PER_SECOND: u64 = 100;
+    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    let (_, fields) = stat.rsplit_once(") ").unwrap_or_default();
+    let ticks = fields.split(' ').skip(13).take(2);
+    let ticks: u64 = ticks.filter_map(|ticks| ticks.parse::<u64>().ok()).sum();
+    ticks / TICKS_PER_SECOND
 }
 
 /// Whether the command can be started and exits with 0; hides its output.

@@ -1,206 +1,160 @@
-//! `cargo xtask test`: runs and counts every check and every test.
+//! `cargo xtask test`: runs the checks and tests of one tier, and counts them. Nothing is retried.
 
-use std::{
-    fs,
-    path::Path,
-    process::{Command, ExitCode},
-    thread,
-};
+mod go;
+pub mod journeys;
+mod needs;
+mod rust;
+pub mod summary;
+mod truth_table;
+
+use std::{process::ExitCode, thread};
 
 use anyhow::{anyhow, bail};
 
 use crate::{
-    browsers, cargo_tests::CargoTests, check, compile, etcd, flaky, golang, node, openbao,
-    openziti, package, proxies, seaweedfs, step, test_summary::TestSummary, vocabulary,
+    bundle::BuildProfile, check, compile, golang, package, site, system, tools, vocabulary,
     workspace::Workspace,
 };
+use summary::{Outcome, Summary, TestResult};
 
-/// How many of the tests run.
+/// Which tests run. Each tier needs the tools of those before it. `.config/nextest.toml` assigns the
+/// Rust tests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Tier {
+    Quick,
+    Default,
+    Full,
+    Soak,
+}
+
+/// What to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TestScope {
-    Normal,
-    /// Includes the slow tests: cargo tests get `QUORATE_TEST_SLOW=1`, and journeys marked `@slow`
-    /// run.
-    All,
+pub struct Selection<'a> {
+    tier: Tier,
+    /// A part of the names of tests. With a filter, checks of the whole repository do not run.
+    filter: Option<&'a str>,
 }
 
-impl TestScope {
-    /// Passes the setting to a command.
-    pub fn set_environment(self, command: &mut Command) {
-        if self == Self::All {
-            command.env("QUORATE_TEST_SLOW", "1");
+impl<'a> Selection<'a> {
+    fn parse(arguments: &[&'a str]) -> anyhow::Result<Self> {
+        let (mut tier, mut filter) = (None, None);
+        for argument in arguments {
+            let is_repeated = match *argument {
+                "--quick" => tier.replace(Tier::Quick).is_some(),
+                "--full" => tier.replace(Tier::Full).is_some(),
+                "--soak" => tier.replace(Tier::Soak).is_some(),
+                text => filter.replace(text).is_some() || text.starts_with('-'),
+            };
+            if is_repeated {
+                bail!("usage: cargo xtask test [--quick | --full | --soak] [FILTER]");
+            }
         }
+        let tier = tier.unwrap_or(Tier::Default);
+        Ok(Self { tier, filter })
     }
 }
 
 /// # Errors
-/// Never returns an error: failures are counted, and the rest still runs.
-pub fn run(workspace: &Workspace, scope: TestScope) -> anyhow::Result<ExitCode> {
-    let mut summary = TestSummary::default();
-    step::log("test: checks, tests of all crates, a release build, journeys in a browser");
-    // Without OpenBao its tests pass with a message; in this command that is a failure.
-    if let Err(error) = openbao::ensure_pip() {
-        summary.fail(format!("OpenBao: {error:#}"));
+/// If the arguments are wrong. All other failures are counted.
+pub fn run(workspace: &Workspace, arguments: &[&str]) -> anyhow::Result<ExitCode> {
+    let selection = Selection::parse(arguments)?;
+    let mut summary = Summary::default();
+    // The summary has the reason if a stage stops the run.
+    let _ = run_stages(workspace, selection, &mut summary);
+    Ok(summary.finish())
+}
+
+/// Stops when a stage fails that later ones need.
+fn run_stages(workspace: &Workspace, selection: Selection, summary: &mut Summary) -> Option<()> {
+    let Selection { tier, filter } = selection;
+    summary.stage("download tools", |_| tools::download(workspace, tier))?;
+    let is_whole = filter.is_none() && matches!(tier, Tier::Default | Tier::Full);
+    if is_whole {
+        summary.stage("format and vocabulary", |summary| {
+            summary.check("format", check::format(workspace));
+            summary.check("format of Go", golang::check_format(workspace));
+            summary.check("vocabulary", vocabulary::check(workspace));
+            Ok(())
+        });
     }
-    if let Err(error) = etcd::ensure() {
-        summary.fail(format!("etcd: {error:#}"));
+    if tier > Tier::Quick {
+        summary.stage("build site and Go programs", |_| {
+            build_site_and_tools(workspace, tier)
+        })?;
     }
-    if let Err(error) = seaweedfs::ensure(workspace) {
-        summary.fail(format!("SeaweedFS: {error:#}"));
+    summary.stage("build and lint Rust tests", |_| {
+        rust::build(workspace, tier)
+    })?;
+    truth_table::clear(workspace);
+    summary.stage("Rust tests", |summary| {
+        rust::run(workspace, selection, summary)
+    });
+    match tier {
+        Tier::Quick => return Some(()),
+        Tier::Soak => return summary.stage("truth table", |_| truth_table::print(workspace)),
+        Tier::Default | Tier::Full => {}
     }
-    summary.check("format", check::format(workspace));
-    summary.check("vocabulary", vocabulary::check(workspace));
-    let go = match golang::ensure(workspace) {
-        Ok(go) => go,
-        Err(error) => {
-            summary.fail(format!("Go: {error:#}"));
-            None
-        }
+    summary.stage("Go tests", |summary| go::run(workspace, selection, summary));
+    let journeys = summary.stage("list journeys", |summary| {
+        journeys::list(workspace, selection, summary)
+    })?;
+    if journeys == 0 && !is_whole {
+        return Some(());
+    }
+    let program = match tier {
+        Tier::Full => summary.stage("release build", |_| compile::release(workspace))?,
+        _ => workspace.target().join("debug/quorate"),
     };
-    build_site(workspace, go.as_deref(), &mut summary);
+    if tier == Tier::Full && is_whole {
+        summary.stage("size and packages", |summary| {
+            check_release(workspace, summary)
+        });
+    }
+    summary.stage("journeys", |summary| {
+        journeys::run(workspace, selection, &program, summary)
+    })
+}
+
+/// Both at once, because each of them leaves a core idle now and then.
+fn build_site_and_tools(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
     thread::scope(|threads| {
-        // Most tests wait for clusters. The release build uses the processor time that they leave.
-        let program = threads.spawn(|| compile::release_in_background(workspace));
-        run_tests(workspace, scope, go.as_deref(), &mut summary);
-        // The packages build it again and report an error.
-        let _ = program.join();
-    });
-    summary.check("packages", package::test(workspace, scope));
-    if let Err(error) = journeys(workspace, scope, &mut summary) {
-        summary.fail(format!("journeys: {error:#}"));
-    }
-    if let Err(error) = proxies::journeys(workspace, scope, &mut summary) {
-        summary.fail(format!("journeys behind proxies: {error:#}"));
-    }
-    Ok(summary.finish())
+        let tools = threads.spawn(|| tools::build(workspace, tier));
+        site::build(workspace, BuildProfile::Test)?;
+        tools.join().map_err(|_| anyhow!("the build panicked"))?
+    })
 }
 
-/// Only the journeys, for work on pages. The examples that they start must be built.
-///
-/// # Errors
-/// Never returns an error: failures are counted.
-pub fn journeys_only(workspace: &Workspace) -> anyhow::Result<ExitCode> {
-    let mut summary = TestSummary::default();
-    if let Err(error) = journeys(workspace, TestScope::Normal, &mut summary) {
-        summary.fail(format!("journeys: {error:#}"));
-    }
-    if let Err(error) = proxies::journeys(workspace, TestScope::Normal, &mut summary) {
-        summary.fail(format!("journeys behind proxies: {error:#}"));
-    }
-    Ok(summary.finish())
-}
-
-/// Builds the site, which the tests embed, and runs the checks that need nothing else. Each of the two jobs
-/// leaves a core idle now and then, and neither waits for the other's lock.
-fn build_site(workspace: &Workspace, go: Option<&Path>, summary: &mut TestSummary) {
-    let size = thread::scope(|threads| {
-        let site = threads.spawn(|| check::size(workspace));
-        summary.check("agents in Go", golang::check(workspace, go));
-        summary.check(check::BROWSER_LINTS, check::browser_lints(workspace));
-        let panicked = |_| Err(anyhow!("it panicked"));
-        site.join().unwrap_or_else(panicked)
-    });
-    summary.check(check::SIZE, size);
-}
-
-/// Compiles all tests, then runs them.
-fn run_tests(
-    workspace: &Workspace,
-    scope: TestScope,
-    go: Option<&Path>,
-    summary: &mut TestSummary,
-) {
-    let (tests, lints) = CargoTests::build(workspace, scope, go);
-    summary.check("lints for the server", lints);
-    if let Err(error) = golang::test(workspace, go, scope, summary) {
-        summary.fail(format!("go test: {error:#}"));
-    }
-    if let Err(error) = tests.run(summary) {
-        summary.fail(format!("cargo test: {error:#}"));
-    }
-}
-
-/// Runs Playwright's journeys against the release build.
-fn journeys(
-    workspace: &Workspace,
-    scope: TestScope,
-    summary: &mut TestSummary,
-) -> anyhow::Result<()> {
-    let mut command = playwright(workspace)?;
-    command.env(openbao::LAUNCHER, openbao::launcher_of_tests(workspace)?);
-    command.env(openziti::STAND_IN, openziti::stand_in(workspace)?);
-    command.env(seaweedfs::PROGRAM, seaweedfs::ensure(workspace)?);
-    // Journeys build the example of the Dragonboat agent and the test program for raftadmin.
-    golang::add_to_path(&mut command, golang::ensure(workspace)?.as_deref());
-    let text = "journeys in Chromium, on the demo, on a stand-in for OpenZiti and on real clusters";
-    run_and_count(workspace, text, "journeys", &mut command, scope, summary)
-}
-
-/// Runs journeys and counts them under `name`.
-///
-/// # Errors
-/// If none ran, or the runner failed although no journey did.
-pub fn run_and_count(
-    workspace: &Workspace,
-    text: &str,
-    name: &str,
-    command: &mut Command,
-    scope: TestScope,
-    summary: &mut TestSummary,
-) -> anyhow::Result<()> {
-    let report = workspace.target().join(format!("{name}.json"));
-    let _ = fs::remove_file(&report);
-    command.env("PLAYWRIGHT_JSON_OUTPUT_FILE", &report);
-    scope.set_environment(command);
-    if scope == TestScope::Normal {
-        command.args(["--grep-invert", "@slow"]);
-    }
-    let ended = step::run(text, command);
-    let report = fs::read(&report)
-        .ok()
-        .and_then(|bytes| serde_json::from_slice::<serde_json::Value>(&bytes).ok());
-    let Some(report) = report else {
-        ended?;
-        bail!("no report was written");
-    };
-    let stats = |key: &str| report["stats"][key].as_u64().unwrap_or(0);
-    let flaky = flaky::journeys(&report);
-    let (mut passed, mut failed) = (stats("expected") + stats("flaky"), stats("unexpected"));
-    if flaky.len() > flaky::MAX_RETRIED {
-        passed = stats("expected");
-        failed += stats("flaky");
-    }
-    summary.add(name, passed, failed);
-    summary.add_flaky(name, &flaky);
-    if passed + failed == 0 {
-        bail!("none ran");
-    }
-    if failed == 0 {
-        ended?;
+fn check_release(workspace: &Workspace, summary: &mut Summary) -> anyhow::Result<()> {
+    const INSTALLATION: &str = "installation of the packages";
+    summary.check("size of the browser's download", check::size(workspace));
+    let packages = package::build(workspace)?;
+    let contents = package::check_contents(workspace, &packages);
+    summary.check("contents of the packages", contents);
+    if system::is_root() {
+        summary.check(
+            INSTALLATION,
+            package::test_installation(workspace, &packages),
+        );
+    } else {
+        summary.add(TestResult::new(INSTALLATION, Outcome::Lacks("root")));
     }
     Ok(())
 }
 
-/// Playwright for the release build, after building and downloading everything that journeys need.
-///
-/// # Errors
-/// If something cannot be built or downloaded.
-pub fn playwright(workspace: &Workspace) -> anyhow::Result<Command> {
-    playwright_for(workspace, &compile::release(workspace)?)
-}
+#[cfg(test)]
+mod tests {
+    use super::{Selection, Tier};
 
-/// Playwright for a finished program.
-///
-/// # Errors
-/// If something cannot be downloaded.
-pub fn playwright_for(workspace: &Workspace, program: &Path) -> anyhow::Result<Command> {
-    node::ensure_journey_packages(workspace)?;
-    let chromium = browsers::ensure()?;
-    let mut command = Command::new("npx");
-    command
-        .current_dir(workspace.path("end2end"))
-        .args(["--no-install", "playwright", "test"])
-        .env("QUORATE_TEST_PROGRAM", program)
-        .env("QUORATE_TEST_CHROMIUM", chromium);
-    Ok(command)
+    #[test]
+    fn takes_one_tier_and_one_filter() {
+        let parse = |words: &[&'static str]| {
+            let selection = Selection::parse(words).ok();
+            selection.map(|selection| (selection.tier, selection.filter))
+        };
+        assert_eq!(parse(&[]), Some((Tier::Default, None)));
+        assert_eq!(parse(&["lag", "--quick"]), Some((Tier::Quick, Some("lag"))));
+        assert_eq!(parse(&["--full", "--soak"]), None);
+        assert_eq!(parse(&["lag", "quorum"]), None);
+        assert_eq!(parse(&["--all"]), None);
+    }
 }

@@ -13,11 +13,13 @@ pub fn cargo() -> Command {
     Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
 }
 
-/// Like [`cargo`], but with the lowest priority, so that it uses only the processor time that others leave.
-pub fn background_cargo() -> Command {
-    let mut command = Command::new("nice");
-    command.args(["-n", "19"]).arg(cargo().get_program());
-    command
+/// Makes cargo lint the crates of this repository while it compiles them. A separate lint
+/// would make cargo check all dependencies a second time.
+pub fn lint_while_compiling(cargo: &mut Command) {
+    // Set through the configuration and not the environment, which programs under test would inherit.
+    cargo
+        .args(["--config", "build.rustc-workspace-wrapper='clippy-driver'"])
+        .env("CLIPPY_ARGS", "--deny__CLIPPY_HACKERY__warnings");
 }
 
 /// Ensures that code for the browser can be compiled. `rust-toolchain.toml` lists the target, but
@@ -32,7 +34,7 @@ pub fn ensure_browser_target() -> anyhow::Result<()> {
     if !step::succeeds("rustup", &["--version"]) {
         bail!(
             "the Rust target {BROWSER} is missing and there is no rustup to add it; \
-             install Rust by rustup, or the standard library for {BROWSER} beside your Rust"
+             install Rust by rustup, or the standard library for {BROWSER} next to your Rust"
         );
     }
     step::run(

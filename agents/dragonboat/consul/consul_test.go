@@ -31,23 +31,38 @@ func newRegistry(t *testing.T, address, token string) *Registry {
 }
 
 func TestRegistryReadsAndWritesEntries(t *testing.T) {
-	for name, store := range testStores(t) {
-		r := newRegistry(t, store.address, store.token)
-		t.Run(name+" returns no entries if empty", func(t *testing.T) { checkEmpty(t, r) })
-		t.Run(name+" writes entries by check-and-set", func(t *testing.T) { checkCompareAndSet(t, r) })
-		store.clear()
-		t.Run(name+" returns no entries after data loss", func(t *testing.T) { checkEmpty(t, r) })
-		t.Run(name+" reports invalid entries", func(t *testing.T) { checkInvalidEntries(t, r, store.put) })
-		t.Run(name+" refuses an unknown token", func(t *testing.T) {
-			wrong := newRegistry(t, store.address, "9c8b7a60-5d4e-4f3a-8b2c-1d0e9f8a7b6c")
-			if _, _, err := wrong.Entries(context.Background()); err == nil || !strings.Contains(err.Error(), "the token may not read (403)") {
-				t.Fatal(err)
-			}
-			if err := wrong.Write(context.Background(), key, role.Entry{}); err == nil || !strings.Contains(err.Error(), "the token may not write (403)") {
-				t.Fatal(err)
-			}
-		})
+	store := &standin.Store{Token: "t"}
+	checkRegistry(t, testStore{
+		address: serve(t, store),
+		token:   "t",
+		put:     func(key, value string) { store.Put(key, []byte(value)) },
+		clear:   store.Clear,
+	})
+}
+
+func TestRegistryWorksWithRealConsul(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs a real Consul; runs without -short")
 	}
+	checkRegistry(t, startConsul(t))
+}
+
+func checkRegistry(t *testing.T, store testStore) {
+	r := newRegistry(t, store.address, store.token)
+	t.Run("returns no entries if empty", func(t *testing.T) { checkEmpty(t, r) })
+	t.Run("writes entries by check-and-set", func(t *testing.T) { checkCompareAndSet(t, r) })
+	store.clear()
+	t.Run("returns no entries after data loss", func(t *testing.T) { checkEmpty(t, r) })
+	t.Run("reports invalid entries", func(t *testing.T) { checkInvalidEntries(t, r, store.put) })
+	t.Run("refuses an unknown token", func(t *testing.T) {
+		wrong := newRegistry(t, store.address, "9c8b7a60-5d4e-4f3a-8b2c-1d0e9f8a7b6c")
+		if _, _, err := wrong.Entries(context.Background()); err == nil || !strings.Contains(err.Error(), "the token may not read (403)") {
+			t.Fatal(err)
+		}
+		if err := wrong.Write(context.Background(), key, role.Entry{}); err == nil || !strings.Contains(err.Error(), "the token may not write (403)") {
+			t.Fatal(err)
+		}
+	})
 }
 
 func checkCompareAndSet(t *testing.T, r *Registry) {

@@ -2,6 +2,7 @@ package consul
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -13,12 +14,7 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"quorate.dev/agent/dragonboat/consul/standin"
 )
-
-// consulVersion is the version that the tests build from source.
-const consulVersion = "1.16.3"
 
 // managementToken has all rights on the test's own server.
 const managementToken = "5b7f0e1c-2d3a-4b8e-9f60-7a1c2d3e4f50"
@@ -28,23 +24,6 @@ type testStore struct {
 	address, token string
 	put            func(key, value string)
 	clear          func()
-}
-
-// testStores returns the stores that each registry test uses: the simulated Consul and, in slow test
-// runs, a real one.
-func testStores(t *testing.T) map[string]testStore {
-	t.Helper()
-	store := &standin.Store{Token: "t"}
-	all := map[string]testStore{"the stand-in": {
-		address: serve(t, store),
-		token:   "t",
-		put:     func(key, value string) { store.Put(key, []byte(value)) },
-		clear:   store.Clear,
-	}}
-	if os.Getenv("QUORATE_TEST_SLOW") == "1" {
-		all["Consul "+consulVersion] = startConsul(t)
-	}
-	return all
 }
 
 // startConsul runs a real Consul server with ACLs until the test ends.
@@ -117,31 +96,18 @@ func startConsul(t *testing.T) testStore {
 	}
 }
 
-// consulProgram returns the path of the program, which the Rust tests use too. It builds the program
-// if it does not exist.
+// consulProgram returns the path of the program that `cargo xtask tools --full` installs.
 func consulProgram(t *testing.T) string {
 	t.Helper()
-	root, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
+	target := cmp.Or(os.Getenv("CARGO_TARGET_DIR"), "target")
+	if !filepath.IsAbs(target) {
+		target = filepath.Join("../../..", target)
 	}
-	target := os.Getenv("CARGO_TARGET_DIR")
-	if target == "" {
-		target = filepath.Join(root, "target")
+	path := filepath.Join(target, "tools", "consul")
+	if _, err := os.Stat(path); err != nil {
+		t.Fatalf("Consul is missing (%v); run `cargo xtask tools --full`", err)
 	}
-	folder := filepath.Join(target, "tools", "consul-"+consulVersion)
-	path := filepath.Join(folder, "consul")
-	if _, err := os.Stat(path); err == nil {
-		return path
-	}
-	created := filepath.Join(t.TempDir(), "consul")
-	build := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", created, ".")
-	build.Dir = filepath.Join(root, "server/drivers/tests/consul_agent")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if text, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building Consul: %v\n%s", err, text)
-	}
-	return created
+	return path
 }
 
 // freePorts returns unused ports.

@@ -148,7 +148,7 @@ func (h *host) write(ctx context.Context, q query) (any, error) {
 // After 30 s it returns an error.
 func (h *host) latency(_ context.Context, q query) (any, error) {
 	// Longer than the limit of other switches: on a busy machine a round takes that long.
-	all, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	all, cancel := context.WithTimeout(context.Background(), 90*time.Second)
 	defer cancel()
 	session, took := h.nodeHost.GetNoOPSession(q.number("shard")), []int64{}
 	for uint64(len(took)) < max(q.number("n"), 1) {

@@ -10,6 +10,7 @@ import (
 )
 
 func TestAccident23PromotedReplicaRestarts(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, false)
 	c.mustSucceed(c.addHost(4))
 	c.waitForState(4, protocol.Learner)
@@ -31,6 +32,7 @@ func TestAccident23PromotedReplicaRestarts(t *testing.T) {
 }
 
 func TestAccident24ReportsVoterStartedAsNonVoting(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, false)
 	leader := c.leader()
 	ccid := c.configIndex()
@@ -103,6 +105,7 @@ func TestAccident27NonVotingHostDoesNotClaimLeader(t *testing.T) {
 }
 
 func TestAccident28StopsRemovedReplica(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, false)
 	c.mustSucceed(c.addHost(4))
 	c.waitForState(4, protocol.Learner)
@@ -135,6 +138,7 @@ func TestAccident28StopsRemovedReplica(t *testing.T) {
 }
 
 func TestAccident28FindsRemovedReplicaThatNamesLeader(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, false)
 	c.mustSucceed(c.addHost(4))
 	c.waitForState(4, protocol.Learner)
@@ -154,6 +158,7 @@ func TestAccident28FindsRemovedReplicaThatNamesLeader(t *testing.T) {
 }
 
 func TestAccident29RefusesTransferToDeadOrNewVoter(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 0, 1, false)
 	victim := c.follower()
 	c.kill(victim)

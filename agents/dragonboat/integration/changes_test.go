@@ -142,18 +142,21 @@ func TestAllChangesWork(t *testing.T) {
 }
 
 func TestChangesWithKilledFollower(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, false)
 	victim := 0
 	c.runAllChanges(func() { victim = c.spareFollower(); c.kill(victim) }, func() { c.start(victim); c.waitForVoter(victim) })
 }
 
 func TestChangesWithFrozenFollower(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, false)
 	victim := 0
 	c.runAllChanges(func() { victim = c.spareFollower(); c.freeze(victim) }, func() { c.thaw(victim); c.waitForVoter(victim) })
 }
 
 func TestChangesWithPartitionedFollower(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, false)
 	victim := 0
 	c.runAllChanges(func() {
@@ -215,6 +218,7 @@ func TestFrozenLeaderIsReplacedAndRejoins(t *testing.T) {
 }
 
 func TestReportsTwoHundredGroupsCorrectly(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 200, false)
 	for _, shard := range []int{1, 2, 57, 200} {
 		for n := 1; n <= 3; n++ {
@@ -249,8 +253,8 @@ func TestReadTokenCannotChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := reader.Change(context.Background(), c.hosts[1].origin(), "default", protocol.ChangeRequest{Action: protocol.Snapshot})
-	for _, path := range []string{"dragonboat/words", "dragonboat/groups/default/join", "dragonboat/groups/default/stop"} {
-		method := map[bool]string{true: http.MethodGet, false: http.MethodPost}[path == "dragonboat/words"]
+	for _, path := range []string{"dragonboat/reports", "dragonboat/groups/default/join", "dragonboat/groups/default/stop"} {
+		method := map[bool]string{true: http.MethodGet, false: http.MethodPost}[path == "dragonboat/reports"]
 		err = errors.Join(err, reader.Call(context.Background(), method, c.hosts[1].origin(), path, nil, &struct{}{}))
 	}
 	if err == nil || strings.Count(err.Error(), "not-allowed") != 4 {

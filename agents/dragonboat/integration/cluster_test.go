@@ -59,6 +59,14 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
+// skipIfShort marks a test that takes more than about three seconds.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("takes several seconds; runs without -short")
+	}
+}
+
 // host is one host with its data. Its process may be stopped.
 type host struct {
 	number       int

@@ -99,7 +99,7 @@ func (c *cluster) variant(name string, leader int) cost.Variant {
 // latency makes proposals to the first group, one after the other, and returns their durations in
 // microseconds.
 func (c *cluster) latency(n, proposals int) ([]int64, error) {
-	client := &http.Client{Timeout: time.Minute}
+	client := &http.Client{Timeout: 2 * time.Minute}
 	response, err := client.Get(fmt.Sprintf("%s/switches/latency?shard=1&n=%d", c.hosts[n].origin(), proposals))
 	if err != nil {
 		return nil, err
@@ -130,17 +130,11 @@ func (c *cluster) pollLikeConsole(ctx context.Context, n int) {
 	}
 }
 
-// Retries, because a round is limited to 30 s and an election on a busy machine may take most of that.
 func TestMeasurementSurvivesLostProposals(t *testing.T) {
-	c := startCluster(t, 0, 1, false)
-	var err error
-	for range 5 {
-		if err = c.measureDuringElection(50); err == nil {
-			return
-		}
-		t.Log(err)
+	skipIfShort(t)
+	if err := startCluster(t, 0, 1, false).measureDuringElection(50); err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal(err)
 }
 
 func (c *cluster) measureDuringElection(proposals int) error {

@@ -32,6 +32,7 @@ func (c *cluster) waitForRegistryState(replica int, kind role.Kind, state role.S
 }
 
 func TestColdStartWithAndWithoutRegistry(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 0, 3, true)
 	for replica := 1; replica <= 3; replica++ {
 		c.waitForRegistryState(replica, role.Initial, role.Voter)
@@ -51,6 +52,7 @@ func TestColdStartWithAndWithoutRegistry(t *testing.T) {
 }
 
 func TestReplicaRestartsInEveryRole(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, true)
 	c.mustSucceed(c.addHost(4))
 	c.waitForRegistryState(4, role.JoinedNonVoting, role.Started)
@@ -90,6 +92,7 @@ func TestReplicaRestartsInEveryRole(t *testing.T) {
 }
 
 func TestNewReplicaStartsFromSnapshots(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, true)
 	// Older data: the log up to this point is gone everywhere, and the addition is replayed on top
 	// of the snapshot.
@@ -123,6 +126,7 @@ func TestNewReplicaStartsFromSnapshots(t *testing.T) {
 }
 
 func TestSurvivesLostAndWrongRegistry(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, true)
 	c.mustSucceed(c.addHost(4))
 	c.waitForState(4, protocol.Learner)
@@ -169,6 +173,7 @@ func TestSurvivesLostAndWrongRegistry(t *testing.T) {
 }
 
 func TestRecoversLostRecords(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, false)
 	c.mustSucceed(c.addHost(4))
 	c.waitForState(4, protocol.Learner)
@@ -222,6 +227,7 @@ func TestRefusesEmptyReplicaForLostData(t *testing.T) {
 }
 
 func TestIgnoresEditedConfigurationOnRestart(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, false)
 	c.mustSucceed(c.addHost(4))
 	c.waitForState(4, protocol.Learner)
@@ -233,6 +239,7 @@ func TestIgnoresEditedConfigurationOnRestart(t *testing.T) {
 }
 
 func TestFirstStartWaitsForRegistry(t *testing.T) {
+	skipIfShort(t)
 	c := startCluster(t, 1, 1, true)
 	// Added while its host was down; then the registry becomes unavailable.
 	c.kill(4)

@@ -3,11 +3,27 @@ package protocol
 import (
 	"encoding/json"
 	"math/rand/v2"
+	"os"
+	"strconv"
 	"testing"
 )
 
-// chance generates random values, the same ones in every run.
+// chance generates random values.
 type chance struct{ *rand.Rand }
+
+// newChance prints its seed, and takes it from QUORATE_TEST_SEED if that is set.
+func newChance(t *testing.T) chance {
+	t.Helper()
+	seed := rand.Uint64()
+	if text := os.Getenv("QUORATE_TEST_SEED"); text != "" {
+		var err error
+		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+			t.Fatal("QUORATE_TEST_SEED:", err)
+		}
+	}
+	t.Logf("QUORATE_TEST_SEED=%d", seed)
+	return chance{rand.New(rand.NewPCG(seed, 0))}
+}
 
 // specialStrings are strings that JSON escapes, that look escaped, or that are not valid UTF-8.
 var specialStrings = []string{
@@ -40,7 +56,7 @@ func (c chance) line() GroupSummary {
 }
 
 func TestRandomBulkStateMatchesEncodingJSON(t *testing.T) {
-	c := chance{rand.New(rand.NewPCG(1, 2))}
+	c := newChance(t)
 	for range 5000 {
 		groups := Groups{Revision: c.text(), Complete: c.IntN(2) == 0, Groups: []GroupSummary{}, Gone: []string{}}
 		for range c.IntN(3) {

@@ -124,9 +124,9 @@ func TestCountsOnlyAnswersSinceRequest(t *testing.T) {
 	if _, refused := WaitUntilAllowed(context.Background(), poll, Promote, "n5", "7", limits); refused != nil || polls < 2 {
 		t.Fatal(refused, polls)
 	}
-	began := time.Now()
+	before := polls
 	_, refused := WaitUntilAllowed(context.Background(), poll, Promote, "n2", "7", limits)
-	if refused == nil || time.Since(began) > time.Second {
-		t.Fatal("what time does not cure was waited for", refused)
+	if refused == nil || polls != before+1 {
+		t.Fatal("a permanent refusal must end the wait after one poll:", refused, polls-before)
 	}
 }

@@ -63,6 +63,7 @@ func TestGuardServesRedirectsOrRefuses(t *testing.T) {
 }
 
 func TestLinearizableFollowerReadSeesAcknowledgedWrites(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newStore(t, 3, nil)
 	id := s.follower()

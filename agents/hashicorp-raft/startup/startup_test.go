@@ -112,6 +112,7 @@ func TestHookGetsOnlyNewChanges(t *testing.T) {
 }
 
 func TestNewSnapshotReportsEverythingChanged(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newStore(t, 2, func(o *node.Options) {
 		o.Tune = func(config *raft.Config) { config.TrailingLogs = 1 }
@@ -153,6 +154,7 @@ func TestNewSnapshotReportsEverythingChanged(t *testing.T) {
 }
 
 func TestNotReadyWithoutQuorum(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newStore(t, 3, nil)
 	if err := s.leader().Put("k", "v"); err != nil {
@@ -266,6 +268,7 @@ func TestWithoutLeaderChannelWaitsForStableCommitIndex(t *testing.T) {
 }
 
 func TestReportsIsolatedAndRemovedNode(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	var calls hook
 	s := newStore(t, 3, func(o *node.Options) { o.OnReady = calls.take })
@@ -304,6 +307,7 @@ func TestReportsIsolatedAndRemovedNode(t *testing.T) {
 }
 
 func TestDetectsRemovalDuringIsolation(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newStore(t, 3, nil)
 	id := s.follower()

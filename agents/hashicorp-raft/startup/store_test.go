@@ -3,8 +3,8 @@ package startup_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -15,6 +15,14 @@ import (
 	"quorate.dev/agent/hashicorp-raft/example/node"
 	"quorate.dev/agent/hashicorp-raft/startup"
 )
+
+// skipIfShort marks a test that takes more than about three seconds.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("takes several seconds; runs without -short")
+	}
+}
 
 // store is a cluster that Raft itself set up, without agents.
 type store struct {
@@ -54,19 +62,20 @@ func newStore(t *testing.T, voters int, change func(*node.Options)) *store {
 	return s
 }
 
-// nextPort starts at a random port. These tests use no port twice, because Raft does not
+// nextPort depends on the process. These tests use no port twice, because Raft does not
 // distinguish a node of another cluster from one of its own.
 var nextPort = func() *atomic.Int64 {
 	var next atomic.Int64
-	next.Store(2 * rand.Int64N(3000))
+	next.Store(2 * int64(os.Getpid()))
 	return &next
 }()
 
-// freePort returns a port whose successor is free too, below the range that the system assigns.
+// freePort returns a port whose successor is free too, above the ports of the repository's other
+// tests and below the range that the system assigns.
 func freePort(t *testing.T) string {
 	t.Helper()
-	for range 3000 {
-		port := 12000 + nextPort.Add(2)%6000
+	for range 650 {
+		port := 31400 + nextPort.Add(2)%1300
 		if isFree(port) && isFree(port+1) {
 			return fmt.Sprintf("127.0.0.1:%d", port)
 		}

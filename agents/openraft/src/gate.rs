@@ -238,5 +238,4 @@ fn check_majority(
 }
 
 #[cfg(test)]
-#[path = "gate_tests.rs"]
 mod tests;

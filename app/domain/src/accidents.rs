@@ -3,7 +3,7 @@
 #![allow(clippy::expect_used)]
 
 use crate::rules::{
-    plan::{PreviewBasis, met, preview},
+    planning::change::{PreviewBasis, met, preview},
     preflight,
 };
 use crate::test_cluster::TestCluster;
@@ -99,7 +99,7 @@ fn accident_15_leader_is_not_demoted_while_change_is_pending() {
     );
     let view = cluster.with_pending_role("n1", Role::Learner).view();
     let pending_finding = finding(&view, FindingCode::RoleChangePending);
-    assert_eq!(pending_finding.severity, Severity::Warn);
+    assert_eq!(pending_finding.severity, Severity::Warning);
     assert!(
         pending_finding.text.contains("as soon as leadership moves"),
         "{}",
@@ -216,7 +216,7 @@ fn accident_31_one_voter_change_at_a_time() {
     assert!(refusals(&joint, &promote("n10")).contains(&ReasonCode::JointConfiguration));
     assert_eq!(
         finding(&joint, FindingCode::JointConfiguration).severity,
-        Severity::Warn
+        Severity::Warning
     );
 }
 

@@ -1,7 +1,30 @@
-//! `types` imports only `types`; `text` imports only `types` and `text`. Tests may import anything.
+//! `types` imports only `types`; `text` imports only `types` and `text`. Only the places that
+//! describe a backend name its `Kind`. Tests may do anything.
 #![allow(clippy::unwrap_used)]
 
 use std::{fs, path::Path};
+
+use crate::types::Kind;
+
+/// Beginnings of the paths that may name a kind.
+const MAY_NAME_KINDS: [&str; 5] = [
+    "app/domain/src/text/backends.rs",
+    "server/drivers/",
+    "server/simulated/",
+    "server/test-support/",
+    // It registers its own cluster.
+    "server/src/cli/demo",
+];
+
+/// Files and folders without production code.
+const NOT_PRODUCTION: [&str; 6] = [
+    "tests",
+    "tests.rs",
+    "test_cluster.rs",
+    "sample.rs",
+    "layers.rs",
+    "target",
+];
 
 fn check_imports(path: &Path, allowed: &[&str]) {
     if path.is_dir() {
@@ -23,4 +46,47 @@ fn lower_layers_do_not_import_higher_ones() {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     check_imports(&source.join("types"), &["types::"]);
     check_imports(&source.join("text"), &["types::", "text::"]);
+}
+
+/// Whether the line names a variant of `Kind` or imports variants.
+fn names_kind(line: &str) -> bool {
+    line.match_indices("Kind::").any(|(at, found)| {
+        let is_other_type = line[..at].ends_with(char::is_alphanumeric);
+        let rest = &line[at + found.len()..];
+        let is_variant = |kind: &Kind| rest.starts_with(&format!("{kind:?}"));
+        !is_other_type && (rest.starts_with(['*', '{']) || Kind::ALL.iter().any(is_variant))
+    })
+}
+
+fn find_named_kinds(root: &Path, path: &Path, found: &mut Vec<String>) {
+    let name = path.strip_prefix(root).unwrap().to_str().unwrap();
+    let is_allowed = MAY_NAME_KINDS.iter().any(|place| name.starts_with(place));
+    if is_allowed || NOT_PRODUCTION.iter().any(|it| path.ends_with(it)) {
+        return;
+    }
+    if path.is_dir() {
+        for entry in fs::read_dir(path).unwrap() {
+            find_named_kinds(root, &entry.unwrap().path(), found);
+        }
+    } else if name.ends_with(".rs") {
+        let source = fs::read_to_string(path).unwrap();
+        let production = source.lines().take_while(|line| *line != "mod tests {");
+        let lines = production.filter(|line| names_kind(line));
+        found.extend(lines.map(|line| format!("{name}: {}", line.trim())));
+    }
+}
+
+#[test]
+fn only_drivers_and_backend_texts_name_kinds() {
+    assert!(names_kind("if kind == cluster::Kind::Etcd {"));
+    let domain = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = domain.ancestors().nth(2).unwrap();
+    let mut found = Vec::new();
+    for folder in ["app", "server"] {
+        find_named_kinds(root, &root.join(folder), &mut found);
+    }
+    assert!(
+        found.is_empty(),
+        "Use Kind::membership_rules, Kind::profile or text::of_backend: {found:#?}"
+    );
 }

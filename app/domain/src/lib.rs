@@ -12,12 +12,15 @@ pub mod text;
 mod types;
 
 pub use rules::{
-    approval, control_chars, groups, health, lag, leader, participation, password, permission,
-    plan, preflight, quorum, readiness, snapshots, view,
+    access::{approval, password, permission},
+    control_chars, health,
+    observe::{groups, lag, leader, participation, quorum, readiness},
+    planning::change,
+    preflight, snapshots, view,
 };
 pub use types::{
-    action, audit, capability, cluster, event, job, next_step, observation, operator, problem,
-    secret, timestamp,
+    action, audit, backend, capability, cluster, event, job, next_step, observation, operator,
+    problem, secret, timestamp,
 };
 
 #[cfg(test)]

@@ -2,12 +2,15 @@
 //! model knows only sets of names, which nodes are up, and what a majority is.
 #![allow(clippy::expect_used)]
 
-use std::collections::BTreeSet;
+use std::{
+    collections::BTreeSet,
+    hash::{BuildHasher as _, RandomState},
+};
 
-use proptest::prelude::*;
+use proptest::{prelude::*, test_runner::RngSeed};
 
 use crate::rules::{
-    plan::{PreviewBasis, preview},
+    planning::change::{PreviewBasis, preview},
     preflight,
     view::render,
 };
@@ -210,8 +213,23 @@ fn has_majority(answering: &BTreeSet<String>, voters: &BTreeSet<String>) -> bool
     answering.intersection(voters).count() * 2 > voters.len()
 }
 
+/// Prints its seed, like `quorate_test_support::seed`. That crate would make these tests wait for
+/// most of the workspace to compile.
+fn seeded_configuration() -> ProptestConfig {
+    let seed = std::env::var("QUORATE_TEST_SEED").map_or_else(
+        |_| RandomState::new().hash_one(()),
+        |text| text.parse().expect("a number"),
+    );
+    eprintln!("To repeat this test, set QUORATE_TEST_SEED={seed}");
+    ProptestConfig {
+        rng_seed: RngSeed::Fixed(seed),
+        failure_persistence: None,
+        ..ProptestConfig::with_cases(500)
+    }
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(500) })]
+    #![proptest_config(seeded_configuration())]
 
     #[test]
     fn permitted_changes_keep_an_answering_majority(world in world()) {

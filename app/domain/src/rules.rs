@@ -1,24 +1,14 @@
-//! Decisions about a cluster: who leads, what is wrong, which changes are allowed, and what they
-//! would do. The modules do not import each other in a circle.
+//! Decisions about a cluster. Each of `observe`, `findings`, `preflight` and `planning` imports only
+//! those before it; `health` and `view` combine them.
 //!
-//! Where the data of a rule is in `types`, the rule re-exports it, so that other crates find both in
-//! one place.
+//! A rule re-exports its data from `types`, so that other crates find both in one place.
 
-pub mod approval;
+pub mod access;
 pub mod control_chars;
 mod findings;
-pub mod groups;
 pub mod health;
-pub mod lag;
-pub mod leader;
-pub mod participation;
-pub mod password;
-pub mod permission;
-pub mod plan;
+pub mod observe;
+pub mod planning;
 pub mod preflight;
-mod projected_quorum;
-pub mod quorum;
-pub mod readiness;
 pub mod snapshots;
-mod status;
 pub mod view;

@@ -1,11 +1,11 @@
 //! The catalogue of all sentences that Quorate shows, by code. English now, other languages to
 //! follow: no other module may contain text for people. Depends on `types`, not on `rules`.
 
+mod backends;
 mod changes;
 mod clusters;
 pub(crate) mod command;
 mod console;
-mod etcd;
 mod figures;
 mod findings;
 mod groups;
@@ -14,11 +14,10 @@ mod progress;
 mod reasons;
 mod store;
 
+pub use backends::*;
 pub use changes::*;
 pub use clusters::*;
 pub use console::*;
-pub use etcd::is_command;
-pub(crate) use etcd::{Peer, start_command, start_member, unusual_peer_port};
 pub use figures::*;
 pub use findings::*;
 pub use groups::*;

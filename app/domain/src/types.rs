@@ -6,7 +6,9 @@ pub mod action;
 mod actor;
 mod approval;
 pub mod audit;
+pub mod backend;
 pub mod capability;
+mod change;
 mod check;
 pub mod cluster;
 pub mod event;
@@ -20,7 +22,6 @@ pub mod observation;
 pub mod operator;
 mod peer_address;
 mod picture;
-mod plan;
 pub mod problem;
 mod quorum;
 mod response;
@@ -31,8 +32,9 @@ pub mod timestamp;
 mod view;
 
 pub use self::{
-    access::*, action::*, actor::*, approval::*, capability::Capability, check::*, cluster::*,
-    event::*, finding::*, group::*, job::*, leadership::*, member::*, next_step::*, observation::*,
-    picture::*, plan::*, quorum::*, response::*, snapshot::*, state::*, timestamp::*, view::*,
+    access::*, action::*, actor::*, approval::*, capability::Capability, change::*, check::*,
+    cluster::*, event::*, finding::*, group::*, job::*, leadership::*, member::*, next_step::*,
+    observation::*, picture::*, quorum::*, response::*, snapshot::*, state::*, timestamp::*,
+    view::*,
 };
 pub(crate) use peer_address::{ETCD_CLIENT_PORT, PeerAddress};

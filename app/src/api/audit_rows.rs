@@ -24,7 +24,6 @@ pub struct AuditRows {
     /// The server's time when it read the log; "today" refers to this day.
     pub now: Timestamp,
     /// How far the log is signed and copied, and its problems.
-    #[serde(rename = "standing")]
     pub log_status: LogStatus,
     /// Cluster names to choose from.
     pub clusters: Vec<String>,

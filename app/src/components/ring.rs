@@ -9,8 +9,8 @@ use std::f64::consts::TAU;
 
 use leptos::prelude::*;
 use quorate_domain::{
+    change::{Picture, PictureMember},
     cluster::{MemberId, Role},
-    plan::{Picture, PictureMember},
     quorum::Quorum,
     view::{ClusterView, MemberState},
 };
@@ -217,7 +217,7 @@ fn circles(members: &[PictureMember], quorum: &Quorum, geometry: &Geometry) -> A
         }
         _ => circle(
             &all,
-            quorum.participating(),
+            quorum.participating,
             geometry.radius,
             geometry.stroke,
             geometry,
@@ -319,25 +319,11 @@ fn dots(learners: usize, geometry: &Geometry) -> Vec<AnyView> {
 
 fn point(centre: f64, radius: f64, turns: f64) -> (f64, f64) {
     let angle = turns * TAU;
-    (centre + radius * sin(angle), centre - radius * cos(angle))
+    (centre + radius * angle.sin(), centre - radius * angle.cos())
 }
 
 fn written((x, y): (f64, f64)) -> (String, String) {
     (decimal(x), decimal(y))
-}
-
-/// The browser provides these; compiling them in would cost more than the rest of the ring's code.
-#[cfg(feature = "hydrate")]
-use js_sys::Math::{cos, sin};
-
-#[cfg(not(feature = "hydrate"))]
-fn sin(angle: f64) -> f64 {
-    angle.sin()
-}
-
-#[cfg(not(feature = "hydrate"))]
-fn cos(angle: f64) -> f64 {
-    angle.cos()
 }
 
 fn middle(quorum: &Quorum) -> AnyView {
@@ -358,7 +344,7 @@ fn middle(quorum: &Quorum) -> AnyView {
 fn figures(quorum: &Quorum) -> String {
     match quorum.voters {
         0 => "?".to_owned(),
-        voters => format!("{}/{voters}", quorum.participating()),
+        voters => format!("{}/{voters}", quorum.participating),
     }
 }
 

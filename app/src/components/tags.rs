@@ -40,8 +40,8 @@ impl Tone {
     #[must_use]
     pub const fn of_severity(severity: Severity) -> Self {
         match severity {
-            Severity::Bad => Self::Bad,
-            Severity::Warn => Self::Warn,
+            Severity::Critical => Self::Bad,
+            Severity::Warning => Self::Warn,
             Severity::Info => Self::Plain,
         }
     }

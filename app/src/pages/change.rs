@@ -141,7 +141,7 @@ fn request(change: &Change) -> AnyView {
             {ended.map(|ended| view! { <div><dt>{words::ENDED}</dt><dd>{ended}</dd></div> })}
             <div>
                 <dt>{words::REVISION}</dt>
-                <dd><code>{change.plan.step.revision.0.clone()}</code></dd>
+                <dd><code>{change.prepared.step.revision.0.clone()}</code></dd>
             </div>
             <div><dt>{words::AUDIT_ENTRIES}</dt><dd class="stacked">{request} {intent} {outcome}</dd></div>
             <div><dt>{words::CHANGE_ID}</dt><dd><code>{change.id.0.clone()}</code></dd></div>

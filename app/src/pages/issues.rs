@@ -97,7 +97,7 @@ fn summary(issues: &[Issue]) -> (String, String) {
     affected.dedup();
     let in_quorate = issues.iter().any(|issue| issue.cluster.is_none());
     let severities = issues.iter().map(|issue| issue.finding.severity);
-    let urgent = severities.filter(|it| *it == Severity::Bad).count();
+    let urgent = severities.filter(|it| *it == Severity::Critical).count();
     (
         words::sentence(issues.len(), affected.len(), in_quorate),
         words::urgent(urgent),
@@ -213,7 +213,7 @@ mod tests {
             code: FindingCode::AuditCopyBehind,
             member: None,
             since: at(0),
-            severity: Severity::Bad,
+            severity: Severity::Critical,
             text: "The copy to <siem> is behind.".to_owned(),
             hint: Some("It answers 503.".to_owned()),
             next_steps: vec![NextStep::manual("It answers 503.")],
@@ -262,7 +262,7 @@ mod tests {
     fn issues_of_quorate_are_counted_separately() {
         let mut fleet = vec![sample::healthy("one"), sample::healthy("two")];
         let mut first = own();
-        first.severity = Severity::Warn;
+        first.severity = Severity::Warning;
         first.since = at(60);
         for cluster in &mut fleet {
             cluster.findings = Vec::new();

@@ -2,7 +2,6 @@
 
 use quorate_domain::{
     action::Verb,
-    cluster::Kind,
     job::{ChangeState, StepState},
     preflight::Level,
 };
@@ -115,36 +114,12 @@ pub const TICKET: &str = "Ticket (optional)";
 pub const TICKET_LIMIT: usize = 100;
 pub const ADDRESS: &str = "Address of the new member";
 
-/// Which address of a new member to enter.
-#[must_use]
-pub const fn address_hint(kind: Kind) -> &'static str {
-    match kind {
-        Kind::Openbao | Kind::Vault => "Its API address.",
-        Kind::Etcd => "Its peer URL, as in --initial-advertise-peer-urls.",
-        Kind::Openziti => "Its control address.",
-        Kind::Raftadmin => "Its Raft address (host:port).",
-        Kind::Agent | Kind::Simulated => "The address of its agent.",
-    }
-}
-
-/// An example address for this backend.
-#[must_use]
-pub const fn address_form(kind: Kind) -> &'static str {
-    match kind {
-        Kind::Openbao | Kind::Vault => "https://10.20.0.4:8200",
-        Kind::Etcd => "https://10.20.0.4:2380",
-        Kind::Openziti => "tls:ctrl4.example:6262",
-        Kind::Raftadmin => "10.20.0.4:7000",
-        Kind::Agent | Kind::Simulated => "http://127.0.0.1:7001",
-    }
-}
-
 /// The label of the field for a new member's ID, and its hint.
 #[must_use]
-pub const fn expected_id(kind: Kind) -> (&'static str, &'static str) {
-    match kind {
-        Kind::Raftadmin => ("Member ID", "As in the configuration of the new member."),
-        _ => ("Member ID (optional)", "If set, Quorate checks it."),
+pub const fn expected_id(is_required: bool) -> (&'static str, &'static str) {
+    match is_required {
+        true => ("Member ID", "As in the configuration of the new member."),
+        false => ("Member ID (optional)", "If set, Quorate checks it."),
     }
 }
 pub const SHOW_WHAT_HAPPENS: &str = "Preview";

@@ -145,7 +145,7 @@ mod tests {
     #[test]
     fn finding_begins_with_name_of_its_member() {
         let what = EventKind::FindingRaised {
-            severity: quorate_domain::health::Severity::Warn,
+            severity: quorate_domain::health::Severity::Warning,
             code: quorate_domain::health::FindingCode::MemberUnreachable,
             member: Some(MemberId::from("n2")),
             text: "n2 is unreachable. No response for 41 s.".to_owned(),

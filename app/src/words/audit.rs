@@ -214,7 +214,7 @@ pub const UP_TO_HINT: &str = "To repeat an earlier export, enter the number of s
 // Signatures, copies and reports.
 pub const STATUS: &str = "Signatures, copies and reports";
 pub const NO_COPIES: &str = "Without an external copy, somebody with access to this machine could remove \
-    the newest entries unnoticed. Set audit.copy_files or audit.copy_webhooks in the configuration.";
+    the newest entries unnoticed. Add an [[audit.copies]] block to the configuration.";
 #[must_use]
 pub fn signed(log: &LogStatus) -> String {
     let (Some(at), [.., key]) = (log.signed_at, log.keys.as_slice()) else {

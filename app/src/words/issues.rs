@@ -45,9 +45,9 @@ pub const TOLERANCE: &str = "Fault tolerance";
 #[must_use]
 pub const fn severity(severity: Severity) -> &'static str {
     match severity {
-        Severity::Bad => "Urgent",
-        Severity::Warn => "Warning",
-        Severity::Info => "Note",
+        Severity::Critical => "Critical",
+        Severity::Warning => "Warning",
+        Severity::Info => "Info",
     }
 }
 

@@ -4,7 +4,7 @@ use quorate_domain::health::Severity;
 
 use super::{cluster::first_sentence, figures::count, issues};
 
-/// "Urgent: vault-eu"
+/// "Critical: vault-eu"
 #[must_use]
 pub fn started(severity: Severity, place: &str) -> String {
     format!("{}: {place}", issues::severity(severity))

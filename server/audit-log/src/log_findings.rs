@@ -57,7 +57,7 @@ impl Log {
 fn suspected_tampering(latch: &Latch) -> LogFinding {
     LogFinding {
         code: FindingCode::AuditRefuses,
-        severity: Severity::Bad,
+        severity: Severity::Critical,
         text: text::AUDIT_DOUBTED.to_owned(),
         why: text::audit_doubted_fix(&latch.found(), &latch.since.in_words()),
     }
@@ -67,7 +67,7 @@ fn suspected_tampering(latch: &Latch) -> LogFinding {
 fn log_unavailable(why: String) -> LogFinding {
     LogFinding {
         code: FindingCode::AuditRefuses,
-        severity: Severity::Bad,
+        severity: Severity::Critical,
         text: text::AUDIT_REFUSES.to_owned(),
         why: text::audit_writable_again(&why),
     }
@@ -81,13 +81,13 @@ fn copy_finding((label, is_late, error): (String, bool, Option<String>)) -> LogF
     match is_late {
         true => LogFinding {
             code: FindingCode::AuditCopyBehind,
-            severity: Severity::Bad,
+            severity: Severity::Critical,
             text: text::audit_copy_behind(&label),
             why,
         },
         false => LogFinding {
             code: FindingCode::AuditCopyFails,
-            severity: Severity::Warn,
+            severity: Severity::Warning,
             text: text::audit_copy_fails(&label),
             why,
         },
@@ -97,7 +97,7 @@ fn copy_finding((label, is_late, error): (String, bool, Option<String>)) -> LogF
 fn report_finding(text: String, why: String) -> LogFinding {
     LogFinding {
         code: FindingCode::AuditReportFails,
-        severity: Severity::Warn,
+        severity: Severity::Warning,
         text,
         why,
     }

@@ -2,7 +2,7 @@
 //! report covers the time since the previous one. After downtime, one report covers everything that
 //! was missed.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use quorate_audit_report::Language;
@@ -13,17 +13,13 @@ use quorate_domain::{
 use quorate_schedule::{Schedule, was_clock_wrong};
 use serde_json::json;
 
-use self::{
-    folder::Delivered,
-    state::{PlanState, ReportStates},
-};
+use self::state::{PlanState, ReportStates};
 use crate::{
     Draft, Log, LogError,
     export::{self, ExportOptions, Format},
 };
 
 mod delivery;
-mod folder;
 mod outbox;
 mod state;
 
@@ -44,27 +40,8 @@ pub struct ReportPlan {
     pub language: Language,
     /// Conditions on entries. The schedule sets the time range.
     pub filter: Filter,
-    /// Destination folder, if any.
-    pub folder: Option<PathBuf>,
-    /// Names of additional recipients.
+    /// Names of its recipients.
     pub deliver_to: Vec<String>,
-}
-
-/// How long to keep delivered reports. The newest report of each plan is always kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Keeping {
-    pub days: u64,
-    /// Total size of all files of one plan.
-    pub bytes: u64,
-}
-
-impl Default for Keeping {
-    fn default() -> Self {
-        Self {
-            days: 400,
-            bytes: 2 * 1024 * 1024 * 1024,
-        }
-    }
 }
 
 /// Report status for the interface.
@@ -72,29 +49,24 @@ pub(super) type ReportStatuses = Arc<Mutex<Vec<ReportStatus>>>;
 
 /// Starts creating and delivering these reports on schedule. Also delivers what was still queued
 /// when the previous run stopped.
-pub fn start(
-    log: &Log,
-    plans: Vec<ReportPlan>,
-    keeping: Keeping,
-    recipients: Vec<Arc<dyn ReportRecipient>>,
-) {
+pub fn start(log: &Log, plans: Vec<ReportPlan>, recipients: Vec<Arc<dyn ReportRecipient>>) {
     for recipient in recipients {
-        let delivery_loop = delivery::run(log.clone(), recipient, keeping);
+        let delivery_loop = delivery::run(log.clone(), recipient);
         log.tasks.loops.spawn(delivery_loop);
     }
     if !plans.is_empty() {
-        log.tasks.loops.spawn(run(log.clone(), plans, keeping));
+        log.tasks.loops.spawn(run(log.clone(), plans));
     }
 }
 
-/// Creates the report from `from` to `due` and delivers it. The audit entry is written before the
-/// files get their final names.
+/// Creates the report from `from` to `due` and returns its file name. The audit entry is written
+/// before the report is queued.
 async fn create(
     log: &Log,
     plan: &ReportPlan,
     from: Timestamp,
     due: Timestamp,
-) -> Result<Delivered, LogError> {
+) -> Result<String, LogError> {
     let filter = Filter {
         from: Some(from),
         to: Some(due),
@@ -118,16 +90,6 @@ async fn create(
         &made,
     );
     let pending = pending.await?;
-    let waiting = match plan.folder.clone() {
-        Some(folder) => match folder::write(folder, file.clone(), made).await {
-            Ok(waiting) => Some(waiting),
-            Err(error) => {
-                pending.discard().await;
-                return Err(error);
-            }
-        },
-        None => None,
-    };
     let text = format!(
         "Created the report {} up to {}: {entries} of {size} entries.",
         plan.name,
@@ -137,34 +99,26 @@ async fn create(
     if let Some(fields) = sent.as_object_mut() {
         fields.insert("report".to_owned(), json!(plan.name));
         fields.insert("file".to_owned(), json!(file));
-        if !plan.deliver_to.is_empty() {
-            fields.insert("deliver_to".to_owned(), json!(plan.deliver_to));
-        }
+        fields.insert("deliver_to".to_owned(), json!(plan.deliver_to));
     }
     draft.sent = sent;
     draft.outcome = Some(Outcome::Succeeded);
     if let Err(error) = log.append(draft).await {
         pending.discard().await;
-        if let Some(waiting) = waiting {
-            waiting.discard().await;
-        }
         return Err(error);
     }
     pending.post(data).await?;
-    match waiting {
-        Some(waiting) => waiting.deliver(due).await,
-        None => Ok(Delivered::external(due, file)),
-    }
+    Ok(file)
 }
 
-async fn run(log: Log, plans: Vec<ReportPlan>, keeping: Keeping) {
+async fn run(log: Log, plans: Vec<ReportPlan>) {
     let directory = log.data_dir.clone();
     let mut states = ReportStates::read(directory).await;
     let mut failing = std::collections::BTreeSet::new();
     loop {
         let mut shown = Vec::new();
         for plan in &plans {
-            let error = create_due_report(&log, plan, keeping, &mut states).await;
+            let error = create_due_report(&log, plan, &mut states).await;
             record_transition(&log, plan, &mut failing, error.as_deref()).await;
             shown.push(report_status(plan, &states, log.now(), error));
         }
@@ -180,7 +134,6 @@ async fn run(log: Log, plans: Vec<ReportPlan>, keeping: Keeping) {
 async fn create_due_report(
     log: &Log,
     plan: &ReportPlan,
-    keeping: Keeping,
     states: &mut ReportStates,
 ) -> Option<String> {
     let due = plan.timing.previous(log.now())?;
@@ -200,14 +153,14 @@ async fn create_due_report(
     if from >= due {
         return None;
     }
-    let delivered = match create(log, plan, from, due).await {
-        Ok(delivered) => delivered,
+    let file = match create(log, plan, from, due).await {
+        Ok(file) => file,
         Err(error) => return Some(error_chain(&error)),
     };
-    let mut made = made.clone();
-    made.up_to = due;
-    made.files.push(delivered);
-    made.files = folder::prune(plan.folder.as_deref(), made.files, keeping, log.now()).await;
+    let made = PlanState {
+        up_to: due,
+        newest: Some((due, file)),
+    };
     states.put(&plan.name, made).await.err()
 }
 
@@ -251,12 +204,12 @@ fn report_status(
     now: Timestamp,
     error: Option<String>,
 ) -> ReportStatus {
-    let newest = states.of(&plan.name).and_then(|made| made.files.last());
+    let newest = states.of(&plan.name).and_then(|made| made.newest.as_ref());
     ReportStatus {
         name: plan.name.clone(),
         next: plan.timing.next(now).unwrap_or_default(),
-        last: newest.map(|it| it.due),
-        file: newest.and_then(|it| it.names.first().cloned()),
+        last: newest.map(|(due, _)| *due),
+        file: newest.map(|(_, file)| file.clone()),
         error,
     }
 }

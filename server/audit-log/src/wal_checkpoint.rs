@@ -38,7 +38,8 @@ pub(super) async fn move_wal(connection: &mut SqliteConnection) -> sqlx::Result<
     let (_busy, written, moved): (i64, i64, i64) = sqlx::query_as("PRAGMA wal_checkpoint(PASSIVE)")
         .fetch_one(connection)
         .await?;
-    metrics::histogram!("quorate_audit_settle_seconds").record(began.elapsed().as_secs_f64());
+    metrics::histogram!("quorate_audit_wal_checkpoint_seconds")
+        .record(began.elapsed().as_secs_f64());
     Ok(WalProgress { written, moved })
 }
 

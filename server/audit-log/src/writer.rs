@@ -387,7 +387,7 @@ fn waited(asked: Instant) {
     took("wait", asked);
 }
 
-fn took(part: &'static str, since: Instant) {
-    metrics::histogram!("quorate_audit_append_seconds", "part" => part)
+fn took(phase: &'static str, since: Instant) {
+    metrics::histogram!("quorate_audit_append_seconds", "phase" => phase)
         .record(since.elapsed().as_secs_f64());
 }

@@ -137,7 +137,7 @@ fn class_of(entry: &Entry) -> Class {
         "sign_out" | "session_ended" => return authentication(2, "Logoff"),
         _ => {}
     }
-    // Older entries do not name the affected account.
+    // This class requires the affected account.
     if account(entry).is_some()
         && let Some((activity, activity_name)) = of_account(&entry.action)
     {

@@ -18,7 +18,7 @@ pub struct RecordedState {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Member {
-    /// Empty if the member has none, and in entries of earlier versions.
+    /// Empty if the member has none.
     name: String,
     role: String,
 }

@@ -8,7 +8,6 @@
 mod extremes;
 mod layout;
 mod mapping;
-mod pdf_text;
 
 use quorate_audit_verify::{
     checkpoint::{Checkpoint, Signed},
@@ -20,9 +19,9 @@ use quorate_domain::{
     audit::{AuthMethod, EntryKind, Filter, Outcome},
     timestamp::Timestamp,
 };
+use quorate_test_support::pdf_text::File;
 use serde_json::{Value, json};
 
-use self::pdf_text::File;
 use crate::{
     BundleFile, CheckpointCopy, Language, ReportContext, ReportData,
     labels::ACTIONS,

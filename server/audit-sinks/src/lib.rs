@@ -7,7 +7,6 @@
 mod http_client;
 mod json_webhook;
 mod object_storage;
-mod sigv4;
 mod syslog;
 mod webhook;
 

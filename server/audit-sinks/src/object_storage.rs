@@ -1,25 +1,36 @@
 //! S3-compatible object storage. Every checkpoint, every run of entries and every report file is a separate
 //! object under a descriptive key. Nothing is overwritten: an existing key must contain the same bytes.
+//!
+//! `object_store` only signs the requests: its client cannot set a retention date for each object.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::BoxFuture;
+use object_store::{
+    aws::{AwsAuthorizer, AwsCredential},
+    client::{HttpRequest, HttpRequestBody},
+};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_audit_log::{
     copies::{AuditSink, CopyDelivery, CopyKind, DeliveryContent, SinkSettings},
     reports::{ReportFile, ReportRecipient},
 };
 use quorate_drivers::Secret;
-use reqwest::{Client, Method, RequestBuilder, StatusCode};
+use reqwest::{Client, Method, RequestBuilder, StatusCode, header::HeaderValue};
 use sha2::{Digest as _, Sha256};
 use time::{Duration, OffsetDateTime, format_description::well_known::Rfc3339};
 use url::Url;
 
-use crate::{
-    SinkError, TlsCredentials, excerpt, http_client,
-    sigv4::{Signer, UnsignedRequest, encoded},
-};
+use crate::{SinkError, TlsCredentials, excerpt, http_client};
 
 /// Maximum number of list pages to read; a page has up to 1,000 keys.
 const MAX_PAGES: usize = 50;
+/// What S3 expects to be percent-encoded: all characters except letters, digits and `-._~`.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
+const RESERVED_IN_PATH: &AsciiSet = &RESERVED.remove(b'/');
 
 pub struct ObjectStorageSettings {
     pub sink: SinkSettings,
@@ -55,7 +66,7 @@ pub enum LockMode {
 pub struct ObjectStorage {
     client: Client,
     settings: ObjectStorageSettings,
-    host: String,
+    credential: AwsCredential,
 }
 
 /// Content of an object: bytes or a file.
@@ -66,16 +77,20 @@ enum Stored<'a> {
 
 impl ObjectStorage {
     /// # Errors
-    /// If the certificates are unusable.
+    /// If the certificates, the key ID or the region are unusable.
     pub fn new(settings: ObjectStorageSettings) -> Result<Self, SinkError> {
-        let host = settings.endpoint.host_str().unwrap_or_default();
-        let host = match settings.endpoint.port() {
-            Some(port) => format!("{host}:{port}"),
-            None => host.to_owned(),
-        };
+        // Both become part of a header, and the signer panics if that is not valid.
+        if HeaderValue::from_str(&format!("{}/{}", settings.key_id, settings.region)).is_err() {
+            let reason = "the key ID or the region contains a control character";
+            return Err(SinkError::Client(reason.to_owned()));
+        }
         Ok(Self {
             client: http_client::client(&settings.tls)?,
-            host,
+            credential: AwsCredential {
+                key_id: settings.key_id.clone(),
+                secret_key: settings.secret.reveal().to_owned(),
+                token: None,
+            },
             settings,
         })
     }
@@ -91,6 +106,7 @@ impl ObjectStorage {
         }
     }
 
+    /// A signed request, for a body with this digest.
     fn call(
         &self,
         method: Method,
@@ -99,34 +115,26 @@ impl ObjectStorage {
         headers: &[(&'static str, String)],
         sha256: [u8; 32],
     ) -> Result<RequestBuilder, String> {
-        let bucket = encoded(&self.settings.bucket, false);
+        let bucket = utf8_percent_encode(&self.settings.bucket, RESERVED);
         let path = match key {
             "" => format!("/{bucket}"),
-            key => format!("/{bucket}/{}", encoded(key, true)),
+            key => format!("/{bucket}/{}", utf8_percent_encode(key, RESERVED_IN_PATH)),
         };
         let mut url = self.settings.endpoint.clone();
         url.set_path(&path);
         url.set_query(Some(query).filter(|query| !query.is_empty()));
-        // Format `20261121T140000Z`.
-        let time = whole_seconds(OffsetDateTime::now_utc()).replace(['-', ':'], "");
-        let signer = Signer {
-            key_id: &self.settings.key_id,
-            secret: &self.settings.secret,
-            region: &self.settings.region,
-        };
-        let signed = signer.headers(&UnsignedRequest {
-            method: method.as_str(),
-            host: &self.host,
-            path: &path,
-            query,
-            headers,
-            sha256,
-            time: &time,
-        });
-        let request = self.client.request(method, url);
-        Ok(signed.into_iter().fold(request, |request, (name, value)| {
-            request.header(name, value)
-        }))
+        let mut request = HttpRequest::new(HttpRequestBody::empty());
+        *request.method_mut() = method.clone();
+        *request.uri_mut() = url.as_str().parse().map_err(cannot_sign)?;
+        for (name, value) in headers {
+            let value = HeaderValue::from_str(value).map_err(cannot_sign)?;
+            request.headers_mut().insert(*name, value);
+        }
+        AwsAuthorizer::new(&self.credential, "s3", &self.settings.region)
+            .try_authorize(&mut request, Some(sha256.as_slice()))
+            .map_err(cannot_sign)?;
+        let signed = request.into_parts().0.headers;
+        Ok(self.client.request(method, url).headers(signed))
     }
 
     async fn put(
@@ -194,8 +202,8 @@ impl ObjectStorage {
     async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, Refused> {
         let query = format!(
             "list-type=2&prefix={}&start-after={}",
-            encoded(prefix, false),
-            encoded(after, false)
+            utf8_percent_encode(prefix, RESERVED),
+            utf8_percent_encode(after, RESERVED)
         );
         let request = self.call(Method::GET, "", &query, &[], digest(b""));
         let answer = http_client::send(request?).await?;
@@ -334,6 +342,10 @@ fn between(text: &str, from: &str, to: &str) -> Vec<String> {
     parts
         .filter_map(|part| Some(part.split_once(to)?.0.to_owned()))
         .collect()
+}
+
+fn cannot_sign(error: impl std::fmt::Display) -> String {
+    format!("the request cannot be signed: {error}")
 }
 
 fn digest(bytes: &[u8]) -> [u8; 32] {

@@ -40,8 +40,6 @@ pub const MEMBERS: [&str; 8] = [
     CHECKPOINTS,
     MANIFEST,
 ];
-/// The members of bundles from versions that did not seal personal data.
-pub const LEGACY_MEMBERS: [&str; 7] = [README, RECORDS, GAPS, BLOCKS, KEYS, CHECKPOINTS, MANIFEST];
 
 /// Explains the bundle to a person who unpacks it.
 pub const README_TEXT: &str = include_str!("bundle_readme.txt");

@@ -44,7 +44,7 @@ fn sealed_entries(count: u64) -> Vec<Vec<u8>> {
             ..Personal::default()
         };
         let key = person(u8::try_from(seq % 3).unwrap() + 1);
-        let part = key.seal(&personal, &Binding::default()).unwrap();
+        let part = key.seal(&personal, &Binding::new(seq, "")).unwrap();
         let mut bytes = entry(seq);
         bytes.pop();
         bytes.extend_from_slice(
@@ -373,12 +373,11 @@ impl RandomPositions {
     }
 }
 
-#[test]
-fn detects_every_flipped_bit_of_small_bundle() {
+/// Flips every `step`th bit of a small bundle.
+fn assert_detects_flipped_bits(step: usize) {
     let bytes = bundle_with(&entries(3), |seq| seq != 2, &[], &[public(1)], &[key(1)]);
-    let slow = std::env::var_os("QUORATE_TEST_SLOW").is_some();
     let mut changed = bytes.clone();
-    for bit in (0..bytes.len() * 8).step_by(if slow { 1 } else { 61 }) {
+    for bit in (0..bytes.len() * 8).step_by(step) {
         changed[bit / 8] ^= 1 << (bit % 8);
         assert!(!holds(&changed), "bit {bit}");
         changed[bit / 8] ^= 1 << (bit % 8);
@@ -387,9 +386,28 @@ fn detects_every_flipped_bit_of_small_bundle() {
 }
 
 #[test]
+fn detects_flipped_bits_of_small_bundle() {
+    assert_detects_flipped_bits(61);
+}
+
+#[test]
+#[ignore = "soak"]
+fn soak_detects_every_flipped_bit_of_small_bundle() {
+    assert_detects_flipped_bits(1);
+}
+
+#[test]
 fn detects_random_bit_flips_in_large_bundle() {
-    let slow = std::env::var_os("QUORATE_TEST_SLOW").is_some();
-    let tries = if slow { 10_000 } else { 300 };
+    assert_detects_random_bit_flips(300);
+}
+
+#[test]
+#[ignore = "soak"]
+fn soak_detects_random_bit_flips_in_large_bundle() {
+    assert_detects_random_bit_flips(10_000);
+}
+
+fn assert_detects_random_bit_flips(tries: usize) {
     let own = [public(1), public(2)];
     // With every member: sealed parts and their keys, removed entries and their hashes.
     let mut whole = sealed_entries(1_000);
@@ -529,11 +547,11 @@ fn finds_sealed_data_copied_from_other_entry() {
             name: Some("person 1".to_owned()),
             ..Personal::default()
         };
-        let binding = Binding::new(Some(3), box_of, &format!("id-{box_of}"));
+        let binding = Binding::new(box_of, &format!("id-{box_of}"));
         let part = key.seal(&personal, &binding).unwrap();
         let mut bytes = entry(seq);
         bytes.pop();
-        let more = format!(",\"schema\":3,\"id\":\"id-{seq}\",\"sealed\":[\"{part}\"]}}");
+        let more = format!(",\"id\":\"id-{seq}\",\"sealed\":[\"{part}\"]}}");
         bytes.extend_from_slice(more.as_bytes());
         bytes
     };
@@ -546,10 +564,11 @@ fn finds_sealed_data_copied_from_other_entry() {
     fails(&bundle(&swapped), &[], "the personal data of entry 6");
 }
 
+/// A change of the format would make existing exports unverifiable.
 #[test]
-fn reads_bundle_of_version_without_sealing() {
-    let former = include_bytes!("../../../fuzz/corpus/bundle/whole");
-    let report = verify::bundle(Cursor::new(former), TrustedInputs::default()).unwrap();
+fn verifies_recorded_bundle() {
+    let recorded = include_bytes!("../../../fuzz/corpus/bundle/whole");
+    let report = verify::bundle(Cursor::new(recorded), TrustedInputs::default()).unwrap();
     assert!(report.holds(), "{report}");
     assert_eq!(report.shown, report.size);
 }

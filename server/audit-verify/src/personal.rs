@@ -4,9 +4,8 @@
 //! A sealed part is written `KEY.BOX`. KEY is derived from the key itself, so that no second key can open the
 //! part to another name: SHA-256 of the line `quorate person key` and the key's 32 bytes, of which the first
 //! 24 bytes are base64url encoded. BOX is base64 of a 12-byte nonce and the ChaCha20-Poly1305 (RFC 8439)
-//! ciphertext of a small JSON object. Since entry format 3 a box opens only for its own entry and person: the
-//! associated data are the line `quorate sealed part`, KEY, the entry's number and its id, each followed by a
-//! newline. Earlier boxes have no associated data.
+//! ciphertext of a small JSON object. A box opens only for its own entry and person: the associated data are
+//! the line `quorate sealed part`, KEY, the entry's number and its id, each followed by a newline.
 
 use quorate_domain::audit::{Actor, Entry};
 use serde::{Deserialize, Serialize};
@@ -19,8 +18,6 @@ pub use key::{PersonKey, split};
 pub use people::People;
 
 const BOX_HEAD: &str = "quorate sealed part";
-/// The first entry format whose boxes are bound to their entry.
-const BOUND: u16 = 3;
 /// JSON pointers to user names in a recorded request: an account, or a filter of reads and exports.
 const NAME_POINTERS: [&str; 5] = [
     "/account",
@@ -43,33 +40,27 @@ pub enum PersonalError {
 }
 
 /// The entry to which a box belongs.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Binding {
-    /// Number and id; `None` for entry formats without binding.
-    position: Option<(u64, String)>,
+    seq: u64,
+    id: String,
 }
 
 impl Binding {
     #[must_use]
-    pub fn new(schema: Option<u16>, seq: u64, id: &str) -> Self {
-        let bound = schema.is_some_and(|schema| schema >= BOUND);
-        Self {
-            position: bound.then(|| (seq, id.to_owned())),
-        }
+    pub fn new(seq: u64, id: &str) -> Self {
+        let id = id.to_owned();
+        Self { seq, id }
     }
 
     #[must_use]
     pub fn of(entry: &Entry) -> Self {
-        let id = entry.id.as_deref().unwrap_or_default();
-        Self::new(entry.schema, entry.seq, id)
+        Self::new(entry.seq, entry.id.as_deref().unwrap_or_default())
     }
 
     /// The associated data of a box under this key.
     fn data(&self, key: &str) -> Vec<u8> {
-        match &self.position {
-            Some((seq, id)) => format!("{BOX_HEAD}\n{key}\n{seq}\n{id}\n").into_bytes(),
-            None => Vec::new(),
-        }
+        format!("{BOX_HEAD}\n{key}\n{}\n{}\n", self.seq, self.id).into_bytes()
     }
 }
 

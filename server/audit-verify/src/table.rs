@@ -52,14 +52,14 @@ pub fn row(entry: &Entry) -> String {
     }
     cell(&mut row, source.client.as_deref().unwrap_or_default());
     cell(&mut row, entry.group.as_deref().unwrap_or_default());
-    newer(&mut row, entry);
+    context_cells(&mut row, entry);
     row.push_str("\r\n");
     row
 }
 
-/// Fields that older entries lack. New columns go after all others, so that programs that address columns by
+/// The columns from `origin` on. New columns go after all others, so that programs that address columns by
 /// position keep working.
-fn newer(row: &mut String, entry: &Entry) {
+fn context_cells(row: &mut String, entry: &Entry) {
     cell(
         row,
         &entry.origin.map(|it| enum_name(&it)).unwrap_or_default(),
@@ -146,7 +146,9 @@ pub fn original(cell: &str) -> &str {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use proptest::prelude::*;
+    use std::hash::{BuildHasher as _, RandomState};
+
+    use proptest::{prelude::*, test_runner::RngSeed};
     use quorate_domain::{
         audit::{Actor, Assurance, AuthMethod, EntryKind, Origin, Source},
         permission::{AccessRole, Grant},
@@ -302,7 +304,24 @@ mod tests {
         }
     }
 
+    /// Prints its seed, like `quorate_test_support::seed`. That crate would make these tests wait for
+    /// most of the workspace to compile.
+    fn seeded_configuration() -> ProptestConfig {
+        let seed = std::env::var("QUORATE_TEST_SEED").map_or_else(
+            |_| RandomState::new().hash_one(()),
+            |text| text.parse().unwrap(),
+        );
+        eprintln!("To repeat this test, set QUORATE_TEST_SEED={seed}");
+        ProptestConfig {
+            rng_seed: RngSeed::Fixed(seed),
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        }
+    }
+
     proptest! {
+        #![proptest_config(seeded_configuration())]
+
         #[test]
         fn arbitrary_text_round_trips_through_csv(payload in "[-=+@'\"\t,;a-z\r\n ]{0,12}") {
             check(&payload);

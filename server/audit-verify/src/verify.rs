@@ -164,7 +164,7 @@ impl LogVerifier {
     /// Opens personal data with the existing keys. Without its key, the person was erased.
     fn opened(&mut self, seq: u64, head: &Head<'_>) {
         let mut erased = false;
-        let binding = personal::Binding::new(head.schema, head.seq, &head.id);
+        let binding = personal::Binding::new(head.seq, &head.id);
         for part in &head.sealed {
             let Some((id, sealed)) = personal::split(part) else {
                 self.report

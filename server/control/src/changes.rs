@@ -1,14 +1,46 @@
 //! Changes of clusters, from preview to outcome: `actions` previews and submits them, `approvals`
-//! waits for other people, `jobs` runs them.
+//! waits for other people, `jobs` runs them. Each of the three imports only those after it.
 
 use std::sync::Arc;
 
+use async_trait::async_trait;
+use quorate_domain::cluster::Kind;
+use quorate_drivers::{Exchange, SnapshotReceipt, SnapshotTarget};
 use tokio_util::task::TaskTracker;
 
-use crate::{
-    Access, ApprovalPolicy, Core, Monitor, Snapshots, StepUp, change_cache::ChangeCache,
-    store::ChangeTable,
-};
+use crate::{Access, ApprovalPolicy, Core, Monitor, Result, StepUp, auth::Scope};
+
+mod actions;
+pub(crate) mod approvals;
+pub(crate) mod cache;
+pub(crate) mod jobs;
+mod list;
+pub(crate) mod store;
+
+use cache::ChangeCache;
+use jobs::{Ending, Job};
+use store::ChangeTable;
+
+/// What a change that takes a snapshot needs from the code that keeps snapshots.
+#[async_trait]
+pub(crate) trait SnapshotKeeper: Send + Sync {
+    /// Checks the storages that a request names.
+    fn check_storage(&self, names: &[String], kind: Kind) -> Result<()>;
+
+    /// The storages that receive a copy: the requested ones, or those of the cluster's schedules.
+    fn storages(&self, cluster: Scope<'_>, requested: Option<&[String]>) -> Vec<String>;
+
+    /// Where the driver writes the snapshot.
+    fn target(&self, job: &Job) -> SnapshotTarget;
+
+    /// Lists a snapshot that the driver has verified completely, and stores its copies. `None` if
+    /// Quorate stops meanwhile: the next start does it again.
+    async fn keep(&self, job: &Job, receipt: SnapshotReceipt, exchange: Exchange)
+    -> Option<Ending>;
+
+    /// Keeps the snapshot if its file exists: a driver renames the file only once it is verified.
+    async fn find_after_restart(&self, job: &Job) -> Option<Ending>;
+}
 
 /// Changes of clusters: preview, submit, approve, run.
 #[derive(Clone)]
@@ -17,7 +49,7 @@ pub struct Changes {
     pub(crate) access: Access,
     pub(crate) step_up: StepUp,
     pub(crate) monitor: Monitor,
-    pub(crate) snapshots: Snapshots,
+    pub(crate) snapshots: Arc<dyn SnapshotKeeper>,
     pub(crate) change_table: ChangeTable,
     pub(crate) cache: Arc<ChangeCache>,
     /// Which changes need approval.

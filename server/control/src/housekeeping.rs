@@ -1,12 +1,16 @@
-//! Removes what has expired or exceeds a limit, and checks the audit log, which it never changes.
+//! Removes what has expired or exceeds a limit, checks the audit log, and watches the clock.
 
 use std::{sync::Arc, time::Duration};
+
+use quorate_audit_log::Draft;
 
 use crate::{Control, Core};
 
 const EVERY: Duration = Duration::from_secs(10 * 60);
 /// How often the whole audit log is read and compared with its hashes.
 const CHECK_EVERY: Duration = Duration::from_secs(24 * 60 * 60);
+/// How often the wall clock is compared with the monotonic one.
+const CLOCK_EVERY: Duration = Duration::from_secs(5);
 /// How long a repeated request with an Idempotency-Key is recognized: 30 days.
 const KEYS_KEPT_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 /// Groups are kept longer than any token can live that was created on the user's last day.
@@ -22,12 +26,8 @@ pub(crate) async fn run(control: Control) {
             tracing::warn!(%error, "cannot remove old Idempotency-Keys");
         }
         let away = control.now().minus_ms(GROUPS_KEPT_MS);
-        if let Err(error) = control
-            .access
-            .external_user_table
-            .delete_inactive(away)
-            .await
-        {
+        let users = &control.access.external_user_table;
+        if let Err(error) = users.delete_inactive(away).await {
             tracing::warn!(%error, "cannot remove the groups of inactive users");
         }
         if let Err(error) = control.snapshots.prune().await {
@@ -47,6 +47,24 @@ pub(crate) async fn check_log(core: Arc<Core>) {
         }
         if !core.wait_unless_stopping(CHECK_EVERY).await {
             return;
+        }
+    }
+}
+
+/// Audits jumps of the wall clock, because times before and after a jump cannot be compared.
+pub(crate) async fn watch_clock(core: Arc<Core>) {
+    while core.wait_unless_stopping(CLOCK_EVERY).await {
+        let Some(by) = core.clock.jumped() else {
+            continue;
+        };
+        let seconds = by / 1_000;
+        let text = format!(
+            "The clock of this machine jumped by {seconds} s: it was set, or the machine was suspended."
+        );
+        let mut draft = Draft::console("clock_set", text);
+        draft.seen = serde_json::json!({ "by_ms": by });
+        if let Err(error) = core.log.append(draft).await {
+            tracing::error!(%error, "cannot record that the clock was set");
         }
     }
 }

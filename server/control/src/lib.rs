@@ -1,85 +1,67 @@
 //! The use cases: watch, preview, submit, record. Independent of HTTP and Leptos.
 //!
-//! [`Services`] has one service per subject. Each holds the services that it needs; none of them
-//! depend on each other in a circle.
+//! [`Services`] has one service per subject, and each holds only the services that it needs. The
+//! folders import in one direction, which `layers.rs` tests: `snapshots → changes → monitor → auth →
+//! base`. `audit` and `notify` use `monitor`. Only the files next to this one use all of them.
 //!
 //! Authorization and audit happen here: the browser, the REST API and the command line call the
 //! same functions, whose first parameter is always the caller.
 
 use std::sync::Arc;
 
-use quorate_domain::{
-    permission::{AccessRole, Grant},
-    timestamp::Timestamp,
-};
+use quorate_domain::timestamp::Timestamp;
 
-mod access;
-mod accounts;
-mod actions;
-mod approvals;
-mod audit_administration;
-mod audit_log;
-mod break_glass;
-mod browsers;
-mod change_cache;
+mod audit;
+mod auth;
+mod base;
 mod changes;
-mod clock;
-mod cluster_client;
-mod cluster_metrics;
-mod clusters;
-mod common;
-mod data;
-pub mod error;
-mod events;
-mod external_users;
-mod groups;
 mod housekeeping;
-mod jobs;
-mod join_rules;
+#[cfg(test)]
+mod layers;
 mod lifecycle;
-mod links;
-mod notifications;
-mod overrides;
-mod passwords;
-mod problems;
-mod refusals;
-mod restored;
-mod role_mapping;
-mod schedules;
-mod secrets;
-mod sessions;
+mod monitor;
+mod notify;
 mod settings;
-mod sign_in;
-mod sign_in_count;
 mod snapshots;
-pub mod step_up;
-mod store;
 #[cfg(feature = "test-hooks")]
 mod test_hooks;
-mod throttle;
-mod tokens;
-mod viewers;
-mod watch;
-mod wording;
 
-pub use access::Access;
-pub use accounts::Accounts;
-pub use approvals::{ApprovalPolicy, Decision};
-pub use audit_administration::AuditAdministration;
-pub use audit_log::AuditLog;
-pub use break_glass::{
-    BREAK_GLASS, BREAK_GLASS_LIFE, BREAK_GLASS_SESSION_KEY, BreakGlassSession, BreakGlassSignIn,
+pub use audit::{AuditLog, administration::AuditAdministration};
+pub use auth::{
+    access::Access,
+    accounts::Accounts,
+    break_glass::{
+        BREAK_GLASS, BREAK_GLASS_LIFE, BREAK_GLASS_SESSION_KEY, BreakGlassSession, BreakGlassSignIn,
+    },
+    data::{Account, Session, SessionRecord, Token},
+    everywhere,
+    external_users::{ProviderSignOut, SIGNED_ON},
+    role_mapping::{GroupOrUser, RoleMapping},
+    sessions::{SessionRotation, Sessions},
+    sign_in::SignIn,
+    step_up::{self, StepUp},
 };
-pub use changes::Changes;
-use common::Core;
-pub use data::{
-    Account, ChangeParameters, CopyState, Page, Session, SessionRecord, Snapshot, SnapshotCopy,
-    Token,
+use base::{
+    Core,
+    database::{Database, Json},
+    milliseconds, secrets, wording,
 };
-pub use error::{ControlError, Result};
-pub use external_users::{ProviderSignOut, SIGNED_ON};
-pub use join_rules::{UnusualJoinRule, is_join_rule, unusual_join_rules};
-pub use notifications::{
+pub use base::{
+    data::{ChangeParameters, Page},
+    error::{ControlError, Result},
+};
+pub use changes::{
+    Changes,
+    approvals::{ApprovalPolicy, Decision},
+};
+pub use monitor::{
+    Monitor,
+    clusters::ClusterSetup,
+    join_rules::{UnusualJoinRule, is_join_rule, unusual_join_rules},
+    viewers::{Attention, Viewer},
+    watch::PollIntervals,
+};
+pub use notify::{
     Notification, NotificationReceiver, Notifications, NotifiedIssue, ReceiverSettings,
 };
 pub use quorate_audit_log::{
@@ -88,7 +70,7 @@ pub use quorate_audit_log::{
     export::{Export, Format},
     holds::Hold,
     people as audit_people,
-    reports::{Keeping, ReportFile, ReportPlan, ReportRecipient},
+    reports::{ReportFile, ReportPlan, ReportRecipient},
     retention::Retention,
     verify_copied_entries, verify_log,
 };
@@ -96,16 +78,12 @@ pub use quorate_audit_report::Language;
 pub use quorate_domain::operator::Operator;
 pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;
-pub use role_mapping::{GroupOrUser, RoleMapping};
-pub use schedules::{Schedules, StartedRun};
-pub use sessions::{RotationReason, SessionRotation, Sessions};
-pub use settings::{ClusterSetup, Settings};
-pub use sign_in::SignIn;
-pub use snapshots::{SnapshotLimits, SnapshotSchedule, Snapshots};
-pub use step_up::StepUp;
-use store::Store;
-pub use viewers::{Attention, Viewer};
-pub use watch::{Monitor, PollIntervals};
+pub use settings::Settings;
+pub use snapshots::{
+    SnapshotLimits, SnapshotSchedule, Snapshots,
+    data::{CopyState, Snapshot, SnapshotCopy},
+    schedules::{Schedules, StartedRun},
+};
 
 /// Quorate's services. Cheap to clone.
 #[derive(Clone)]
@@ -126,7 +104,7 @@ pub struct Services {
     pub snapshots: Snapshots,
     pub step_up: StepUp,
     core: Arc<Core>,
-    store: Store,
+    database: Database,
     read_only: bool,
     version: String,
 }
@@ -145,7 +123,7 @@ impl Control {
     /// # Errors
     /// `Store`, `AuditUnavailable`.
     pub async fn ready(&self) -> Result<()> {
-        self.store.probe().await?;
+        self.database.probe().await?;
         Ok(self.core.log.probe().await?)
     }
 
@@ -159,10 +137,4 @@ impl Control {
     pub fn now(&self) -> Timestamp {
         self.core.now()
     }
-}
-
-/// Grants for these roles on all clusters.
-#[must_use]
-pub fn everywhere(roles: &[AccessRole]) -> Vec<Grant> {
-    roles.iter().copied().map(Grant::everywhere).collect()
 }

@@ -1,22 +1,39 @@
 //! Starts and stops Quorate's services.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{fs::File, path::PathBuf, sync::Arc, time::Duration};
 
 use quorate_audit_log::{Log, clock::Clock};
 use tokio::sync::watch::Sender;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    Access, Accounts, ApprovalPolicy, AuditAdministration, AuditLog, Changes, Control, Core,
-    Monitor, Notifications, Result, Schedules, Services, Sessions, Settings, SignIn, Snapshots,
-    StepUp, approvals,
-    change_cache::ChangeCache,
-    clock, clusters,
-    events::{self, EventLog},
-    housekeeping, jobs, passwords, problems, refusals, restored, schedules,
-    snapshots::{self, SnapshotPlan},
-    store::{self, Store},
-    watch,
+    Access, Accounts, AuditAdministration, AuditLog, Changes, Control, Core, Database, Monitor,
+    Notifications, Result, Schedules, Services, Sessions, Settings, SignIn, Snapshots, StepUp,
+    auth::{
+        passwords::Passwords,
+        store::{
+            AccountTable, BreakGlassTable, ExternalUserTable, LinkTable, PasskeyTable,
+            SessionTable, TokenTable,
+        },
+    },
+    base::{
+        anchor::{self, AnchorTable},
+        database, refusals,
+    },
+    changes::{approvals, cache::ChangeCache, jobs, store::ChangeTable},
+    housekeeping,
+    monitor::{
+        clusters,
+        events::{self, EventLog},
+        problems,
+        store::{ClusterTable, EventTable},
+        watch,
+    },
+    notify::store::NotificationTable,
+    snapshots::{
+        self, SnapshotPlan, schedules,
+        store::{ScheduleTable, SnapshotTable},
+    },
 };
 
 /// How long stopping waits for running changes.
@@ -32,15 +49,19 @@ impl Control {
     /// `AlreadyRunning`, `File`, `Store`, `AuditUnavailable`, and `Invalid` for a `join_allowed`
     /// entry that is neither an address nor a network.
     pub async fn start(settings: Settings) -> Result<Self> {
-        let lock = store::lock(&settings.data_dir)?;
+        let lock = database::lock(&settings.data_dir)?;
         let configuration = settings.configuration.clone();
         let (control, events) = Self::open(settings, Some(lock)).await?;
         let core = &control.core;
         let before = core.log.before().await?;
-        core.compare_store_with_log(&control.store, before.generation)
+        control
+            .accounts
+            .compare_store_with_log(before.generation)
             .await?;
         control.start_loops(events);
-        jobs::resume(&control.changes).await?;
+        for waiting in jobs::resume(&control.changes).await? {
+            approvals::restore(&control.changes, waiting).await?;
+        }
         let (now, generation) = (control.now(), core.next_generation().await);
         let this = (control.version.as_str(), configuration.as_deref());
         if let Err(error) = core.log.started(this, generation, &before, now).await {
@@ -67,78 +88,103 @@ impl Control {
         Ok(control)
     }
 
-    async fn open(
-        settings: Settings,
-        lock: Option<std::fs::File>,
-    ) -> Result<(Self, events::StoreQueue)> {
-        let (clock, stopping) = (Arc::new(Clock::new()), CancellationToken::new());
-        let store = Store::open(&settings.data_dir).await?;
-        let is_offline = lock.is_none();
-        let reserve = Arc::clone(&store.reserve);
-        let log = Log::open(
-            &settings.data_dir,
-            Arc::clone(&clock),
-            reserve,
-            stopping.clone(),
-            is_offline,
-        )
-        .await?;
-        if let Some(checkpoint) = store.anchor.read().await?.checkpoint {
-            log.verify_saved_checkpoint(&checkpoint).await?;
-        }
-        snapshots::prepare(&settings.data_dir)?;
-        if !is_offline {
-            snapshots::remove_partial(&settings.data_dir);
-        }
-        let (setups, read_only) = (settings.clusters, settings.read_only);
-        let plan = SnapshotPlan {
-            storages: settings.storage,
-            schedules: settings.schedules,
-            states: store.schedules.load().await?.into(),
-        };
-        let clusters = clusters::load_monitors(setups, read_only, &store.clusters).await?;
-        snapshots::load_times(&store.snapshots, &clusters).await?;
-        let (events, waiting) = EventLog::load(store.events.clone(), clusters.keys()).await?;
-        let newest = store.changes.newest(ChangeCache::max_ended()).await?;
-        let core = Arc::new(Core {
-            clock,
-            log,
-            anchor: store.anchor.clone(),
-            data_dir: settings.data_dir,
-            refusals: refusals::Refusals::default(),
-            tick: Sender::new(0),
-            stopping,
-            loops: TaskTracker::new(),
-            _lock: lock,
-        });
+    async fn open(settings: Settings, lock: Option<File>) -> Result<(Self, events::StoreQueue)> {
+        let database = Database::open(&settings.data_dir).await?;
+        let core = open_core(settings.data_dir, &database, lock).await?;
         let sessions = Sessions {
             core: Arc::clone(&core),
-            table: store.sessions.clone(),
+            table: SessionTable(database.clone()),
             rotations: Arc::default(),
             idle: settings.session_idle,
             absolute: settings.session_absolute,
         };
         let access = Access {
             core: Arc::clone(&core),
-            clusters: Arc::new(clusters),
             role_mapping: settings.role_mapping.map(Arc::new),
-            sessions,
-            account_table: store.accounts.clone(),
-            external_user_table: store.external_users.clone(),
-            token_table: store.tokens.clone(),
+            sessions: sessions.clone(),
+            account_table: AccountTable(database.clone()),
+            external_user_table: ExternalUserTable(database.clone()),
+            token_table: TokenTable(database.clone()),
         };
-        let cache = ChangeCache::load(newest);
+        let (accounts, sign_in, step_up) = identity_services(&access, &database);
+        let (cluster_table, read_only) = (ClusterTable(database.clone()), settings.read_only);
+        let clusters =
+            clusters::load_monitors(settings.clusters, read_only, &cluster_table).await?;
+        let (events, waiting) =
+            EventLog::load(EventTable(database.clone()), clusters.keys()).await?;
+        let monitor = Monitor {
+            core: Arc::clone(&core),
+            access: access.clone(),
+            clusters: Arc::new(clusters),
+            events: Arc::new(events),
+            cluster_table,
+            poll_slots: Arc::default(),
+            known_problems: Arc::default(),
+            failing_receivers: Arc::default(),
+            reserve: Arc::clone(&database.reserve),
+        };
+        let schedule_table = ScheduleTable(database.clone());
+        let snapshots = Snapshots {
+            core: Arc::clone(&core),
+            monitor: monitor.clone(),
+            retention: Arc::default(),
+            snapshot_table: SnapshotTable(database.clone()),
+            plan: Arc::new(SnapshotPlan {
+                storages: settings.storage,
+                schedules: settings.schedules,
+                states: schedule_table.load().await?.into(),
+            }),
+        };
+        snapshots.load_times().await?;
+        let change_table = ChangeTable(database.clone());
+        let newest = change_table.newest(ChangeCache::max_ended()).await?;
+        let changes = Changes {
+            core: Arc::clone(&core),
+            access: access.clone(),
+            step_up: step_up.clone(),
+            monitor: monitor.clone(),
+            snapshots: Arc::new(snapshots.clone()),
+            change_table,
+            cache: Arc::new(ChangeCache::load(newest)),
+            policy: Arc::new(settings.approvals),
+            jobs: TaskTracker::new(),
+            #[cfg(feature = "test-hooks")]
+            timeout_override: Arc::default(),
+        };
         let services = Services {
+            audit_administration: AuditAdministration {
+                core: Arc::clone(&core),
+                access: access.clone(),
+                step_up: step_up.clone(),
+            },
+            audit_log: AuditLog {
+                core: Arc::clone(&core),
+                monitor: monitor.clone(),
+            },
+            schedules: Schedules {
+                changes: changes.clone(),
+                snapshots: snapshots.clone(),
+                table: schedule_table,
+                saving: Arc::default(),
+                running: Arc::default(),
+            },
+            notifications: Notifications {
+                core: Arc::clone(&core),
+                monitor: monitor.clone(),
+                table: NotificationTable(database.clone()),
+            },
+            access,
+            accounts,
+            changes,
+            monitor,
+            sessions,
+            sign_in,
+            snapshots,
+            step_up,
+            core,
+            database,
             read_only,
             version: settings.version,
-            ..Services::new(
-                core,
-                store,
-                access,
-                events,
-                (cache, settings.approvals),
-                plan,
-            )
         };
         Ok((Self(Arc::new(services)), waiting))
     }
@@ -147,7 +193,7 @@ impl Control {
         let (core, monitor) = (&self.core, &self.monitor);
         let event_log = Arc::downgrade(&monitor.events);
         tokio::spawn(events::write_queued(event_log, events));
-        for cluster in self.access.clusters.values() {
+        for cluster in monitor.clusters.values() {
             let polling = watch::run(monitor.clone(), Arc::clone(cluster));
             core.loops.spawn(polling);
         }
@@ -155,9 +201,9 @@ impl Control {
         core.loops.spawn(approvals::run(self.changes.clone()));
         core.loops.spawn(problems::watch(monitor.clone()));
         core.loops.spawn(refusals::summarize(Arc::clone(core)));
+        core.loops.spawn(anchor::save_checkpoints(Arc::clone(core)));
         core.loops
-            .spawn(restored::save_checkpoints(Arc::clone(core)));
-        core.loops.spawn(clock::watch(Arc::clone(core)));
+            .spawn(housekeeping::watch_clock(Arc::clone(core)));
         core.loops.spawn(housekeeping::check_log(Arc::clone(core)));
         core.loops.spawn(self.snapshots.clone().repeat_copies());
         core.loops.spawn(schedules::run(self.schedules.clone()));
@@ -194,111 +240,77 @@ impl Control {
         if let Err(error) = core.log.move_into_file().await {
             tracing::warn!(%error, "the audit log still has a write-ahead file");
         }
-        self.store.close().await;
+        self.database.close().await;
     }
 }
 
-impl Services {
-    fn new(
-        core: Arc<Core>,
-        store: Store,
-        access: Access,
-        events: EventLog,
-        (cache, policy): (ChangeCache, ApprovalPolicy),
-        plan: SnapshotPlan,
-    ) -> Self {
-        let sign_in = SignIn {
-            core: Arc::clone(&core),
-            access: access.clone(),
-            passwords: Arc::new(passwords::Passwords::new()),
-            throttle: Arc::default(),
-            sign_ins: Arc::default(),
-            emergency: Arc::default(),
-            account_table: store.accounts.clone(),
-            break_glass_table: store.break_glass.clone(),
-            link_table: store.links.clone(),
-            passkey_table: store.passkeys.clone(),
-        };
-        let step_up = StepUp {
-            core: Arc::clone(&core),
-            access: access.clone(),
-            sign_in: sign_in.clone(),
-            challenges: Arc::default(),
-            rules: Arc::default(),
-            link_table: store.links.clone(),
-            passkey_table: store.passkeys.clone(),
-        };
-        let monitor = Monitor {
-            core: Arc::clone(&core),
-            access: access.clone(),
-            events: Arc::new(events),
-            cluster_table: store.clusters.clone(),
-            poll_slots: Arc::default(),
-            known_problems: Arc::default(),
-            failing_receivers: Arc::default(),
-            reserve: Arc::clone(&store.reserve),
-        };
-        let snapshots = Snapshots {
-            core: Arc::clone(&core),
-            access: access.clone(),
-            retention: Arc::default(),
-            snapshot_table: store.snapshots.clone(),
-            plan: Arc::new(plan),
-        };
-        let changes = Changes {
-            core: Arc::clone(&core),
-            access: access.clone(),
-            step_up: step_up.clone(),
-            monitor: monitor.clone(),
-            snapshots: snapshots.clone(),
-            change_table: store.changes.clone(),
-            cache: Arc::new(cache),
-            policy: Arc::new(policy),
-            jobs: TaskTracker::new(),
-            #[cfg(feature = "test-hooks")]
-            timeout_override: Arc::default(),
-        };
-        Self {
-            accounts: Accounts {
-                core: Arc::clone(&core),
-                access: access.clone(),
-                step_up: step_up.clone(),
-                account_table: store.accounts.clone(),
-                link_table: store.links.clone(),
-                passkey_table: store.passkeys.clone(),
-                token_table: store.tokens.clone(),
-            },
-            audit_administration: AuditAdministration {
-                core: Arc::clone(&core),
-                access: access.clone(),
-                step_up: step_up.clone(),
-            },
-            audit_log: AuditLog {
-                core: Arc::clone(&core),
-                access: access.clone(),
-            },
-            schedules: Schedules {
-                changes: changes.clone(),
-                table: store.schedules.clone(),
-                saving: Arc::default(),
-                running: Arc::default(),
-            },
-            notifications: Notifications {
-                core: Arc::clone(&core),
-                monitor: monitor.clone(),
-                table: store.notifications.clone(),
-            },
-            changes,
-            sessions: access.sessions.clone(),
-            access,
-            monitor,
-            sign_in,
-            snapshots,
-            step_up,
-            core,
-            store,
-            read_only: false,
-            version: String::new(),
-        }
+/// Opens the audit log and prepares the data directory. Only the server has a `lock`.
+async fn open_core(
+    data_dir: PathBuf,
+    database: &Database,
+    lock: Option<File>,
+) -> Result<Arc<Core>> {
+    let (clock, stopping) = (Arc::new(Clock::new()), CancellationToken::new());
+    let (reserve, is_offline) = (Arc::clone(&database.reserve), lock.is_none());
+    let log = Log::open(
+        &data_dir,
+        Arc::clone(&clock),
+        reserve,
+        stopping.clone(),
+        is_offline,
+    )
+    .await?;
+    let anchor = AnchorTable(database.clone());
+    if let Some(checkpoint) = anchor.read().await?.checkpoint {
+        log.verify_saved_checkpoint(&checkpoint).await?;
     }
+    snapshots::prepare(&data_dir)?;
+    if !is_offline {
+        snapshots::remove_partial(&data_dir);
+    }
+    Ok(Arc::new(Core {
+        clock,
+        log,
+        anchor,
+        data_dir,
+        refusals: refusals::Refusals::default(),
+        tick: Sender::new(0),
+        stopping,
+        loops: TaskTracker::new(),
+        _lock: lock,
+    }))
+}
+
+fn identity_services(access: &Access, database: &Database) -> (Accounts, SignIn, StepUp) {
+    let sign_in = SignIn {
+        core: Arc::clone(&access.core),
+        access: access.clone(),
+        passwords: Arc::new(Passwords::new()),
+        throttle: Arc::default(),
+        sign_ins: Arc::default(),
+        emergency: Arc::default(),
+        account_table: AccountTable(database.clone()),
+        break_glass_table: BreakGlassTable(database.clone()),
+        link_table: LinkTable(database.clone()),
+        passkey_table: PasskeyTable(database.clone()),
+    };
+    let step_up = StepUp {
+        core: Arc::clone(&access.core),
+        access: access.clone(),
+        sign_in: sign_in.clone(),
+        challenges: Arc::default(),
+        rules: Arc::default(),
+        link_table: LinkTable(database.clone()),
+        passkey_table: PasskeyTable(database.clone()),
+    };
+    let accounts = Accounts {
+        core: Arc::clone(&access.core),
+        access: access.clone(),
+        step_up: step_up.clone(),
+        account_table: AccountTable(database.clone()),
+        link_table: LinkTable(database.clone()),
+        passkey_table: PasskeyTable(database.clone()),
+        token_table: TokenTable(database.clone()),
+    };
+    (accounts, sign_in, step_up)
 }

@@ -1,21 +1,10 @@
 //! What Quorate's services need to start.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
-use quorate_domain::health::Registration;
-use quorate_drivers::Driver;
 use quorate_object_storage::StorageSettings;
 
-use crate::{ApprovalPolicy, PollIntervals, RoleMapping, SnapshotSchedule};
-
-/// A cluster to monitor: its configuration and its driver.
-pub struct ClusterSetup {
-    pub registration: Registration,
-    pub driver: Arc<dyn Driver>,
-    /// Where new members may run: `https://10.20.0.0/16:8200` or an exact address.
-    pub join_allowed: Vec<String>,
-    pub polling: PollIntervals,
-}
+use crate::{ApprovalPolicy, ClusterSetup, RoleMapping, SnapshotSchedule};
 
 /// What [`Control`](crate::Control) needs to start.
 pub struct Settings {

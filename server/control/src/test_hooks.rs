@@ -46,27 +46,26 @@ impl Schedules {
     /// Makes all schedules due, as if the last runs were a month ago.
     pub async fn make_due_for_tests(&self) {
         const MONTH_MS: u64 = 31 * 24 * 3_600_000;
-        let changes = &self.changes;
         // The first check of a schedule remembers when it began.
         while !self.has_progress() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        for state in changes.snapshots.plan.states.lock().values_mut() {
+        for state in self.snapshots.plan.states.lock().values_mut() {
             for progress in state.progress.values_mut() {
                 progress.since = progress.since.minus_ms(MONTH_MS);
                 progress.done_up_to = progress.done_up_to.minus_ms(MONTH_MS);
             }
         }
-        for monitor in changes.access.clusters.values() {
+        for monitor in self.changes.monitor.clusters.values() {
             // A failure shows as a finding that is missing.
-            let _ = changes.snapshots.update_status(monitor).await;
+            let _ = self.snapshots.update_status(monitor).await;
         }
     }
 
     fn has_progress(&self) -> bool {
-        let states = self.changes.snapshots.plan.states.lock();
+        let states = self.snapshots.plan.states.lock();
         let begun = states.values().filter(|state| !state.progress.is_empty());
-        begun.count() == self.changes.snapshots.plan.schedules.len()
+        begun.count() == self.snapshots.plan.schedules.len()
     }
 }
 

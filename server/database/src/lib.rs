@@ -23,10 +23,6 @@ const READERS: u32 = 4;
 /// Migrates the file to the current version in one transaction. SQLite's `user_version` is the number
 /// of migrations that the file has.
 ///
-/// This is not sqlx's migrator, because that keeps the version in a table of its own. Existing files
-/// have no such table, so it would run their migrations again and fail. And an earlier release of
-/// Quorate, which reads only `user_version`, would write to a newer file instead of rejecting it.
-///
 /// # Errors
 /// `Configuration` for a file of a newer version, or an error of the database.
 pub async fn migrate(

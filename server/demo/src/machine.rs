@@ -41,7 +41,6 @@ struct Marks {
     applied: Option<LogId>,
     membership: StoredMembership,
     /// Every id that was ever a member.
-    #[serde(rename = "seen")]
     past_member_ids: BTreeSet<u64>,
     load: u32,
 }

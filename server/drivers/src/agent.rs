@@ -24,10 +24,10 @@ use std::{
 use async_trait::async_trait;
 use futures::future::join_all;
 use quorate_domain::{
+    change::Step,
     cluster::{Kind, MemberId, Thresholds},
     groups::Fleet,
     observation::Observation,
-    plan::Step,
 };
 use tokio::{sync::watch, time::Instant};
 use url::Url;

@@ -20,10 +20,10 @@ use std::{
 use async_trait::async_trait;
 use futures::future::join_all;
 use quorate_domain::{
+    change::Step,
     cluster::{Kind, MemberId},
     groups::Fleet,
     observation::{Note, Observation},
-    plan::Step,
 };
 use quorate_limits::SEED_ADDRESSES;
 use tokio::{sync::watch, task::AbortHandle, time::timeout};

@@ -27,9 +27,9 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use quorate_domain::{
+    change::Step,
     cluster::{Kind, MemberId, Membership},
     observation::{Answer, Observation, SelfReport},
-    plan::Step,
 };
 use url::Url;
 

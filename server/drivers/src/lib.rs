@@ -13,9 +13,9 @@ use std::{
 
 use async_trait::async_trait;
 use quorate_domain::{
+    change::Step,
     cluster::{Kind, MemberId},
     observation::Observation,
-    plan::Step,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -26,15 +26,15 @@ mod sign_in;
 mod version;
 
 #[cfg(test)]
-mod described;
+mod needs_openziti_description;
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_domain::{
+    change::Step,
     cluster::{Kind, MemberId, Membership},
     observation::{Observation, SelfReport},
-    plan::Step,
 };
 use tokio::sync::watch;
 use url::Url;

@@ -30,9 +30,9 @@ use std::{
 use async_trait::async_trait;
 use futures::future::join_all;
 use quorate_domain::{
+    change::Step,
     cluster::{Kind, MemberId},
     observation::Observation,
-    plan::Step,
 };
 use url::Url;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorate_domain::{
     action::Action,
+    change::Step,
     cluster::{MemberId, Role},
-    plan::Step,
 };
 use quorate_drivers::{Applied, Exchange, Receipt, SnapshotReceipt, SnapshotTarget};
 use serde_json::{Value, json};

@@ -21,9 +21,9 @@ use std::{
 
 use async_trait::async_trait;
 use quorate_domain::{
+    change::Step,
     cluster::{Kind, MemberId, Role},
     observation::Observation,
-    plan::Step,
 };
 use quorate_drivers::{Applied, Connection, Depth, Diagnosis, Driver, SnapshotTarget, following};
 use tokio::sync::watch;

@@ -7,8 +7,8 @@ use std::{
 
 use quorate_domain::{
     action::Action,
+    change::Step,
     cluster::{Member, MemberId, Membership, Role},
-    plan::Step,
     quorum::majority,
 };
 use tokio::time::Instant;

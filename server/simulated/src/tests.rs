@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use quorate_domain::{
     action::Action,
+    change::Step,
     cluster::{Membership, Role},
     observation::{Answer, Note, Observation},
-    plan::Step,
 };
 use quorate_drivers::{Applied, SnapshotTarget};
 

@@ -7,7 +7,7 @@ use super::{
     instance::{Instance, InstanceArgs, Roles},
     output,
 };
-use crate::exit::Exit;
+use crate::cli::exit::Exit;
 
 #[derive(Debug, Args)]
 pub struct User {

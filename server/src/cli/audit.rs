@@ -22,7 +22,7 @@ use super::{
     instance::{Instance, InstanceArgs},
     output, parser, privileges,
 };
-use crate::exit::Exit;
+use crate::cli::exit::Exit;
 
 mod privacy;
 mod verify;

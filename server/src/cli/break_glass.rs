@@ -8,7 +8,7 @@ use super::{
     instance::{Instance, InstanceArgs},
     output,
 };
-use crate::exit::Exit;
+use crate::cli::exit::Exit;
 
 #[derive(Debug, Args)]
 pub struct BreakGlass {

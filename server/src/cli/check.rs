@@ -9,11 +9,10 @@ use quorate_drivers::Driver;
 
 use super::{INSTALLED_CONFIGURATION, output, privileges, serve};
 use crate::{
+    cli::exit::Exit,
     configuration::{Cluster, Configuration},
-    copies,
-    exit::Exit,
+    console::{copies, notifications},
     identity::Identity,
-    notifications,
 };
 
 /// Timeout for reading the members' addresses again.

@@ -10,7 +10,7 @@ mod snapshots;
 use clap::{Args, Subcommand};
 
 use super::{output, reserved};
-use crate::exit::Exit;
+use crate::cli::exit::Exit;
 use client::{Client, Failure};
 
 #[derive(Debug, Args)]

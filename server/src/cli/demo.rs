@@ -26,10 +26,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::{output, signals};
 use crate::{
-    configuration::Listen,
+    cli::{exit::Exit, logs},
+    configuration::{Listen, TimeSpan},
     console::{Application, Settings},
-    exit::Exit,
-    logs,
 };
 
 const CLUSTER: &str = "demo";
@@ -56,9 +55,9 @@ pub struct Demo {
     /// Number of running nodes that are not members yet and can be added
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(0..=9))]
     spares: u32,
-    /// Seconds until a dead node restarts; 0 disables restarts
-    #[arg(long, value_name = "SECONDS", default_value_t = 20)]
-    restart_after: u64,
+    /// Time until a dead node restarts; 0 disables restarts
+    #[arg(long, value_name = "DURATION", default_value = "20s")]
+    restart_after: TimeSpan,
     /// Format of the log on stderr
     #[arg(long, value_enum, default_value = "text")]
     log_format: logs::LogFormat,
@@ -101,7 +100,7 @@ impl Demo {
             voters: self.voters,
             learners: self.learners,
             spares: self.spares,
-            restart_after: Duration::from_secs(self.restart_after),
+            restart_after: self.restart_after.duration(),
             node_program: std::env::current_exe()
                 .context("cannot find the program file of quorate")?,
         })

@@ -7,7 +7,7 @@ use quorate_control::{Control, Operator};
 use quorate_domain::permission::{AccessRole, Grant};
 
 use super::{INSTALLED_CONFIGURATION, output, parser, privileges};
-use crate::{configuration::Configuration, console, exit::Exit, identity::LOCAL_MODE};
+use crate::{cli::exit::Exit, configuration::Configuration, console, identity::LOCAL_MODE};
 
 #[derive(Debug, Args)]
 pub struct InstanceArgs {

@@ -6,9 +6,9 @@ use clap::{Args, Subcommand};
 
 use super::{INSTALLED_CONFIGURATION, output, privileges};
 use crate::{
+    cli::exit::Exit,
     configuration::{Configuration, Receiver},
-    exit::Exit,
-    notifications,
+    console::notifications,
 };
 
 #[derive(Debug, Args)]

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use quorate_domain::control_chars::is_control_or_bidi;
 use rustix::process::getuid;
 
-use crate::{configuration::ConfigurationError, exit::Exit};
+use crate::{cli::exit::Exit, configuration::ConfigurationError};
 
 /// Prints a line to stdout. A closed pipe (`| head`) is not an error.
 pub fn print(line: impl AsRef<str>) {

@@ -3,7 +3,7 @@
 use clap::Args;
 
 use super::output;
-use crate::exit::Exit;
+use crate::cli::exit::Exit;
 
 /// Accepts any arguments, so that the answer is always the same.
 #[derive(Debug, Args)]

@@ -8,13 +8,10 @@ use quorate_drivers::Driver;
 
 use super::{INSTALLED_CONFIGURATION, output, service_manager, signals};
 use crate::{
+    cli::{exit::Exit, logs},
     configuration::{self, Configuration, ConfigurationError},
-    console::{Application, Settings},
-    copies,
-    credential_reload::ReloadingDriver,
-    exit::Exit,
+    console::{Application, Settings, copies, credential_reload::ReloadingDriver, notifications},
     identity::Identity,
-    logs, notifications,
 };
 
 #[derive(Debug, Args)]

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use quorate_object_storage::{Manifest, Storage, StorageSettings, StoredSnapshot};
 
 use super::{INSTALLED_CONFIGURATION, output};
-use crate::{configuration::Configuration, exit::Exit};
+use crate::{cli::exit::Exit, configuration::Configuration};
 
 #[derive(Debug, Args)]
 pub struct Snapshot {

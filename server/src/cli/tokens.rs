@@ -9,7 +9,7 @@ use super::{
     instance::{Instance, InstanceArgs, Roles},
     output,
 };
-use crate::exit::Exit;
+use crate::{cli::exit::Exit, configuration::TimeSpan};
 
 #[derive(Debug, Args)]
 pub struct Token {
@@ -28,7 +28,7 @@ enum Command {
         #[command(flatten)]
         roles: Roles,
         /// Lifetime: 90d, 12h, 30m
-        #[arg(long, value_name = "TIME", default_value = "90d", value_parser = life)]
+        #[arg(long, value_name = "DURATION", default_value = "90d", value_parser = lifetime)]
         expires: Duration,
     },
     /// List all tokens, without their secrets
@@ -108,21 +108,11 @@ fn list(tokens: &[quorate_control::Token], json: bool) {
     output::table(&tokens.iter().map(row).collect::<Vec<_>>());
 }
 
-fn life(text: &str) -> Result<Duration, String> {
-    let expected = "expected a time like 90d, 12h or 30m";
-    let at = text.find(|c: char| !c.is_ascii_digit()).ok_or(expected)?;
-    let (number, unit) = text.split_at(at);
-    let number: u64 = number.parse().map_err(|_| expected)?;
-    let seconds = match unit {
-        "d" => 24 * 60 * 60,
-        "h" => 60 * 60,
-        "m" => 60,
-        "s" => 1,
-        _ => return Err(expected.to_owned()),
-    };
-    match number.checked_mul(seconds) {
-        Some(life) if life > 0 => Ok(Duration::from_secs(life)),
-        _ => Err(expected.to_owned()),
+fn lifetime(text: &str) -> Result<Duration, String> {
+    let lifetime = text.parse::<TimeSpan>()?.duration();
+    match lifetime.is_zero() {
+        true => Err("expected a duration above 0".to_owned()),
+        false => Ok(lifetime),
     }
 }
 
@@ -131,11 +121,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_lifetime_with_unit() {
-        assert_eq!(life("90d"), Ok(Duration::from_secs(7_776_000)));
-        assert_eq!(life("30m"), Ok(Duration::from_secs(1_800)));
-        for wrong in ["", "d", "90", "0d", "-1d", "1w", "99999999999999999999d"] {
-            assert!(life(wrong).is_err(), "{wrong}");
-        }
+    fn lifetime_must_be_above_zero() {
+        assert_eq!(lifetime("90d"), Ok(Duration::from_secs(7_776_000)));
+        assert!(lifetime("0d").is_err());
     }
 }

@@ -5,10 +5,9 @@ use quorate_control::ApprovalPolicy;
 use quorate_domain::{action::Verb, approval::Rule};
 use serde::Deserialize;
 
-use super::{Cluster, Problems, clusters};
+use super::{Cluster, DAY_MS, Problems, TimeSpan, clusters};
 
 const MAX_APPROVALS: u64 = 10;
-const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 #[derive(Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -17,8 +16,8 @@ pub struct ApprovalSection {
     approvals: u64,
     clusters: Vec<String>,
     tags: Vec<String>,
-    expires_after_ms: u64,
-    execute_within_ms: u64,
+    expires_after: TimeSpan,
+    execute_within: TimeSpan,
 }
 
 impl Default for ApprovalSection {
@@ -28,8 +27,8 @@ impl Default for ApprovalSection {
             approvals: 1,
             clusters: vec!["*".to_owned()],
             tags: Vec::new(),
-            expires_after_ms: 3_600_000,
-            execute_within_ms: 300_000,
+            expires_after: TimeSpan { ms: 3_600_000 },
+            execute_within: TimeSpan { ms: 300_000 },
         }
     }
 }
@@ -49,25 +48,22 @@ pub fn read(
 
 impl ApprovalSection {
     fn rule(self, path: &str, clusters: &[Cluster], problems: &mut Problems) -> Rule {
-        for (key, value, allowed) in [
-            ("approvals", self.approvals, 1..=MAX_APPROVALS),
-            (
-                "expires_after_ms",
-                self.expires_after_ms,
-                1_000..=30 * DAY_MS,
-            ),
-            ("execute_within_ms", self.execute_within_ms, 1_000..=DAY_MS),
-        ] {
-            problems.check_range(format_args!("{path}.{key}"), value, allowed);
-        }
+        let key = |name: &str| format!("{path}.{name}");
+        problems.check_range(key("approvals"), self.approvals, 1..=MAX_APPROVALS);
+        problems.check_span(
+            key("expires_after"),
+            self.expires_after,
+            1_000..=30 * DAY_MS,
+        );
+        problems.check_span(key("execute_within"), self.execute_within, 1_000..=DAY_MS);
         clusters::check_scope(path, (&self.clusters, &self.tags), clusters, problems);
         Rule {
             actions: self.verbs(path, problems),
             clusters: self.clusters,
             tags: self.tags,
             approvals: u32::try_from(self.approvals).unwrap_or(u32::MAX),
-            expires_after_ms: self.expires_after_ms,
-            execute_within_ms: self.execute_within_ms,
+            expires_after_ms: self.expires_after.ms,
+            execute_within_ms: self.execute_within.ms,
         }
     }
 

@@ -4,13 +4,13 @@ use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use quorate_control::PollIntervals;
 use quorate_domain::{
-    cluster::{ClusterName, Kind, Thresholds},
+    cluster::{ClusterName, Kind},
     health::Registration,
 };
 use quorate_drivers::{Connection, Login, Lookups, Secret, discovery::Seed};
 use serde::Deserialize;
 
-use super::{Problems, polling::PollingSection};
+use super::{Problems, TimeSpan, polling::PollingSection, thresholds::ThresholdsSection};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,11 +34,11 @@ pub struct ClusterSection {
     zones: BTreeMap<String, String>,
     join_allowed: Vec<String>,
     read_only: bool,
-    interval_ms: Option<u64>,
-    fleet_interval_ms: Option<u64>,
-    active_interval_ms: Option<u64>,
-    details_interval_ms: Option<u64>,
-    thresholds: Thresholds,
+    interval: Option<TimeSpan>,
+    fleet_interval: Option<TimeSpan>,
+    active_interval: Option<TimeSpan>,
+    details_interval: Option<TimeSpan>,
+    thresholds: ThresholdsSection,
 }
 
 /// One cluster as configured. Its secrets are not read yet.
@@ -203,7 +203,7 @@ impl ClusterSection {
             kind: kind?,
             tags: std::mem::take(&mut self.tags),
             zones: std::mem::take(&mut self.zones),
-            thresholds: self.thresholds,
+            thresholds: std::mem::take(&mut self.thresholds).thresholds(),
             read_only: self.read_only,
         };
         Some(Cluster {
@@ -218,10 +218,10 @@ impl ClusterSection {
     /// The keys of `[polling]` that the cluster has itself.
     const fn polling(&self) -> PollingSection {
         PollingSection {
-            interval_ms: self.interval_ms,
-            fleet_interval_ms: self.fleet_interval_ms,
-            active_interval_ms: self.active_interval_ms,
-            details_interval_ms: self.details_interval_ms,
+            interval: self.interval,
+            fleet_interval: self.fleet_interval,
+            active_interval: self.active_interval,
+            details_interval: self.details_interval,
         }
     }
 
@@ -266,7 +266,7 @@ impl ClusterSection {
 
     fn check_seeds(&self, kind: Option<Kind>, path: &str, problems: &mut Problems) {
         let key = format!("{path}.seeds");
-        let is_simulated = kind == Some(Kind::Simulated);
+        let is_simulated = kind.is_some_and(|kind| kind.profile().is_simulated);
         if self.seeds.is_empty() && !is_simulated {
             problems.add(&key, "missing; give the address of at least one member");
         }

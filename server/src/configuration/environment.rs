@@ -1,30 +1,17 @@
 //! Configuration keys as environment variables: `QUORATE_SERVER__LISTEN`,
 //! `QUORATE_CLUSTERS__0__NAME`.
 //!
-//! Two underscores go one level down; a number selects a block, starting at 0.
+//! Two underscores go one level down; a number selects a block, starting at 0. Other variables with
+//! the prefix are ignored: Kubernetes sets `QUORATE_PORT` for a service named `quorate`.
 
 use toml::{Table, Value};
 
 use super::{
     Problems,
-    schema::{expected, inner_keys, is_reserved, keys, nearest},
+    schema::{expected, inner_keys, is_duration, is_reserved, keys, nearest},
 };
 
 const PREFIX: &str = "QUORATE_";
-/// Variables of other commands and of the build.
-const OTHERS: [&str; 5] = [
-    "QUORATE_URL",
-    "QUORATE_TOKEN",
-    "QUORATE_SITE",
-    "QUORATE_LOG",
-    "QUORATE_CA_FILE",
-];
-
-/// Whether a variable sets a configuration key.
-pub fn is_ours(name: &str) -> bool {
-    let other = OTHERS.contains(&name) || name.starts_with("QUORATE_TEST");
-    name.starts_with(PREFIX) && !other
-}
 
 /// Sets the keys of the variables, which override those of the file.
 pub fn apply(
@@ -38,6 +25,9 @@ pub fn apply(
         let Some(path) = name.strip_prefix(PREFIX).map(str::to_lowercase) else {
             continue;
         };
+        if !path.contains("__") && !keys().contains_key(&path) {
+            continue;
+        }
         let path: Vec<&str> = path.split("__").collect();
         let result = match is_reserved(&path.join(".")) {
             true => Err(crate::NOT_IN_THIS_VERSION.to_owned()),
@@ -100,6 +90,7 @@ fn nth_table<'a>(value: &'a mut Value, index: Option<&str>) -> Result<&'a mut Ta
 /// Texts need no quotes, and a list can be separated by commas. Anything else is TOML.
 fn value_of(example: &Value, text: &str) -> Option<Value> {
     match example {
+        _ if is_duration(example) => Some(Value::from(text)).filter(is_duration),
         Value::String(_) => Some(Value::from(text)),
         Value::Array(_) if !text.trim_start().starts_with('[') => {
             let parts = text.split(',').map(str::trim);

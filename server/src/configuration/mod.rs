@@ -20,6 +20,8 @@ mod schema;
 mod server;
 mod snapshots;
 mod storage;
+mod thresholds;
+mod time_span;
 
 use std::{
     path::{Path, PathBuf},
@@ -27,8 +29,8 @@ use std::{
 };
 
 use quorate_control::{
-    ApprovalPolicy, PollIntervals, Retention, SnapshotLimits, SnapshotSchedule, StorageSettings,
-    step_up::StepUpRules,
+    ApprovalPolicy, PollIntervals, ReportPlan, Retention, SnapshotLimits, SnapshotSchedule,
+    StorageSettings, step_up::StepUpRules,
 };
 use quorate_drivers::Connection;
 use serde::Deserialize;
@@ -37,16 +39,15 @@ use toml::Table;
 use url::Url;
 
 use crate::{
+    http::listening::{break_glass::BreakGlassSocket, tls::TlsFiles},
     identity::TrustedProxies,
-    listening::{break_glass::BreakGlassSocket, tls::TlsFiles},
 };
-pub use audit::{
-    Certificates, Copies, CopyContent, Destination, Reports, Target, storage_recipient,
-};
+pub use audit::{Certificates, CopyContent, Destination, Target, storage_recipient};
 pub use clusters::Cluster;
 pub use identity::{Mode, OidcClient, ProxyMode, SessionTimeouts};
 pub use notify::{Receiver, ReceiverKind};
 pub use server::Listen;
+pub use time_span::TimeSpan;
 
 use approvals::ApprovalSection;
 use audit::AuditSection;
@@ -58,6 +59,7 @@ use problems::Problems;
 use server::ServerSection;
 use snapshots::SnapshotsSection;
 use storage::StorageSection;
+use time_span::DAY_MS;
 
 /// The annotated example file: every key with its default. It is a valid configuration.
 #[must_use]
@@ -124,8 +126,8 @@ pub struct Configuration {
     pub sessions: SessionTimeouts,
     /// Which actions need a step-up proof. The address for passkeys is not known yet.
     pub step_up: StepUpRules,
-    pub copies: Copies,
-    pub reports: Reports,
+    pub copies: Vec<Destination>,
+    pub reports: Vec<ReportPlan>,
     /// How long the audit log is kept; `None`: forever.
     pub retention: Option<Retention>,
     /// Where snapshots can be stored.
@@ -150,10 +152,7 @@ impl Configuration {
         let text = std::fs::read_to_string(file).map_err(|error| {
             ConfigurationError::one(format!("cannot read {}: {error}", file.display()))
         })?;
-        Self::parse(
-            &text,
-            std::env::vars().filter(|(name, _)| environment::is_ours(name)),
-        )
+        Self::parse(&text, std::env::vars())
     }
 
     /// Parses `text`, with `environment` on top of it.
@@ -216,7 +215,12 @@ impl Configuration {
         let sessions = identity.sessions(&mut problems);
         let storage = storage::read(storage, &mut problems);
         let (copies, reports, retention) = audit.read(&storage, &mut problems);
-        copies.check_targets(external_url.as_ref(), listen.as_ref(), &mut problems);
+        audit::check_targets(
+            &copies,
+            external_url.as_ref(),
+            listen.as_ref(),
+            &mut problems,
+        );
         let limits = snapshots.limits(&mut problems);
         let resolver = server.resolver(&mut problems);
         let polling = polling.intervals("polling", PollIntervals::default(), &mut problems);
@@ -274,11 +278,6 @@ impl Configuration {
             Err(ConfigurationError { problems })
         }
     }
-}
-
-/// The bytes of a size that is configured in megabytes.
-fn megabytes(count: u64) -> u64 {
-    count.saturating_mul(1024 * 1024)
 }
 
 /// Equal for the same keys and values, in any order and with any comments. Contains no secrets,

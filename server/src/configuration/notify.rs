@@ -32,7 +32,7 @@ impl Default for NotifySection {
             url_file: None,
             token_file: None,
             ca_file: None,
-            severity: Severity::Warn.as_str().to_owned(),
+            severity: Severity::Warning.as_str().to_owned(),
             clusters: vec!["*".to_owned()],
             tags: Vec::new(),
         }

@@ -5,15 +5,15 @@ use std::ops::RangeInclusive;
 use quorate_control::PollIntervals;
 use serde::Deserialize;
 
-use super::Problems;
+use super::{Problems, TimeSpan};
 
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PollingSection {
-    pub interval_ms: Option<u64>,
-    pub fleet_interval_ms: Option<u64>,
-    pub active_interval_ms: Option<u64>,
-    pub details_interval_ms: Option<u64>,
+    pub interval: Option<TimeSpan>,
+    pub fleet_interval: Option<TimeSpan>,
+    pub active_interval: Option<TimeSpan>,
+    pub details_interval: Option<TimeSpan>,
 }
 
 const INTERVAL_MS: RangeInclusive<u64> = 1_000..=600_000;
@@ -33,22 +33,22 @@ impl PollingSection {
             problems.duration(&format!("{path}.{key}"), configured, allowed, default)
         };
         PollIntervals {
-            idle: read("interval_ms", self.interval_ms, INTERVAL_MS, default.idle),
+            idle: read("interval", self.interval, INTERVAL_MS, default.idle),
             fleet: read(
-                "fleet_interval_ms",
-                self.fleet_interval_ms,
+                "fleet_interval",
+                self.fleet_interval,
                 INTERVAL_MS,
                 default.fleet,
             ),
             active: read(
-                "active_interval_ms",
-                self.active_interval_ms,
+                "active_interval",
+                self.active_interval,
                 ACTIVE_MS,
                 default.active,
             ),
             details: read(
-                "details_interval_ms",
-                self.details_interval_ms,
+                "details_interval",
+                self.details_interval,
                 DETAILS_MS,
                 default.details,
             ),

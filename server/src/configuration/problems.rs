@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, ops::RangeInclusive, time::Duration};
 
-use super::ConfigurationError;
+use super::{ConfigurationError, TimeSpan};
 
 #[derive(Default)]
 pub struct Problems(Vec<String>);
@@ -20,19 +20,31 @@ impl Problems {
         }
     }
 
+    pub fn check_span(
+        &mut self,
+        key: impl Display,
+        span: TimeSpan,
+        allowed_ms: RangeInclusive<u64>,
+    ) {
+        if !allowed_ms.contains(&span.ms) {
+            let [min, max] = [*allowed_ms.start(), *allowed_ms.end()].map(|ms| TimeSpan { ms });
+            self.add(key, format!("expected {min} to {max}, found {span}"));
+        }
+    }
+
     /// The configured time, which must be in the allowed range of milliseconds.
     pub fn duration(
         &mut self,
         key: &str,
-        configured_ms: Option<u64>,
+        configured: Option<TimeSpan>,
         allowed_ms: RangeInclusive<u64>,
         default: Duration,
     ) -> Duration {
-        let Some(ms) = configured_ms else {
+        let Some(span) = configured else {
             return default;
         };
-        self.check_range(key, ms, allowed_ms);
-        Duration::from_millis(ms)
+        self.check_span(key, span, allowed_ms);
+        span.duration()
     }
 
     pub fn is_empty(&self) -> bool {

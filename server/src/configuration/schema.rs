@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use toml::{Table, Value};
 
-use super::Problems;
+use super::{Problems, TimeSpan, time_span};
 
 pub const EXAMPLE: &str = include_str!("example.toml");
 
@@ -41,9 +41,16 @@ pub fn is_reserved(path: &str) -> bool {
     RESERVED.contains(&path)
 }
 
+/// A key takes a duration if its example is one.
+pub fn is_duration(value: &Value) -> bool {
+    let text = value.as_str();
+    text.is_some_and(|text| text.parse::<TimeSpan>().is_ok())
+}
+
 /// Describes the type of a key's value.
 pub fn expected(example: &Value) -> &'static str {
     match (example, inner_keys(example)) {
+        _ if is_duration(example) => time_span::EXPECTED,
         (Value::String(_), _) => "a string in quotes",
         (Value::Boolean(_), _) => "true or false",
         (Value::Array(_), Some(_)) => "a list of tables",
@@ -88,6 +95,9 @@ fn check_value(value: &Value, example: &Value, path: &str, problems: &mut Proble
             _ => list.iter().all(Value::is_str),
         },
         (Value::Integer(number), Value::Integer(_)) => *number >= 0,
+        (Value::String(_), _) if is_duration(example) && !is_duration(value) => {
+            return problems.add(path, format!("expected {}", time_span::EXPECTED));
+        }
         _ => value.same_type(example),
     };
     if !fits {
@@ -106,13 +116,14 @@ fn unknown(name: &str, keys: &Table) -> String {
     }
 }
 
-/// The key that was probably meant: a typo, or the start of a longer name.
+/// The key that was probably meant: a typo, the start of a longer name, or a name with a unit.
 pub fn nearest<'a>(name: &str, keys: &'a Table) -> Option<&'a str> {
     let is_start_of = |key: &str| {
         key.strip_prefix(name)
             .is_some_and(|rest| rest.starts_with('_'))
     };
-    let distance = |key: &str| match is_start_of(key) {
+    let without_unit = name.rsplit_once('_').map(|(start, _)| start);
+    let distance = |key: &str| match is_start_of(key) || without_unit == Some(key) {
         true => 1,
         false => strsim::damerau_levenshtein(name, key),
     };

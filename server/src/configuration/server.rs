@@ -9,8 +9,11 @@ use std::{
 use serde::Deserialize;
 use url::Url;
 
-use super::{Mode, Problems, ProxyMode};
-use crate::{events::RENEWED_EVERY, identity::TrustedProxies, listening::tls::TlsFiles};
+use super::{Mode, Problems, ProxyMode, TimeSpan};
+use crate::{
+    http::{listening::tls::TlsFiles, live::events::RENEWED_EVERY},
+    identity::TrustedProxies,
+};
 
 /// Where Quorate listens.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +30,7 @@ pub struct ServerSection {
     pub data_dir: PathBuf,
     resolver: Option<String>,
     trusted_proxies: Vec<String>,
-    stream_renewal_ms: Option<u64>,
+    stream_renewal: Option<TimeSpan>,
     tls: Option<TlsFiles>,
 }
 
@@ -39,7 +42,7 @@ impl Default for ServerSection {
             data_dir: PathBuf::from("./quorate-data"),
             resolver: None,
             trusted_proxies: Vec::new(),
-            stream_renewal_ms: None,
+            stream_renewal: None,
             tls: None,
         }
     }
@@ -110,8 +113,8 @@ impl ServerSection {
 
     pub fn streams_renewed(&self, problems: &mut Problems) -> Duration {
         problems.duration(
-            "server.stream_renewal_ms",
-            self.stream_renewal_ms,
+            "server.stream_renewal",
+            self.stream_renewal,
             5_000..=600_000,
             RENEWED_EVERY,
         )

@@ -4,9 +4,7 @@ use quorate_control::{Recipients, Schedule, SnapshotLimits, SnapshotSchedule, St
 use quorate_domain::snapshots::KeepRule;
 use serde::Deserialize;
 
-use super::{Cluster, Problems, audit::is_plain_name, clusters::check_scope, megabytes};
-
-const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+use super::{Cluster, DAY_MS, Problems, TimeSpan, audit::is_plain_name, clusters::check_scope};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -25,11 +23,11 @@ struct ScheduleSection {
     tags: Vec<String>,
     cron: String,
     time_zone: Option<String>,
-    jitter_ms: u64,
+    jitter: TimeSpan,
     storage: Vec<String>,
     keep: Option<KeepRule>,
     encrypt_to: Vec<String>,
-    alert_after_ms: Option<u64>,
+    alert_after: Option<TimeSpan>,
 }
 
 impl SnapshotsSection {
@@ -70,6 +68,10 @@ impl SnapshotsSection {
     }
 }
 
+const fn megabytes(count: u64) -> u64 {
+    count.saturating_mul(1024 * 1024)
+}
+
 impl ScheduleSection {
     fn schedule(
         self,
@@ -85,21 +87,20 @@ impl ScheduleSection {
                 problems.add(format_args!("{path}.storage"), problem);
             }
         }
-        let allowed = 0..=DAY_MS;
-        problems.check_range(format_args!("{path}.jitter_ms"), self.jitter_ms, allowed);
+        problems.check_span(format_args!("{path}.jitter"), self.jitter, 0..=DAY_MS);
         if self.keep == Some(KeepRule::default()) {
             let problem = "expected a number above 0 for last, daily, weekly or monthly";
             problems.add(format_args!("{path}.keep"), problem);
         }
-        if self.alert_after_ms == Some(0) {
-            let problem = "expected a number above 0";
-            problems.add(format_args!("{path}.alert_after_ms"), problem);
+        if self.alert_after.is_some_and(|it| it.ms == 0) {
+            let problem = "expected a duration above 0";
+            problems.add(format_args!("{path}.alert_after"), problem);
         }
         if let Err(problem) = Recipients::parse(self.encrypt_to.clone()) {
             problems.add(format_args!("{path}.encrypt_to"), problem);
         }
         let time_zone = self.time_zone.as_deref().unwrap_or("UTC");
-        let timing = Schedule::new(&self.cron, time_zone, self.jitter_ms);
+        let timing = Schedule::new(&self.cron, time_zone, self.jitter.ms);
         let timing = timing.map_err(|(key, problem)| {
             problems.add(format_args!("{path}.{key}"), problem);
         });
@@ -111,7 +112,7 @@ impl ScheduleSection {
             storage: self.storage,
             keep: self.keep,
             encrypt_to: self.encrypt_to,
-            alert_after_ms: self.alert_after_ms,
+            alert_after_ms: self.alert_after.map(|it| it.ms),
         })
     }
 }

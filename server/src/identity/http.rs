@@ -6,6 +6,8 @@ use reqwest::{Client, Response, redirect::Policy};
 
 /// A client whose requests may take up to `timeout`.
 pub fn client(timeout: Duration) -> reqwest::Result<Client> {
+    // Fails only if the provider is installed already.
+    let _ = rustls::crypto::ring::default_provider().install_default();
     Client::builder()
         .redirect(Policy::none())
         .timeout(timeout)

@@ -1,12 +1,10 @@
 //! Expected access for every route, page and server function, and every role.
 
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::Running;
 use reqwest::RequestBuilder;
 
-use crate::{
-    examples::{self, Example, ExistingIds},
-    support::Running,
-};
+use crate::examples::{self, Example, ExistingIds};
 
 const TABLE: &str = include_str!("access.txt");
 const ROLES: [Option<AccessRole>; 6] = [
@@ -155,21 +153,21 @@ async fn every_role_can_request_only_its_actions() {
 /// with it. A route registered anywhere else would be in no table.
 const ADDED: [(&str, usize); 2] = [
     // The route table, the server functions, the pages.
-    ("router.rs", 3),
+    ("http/router.rs", 3),
     // The OpenAPI description, which is listed by name.
-    ("rest/mod.rs", 1),
+    ("http/rest/mod.rs", 1),
 ];
 /// Where routers are combined, and from which parts.
 const PUT_TOGETHER: [(&str, &[&str]); 2] = [
     (
-        "router.rs",
+        "http/router.rs",
         &[
             ".merge(functions)",
             ".merge(with_session(console, life))",
             ".nest(\"/api/v1\", rest::routes(console))",
         ],
     ),
-    ("rest/mod.rs", &[".merge(guarded)"]),
+    ("http/rest/mod.rs", &[".merge(guarded)"]),
 ];
 
 /// Source text of the program, by path.

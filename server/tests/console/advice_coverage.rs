@@ -12,8 +12,7 @@ use quorate_domain::{
     observation::Note,
     text,
 };
-
-use crate::support::{CLUSTER, Running};
+use quorate_test_support::console::{CLUSTER, Running};
 
 const TABLE: &str = include_str!("advice.txt");
 
@@ -23,6 +22,9 @@ const REFERS_TO: &str = "refers-to:";
 
 /// Sentences of next steps, one function each.
 const STEPS: &str = include_str!("../../../app/domain/src/text/findings/advice.rs");
+
+/// Commands of next steps, one method each.
+const COMMANDS: &str = include_str!("../../../app/domain/src/text/backends.rs");
 
 /// All variants of an enum. One that is missing here does not compile.
 macro_rules! all {
@@ -86,7 +88,11 @@ fn steps() -> Vec<String> {
         let (name, _) = line.strip_prefix("pub fn ")?.split_once('(')?;
         Some(format!("step {name}"))
     });
-    functions.collect()
+    let commands = COMMANDS.lines().filter_map(|line| {
+        let (name, _) = line.strip_prefix("    fn ")?.split_once("_command(")?;
+        Some(format!("step {name}_command"))
+    });
+    functions.chain(commands).collect()
 }
 
 fn example(verb: Verb) -> Action {
@@ -176,6 +182,9 @@ fn tests(folder: &Path, names: &mut Vec<String>) {
                 let line = line.trim_start();
                 if line.starts_with("#[test]") || line.starts_with("#[tokio::test") {
                     is_test = true;
+                } else if let Some(rest) = line.strip_prefix("round!(") {
+                    // This macro generates a test with the name in its first argument.
+                    names.extend(rest.split_once(',').map(|(name, _)| name.to_owned()));
                 } else if let Some((_, rest)) = line.split_once("fn ") {
                     let end = rest.find(|letter: char| !letter.is_alphanumeric() && letter != '_');
                     let name = &rest[..end.unwrap_or(rest.len())];

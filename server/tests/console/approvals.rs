@@ -3,9 +3,8 @@
 use std::process::{Command, Output};
 
 use quorate_domain::{action::Verb, approval::Rule, permission::AccessRole};
+use quorate_test_support::console::{Form as _, Running, json, until};
 use serde_json::{Value, json};
-
-use crate::support::{Form as _, Running, json, until};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -105,26 +104,26 @@ async fn approval_form_is_shown_only_to_approvers() {
     let viewer = console.session(AccessRole::Viewer).await;
     let shown = html(&console, &viewer, &page).await;
     assert!(shown.contains("aria-disabled=\"true\"") && shown.contains("role approver"));
-    assert!(!shown.contains(&format!("{page}/word")), "no form");
+    assert!(!shown.contains(&format!("{page}/decision")), "no form");
 
     let approver = console.session(AccessRole::Approver).await;
     let list = html(&console, &approver, "/changes").await;
     assert!(list.contains("Waiting for approval") && list.contains(&page));
     let shown = html(&console, &approver, &page).await;
-    assert!(shown.contains(&format!("{page}/word")) && shown.contains("0 of 1"));
+    assert!(shown.contains(&format!("{page}/decision")) && shown.contains("0 of 1"));
     let digest = get(&console, &operator, &page).await["approvals"]["digest"].clone();
     let digest = digest.as_str().unwrap();
 
     let word = async |cookie: &str, fields: &[(&str, &str)]| {
-        let form = console.post(&format!("{page}/word")).form(fields);
+        let form = console.post(&format!("{page}/decision")).form(fields);
         let answer = form.header("cookie", cookie).send().await.unwrap();
         assert_eq!(answer.status(), 303);
         answer.headers()["location"].to_str().unwrap().to_owned()
     };
-    let approve = [("word", "approve"), ("digest", digest), ("reason", "")];
+    let approve = [("decision", "approve"), ("digest", digest), ("reason", "")];
     let refused = word(&viewer, &approve).await;
     assert_eq!(refused, format!("{page}?problem=not-allowed"));
-    let silent = [("word", "deny"), ("digest", digest)];
+    let silent = [("decision", "deny"), ("digest", digest)];
     let refused = word(&approver, &silent).await;
     assert_eq!(refused, format!("{page}?problem=invalid"));
     let refused_page = html(&console, &approver, &refused).await;
@@ -135,7 +134,7 @@ async fn approval_form_is_shown_only_to_approvers() {
     let change = ended(&console, &operator, &id).await;
     assert_eq!(change["state"], "succeeded", "{change}");
     let over = html(&console, &approver, &page).await;
-    assert!(over.contains("1 of 1") && !over.contains(&format!("{page}/word")));
+    assert!(over.contains("1 of 1") && !over.contains(&format!("{page}/decision")));
 }
 
 async fn html(console: &Running, cookie: &str, path: &str) -> String {

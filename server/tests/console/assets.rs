@@ -1,9 +1,10 @@
 //! Static files for the browser.
 
-use quorate::assets;
+use quorate::http::assets;
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::Running;
 
-use crate::support::Running;
+const NO_SITE: &str = "This build has no site. Run the tests with `cargo xtask test`.";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn page_assets_exist_and_are_cacheable_forever() {
@@ -16,6 +17,7 @@ async fn page_assets_exist_and_are_cacheable_forever() {
         .text()
         .await
         .unwrap();
+    assert!(assets::is_built_in(), "{NO_SITE}");
     let names = assets::names();
     for path in [&names.style, &names.font, &names.script, &names.wasm] {
         assert!(html.contains(path.as_str()), "{path}");
@@ -25,11 +27,6 @@ async fn page_assets_exist_and_are_cacheable_forever() {
             .send()
             .await
             .unwrap();
-        if !assets::is_built_in() {
-            // This build has no site: pages are complete without scripts.
-            assert_eq!(response.status(), 404, "{path}");
-            continue;
-        }
         assert_eq!(response.status(), 200, "{path}");
         let cache = response.headers()["cache-control"].to_str().unwrap();
         assert!(cache.contains("immutable"), "{path} {cache}");
@@ -64,9 +61,7 @@ async fn rejects_path_traversal_outside_site() {
 #[tokio::test(flavor = "multi_thread")]
 async fn assets_are_not_compressed_per_request() {
     let console = Running::start().await;
-    if !assets::is_built_in() {
-        return;
-    }
+    assert!(assets::is_built_in(), "{NO_SITE}");
     let file = console.get(&assets::names().wasm);
     let response = file
         .header("accept-encoding", "x-gzip")
@@ -88,7 +83,7 @@ async fn pages_load_while_routes_are_listed() {
         let page = console.get("/access").header("cookie", &cookie);
         let page = tokio::spawn(async { page.send().await.unwrap().text().await.unwrap() });
         while !page.is_finished() {
-            assert!(quorate::router::page_paths().contains(&"/access".to_owned()));
+            assert!(quorate::http::router::page_paths().contains(&"/access".to_owned()));
             tokio::task::yield_now().await;
         }
         assert!(page.await.unwrap().contains("</html>"));

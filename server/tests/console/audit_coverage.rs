@@ -1,11 +1,9 @@
 //! Every route that changes something writes an audit entry; the table gives a reason for all others.
 
 use quorate_domain::{audit::Filter, permission::AccessRole};
+use quorate_test_support::console::{CLUSTER, Running};
 
-use crate::{
-    examples::{self, ExistingIds},
-    support::{CLUSTER, Running},
-};
+use crate::examples::{self, ExistingIds};
 
 /// `METHOD path  action` as recorded, or `nothing` for routes that change nothing.
 const TABLE: &str = include_str!("audit.txt");
@@ -81,7 +79,8 @@ async fn every_changing_route_writes_an_audit_entry() {
                 .accounts
                 .create_link(&actor, "admin", None)
                 .await;
-            cookie = crate::support::cookie(&console.enter(link.unwrap().reveal()).await);
+            cookie =
+                quorate_test_support::console::cookie(&console.enter(link.unwrap().reveal()).await);
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
@@ -90,7 +89,7 @@ async fn every_changing_route_writes_an_audit_entry() {
 /// Waits until no change runs: its outcome belongs to the previous request.
 async fn settled(console: &Running) {
     let actor = console.control.access.command_line_operator();
-    crate::support::until("the change's end", async || {
+    quorate_test_support::console::until("the change's end", async || {
         console.control.changes.running(&actor) == 0
     })
     .await;

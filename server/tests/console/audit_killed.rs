@@ -12,9 +12,8 @@ use std::{
 
 use quorate_control::Control;
 use quorate_domain::audit::Filter;
+use quorate_test_support::console::{client, until};
 use serde_json::json;
-
-use crate::support::{client, until};
 
 /// Less than one user's share of downloads: the last one may still hold its slot.
 const WRITERS: usize = 6;
@@ -80,9 +79,7 @@ async fn recorded(data: &Path) -> (u64, u64) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn acknowledged_entries_survive_sigkill() {
-    let slow = std::env::var_os("QUORATE_TEST_SLOW").is_some();
+async fn kill_while_entries_are_written(rounds: u64) {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     let config = folder.path().join("quorate.toml").display().to_string();
@@ -96,7 +93,7 @@ async fn acknowledged_entries_survive_sigkill() {
     ]);
     let token = made.lines().last().unwrap().to_owned();
     let acknowledged = Arc::new(AtomicU64::new(0));
-    for round in 0..if slow { 40 } else { 3 } {
+    for round in 0..rounds {
         let (mut served, base) = Served::start(&config, &data).await;
         let before = acknowledged.load(Ordering::SeqCst);
         let writers: Vec<_> = (0..WRITERS)
@@ -132,4 +129,15 @@ async fn acknowledged_entries_survive_sigkill() {
         let output = quorate(&["audit", "verify", &data.display().to_string()]);
         assert!(output.contains("proved "), "{entries} entries: {output}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn acknowledged_entries_survive_sigkill() {
+    kill_while_entries_are_written(3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "soak"]
+async fn soak_acknowledged_entries_survive_sigkill() {
+    kill_while_entries_are_written(40).await;
 }

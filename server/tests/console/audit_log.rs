@@ -7,13 +7,11 @@ use quorate_audit_verify::{
     note::{Note, verifier_keys},
 };
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::{
+    console::{Running, until},
+    pdf_text,
+};
 use serde_json::json;
-
-use crate::support::Running;
-
-#[path = "../../audit-report/src/tests/pdf_text.rs"]
-#[allow(dead_code)]
-mod pdf_text;
 
 fn quorate(arguments: &[&str]) -> (Output, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_quorate"))
@@ -54,7 +52,7 @@ async fn auditor_verifies_bundle_with_public_key_only() {
     let actor = console.control.access.command_line_operator();
     let size = console.control.audit_log.size(&actor).await.unwrap();
     let mut checkpoint = String::new();
-    crate::support::until("the export's record is signed", async || {
+    until("the export's record is signed", async || {
         checkpoint = get("/api/v1/audit/checkpoint").await;
         checkpoint.contains(&format!("\n{size}\n"))
     })
@@ -238,7 +236,7 @@ async fn audit_page_shows_progress_of_external_copy() {
     .await;
     let cookie = console.session(AccessRole::Auditor).await;
     let shown = format!("{}: up to date", file.display());
-    crate::support::until("the copy has caught up", async || {
+    until("the copy has caught up", async || {
         let page = console.get("/audit").header("cookie", &cookie).send().await;
         let html = page.unwrap().text().await.unwrap();
         assert!(html.contains("Signed up to entry"), "{html}");

@@ -9,12 +9,10 @@ use std::{
 
 use quorate_control::{AuditSink, FileSink};
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Form as _, Running, json, until};
 use serde_json::{Value, json as body};
 
-use crate::{
-    audit_coverage::fresh,
-    support::{Form as _, Running, json, until},
-};
+use crate::audit_coverage::fresh;
 
 const CHANGES: &str = "/api/v1/clusters/sim/changes";
 const ACKNOWLEDGE: &str = "/api/v1/audit/acknowledge";
@@ -96,7 +94,7 @@ async fn assert_changes_blocked(console: &Running, token: &str, copy: Option<(&P
     let link = console.account(&name, AccessRole::Auditor).await;
     let entered = console.enter(&link).await;
     assert_eq!(entered.status(), 303);
-    let cookie = crate::support::cookie(&entered);
+    let cookie = quorate_test_support::console::cookie(&entered);
     let page = console.get("/audit").header("cookie", &cookie);
     let html = page.send().await.unwrap().text().await.unwrap();
     assert!(html.contains("/audit/acknowledge"), "{html}");

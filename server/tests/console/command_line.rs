@@ -8,8 +8,7 @@ use std::{
 };
 
 use quorate_domain::permission::AccessRole;
-
-use crate::support::{Form as _, Running, until};
+use quorate_test_support::console::{Form as _, Running, until};
 
 /// The owner of data directories that root uses.
 const OWNER: u32 = 4242;
@@ -83,41 +82,6 @@ fn print_config_prints_only_the_configuration() {
 }
 
 #[test]
-fn root_leaves_new_files_to_the_owner_of_the_data_directory() {
-    if !rustix::process::geteuid().is_root() {
-        eprintln!("skipped: only root can act as another user");
-        return;
-    }
-    let folder = tempfile::tempdir().unwrap();
-    let [data, private] = ["data", "private"].map(|name| folder.path().join(name));
-    for (path, mode) in [
-        (folder.path(), 0o755),
-        (data.as_path(), 0o700),
-        (private.as_path(), 0o700),
-    ] {
-        fs::create_dir_all(path).unwrap();
-        fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
-    }
-    chown(&data, Some(OWNER), Some(OWNER)).unwrap();
-    let export = private.join("log.bundle");
-    for arguments in [
-        &["user", "add", "anna"][..],
-        &["audit", "export", "--out", export.to_str().unwrap()],
-    ] {
-        let arguments = [arguments, &["--data", data.to_str().unwrap()]].concat();
-        let output = quorate(&arguments, &[]);
-        assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
-    }
-    let owner = |path: &Path| fs::metadata(path).unwrap().uid();
-    let files: Vec<_> = fs::read_dir(&data).unwrap().map(Result::unwrap).collect();
-    assert!(files.len() > 2, "{files:?}");
-    for file in files {
-        assert_eq!(owner(&file.path()), OWNER, "{file:?}");
-    }
-    assert_eq!(owner(&export), 0);
-}
-
-#[test]
 fn e6_user_add_with_single_sign_on_says_how_to_grant_access() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("quorate.toml");
@@ -139,30 +103,6 @@ fn e6_user_add_with_single_sign_on_says_how_to_grant_access() {
     );
     let message = stderr(&output);
     assert!(message.contains("[[identity.grants]]"), "{message}");
-}
-
-#[test]
-fn check_says_how_to_make_a_token_readable() {
-    if !rustix::process::geteuid().is_root() {
-        eprintln!("skipped: only root can act as another user");
-        return;
-    }
-    let folder = tempfile::tempdir().unwrap();
-    let [data, token, file] = ["data", "token", "toml"].map(|name| folder.path().join(name));
-    fs::set_permissions(folder.path(), Permissions::from_mode(0o755)).unwrap();
-    fs::create_dir(&data).unwrap();
-    chown(&data, Some(OWNER), Some(OWNER)).unwrap();
-    fs::write(&token, "s.1").unwrap();
-    fs::set_permissions(&token, Permissions::from_mode(0o600)).unwrap();
-    let text = format!(
-        "[server]\ndata_dir = {data:?}\n[[clusters]]\nname = \"a\"\nkind = \"openbao\"\nseeds = [\"http://127.0.0.1:1\"]\ntoken_file = {token:?}\n"
-    );
-    fs::write(&file, text).unwrap();
-    let output = quorate(&["check", "--config", file.to_str().unwrap()], &[]);
-    assert_eq!(output.status.code(), Some(2));
-    let message = stderr(&output);
-    assert!(message.contains("cannot read token_file"), "{message}");
-    assert!(message.contains("chgrp quorate FILE"), "{message}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -328,4 +268,66 @@ async fn show_prints_next_steps_and_members_that_do_not_replicate() {
         cut_off && shown.contains(steps)
     })
     .await;
+}
+
+mod needs_root {
+    use super::*;
+
+    fn assert_root() {
+        let is_root = rustix::process::geteuid().is_root();
+        assert!(is_root, "Only root can act as another user.");
+    }
+
+    #[test]
+    fn root_leaves_new_files_to_the_owner_of_the_data_directory() {
+        assert_root();
+        let folder = tempfile::tempdir().unwrap();
+        let [data, private] = ["data", "private"].map(|name| folder.path().join(name));
+        for (path, mode) in [
+            (folder.path(), 0o755),
+            (data.as_path(), 0o700),
+            (private.as_path(), 0o700),
+        ] {
+            fs::create_dir_all(path).unwrap();
+            fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
+        }
+        chown(&data, Some(OWNER), Some(OWNER)).unwrap();
+        let export = private.join("log.bundle");
+        for arguments in [
+            &["user", "add", "anna"][..],
+            &["audit", "export", "--out", export.to_str().unwrap()],
+        ] {
+            let arguments = [arguments, &["--data", data.to_str().unwrap()]].concat();
+            let output = quorate(&arguments, &[]);
+            assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+        }
+        let owner = |path: &Path| fs::metadata(path).unwrap().uid();
+        let files: Vec<_> = fs::read_dir(&data).unwrap().map(Result::unwrap).collect();
+        assert!(files.len() > 2, "{files:?}");
+        for file in files {
+            assert_eq!(owner(&file.path()), OWNER, "{file:?}");
+        }
+        assert_eq!(owner(&export), 0);
+    }
+
+    #[test]
+    fn check_says_how_to_make_a_token_readable() {
+        assert_root();
+        let folder = tempfile::tempdir().unwrap();
+        let [data, token, file] = ["data", "token", "toml"].map(|name| folder.path().join(name));
+        fs::set_permissions(folder.path(), Permissions::from_mode(0o755)).unwrap();
+        fs::create_dir(&data).unwrap();
+        chown(&data, Some(OWNER), Some(OWNER)).unwrap();
+        fs::write(&token, "s.1").unwrap();
+        fs::set_permissions(&token, Permissions::from_mode(0o600)).unwrap();
+        let text = format!(
+            "[server]\ndata_dir = {data:?}\n[[clusters]]\nname = \"a\"\nkind = \"openbao\"\nseeds = [\"http://127.0.0.1:1\"]\ntoken_file = {token:?}\n"
+        );
+        fs::write(&file, text).unwrap();
+        let output = quorate(&["check", "--config", file.to_str().unwrap()], &[]);
+        assert_eq!(output.status.code(), Some(2));
+        let message = stderr(&output);
+        assert!(message.contains("cannot read token_file"), "{message}");
+        assert!(message.contains("chgrp quorate FILE"), "{message}");
+    }
 }

@@ -138,12 +138,32 @@ fn every_error_names_key_and_expected_value() {
             "clusters[0].thresholds.lag_warm: unknown key; did you mean \"lag_warn\"?",
         ),
         (
-            "[polling]\ninterval_ms = 10",
-            "polling.interval_ms: expected 1000 to 600000, found 10",
+            "[polling]\ninterval = \"10ms\"",
+            "polling.interval: expected 1s to 10m, found 10ms",
         ),
         (
-            &cluster("active_interval_ms = 60000"),
-            "clusters[0].active_interval_ms: expected 200 to 1000, found 60000",
+            "[polling]\ninterval = 15000",
+            "polling.interval: expected a duration with a unit, like \"500ms\", \"30s\", \"8h\" or \"30d\", found 15000",
+        ),
+        (
+            "[polling]\ninterval = \"15\"",
+            "polling.interval: expected a duration with a unit",
+        ),
+        (
+            "[polling]\ninterval_ms = 15000",
+            "polling.interval_ms: unknown key; did you mean \"interval\"?",
+        ),
+        (
+            "[audit.retention]\nkeep_days = 400",
+            "audit.retention.keep_days: unknown key; did you mean \"keep\"?",
+        ),
+        (
+            "[audit.retention]\nkeep = \"30d\"",
+            "audit.retention.keep: expected 365d or more",
+        ),
+        (
+            &cluster("active_interval = \"1m\""),
+            "clusters[0].active_interval: expected 200ms to 1s, found 1m",
         ),
         (
             &format!("{0}{0}", cluster("")),
@@ -170,8 +190,8 @@ fn every_error_names_key_and_expected_value() {
             "approvals[0].approvals: expected 1 to 10, found 0",
         ),
         (
-            "[[approvals]]\nactions = [\"*\"]\nexpires_after_ms = 1",
-            "approvals[0].expires_after_ms: expected 1000 to",
+            "[[approvals]]\nactions = [\"*\"]\nexpires_after = \"1ms\"",
+            "approvals[0].expires_after: expected 1s to 30d, found 1ms",
         ),
         (
             "[[notify]]\nname = \"a b\"",
@@ -249,6 +269,7 @@ fn environment_variable_overrides_the_file() {
             ("QUORATE_READ_ONLY", "true"),
             ("QUORATE_CLUSTERS__0__TAGS", "prod, eu"),
             ("QUORATE_CLUSTERS__0__THRESHOLDS__LAG_WARN", "7"),
+            ("QUORATE_CLUSTERS__0__THRESHOLDS__LOST_AFTER", "2m"),
             ("QUORATE_CLUSTERS__1__NAME", "b"),
             ("QUORATE_CLUSTERS__1__KIND", "simulated"),
         ],
@@ -259,7 +280,23 @@ fn environment_variable_overrides_the_file() {
     let first = &configuration.clusters[0].registration;
     assert_eq!(first.tags, ["prod", "eu"]);
     assert_eq!(first.thresholds.lag_warn, 7);
+    assert_eq!(first.thresholds.lost_after_ms, 120_000);
     assert_eq!(configuration.clusters[1].name(), "b");
+}
+
+#[test]
+fn ignores_variables_that_name_no_key() {
+    let others = [
+        ("QUORATE_URL", "https://raft.example/"),
+        ("QUORATE_LOG", "debug"),
+        // Kubernetes sets these for the services `quorate` and `quorate-server`.
+        ("QUORATE_PORT", "tcp://10.0.0.1:7878"),
+        ("QUORATE_SERVICE_HOST", "10.0.0.1"),
+        ("QUORATE_SERVER_PORT_7878_TCP", "tcp://10.0.0.2:7878"),
+        ("OTHER__READ_ONLY", "true"),
+    ];
+    let version = |pairs: &[(&str, &str)]| from_environment("", pairs).unwrap().version;
+    assert_eq!(version(&others), version(&[]));
 }
 
 #[test]
@@ -274,6 +311,11 @@ fn error_names_the_invalid_environment_variable() {
             "QUORATE_READ_ONLY",
             "maybe",
             "QUORATE_READ_ONLY: expected true or false",
+        ),
+        (
+            "QUORATE_POLLING__INTERVAL",
+            "15000",
+            "QUORATE_POLLING__INTERVAL: expected a duration with a unit",
         ),
         ("QUORATE_SERVER", "x", "QUORATE_SERVER: is a table"),
         (
@@ -299,9 +341,9 @@ fn error_names_the_invalid_environment_variable() {
 
 #[test]
 fn cluster_overrides_polling_intervals() {
-    let text = "[polling]\ninterval_ms = 20000\nfleet_interval_ms = 7000\n\
+    let text = "[polling]\ninterval = \"20s\"\nfleet_interval = \"7s\"\n\
         [[clusters]]\nname = \"a\"\nkind = \"simulated\"\n\
-        [[clusters]]\nname = \"b\"\nkind = \"simulated\"\ninterval_ms = 60000\n";
+        [[clusters]]\nname = \"b\"\nkind = \"simulated\"\ninterval = \"1m\"\n";
     let configuration = Configuration::parse(text, []).unwrap();
     let [a, b] = [0, 1].map(|at| configuration.clusters[at].polling);
     let common = PollIntervals {
@@ -432,25 +474,26 @@ fn rejects_ca_file_without_certificate() {
 #[test]
 fn scheduled_reports_are_parsed_and_validated() {
     let text = r#"
-        [audit]
-        reports_keep_days = 30
+        [[storage]]
+        name = "folder"
+        url = "file:///mnt/reports"
+        [[storage]]
+        name = "siem"
+        url = "file:///mnt/siem"
         [[audit.reports]]
         name = "board"
-        every = "month"
-        at = "06:30"
+        cron = "30 6 1 * *"
         language = "zh"
-        folder = "/mnt/reports"
+        storage = ["folder"]
         kinds = ["intent", "outcome"]
         [[audit.reports]]
         name = "daily"
-        every = "day"
+        cron = "0 0 * * *"
         format = "ocsf"
-        folder = "/mnt/siem"
+        storage = ["siem"]
     "#;
     let reports = Configuration::parse(text, []).unwrap().reports;
-    assert_eq!(reports.keeping.days, 30);
-    assert_eq!(reports.keeping.bytes, 2_048 * 1_024 * 1_024);
-    let [board, daily] = reports.plans.try_into().unwrap();
+    let [board, daily] = reports.try_into().unwrap();
     assert_eq!(
         (board.timing.cron(), board.format.as_str()),
         ("30 6 1 * *", "pdf")
@@ -461,13 +504,17 @@ fn scheduled_reports_are_parsed_and_validated() {
         ("0 0 * * *", "ocsf")
     );
     for (was, is, errors) in [
-        ("\"06:30\"", "\"24:00\"", "board: at: expected a time"),
-        ("\"month\"", "\"year\"", "board: every: expected"),
+        ("30 6 1", "0 24 1", "board: cron: expected five fields"),
+        (
+            "cron = \"30 6 1 * *\"",
+            "",
+            "board: cron: expected five fields",
+        ),
         ("\"zh\"", "\"fr\"", "board: language: expected"),
         ("\"daily\"", "\"board\"", "\"board\" is listed twice"),
         ("\"daily\"", "\"a/b\"", "name: expected letters"),
         ("\"ocsf\"", "\"odt\"", "daily: format: expected"),
-        ("\"/mnt/siem\"", "\"\"", "daily: folder: expected"),
+        ("[\"siem\"]", "[]", "daily: storage: expected"),
         ("\"outcome\"", "\"outcomes\"", "board: kinds: expected"),
     ] {
         let error = Configuration::parse(&text.replace(was, is), []).unwrap_err();
@@ -488,22 +535,24 @@ fn snapshot_retention_by_count_and_size_is_validated() {
 
 #[test]
 fn audit_copies_require_file_tls_or_localhost() {
-    let text = "[audit]\ncopy_files = [\"/mnt/keeper/checkpoints\"]\n\
-                copy_webhooks = [\"https://keeper.example/q\", \"http://127.0.0.1:9/q\"]";
-    let copies = Configuration::parse(text, []).unwrap().copies;
-    assert_eq!((copies.files.len(), copies.webhooks.len()), (1, 2));
+    let file = "name = \"a\"\nto = \"file\"\npath = \"/mnt/keeper/checkpoints\"";
+    assert_eq!(copy_error(file), "");
+    let webhook =
+        |url: &str| copy_error(&format!("name = \"a\"\nto = \"webhook\"\nurl = \"{url}\""));
+    assert_eq!(webhook("https://keeper.example/q"), "");
+    assert_eq!(webhook("http://127.0.0.1:9/q"), "");
     for wrong in [
         "http://keeper.example/",
         "https://u:p@keeper.example/",
         "keeper",
         "ftp://a/",
     ] {
-        let problems = problems(&format!("[audit]\ncopy_webhooks = [\"{wrong}\"]"));
+        let error = webhook(wrong);
         assert!(
-            problems[0].starts_with("audit.copy_webhooks: expected"),
-            "{problems:?}"
+            error.starts_with("audit.copies: a: url: expected"),
+            "{error}"
         );
-        assert!(!problems[0].contains("u:p"), "{problems:?}");
+        assert!(!error.contains("u:p"), "{error}");
     }
 }
 
@@ -523,7 +572,7 @@ fn external_receivers_require_tls_or_localhost() {
         what = "entries"
         address = "tls://logs.example"
         ca_file = "/etc/quorate/ca.pem"
-        alarm_after_ms = 30000
+        alarm_after = "30s"
 
         [[audit.copies]]
         name = "keeper"
@@ -540,15 +589,15 @@ fn external_receivers_require_tls_or_localhost() {
         access_key = "AKIA"
         secret_key_file = "/run/secrets/objects"
         lock_mode = "compliance"
-        lock_days = 400
+        lock = "400d"
 
         [[audit.reports]]
         name = "board"
-        every = "month"
+        cron = "0 0 1 * *"
         deliver_to = ["archive"]
     "#;
     let configuration = Configuration::parse(text, []).unwrap();
-    let destinations = configuration.copies.destinations;
+    let destinations = configuration.copies;
     let words: Vec<String> = destinations
         .iter()
         .map(|destination| destination.to.description())
@@ -562,7 +611,7 @@ fn external_receivers_require_tls_or_localhost() {
         ]
     );
     assert_eq!(destinations[0].alarm_after.as_secs(), 30);
-    assert_eq!(configuration.reports.plans[0].folder, None);
+    assert_eq!(configuration.reports[0].deliver_to, ["archive"]);
 
     let syslog = "name = \"a\"\nto = \"syslog\"\naddress = ";
     assert_eq!(copy_error(&format!("{syslog}\"tcp://127.0.0.1:601\"")), "");
@@ -598,8 +647,8 @@ fn external_receivers_require_tls_or_localhost() {
             "a: what: expected",
         ),
         (
-            format!("{syslog}\"tls://h\"\nalarm_after_ms = 0"),
-            "a: alarm_after_ms: expected",
+            format!("{syslog}\"tls://h\"\nalarm_after = \"0s\""),
+            "a: alarm_after: expected",
         ),
         (
             format!("{syslog}\"tls://h\"\ncert_file = \"/c\""),
@@ -622,8 +671,8 @@ fn approval_rule_names_actions_and_has_defaults() {
     let cluster = "[[clusters]]\nname = \"a\"\nkind = \"simulated\"\ntags = [\"prod\"]\n";
     let text = format!(
         "{cluster}[[approvals]]\nactions = [\"remove\"]\n\n[[approvals]]\nactions = [\"*\"]\n\
-         clusters = [\"a\"]\ntags = [\"prod\"]\napprovals = 2\nexpires_after_ms = 60000\n\
-         execute_within_ms = 1000\n"
+         clusters = [\"a\"]\ntags = [\"prod\"]\napprovals = 2\nexpires_after = \"1m\"\n\
+         execute_within = \"1s\"\n"
     );
     let rules = Configuration::parse(&text, []).unwrap().approvals.rules;
     let [usual, strict] = rules.as_slice() else {

@@ -1,9 +1,8 @@
 //! Rejects control and bidirectional characters in texts that other users read later.
 
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Running, json as body_of};
 use serde_json::json;
-
-use crate::support::{Running, json as body_of};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rejects_bidi_and_control_characters_in_text() {

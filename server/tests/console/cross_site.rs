@@ -1,8 +1,7 @@
 //! Other sites cannot use the browser of a signed-in user.
 
 use quorate_domain::{audit::Filter, permission::AccessRole};
-
-use crate::support::{Running, json};
+use quorate_test_support::console::{Running, json};
 
 const FORM: &str = "application/x-www-form-urlencoded";
 

@@ -7,8 +7,7 @@ use std::{
 };
 
 use quorate_domain::permission::AccessRole;
-
-use crate::support::Form as _;
+use quorate_test_support::console::Form as _;
 
 struct Demo {
     child: Child,
@@ -100,10 +99,10 @@ async fn demo_prints_link_and_stops_all_nodes() {
             "{node:?}"
         );
     }
-    let http = crate::support::client();
+    let http = quorate_test_support::console::client();
     let button = http.post(&link).header("sec-fetch-site", "same-origin");
     let signed_in = button.form(&[]).send().await.unwrap();
-    let cookie = crate::support::cookie(&signed_in);
+    let cookie = quorate_test_support::console::cookie(&signed_in);
     let page = http
         .get(format!("{address}clusters/demo"))
         .header("cookie", cookie);

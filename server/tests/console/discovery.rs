@@ -7,15 +7,8 @@ use std::{
 };
 
 use quorate_demo::supervisor::{Demo, Options};
+use quorate_test_support::{console, relay::Relay};
 use serde_json::Value;
-
-use crate::support;
-
-#[allow(dead_code)]
-#[path = "../../drivers/tests/discovery/relay.rs"]
-mod relay;
-
-use relay::Relay;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -59,7 +52,7 @@ impl Serving {
     /// Waits until it shows three reachable members.
     async fn wait_for_all_members(&self, token: &str) {
         let url = format!("{}api/v1/clusters/real", self.address);
-        let http = support::client();
+        let http = console::client();
         let end = Instant::now() + TIMEOUT;
         loop {
             let response = http.get(&url).bearer_auth(token).send().await;

@@ -7,22 +7,21 @@ use std::{
 };
 
 use quorate_domain::{audit::Source, health::FindingCode, permission::AccessRole};
+use quorate_test_support::console::{Running, cookie, until};
 
-use crate::{
-    audit_log_replaced::change,
-    support::{Running, cookie, until},
-};
+use crate::audit_log_replaced::change;
 
 /// A file system in memory, unmounted when dropped.
 struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    fn mount(at: &Path) -> Option<Self> {
+    fn mount(at: &Path) -> Self {
         std::fs::create_dir(at).unwrap();
         let mut command = Command::new("mount");
         command.args(["-t", "tmpfs", "-o", "size=64m,mode=0700", "tmpfs"]);
-        let mounted = command.arg(at).output().ok()?.status.success();
-        mounted.then(|| Self(at.to_owned()))
+        let output = command.arg(at).output().unwrap();
+        assert!(output.status.success(), "Only root can mount: {output:?}");
+        Self(at.to_owned())
     }
 
     /// Fills the disk as an endless file would.
@@ -55,72 +54,73 @@ async fn sign_in(console: &Running, name: &str) -> String {
     cookie(&entered)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn full_disk_allows_sign_in_and_blocks_changes() {
-    let mount_point = tempfile::tempdir().unwrap();
-    let Some(disk) = SmallDisk::mount(&mount_point.path().join("disk")) else {
-        eprintln!("SKIPPED: only root can mount a small disk");
-        return;
-    };
-    let data = disk.0.join("data");
-    let console = Running::with(|settings| settings.data_dir.clone_from(&data)).await;
-    let token = console.token(AccessRole::Admin).await;
-    console.account("admin", AccessRole::Admin).await;
-    assert_eq!(change(&console, &token).await.0, 202);
-    let filling = disk.fill();
+mod needs_root {
+    use super::*;
 
-    let sent = console.cluster.sent().len();
-    for _ in 0..50 {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn full_disk_allows_sign_in_and_blocks_changes() {
+        let mount_point = tempfile::tempdir().unwrap();
+        let disk = SmallDisk::mount(&mount_point.path().join("disk"));
+        let data = disk.0.join("data");
+        let console = Running::with(|settings| settings.data_dir.clone_from(&data)).await;
+        let token = console.token(AccessRole::Admin).await;
+        console.account("admin", AccessRole::Admin).await;
+        assert_eq!(change(&console, &token).await.0, 202);
+        let filling = disk.fill();
+
+        let sent = console.cluster.sent().len();
+        for _ in 0..50 {
+            let session = sign_in(&console, "admin").await;
+            let page = console.get("/").header("cookie", &session).send().await;
+            assert_eq!(page.unwrap().status(), 200);
+        }
+        let actor = console.control.access.command_line_operator();
+        let link = console
+            .control
+            .sign_in
+            .break_glass_link(&actor, "disk full")
+            .await;
+        let (link, source) = (link.unwrap(), Source::default());
+        let entered = console.control.sign_in.by_break_glass(&link, &source).await;
+        assert!(entered.is_ok(), "{entered:?}");
+        let revoked = console
+            .control
+            .accounts
+            .revoke_token(&actor, "admin-token")
+            .await;
+        revoked.unwrap();
+        let other = console.control.accounts.create(&actor, "other", Vec::new());
+        assert_eq!(other.await.unwrap_err().problem().code, "audit-unavailable");
+
+        // An administrator frees space outside of Quorate. Until then no change starts.
         let session = sign_in(&console, "admin").await;
-        let page = console.get("/").header("cookie", &session).send().await;
-        assert_eq!(page.unwrap().status(), 200);
-    }
-    let actor = console.control.access.command_line_operator();
-    let link = console
-        .control
-        .sign_in
-        .break_glass_link(&actor, "disk full")
-        .await;
-    let (link, source) = (link.unwrap(), Source::default());
-    let entered = console.control.sign_in.by_break_glass(&link, &source).await;
-    assert!(entered.is_ok(), "{entered:?}");
-    let revoked = console
-        .control
-        .accounts
-        .revoke_token(&actor, "admin-token")
-        .await;
-    revoked.unwrap();
-    let other = console.control.accounts.create(&actor, "other", Vec::new());
-    assert_eq!(other.await.unwrap_err().problem().code, "audit-unavailable");
-
-    // An administrator frees space outside of Quorate. Until then no change starts.
-    let session = sign_in(&console, "admin").await;
-    let refused = crate::audit_coverage::fresh(&console, "/api/ui/submit", "full").await;
-    let submit = || {
-        let request = console.post("/api/ui/submit").header("cookie", &session);
-        request.json(&refused).send()
-    };
-    let answer = submit().await.unwrap();
-    assert_eq!(answer.status(), 503);
-    let output = answer.text().await.unwrap();
-    assert!(
-        output.contains("disk with Quorate's data is full"),
-        "{output}"
-    );
-    assert_eq!(console.cluster.sent().len(), sent);
-    let problems = console.control.monitor.problems(&actor);
-    let code = FindingCode::DiskFull;
-    let found = problems.iter().find(|(_, it)| it.code == code);
-    let hint = found.and_then(|(_, it)| it.hint.clone()).unwrap();
-    assert!(hint.contains("Free 24 MB"), "{hint}");
-
-    std::fs::remove_file(filling).unwrap();
-    until("there is a reserve again", async || {
+        let refused = crate::audit_coverage::fresh(&console, "/api/ui/submit", "full").await;
+        let submit = || {
+            let request = console.post("/api/ui/submit").header("cookie", &session);
+            request.json(&refused).send()
+        };
+        let answer = submit().await.unwrap();
+        assert_eq!(answer.status(), 503);
+        let output = answer.text().await.unwrap();
+        assert!(
+            output.contains("disk with Quorate's data is full"),
+            "{output}"
+        );
+        assert_eq!(console.cluster.sent().len(), sent);
         let problems = console.control.monitor.problems(&actor);
-        problems.iter().all(|(_, it)| it.code != code)
-    })
-    .await;
-    let token = console.token(AccessRole::Admin).await;
-    assert_eq!(change(&console, &token).await.0, 202);
-    console.stop().await;
+        let code = FindingCode::DiskFull;
+        let found = problems.iter().find(|(_, it)| it.code == code);
+        let hint = found.and_then(|(_, it)| it.hint.clone()).unwrap();
+        assert!(hint.contains("Free 24 MB"), "{hint}");
+
+        std::fs::remove_file(filling).unwrap();
+        until("there is a reserve again", async || {
+            let problems = console.control.monitor.problems(&actor);
+            problems.iter().all(|(_, it)| it.code != code)
+        })
+        .await;
+        let token = console.token(AccessRole::Admin).await;
+        assert_eq!(change(&console, &token).await.0, 202);
+        console.stop().await;
+    }
 }

@@ -245,7 +245,7 @@ fn heading(line: &str) -> String {
 
 #[test]
 fn every_documented_rest_call_is_routed() {
-    let routes = quorate::rest::listed();
+    let routes = quorate::http::rest::listed();
     let mut calls = 0;
     for document in documents() {
         for word in document.words() {

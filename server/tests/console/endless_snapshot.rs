@@ -9,12 +9,10 @@ use axum::{
 };
 use bytes::Bytes;
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{client, json as body_of, until};
 use serde_json::{Value, json};
 
-use crate::{
-    program::{ADMIN, Program, Site},
-    support::{client, json as body_of, until},
-};
+use crate::program::{ADMIN, Program, Site};
 
 const MEMBER: u64 = 0xb40f_fd8e_87cf_a25a;
 

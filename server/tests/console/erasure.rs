@@ -2,11 +2,9 @@
 //! of the log itself in the list of problems.
 
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Form as _, Running, cookie, json};
 
-use crate::{
-    step_up::{audit_entries_of, location},
-    support::{Form as _, Running, cookie, json},
-};
+use crate::step_up::{audit_entries_of, location};
 
 const PASSWORD: &str = "kelp violin tundra";
 const PAGE: &str = "/access/erase";
@@ -88,7 +86,7 @@ async fn unwritable_log_is_reported_with_reason_for_auditors() {
         (own(&viewer).await.unwrap(), own(&auditor).await.unwrap());
     for problem in [&seen_by_viewer, &seen_by_auditor] {
         assert_eq!(problem["code"], "audit-refuses", "{problem}");
-        assert_eq!(problem["severity"], "bad");
+        assert_eq!(problem["severity"], "critical");
     }
     assert!(
         seen_by_auditor["hint"].as_str().unwrap().contains("full"),

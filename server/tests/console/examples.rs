@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{CLUSTER, Running};
 use serde_json::{Value, json};
-
-use crate::support::{CLUSTER, Running};
 
 /// The parts of a request.
 #[derive(Clone, Debug, Default)]
@@ -44,7 +43,7 @@ impl ExistingIds {
             .submit(&actor, CLUSTER, &Action::Snapshot, &request)
             .await;
         let id = change.unwrap().id.0;
-        crate::support::until("the snapshot", async || {
+        quorate_test_support::console::until("the snapshot", async || {
             console
                 .control
                 .changes
@@ -140,7 +139,7 @@ pub async fn of(
         }
         ("POST", "/access/passkeys/remove") => return form(path, "id=none"),
         ("POST", "/snapshots/schedules/{name}") => return form(path, "action=pause"),
-        ("POST", "/changes/{id}/word") => return form(path, "word=approve&digest=ab"),
+        ("POST", "/changes/{id}/decision") => return form(path, "decision=approve&digest=ab"),
         ("POST", "/audit/exports") => return form(path, "format=csv&range=week"),
         ("POST", route) if route.starts_with("/api/v1/") => Some(json!({})),
         ("POST", "/api/ui/preview") => Some(json!({ "cluster": CLUSTER, "action": promote })),
@@ -253,7 +252,7 @@ pub fn table(text: &str) -> BTreeMap<(String, String), Vec<String>> {
 
 /// Fails unless `table` contains exactly the server's routes.
 pub fn must_cover_every_route(table: &BTreeMap<(String, String), Vec<String>>) {
-    let routes: std::collections::BTreeSet<(String, String)> = quorate::router::listed()
+    let routes: std::collections::BTreeSet<(String, String)> = quorate::http::router::listed()
         .into_iter()
         .map(|(method, path)| (method.to_owned(), path))
         .collect();

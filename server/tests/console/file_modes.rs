@@ -3,19 +3,17 @@
 use std::path::Path;
 
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{client, json as body_of, until};
 use serde_json::json;
 
-use crate::{
-    program::{ADMIN, Site},
-    support::{client, json as body_of, until},
-};
+use crate::program::{ADMIN, Site};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn created_files_are_private_with_open_umask() {
     let copies = tempfile::tempdir().unwrap();
     let copy = copies.path().join("checkpoints");
     let site = Site::new(&format!(
-        "[audit]\ncopy_files = [{:?}]",
+        "[[audit.copies]]\nname = \"file\"\nto = \"file\"\npath = {:?}",
         copy.display().to_string()
     ));
     // The first start creates the data directory.

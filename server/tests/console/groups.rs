@@ -10,16 +10,12 @@ use quorate_domain::{
     timestamp::Timestamp,
 };
 use quorate_drivers::{Connection, Secret, connect};
+use quorate_test_support::{
+    console::{Events, Running, until},
+    dragonboat::fake_hosts::FakeHosts,
+};
 use reqwest::Method;
 use serde_json::{Value, json};
-
-use crate::support::{Events, Running, until};
-
-#[allow(dead_code)]
-#[path = "../../drivers/tests/dragonboat/fake_hosts.rs"]
-mod fake_hosts;
-
-use fake_hosts::FakeHosts;
 
 fn setup(seed: String) -> ClusterSetup {
     let connection = Connection {

@@ -17,13 +17,11 @@ use axum::{
 };
 use quorate_control::Control;
 use quorate_domain::audit::{Entry, EntryKind, Filter, Outcome};
+use quorate_test_support::{console::client, seed};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, sync::Notify};
 
-use crate::support::client;
-
 const CLUSTERS: usize = 6;
-const KILLS: u32 = 200;
 /// Kills between two waits for all open changes to finish.
 const KILLS_PER_CHECK: u32 = 8;
 /// Generous, for slow and busy machines.
@@ -503,16 +501,12 @@ fn tally_outcomes(kill_test: &KillTest, entries: &[Entry]) -> Tally {
     tally
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn killed_server_reports_outcome_of_open_changes() {
-    if std::env::var_os("QUORATE_TEST_SLOW").is_none() {
-        eprintln!("a console killed in the middle of changes: only with QUORATE_TEST_SLOW=1");
-        return;
-    }
-    let mut random = PseudoRandom(0x9e37_79b9_7f4a_7c15);
+/// `kills` is a multiple of [`KILLS_PER_CHECK`].
+async fn kill_during_changes(kills: u32) {
+    let mut random = PseudoRandom(seed() | 1);
     let mut kill_test = KillTest::start().await;
     let mut tally = Tally::default();
-    for kill in 1..=KILLS {
+    for kill in 1..=kills {
         // The first kills cover each step once; later ones are random.
         let kill_point = match kill {
             // Starts with the case that takes longest to resolve after the restart.
@@ -531,8 +525,23 @@ async fn killed_server_reports_outcome_of_open_changes() {
         }
     }
     eprintln!(
-        "{KILLS} kills: {tally:?}, {} acknowledged",
+        "{kills} kills: {tally:?}, {} acknowledged",
         kill_test.acknowledged.len()
     );
     assert!(tally.carried_out > 0 && tally.requests >= tally.carried_out);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "soak"]
+async fn soak_killed_server_reports_outcome_of_open_changes() {
+    kill_during_changes(200).await;
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn killed_server_reports_outcome_of_open_changes() {
+        kill_during_changes(KILLS_PER_CHECK).await;
+    }
 }

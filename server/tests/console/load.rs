@@ -1,8 +1,5 @@
 //! A viewer, and then 1,000 addresses without an account, send as many requests as they can. Meanwhile an
 //! administrator signs in and changes a cluster.
-//!
-//! Each round takes five seconds, or a minute with `QUORATE_TEST_SLOW=1`. Only the slow round checks
-//! durations, because other tests run next to the short one.
 
 use std::{
     net::Ipv4Addr,
@@ -25,6 +22,8 @@ use tokio::{
 
 use crate::program::{ADMIN, Program, Site};
 
+const SHORT: Duration = Duration::from_secs(5);
+const LONG: Duration = Duration::from_secs(60);
 const ADDRESSES: u32 = 1_000;
 const MAX_MEMORY: u64 = 200 * 1024 * 1024;
 const MAX_AUDIT: u64 = 1024 * 1024;
@@ -199,8 +198,11 @@ async fn audit_log(site: &Site) -> (u64, u64) {
 }
 
 /// One round of `senders`, each with an address and its requests.
-async fn round(name: &str, senders: impl Fn(&str) -> Vec<(Ipv4Addr, Vec<u8>)>) {
-    let slow = std::env::var_os("QUORATE_TEST_SLOW").is_some();
+async fn round(
+    name: &str,
+    time: Duration,
+    senders: impl Fn(&str) -> Vec<(Ipv4Addr, Vec<u8>)>,
+) -> Worst {
     let site = Site::new("");
     let admin = site.account(ADMIN, AccessRole::Admin).await;
     let token = site.account("viewer-1", AccessRole::Viewer).await;
@@ -217,7 +219,6 @@ async fn round(name: &str, senders: impl Fn(&str) -> Vec<(Ipv4Addr, Vec<u8>)>) {
             Arc::clone(&answers),
         ));
     }
-    let time = Duration::from_secs(if slow { 60 } else { 5 });
     let mut worst = administrate(&program, &http, &admin, time).await;
     attackers.shutdown_background();
     worst.answers = answers.load(Ordering::Relaxed);
@@ -227,25 +228,53 @@ async fn round(name: &str, senders: impl Fn(&str) -> Vec<(Ipv4Addr, Vec<u8>)>) {
     eprintln!("{name}: {worst:?}; {entries} audit entries, {bytes} bytes");
     assert_eq!(worst.failures, [""; 0]);
     assert!(worst.answers > 100, "nothing was attacked");
-    let most = Duration::from_secs(2);
-    let in_time = worst.sign_in < most && worst.change < most;
-    assert!(in_time || !slow, "{worst:?}");
     assert!(worst.memory_mb < MAX_MEMORY / (1024 * 1024), "{worst:?}");
     assert!(bytes < MAX_AUDIT, "{bytes} bytes in {entries} entries");
+    worst
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn admin_can_work_while_viewer_floods() {
+/// Only the long rounds check durations, because other tests run next to the short ones.
+fn assert_in_time(worst: &Worst) {
+    let most = Duration::from_secs(2);
+    assert!(worst.sign_in < most && worst.change < most, "{worst:?}");
+}
+
+async fn flood_as_viewer(time: Duration) -> Worst {
     let viewer = |token: &str| vec![(Ipv4Addr::new(127, 3, 0, 1), viewer(token)); 50];
-    round("one viewer", viewer).await;
+    round("one viewer", time, viewer).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn admin_can_work_while_anonymous_clients_flood() {
+async fn flood_anonymously(time: Duration) -> Worst {
     let strangers = |_: &str| {
         let network = u32::from(Ipv4Addr::new(127, 2, 0, 1));
         let addresses = (0..ADDRESSES).map(|number| Ipv4Addr::from(network + number));
         addresses.zip((0..).map(anonymous)).collect()
     };
-    round("1,000 addresses", strangers).await;
+    round("1,000 addresses", time, strangers).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "soak"]
+async fn soak_admin_can_work_while_viewer_floods() {
+    assert_in_time(&flood_as_viewer(LONG).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "soak"]
+async fn soak_admin_can_work_while_anonymous_clients_flood() {
+    assert_in_time(&flood_anonymously(LONG).await);
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn admin_can_work_while_viewer_floods() {
+        flood_as_viewer(SHORT).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn admin_can_work_while_anonymous_clients_flood() {
+        flood_anonymously(SHORT).await;
+    }
 }

@@ -1,15 +1,6 @@
 //! The server as browsers and API clients use it: over HTTP, each test on its own port.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-#[path = "../support/mod.rs"]
-mod support;
-
-#[path = "../../control/tests/support/authenticator.rs"]
-mod authenticator;
-
-#[path = "../../audit-sinks/tests/receivers/debian.rs"]
-mod debian;
-
 mod access_coverage;
 mod advice_coverage;
 mod approvals;
@@ -45,6 +36,7 @@ mod notifications;
 mod oidc;
 mod open_connections;
 mod openapi;
+mod openziti;
 mod password_guessing;
 mod printed_commands;
 mod program;
@@ -54,6 +46,7 @@ mod refusals;
 mod rest;
 mod restored;
 mod revoked_access;
+mod secrets;
 mod sessions;
 mod snapshots;
 mod step_up;

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Running, json};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
 };
-
-use crate::support::{Running, json};
 
 /// The complete response to `sent` until the connection closes.
 async fn answer(console: &Running, sent: &str) -> String {

@@ -4,10 +4,9 @@
 use std::{collections::BTreeSet, path::Path, process::Command};
 
 use quorate_domain::permission::AccessRole;
-
-use crate::{
-    debian,
-    support::{Running, until},
+use quorate_test_support::{
+    console::{Running, until},
+    tools,
 };
 
 const ALERTS: &str = include_str!("../../../packaging/prometheus-alerts.yml");
@@ -38,18 +37,21 @@ async fn alerts_and_dashboard_use_existing_metrics() {
     .await;
 }
 
-#[test]
-fn alert_rules_pass_their_tests_in_prometheus() {
-    let program = "usr/bin/promtool";
-    let promtool = debian::unpacked(&["prometheus"], program).join(program);
-    let packaging = Path::new(env!("CARGO_MANIFEST_DIR")).join("../packaging");
-    for arguments in [
-        ["check", "rules", "prometheus-alerts.yml"],
-        ["test", "rules", "test/prometheus-alerts.yml"],
-    ] {
-        let mut command = Command::new(&promtool);
-        let output = command.args(arguments).current_dir(&packaging).output();
-        let output = output.unwrap();
-        assert!(output.status.success(), "{arguments:?}: {output:?}");
+mod full {
+    use super::*;
+
+    #[test]
+    fn alert_rules_pass_their_tests_in_prometheus() {
+        let promtool = tools::path("prometheus").join("usr/bin/promtool");
+        let packaging = Path::new(env!("CARGO_MANIFEST_DIR")).join("../packaging");
+        for arguments in [
+            ["check", "rules", "prometheus-alerts.yml"],
+            ["test", "rules", "test/prometheus-alerts.yml"],
+        ] {
+            let mut command = Command::new(&promtool);
+            let output = command.args(arguments).current_dir(&packaging).output();
+            let output = output.unwrap();
+            assert!(output.status.success(), "{arguments:?}: {output:?}");
+        }
     }
 }

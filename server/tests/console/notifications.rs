@@ -11,15 +11,15 @@ use axum::{
     extract::State,
     http::{StatusCode, Uri},
 };
-use quorate::{configuration::Configuration, notifications::receivers};
+use quorate::{configuration::Configuration, console::notifications::receivers};
+use quorate_test_support::{
+    console::{CLUSTER, Running, client, json, until},
+    tools,
+};
 use serde_json::Value;
 use url::Url;
 
-use crate::{
-    debian,
-    program::Site,
-    support::{CLUSTER, Running, client, json, until},
-};
+use crate::program::Site;
 
 /// The paths and bodies of all requests.
 type Received = Arc<Mutex<Vec<(String, Value)>>>;
@@ -47,7 +47,7 @@ async fn receiver(received: &Received) -> String {
 }
 
 /// A receiver as configured in `text`.
-fn configured(text: &str) -> quorate::notifications::Receiver {
+fn configured(text: &str) -> quorate::console::notifications::Receiver {
     let text = format!("[[notify]]\nseverity = \"info\"\n{text}");
     let configuration = Configuration::parse(&text, []).unwrap();
     receivers(&configuration.notify).unwrap().remove(0)
@@ -137,7 +137,7 @@ impl Drop for Alertmanager {
 impl Alertmanager {
     fn start(data: &std::path::Path) -> Self {
         let program = "usr/bin/prometheus-alertmanager";
-        let home = debian::unpacked(&["prometheus-alertmanager"], program);
+        let home = tools::path("alertmanager");
         let configuration = data.join("alertmanager.yml");
         std::fs::write(
             &configuration,
@@ -181,33 +181,41 @@ impl Alertmanager {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn alertmanager_shows_alert_until_issue_ends() {
-    let data = tempfile::tempdir().unwrap();
-    let path = data.path().to_owned();
-    let alertmanager = tokio::task::spawn_blocking(move || Alertmanager::start(&path));
-    let alertmanager = alertmanager.await.unwrap();
-    let url = &alertmanager.1;
-    let receiver = configured(&format!(
-        "name = \"am\"\nto = \"alertmanager\"\nurl = {url:?}"
-    ));
-    let console = Running::start().await;
-    let receiver = receiver.linking_to(&Url::parse(&console.address).unwrap());
-    let notifications = &console.control.notifications;
-    notifications.start_for_tests(receiver).await.unwrap();
-    console.cluster.kill("n2");
-    until("there is an alert", async || {
-        !alertmanager.alerts("n2").await.is_empty()
-    })
-    .await;
-    let alerts = alertmanager.alerts("n2").await;
-    assert_eq!(alerts.len(), 1, "{alerts:?}");
-    assert_eq!(alerts[0]["alertname"], "member-unreachable");
-    assert_eq!(alerts[0]["cluster"], CLUSTER);
-    console.cluster.revive("n2");
-    until("the alert has ended", async || {
-        alertmanager.alerts("n2").await.is_empty()
-    })
-    .await;
-    console.stop().await;
+mod full {
+    use super::*;
+
+    mod needs_namespaces {
+        use super::*;
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn alertmanager_shows_alert_until_issue_ends() {
+            let data = tempfile::tempdir().unwrap();
+            let path = data.path().to_owned();
+            let alertmanager = tokio::task::spawn_blocking(move || Alertmanager::start(&path));
+            let alertmanager = alertmanager.await.unwrap();
+            let url = &alertmanager.1;
+            let receiver = configured(&format!(
+                "name = \"am\"\nto = \"alertmanager\"\nurl = {url:?}"
+            ));
+            let console = Running::start().await;
+            let receiver = receiver.linking_to(&Url::parse(&console.address).unwrap());
+            let notifications = &console.control.notifications;
+            notifications.start_for_tests(receiver).await.unwrap();
+            console.cluster.kill("n2");
+            until("there is an alert", async || {
+                !alertmanager.alerts("n2").await.is_empty()
+            })
+            .await;
+            let alerts = alertmanager.alerts("n2").await;
+            assert_eq!(alerts.len(), 1, "{alerts:?}");
+            assert_eq!(alerts[0]["alertname"], "member-unreachable");
+            assert_eq!(alerts[0]["cluster"], CLUSTER);
+            console.cluster.revive("n2");
+            until("the alert has ended", async || {
+                alertmanager.alerts("n2").await.is_empty()
+            })
+            .await;
+            console.stop().await;
+        }
+    }
 }

@@ -1,18 +1,19 @@
 //! Idle connections from unauthenticated clients.
 
-use std::{net::Ipv4Addr, time::Instant};
+use std::{
+    net::Ipv4Addr,
+    time::{Duration, Instant},
+};
 
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::client;
 use serde_json::json;
 use tokio::{
     io::AsyncWriteExt as _,
     net::{TcpSocket, TcpStream},
 };
 
-use crate::{
-    program::{ADMIN, Program, Site},
-    support::client,
-};
+use crate::program::{ADMIN, Program, Site};
 
 /// Data of an idle client: nothing, half a request, and a request whose body never arrives.
 const BEGINNINGS: [&str; 3] = [
@@ -38,14 +39,13 @@ async fn silent(program: &Program, number: usize) -> TcpStream {
     stream
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn idle_connections_do_not_block_users() {
-    let slow = std::env::var_os("QUORATE_TEST_SLOW").is_some();
+/// Returns how long a sign-in and a change take next to `count` idle connections.
+async fn work_next_to_idle_connections(count: usize) -> Duration {
     let site = Site::new("");
     let token = site.account(ADMIN, AccessRole::Admin).await;
     let program = site.start("ulimit -n 1024").await;
     let mut connections = Vec::new();
-    for number in 0..if slow { 10_000 } else { 1_100 } {
+    for number in 0..count {
         connections.push(silent(&program, number).await);
     }
     let http = client();
@@ -60,7 +60,6 @@ async fn idle_connections_do_not_block_users() {
         "{} silent connections: signed in after {signed_in:?}, changed after {took:?}",
         connections.len()
     );
-    assert!(!slow || took.as_secs() < 4, "{took:?}");
     // The remaining file descriptors are for databases, keys and members.
     assert!(program.open_files() < 700, "{}", program.open_files());
     assert!(
@@ -68,4 +67,17 @@ async fn idle_connections_do_not_block_users() {
         "{}",
         site.log()
     );
+    took
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_connections_do_not_block_users() {
+    work_next_to_idle_connections(1_100).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "soak"]
+async fn soak_idle_connections_do_not_block_users() {
+    let took = work_next_to_idle_connections(10_000).await;
+    assert!(took.as_secs() < 4, "{took:?}");
 }

@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Running, json, until};
 use serde_json::Value;
-
-use crate::support::{Running, json, until};
 
 #[test]
 fn openapi_and_routes_match() {
-    let document = quorate::rest::document();
+    let document = quorate::http::rest::document();
     let described: BTreeSet<(String, String)> = document["paths"]
         .as_object()
         .unwrap()
@@ -19,7 +18,7 @@ fn openapi_and_routes_match() {
             methods.map(move |method| (method.to_uppercase(), path.clone()))
         })
         .collect();
-    let routed: BTreeSet<(String, String)> = quorate::rest::listed()
+    let routed: BTreeSet<(String, String)> = quorate::http::rest::listed()
         .into_iter()
         .map(|(method, path)| (method.to_owned(), path.to_owned()))
         .collect();
@@ -28,7 +27,7 @@ fn openapi_and_routes_match() {
 
 #[test]
 fn every_openapi_reference_resolves() {
-    let document = quorate::rest::document();
+    let document = quorate::http::rest::document();
     let text = document.to_string();
     let references = text
         .split("\"$ref\":\"#")
@@ -42,7 +41,7 @@ fn every_openapi_reference_resolves() {
 
 /// Collects fields of `value` that the schema with this name lacks.
 fn undescribed(name: &str, value: &Value, wrong: &mut Vec<String>) {
-    let document = quorate::rest::document();
+    let document = quorate::http::rest::document();
     let schema = document["components"]["schemas"][name]["properties"].clone();
     let fields = value
         .as_object()

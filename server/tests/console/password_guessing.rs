@@ -5,9 +5,8 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt as _, stream};
 use quorate::identity::TrustedProxies;
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Form as _, Running, client};
 use reqwest::Response;
-
-use crate::support::{Form as _, Running, client};
 
 const PASSWORD: &str = "kelp violin tundra";
 

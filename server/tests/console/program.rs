@@ -13,10 +13,11 @@ use quorate_domain::{
     permission::{AccessRole, Grant},
 };
 use quorate_drivers::Secret;
+use quorate_test_support::console::{
+    Form as _, client, client_builder, cookie, json as body_of, until,
+};
 use reqwest::{Client, Response, header::COOKIE};
 use serde_json::{Value, json};
-
-use crate::support::{Form as _, client, client_builder, cookie, json as body_of, until};
 
 pub const ADMIN: &str = "admin-1";
 const PASSWORD: &str = "correct-horse-battery-staple";

@@ -9,13 +9,11 @@ use quorate_domain::{
     audit::EntryKind,
     permission::AccessRole,
 };
+use quorate_test_support::console::{Form as _, Running, cookie, json as body_of};
 use reqwest::Response;
 use serde_json::{Value, json};
 
-use crate::{
-    step_up::{audit_entries_of, change_body, location, remove, rules, step_up_page},
-    support::{Form as _, Running, cookie, json as body_of},
-};
+use crate::step_up::{audit_entries_of, change_body, location, remove, rules, step_up_page};
 
 const PASSWORD: &str = "kelp violin tundra";
 const NEW: &str = "lantern orchid gravel";
@@ -109,10 +107,10 @@ impl<'a> Browser<'a> {
             .await
             .unwrap();
         let digest = found.approvals.unwrap().digest;
-        let word = [("word", "approve"), ("digest", digest.as_str())];
+        let decision = [("decision", "approve"), ("digest", digest.as_str())];
         location(
             &self
-                .post_form(&format!("/changes/{change}/word"), &word)
+                .post_form(&format!("/changes/{change}/decision"), &decision)
                 .await,
         )
     }

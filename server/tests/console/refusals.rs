@@ -7,9 +7,8 @@ use quorate_domain::{
     audit::{EntryKind, Filter},
     permission::AccessRole,
 };
+use quorate_test_support::console::Running;
 use serde_json::json as body;
-
-use crate::support::Running;
 
 const ATTEMPTS: usize = 3_000;
 

@@ -1,9 +1,8 @@
 //! REST: formats of lists and errors, and a change from preview to outcome.
 
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Running, json, until};
 use serde_json::{Value, json as body};
-
-use crate::support::{Running, json, until};
 
 struct Caller<'a> {
     console: &'a Running,

@@ -4,12 +4,10 @@ use std::time::Duration;
 
 use quorate_control::everywhere;
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Form as _, Running, cookie};
 use serde_json::json as body;
 
-use crate::{
-    audit_log_replaced::change,
-    support::{Form as _, Running, cookie},
-};
+use crate::audit_log_replaced::change;
 
 const PASSWORD: &str = "kelp violin tundra";
 

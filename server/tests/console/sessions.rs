@@ -2,16 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use quorate::sessions;
 use quorate_domain::{
     audit::{Entry, Filter},
     permission::{AccessRole, Grant},
     timestamp::Timestamp,
 };
+use quorate_test_support::console::{Events, Form as _, Running, cookie, until};
 use reqwest::{RequestBuilder, Response};
-use tower_sessions::session::Id;
-
-use crate::support::{Events, Form as _, Running, cookie, until};
 
 const PASSWORD: &str = "correct-horse-battery-staple";
 
@@ -164,19 +161,6 @@ async fn session_ends_after_idle_timeout() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn e7_watching_keeps_session_alive() {
-    let console = Running::with(|settings| settings.session_idle = Duration::from_secs(4)).await;
-    let cookie = console.session(AccessRole::Viewer).await;
-    let stream = console.get("/events?page=rail").header("cookie", &cookie);
-    let mut events = Events::of(stream.send().await.unwrap());
-    let began = Instant::now();
-    while began.elapsed() < Duration::from_secs(10) {
-        assert_ne!(events.next().await.unwrap().name, "signed-out");
-    }
-    assert!(is_signed_in(&console, &cookie).await);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn session_ends_after_absolute_timeout() {
     let console =
         Running::with(|settings| settings.session_absolute = Duration::from_secs(5)).await;
@@ -282,33 +266,6 @@ async fn renewals(console: &Running) -> Vec<Entry> {
     entries
         .filter(|entry| entry.action == "session_renewed")
         .collect()
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn session_of_older_version_continues_without_rotation() {
-    let console = Running::start().await;
-    let first = console.session(AccessRole::Viewer).await;
-    let id: Id = first.strip_prefix("quorate=").unwrap().parse().unwrap();
-    let found = console.control.sessions.load(&sessions::hash(id)).await;
-    let mut record = found.unwrap().unwrap();
-    assert!(record.data.remove(sessions::ROLES).is_some());
-    let former = Id::default();
-    let hash = sessions::hash(former);
-    console
-        .control
-        .sessions
-        .insert(&hash, record)
-        .await
-        .unwrap();
-    let before = format!("quorate={former}");
-    let page = console.get("/access").header("accept", "text/html");
-    let page = page.header("cookie", &before).send().await.unwrap();
-    let after = cookie(&page);
-    assert!(after != before && is_signed_in(&console, &after).await);
-    let renewed = renewals(&console).await;
-    assert_eq!(renewed.len(), 1);
-    let text = &renewed[0].text;
-    assert!(text.contains("original roles of session"), "{text}");
 }
 
 /// Rotates the session id and calls `ask` with the previous one. Returns the response, the previous and the
@@ -424,4 +381,22 @@ async fn previous_session_id_gives_no_access() {
     let entries = log.unwrap().items;
     assert!(entries.iter().all(|entry| entry.action != "password_set"));
     assert!(entries.iter().all(|entry| entry.action != "sign_out"));
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn e7_watching_keeps_session_alive() {
+        let console =
+            Running::with(|settings| settings.session_idle = Duration::from_secs(4)).await;
+        let cookie = console.session(AccessRole::Viewer).await;
+        let stream = console.get("/events?page=rail").header("cookie", &cookie);
+        let mut events = Events::of(stream.send().await.unwrap());
+        let began = Instant::now();
+        while began.elapsed() < Duration::from_secs(10) {
+            assert_ne!(events.next().await.unwrap().name, "signed-out");
+        }
+        assert!(is_signed_in(&console, &cookie).await);
+    }
 }

@@ -5,8 +5,7 @@ use std::{path::Path, process::Command};
 use quorate::configuration::Configuration;
 use quorate_domain::{permission::AccessRole, timestamp::Timestamp};
 use quorate_object_storage::Manifest;
-
-use crate::support::{Form as _, Running, json, until};
+use quorate_test_support::console::{Form as _, Running, json, until};
 
 const STORAGE: &str = "[[storage]]\nname = \"local\"\nurl = \"file:///srv/backups\"\n";
 const SCHEDULE: &str = "[[snapshots.schedules]]\nname = \"nightly\"\nclusters = [\"sim\"]\n\

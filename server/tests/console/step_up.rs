@@ -8,13 +8,12 @@ use quorate_domain::{
     audit::{Entry, Filter, Outcome},
     permission::AccessRole,
 };
+use quorate_test_support::{
+    authenticator::{Answer, Authenticator, Said, text},
+    console::{CLUSTER, Form as _, Running, cookie, json as body_of, until},
+};
 use reqwest::Response;
 use serde_json::{Value, json};
-
-use crate::{
-    authenticator::{Answer, Authenticator, Said, text},
-    support::{CLUSTER, Form as _, Running, cookie, json as body_of, until},
-};
 
 const PASSWORD: &str = "kelp violin tundra";
 pub const ORIGIN: &str = "https://raft.example";

@@ -9,9 +9,8 @@ use quorate_domain::{
 };
 use quorate_drivers::Driver;
 use quorate_simulated::Cluster;
+use quorate_test_support::console::{Events, Running, cookie, json, until};
 use serde_json::Value;
-
-use crate::support::{Events, Running, cookie, json, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dead_member_is_streamed_as_a_patch() {

@@ -2,8 +2,6 @@
 
 use std::{fs, process::Command, time::Instant};
 
-use anyhow::Context as _;
-
 use super::results::Results;
 use crate::{step, toolchain, workspace::Workspace};
 
@@ -21,7 +19,7 @@ pub fn measure(workspace: &Workspace, results: &Results) -> anyhow::Result<()> {
     clone.args(["clone", "--quiet", "--depth", "1"]);
     let origin = format!("file://{}", workspace.root().display());
     step::run("creating a new checkout", clone.arg(origin).arg(&checkout))?;
-    let (start, before) = (Instant::now(), processor_seconds()?);
+    let (start, before) = (Instant::now(), step::processor_seconds());
     // `demo --help` ends as soon as the demo could start.
     step::run(
         "building the demo from nothing",
@@ -30,19 +28,9 @@ pub fn measure(workspace: &Workspace, results: &Results) -> anyhow::Result<()> {
             .env_remove("CARGO_TARGET_DIR")
             .args(["xtask", "demo", "--help"]),
     )?;
-    let processor = (processor_seconds()? - before) / 60;
+    let processor = (step::processor_seconds() - before) / 60;
     let elapsed = start.elapsed().as_secs() / 60;
     fs::remove_dir_all(&checkout)?;
     let result = format!("{processor} minutes of processor time, {elapsed} minutes");
     results.add("first build of `cargo xtask demo`", &result)
-}
-
-/// The processor time of all finished child processes.
-fn processor_seconds() -> anyhow::Result<u64> {
-    let stat = fs::read_to_string("/proc/self/stat")?;
-    let (_, fields) = stat.rsplit_once(") ").context("/proc/self/stat")?;
-    let ticks = fields.split(' ').skip(13).take(2);
-    let ticks: u64 = ticks.map(str::parse::<u64>).sum::<Result<u64, _>>()?;
-    let per_second = step::output_of("getconf", &["CLK_TCK"]).context("getconf CLK_TCK")?;
-    Ok(ticks / per_second.parse::<u64>()?)
 }

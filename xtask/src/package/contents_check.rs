@@ -90,10 +90,7 @@ fn debian_package(package: &Path, root: &Path) -> anyhow::Result<()> {
             .args(["check", "--config"])
             .arg(root.join("etc/quorate/quorate.toml")),
     )?;
-    if !step::succeeds("systemd-analyze", &["--version"]) {
-        step::log("skipped: systemd-analyze is not installed, so the unit is not checked");
-        return Ok(());
-    }
+    crate::system::require(&[("systemd-analyze", "systemd")])?;
     step::run(
         "checking the unit",
         // The folder has no other units.

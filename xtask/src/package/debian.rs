@@ -5,7 +5,7 @@ use std::{env, fs, path::Path, process::Command};
 use anyhow::{Context as _, bail};
 
 use super::{Archive, Contents, FONT_LICENSE, architecture, gzip};
-use crate::{apt, step, workspace::Workspace};
+use crate::{system, workspace::Workspace};
 
 /// Where files are installed, their modes, and where they are in the repository.
 const FILES: [(&str, u32, &str); 8] = [
@@ -99,9 +99,7 @@ fn maintainer() -> String {
 /// # Errors
 /// If Debian's tool for this is missing and cannot be installed, or fails.
 pub fn libraries(workspace: &Workspace, program: &Path) -> anyhow::Result<String> {
-    if !step::succeeds("dpkg-shlibdeps", &["--version"]) {
-        apt::install("finding the needed libraries", &["dpkg-dev"])?;
-    }
+    system::require(&[("dpkg-shlibdeps", "dpkg-dev")])?;
     // It reads the description of a source package, which may be empty.
     let folder = workspace.target().join("shlibdeps");
     fs::create_dir_all(folder.join("debian"))?;

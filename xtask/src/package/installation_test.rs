@@ -10,9 +10,9 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 
 use super::{Packages, VERSION};
-use crate::{apt, step, workspace::Workspace};
+use crate::{step, system, workspace::Workspace};
 
-/// Packages of the system in which Quorate is installed, besides the essential ones.
+/// Packages of the system in which Quorate is installed, in addition to the essential ones.
 const SYSTEM: &str = "systemd-sysv,ca-certificates,curl,etcd-server";
 /// How long the script in the system may take, in seconds.
 const TIMEOUT: &str = "600";
@@ -21,18 +21,22 @@ const TIMEOUT: &str = "600";
 /// The first problem, with the log.
 pub fn run(workspace: &Workspace, packages: &Packages) -> anyhow::Result<()> {
     ensure!(
-        step::output_of("id", &["-u"]).as_deref() == Some("0"),
+        system::is_root(),
         "the installation test needs root: it boots a Debian system in a container"
     );
+    system::require(&[
+        ("mmdebstrap", "mmdebstrap"),
+        ("systemd-nspawn", "systemd-container"),
+        ("podman", "podman"),
+        ("runc", "runc"),
+        ("iptables", "iptables"),
+        ("curl", "curl"),
+    ])?;
     debian_package(workspace, &packages.debian)?;
     container_image(workspace, &packages.image)
 }
 
 fn container_image(workspace: &Workspace, image: &Path) -> anyhow::Result<()> {
-    if !step::succeeds("podman", &["--version"]) || !step::succeeds("runc", &["--version"]) {
-        let packages = ["podman", "runc", "iptables", "curl"];
-        apt::install("the container image is tested with podman", &packages)?;
-    }
     step::run(
         "running the container image",
         Command::new(workspace.path("packaging/test/image.sh"))
@@ -104,14 +108,6 @@ fn debian_package(workspace: &Workspace, package: &Path) -> anyhow::Result<()> {
 
 /// A minimal system of the release on which the program was built, as a tar file. Created once.
 fn debian_system(workspace: &Workspace) -> anyhow::Result<PathBuf> {
-    for (program, package) in [
-        ("mmdebstrap", "mmdebstrap"),
-        ("systemd-nspawn", "systemd-container"),
-    ] {
-        if !step::succeeds(program, &["--version"]) {
-            apt::install("the installation test boots a Debian system", &[package])?;
-        }
-    }
     let release = fs::read_to_string("/etc/os-release")?;
     let release = release
         .lines()

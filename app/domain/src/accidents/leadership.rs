@@ -1,7 +1,7 @@
 //! Leaders that are not trusted, and transfers that are refused.
 
 use super::{finding, refusals};
-use crate::rules::plan::met;
+use crate::rules::planning::change::met;
 use crate::test_cluster::TestCluster;
 use crate::types::{
     Action, Expectation, FindingCode, LeaderStatus, Note, ReasonCode, SelfReport, Severity, Term,
@@ -71,7 +71,7 @@ fn accident_21_standbys_naming_dead_leader_are_not_trusted() {
     );
     assert_eq!(
         finding(&view, FindingCode::NoLeader).severity,
-        Severity::Bad
+        Severity::Critical
     );
     let frozen = TestCluster::voters(3).openbao().view_after(2_001);
     assert_ne!(

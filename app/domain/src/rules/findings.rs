@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::rules::leader;
-use crate::rules::status::{ClusterStatus, MemberStatus};
+use crate::rules::observe::leader;
+use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::text;
 use crate::types::{
     Answer, Finding, FindingCode, LeaderStatus, ResponseStatus, Severity, Statement, Timestamp,
@@ -86,7 +86,7 @@ pub(crate) fn verdict(status: &ClusterStatus<'_>, findings: &[Finding]) -> Verdi
         .all(|member| member.participation.counts);
     let has_problem = findings
         .iter()
-        .any(|f| f.code.affects_verdict() && f.severity >= Severity::Warn);
+        .any(|f| f.code.affects_verdict() && f.severity >= Severity::Warning);
     if all_take_part && !has_problem {
         Verdict::Ok
     } else {
@@ -137,7 +137,7 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
             if is_explained {
                 Severity::Info
             } else {
-                Severity::Warn
+                Severity::Warning
             },
             text::membership_remembered(status.memory.membership_reported_at),
         );
@@ -153,7 +153,7 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
         if running.all(|node| member::rejects_all(node).is_none()) {
             add(
                 FindingCode::NoLeader,
-                Severity::Bad,
+                Severity::Critical,
                 text::membership_unreported(),
             );
         }
@@ -163,7 +163,7 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
         if !status.may_hold_quorum() {
             add(
                 FindingCode::NobodyAnswers,
-                Severity::Bad,
+                Severity::Critical,
                 text::nobody_answers(wrong_seed(status), advice::reach_members(status)),
             );
         }
@@ -176,21 +176,21 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
         if !status.may_hold_quorum() {
             add(
                 FindingCode::NoQuorum,
-                Severity::Bad,
+                Severity::Critical,
                 text::no_quorum(quorum, &absence::causes(status), absence::repair(status)),
             );
         }
     } else if quorum.tolerates == Some(0) && is_complete && !status.lacks_leader() {
         add(
             FindingCode::ToleranceNone,
-            Severity::Warn,
+            Severity::Warning,
             text::tolerance_none(advice::restore_tolerance(status)),
         );
     }
     if quorum.is_joint() {
         add(
             FindingCode::JointConfiguration,
-            Severity::Warn,
+            Severity::Warning,
             text::joint_configuration(),
         );
     } else if quorum.voters > 0 && quorum.voters.is_multiple_of(2) {
@@ -204,7 +204,7 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
         LeaderStatus::Disputed => {
             add(
                 FindingCode::LeaderDisputed,
-                Severity::Bad,
+                Severity::Critical,
                 text::leader_disputed(&named_leaders(status)),
             );
         }
@@ -213,13 +213,13 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
                 Some(named) => text::leader_unconfirmed(&named),
                 None => text::no_leader(),
             };
-            add(FindingCode::NoLeader, Severity::Bad, statement);
+            add(FindingCode::NoLeader, Severity::Critical, statement);
         }
         // An old poll only has to be repeated, and a missing quorum is reported already.
         LeaderStatus::Unknown if quorum.holds() && status.age_ms() <= leader::CLAIM_HOLDS_MS => {
             add(
                 FindingCode::LeaderUnknown,
-                Severity::Warn,
+                Severity::Warning,
                 text::leader_unknown(),
             );
         }

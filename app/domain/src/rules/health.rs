@@ -3,10 +3,12 @@
 
 use crate::rules::{
     findings,
-    lag::lag,
-    leader::{self, active_report},
-    participation,
-    status::ClusterStatus,
+    observe::{
+        lag::lag,
+        leader::{self, active_report},
+        participation,
+        status::ClusterStatus,
+    },
 };
 use crate::types::{
     Answer, LAG_SAMPLES, Leader, LeaderStatus, MemberId, NodeReport, Observation, Thresholds,
@@ -17,10 +19,6 @@ pub use crate::types::{
     ClusterState, Finding, FindingCode, Memory, Override, Registration, Severity, SnapshotStatus,
     Trends, Verdict,
 };
-
-mod trends;
-
-pub(crate) use trends::UNSTABLE_WITHIN_MS;
 
 /// Time between two lag samples, in milliseconds.
 const LAG_SAMPLE_EVERY_MS: u64 = 10_000;

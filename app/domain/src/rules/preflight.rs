@@ -1,6 +1,5 @@
 //! (view, action) → allow, warn or refuse, each with reason codes on two axes.
 
-use crate::rules::projected_quorum;
 use crate::text;
 use crate::types::{Action, ClusterView, Divergence, MemberId, MemberView, Role};
 
@@ -9,6 +8,7 @@ pub use crate::types::{Axis, Check, Level, ReasonCode};
 mod effect;
 mod gate;
 mod membership;
+pub(super) mod projected_quorum;
 mod store;
 mod transfer;
 

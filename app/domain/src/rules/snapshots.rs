@@ -21,7 +21,7 @@ pub fn reason_to_wait(view: &ClusterView) -> Option<String> {
     let leader = view.leader.member.as_ref();
     let concerns_leader = |finding: &&Finding| match finding.code {
         FindingCode::LeadershipUnstable => true,
-        _ => finding.severity == Severity::Bad && finding.member.as_ref() == leader,
+        _ => finding.severity == Severity::Critical && finding.member.as_ref() == leader,
     };
     let trouble = view.findings.iter().find(concerns_leader)?;
     Some(text::snapshot_waits(&trouble.text))
@@ -151,7 +151,7 @@ mod tests {
         let statement = Statement::new("The leader changed 9 times.", Vec::new());
         let now = Timestamp::default();
         let code = FindingCode::LeadershipUnstable;
-        let finding = Finding::new(code, None, now, Severity::Warn, statement);
+        let finding = Finding::new(code, None, now, Severity::Warning, statement);
         unstable.findings.push(finding);
         assert!(reason_to_wait(&unstable).is_some_and(|it| it.contains("9 times")));
         let mut leaderless = healthy;

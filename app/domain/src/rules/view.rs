@@ -3,10 +3,12 @@
 
 use crate::rules::{
     findings,
-    leader::CLAIM_HOLDS_MS,
-    quorum::of_configs,
-    readiness::{self, Evidence},
-    status::{ClusterStatus, MemberStatus},
+    observe::{
+        leader::CLAIM_HOLDS_MS,
+        quorum::of_configs,
+        readiness::{self, Evidence},
+        status::{ClusterStatus, MemberStatus},
+    },
 };
 use crate::text;
 use crate::types::{

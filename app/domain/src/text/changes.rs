@@ -1,7 +1,7 @@
 //! The title of a change, its steps, remaining manual steps, and why a preview is out of date.
 
-use super::{duration, listed, reason};
-use crate::types::{Action, ClusterView, Kind, ReasonCode, Role, Verb, Verdict};
+use super::{duration, listed, of_backend, reason};
+use crate::types::{Action, ClusterView, MemberId, ReasonCode, Role, Verb, Verdict};
 
 /// A verb as a button label.
 #[must_use]
@@ -76,35 +76,12 @@ pub fn change_title(view: &ClusterView, action: &Action) -> String {
 /// The request to the backend, after "Ask OpenBao".
 #[must_use]
 pub fn request(view: &ClusterView, action: &Action) -> String {
-    let openbao = matches!(view.kind, Kind::Openbao | Kind::Vault);
-    let openziti = view.kind == Kind::Openziti;
+    if let Some(request) = of_backend(view.kind).request(view, action) {
+        return request;
+    }
     match action {
-        Action::Promote { member } if openziti => {
-            format!(
-                "to remove {} and add it again as a voter, in one call",
-                view.name_of(member)
-            )
-        }
-        Action::Demote { member } if openziti => {
-            format!(
-                "to remove {} and add it again as a non-voter, in one call",
-                view.name_of(member)
-            )
-        }
-        Action::Snapshot if openziti => {
-            "to copy the model database to the leader's disk".to_owned()
-        }
-        Action::AddLearner { address, .. } if openbao => {
-            format!("at {address} to join the cluster as a non-voter")
-        }
         Action::AddLearner { address, .. } => format!("to add {address} as a learner"),
-        Action::Promote { member } if openbao => {
-            format!("to clear the non-voter flag of {}", view.name_of(member))
-        }
         Action::Promote { member } => format!("to make {} a voter", view.name_of(member)),
-        Action::Demote { member } if openbao => {
-            format!("to set the non-voter flag of {}", view.name_of(member))
-        }
         Action::Demote { member } => format!("to make {} a learner", view.name_of(member)),
         Action::Remove { member } => {
             format!(
@@ -118,9 +95,6 @@ pub fn request(view: &ClusterView, action: &Action) -> String {
             format!("to transfer leadership to {}", view.name_of(member))
         }
         Action::Transfer { member: None } => "to make the leader step down".to_owned(),
-        Action::Snapshot if view.kind == Kind::Etcd => {
-            "for a copy of the store of a voter that is in sync".to_owned()
-        }
         Action::Snapshot => "for a snapshot of the leader's state".to_owned(),
         Action::Defragment { member } => {
             format!("at {} to defragment its store", view.name_of(member))
@@ -151,7 +125,7 @@ pub fn waiting(view: &ClusterView, action: &Action, timeout_ms: u64) -> String {
             )
         }
         Action::Transfer { member: None } => "until a majority confirms another leader".to_owned(),
-        Action::Snapshot if view.kind.keeps_snapshots() => {
+        Action::Snapshot if view.kind.profile().keeps_snapshots => {
             "until the leader has stored the snapshot".to_owned()
         }
         Action::Snapshot => "until the download is complete".to_owned(),
@@ -181,7 +155,7 @@ fn duration_in_seconds(milliseconds: u64) -> String {
 #[must_use]
 pub fn final_check(view: &ClusterView, action: &Action) -> String {
     match action {
-        Action::Snapshot if view.kind.keeps_snapshots() => {
+        Action::Snapshot if view.kind.profile().keeps_snapshots => {
             "that the leader reports the snapshot and its index; the file stays at the leader"
                 .to_owned()
         }
@@ -195,45 +169,17 @@ pub fn final_check(view: &ClusterView, action: &Action) -> String {
 /// Remaining manual steps and other notes.
 #[must_use]
 pub fn notes(view: &ClusterView, action: &Action, may_choose: bool) -> Vec<String> {
-    let openbao = matches!(view.kind, Kind::Openbao | Kind::Vault);
+    if let Some(notes) = of_backend(view.kind).notes(view, action) {
+        return notes;
+    }
     match action {
-        Action::AddLearner { address, .. } if view.kind == Kind::Etcd => {
-            super::etcd::new_member(view, address)
-        }
-        Action::Remove { member } if view.kind == Kind::Etcd => super::etcd::removed(view, member),
-        Action::AddLearner { address, .. } => {
-            let mut notes = vec![format!(
-                "The new node must already run at {address}, with an empty data directory."
-            )];
-            if openbao {
-                notes.push(
-                    "With a Shamir seal, the new node joins only after you unseal it at its own address. Do that while this change is running."
-                        .to_owned(),
-                );
-            }
-            notes
-        }
+        Action::AddLearner { address, .. } => vec![start_before_adding(address)],
         Action::Remove { member } => {
-            let name = view.name_of(member);
-            let back = if openbao || view.kind == Kind::Openziti {
-                "To add it again later, empty its data directory first.".to_owned()
-            } else {
-                format!(
-                    "To add it again later, empty its data directory first and give it a new ID, not {member}."
-                )
-            };
-            vec![
-                format!("Afterwards, stop the process of {name} and delete its data."),
-                back,
-            ]
+            removed(view, member, &format!(" and give it a new ID, not {member}"))
         }
         Action::Transfer { .. } if !may_choose => {
             vec![super::target_cannot_be_chosen(view.backend())]
         }
-        Action::Promote { .. } | Action::Demote { .. } if openbao => vec![format!(
-            "{} applies role changes in the background, usually within 10 seconds. Under constant writes it can take longer.",
-            view.backend()
-        )],
         Action::Promote { .. }
         | Action::Demote { .. }
         | Action::Transfer { .. }
@@ -254,6 +200,19 @@ pub fn notes(view: &ClusterView, action: &Action, may_choose: bool) -> Vec<Strin
                 .to_owned(),
         ],
     }
+}
+
+pub(super) fn start_before_adding(address: &str) -> String {
+    format!("The new node must already run at {address}, with an empty data directory.")
+}
+
+/// `new_id` ends the last sentence. It is empty if the member may return with its ID.
+pub(super) fn removed(view: &ClusterView, member: &MemberId, new_id: &str) -> Vec<String> {
+    let name = view.name_of(member);
+    vec![
+        format!("Afterwards, stop the process of {name} and delete its data."),
+        format!("To add it again later, empty its data directory first{new_id}."),
+    ]
 }
 
 #[must_use]

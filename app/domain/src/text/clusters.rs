@@ -34,7 +34,7 @@ pub fn cluster_sentence(quorum: &Quorum) -> String {
     let Ok(tolerates) = u64::try_from(tolerates) else {
         return format!("No quorum. {}", sentence_no_quorum(quorum));
     };
-    let more = if quorum.participating() < quorum.voters {
+    let more = if quorum.participating < quorum.voters {
         " more"
     } else {
         ""
@@ -82,7 +82,7 @@ pub fn sentence_no_quorum(quorum: &Quorum) -> String {
 }
 
 fn replicating(quorum: &Quorum) -> String {
-    let count = quorum.participating();
+    let count = quorum.participating;
     let verb = if count == 1 { "is" } else { "are" };
     format!("{count} of {} {verb} replicating", voters(quorum.voters))
 }
@@ -174,7 +174,7 @@ pub fn who_names_whom(names: &[(String, Vec<String>)]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rules::quorum::of_configs;
+    use crate::rules::observe::quorum::of_configs;
     use crate::types::MemberId;
 
     #[test]

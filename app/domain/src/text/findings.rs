@@ -2,7 +2,7 @@
 //! cluster.
 
 use super::listed;
-use crate::types::{Kind, NextStep, Observation, Quorum, Statement};
+use crate::types::{NextStep, Observation, Quorum, Statement};
 
 mod advice;
 mod connectivity;
@@ -27,9 +27,9 @@ fn say(text: impl Into<String>, step: &str) -> Statement {
 /// The display name of the program that a cluster runs on.
 #[must_use]
 pub fn backend(observation: &Observation) -> String {
-    match (observation.kind, &observation.program) {
-        (Kind::Agent | Kind::Simulated, Some(program)) => program.clone(),
-        (kind, _) => kind.title().to_owned(),
+    match &observation.program {
+        Some(program) if observation.kind.profile().is_named_by_program => program.clone(),
+        _ => observation.kind.title().to_owned(),
     }
 }
 

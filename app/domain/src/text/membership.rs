@@ -8,9 +8,7 @@ use crate::types::{Divergence, MemberState, MemberView, Quorum, Role, Term};
 pub fn quorum_lost_meanwhile(name: &str, quorum: &Quorum) -> String {
     format!(
         "{name} does not respond while this runs. The majority would be lost: {} of {} voters replicating, {} needed.",
-        quorum.participating(),
-        quorum.voters,
-        quorum.majority
+        quorum.participating, quorum.voters, quorum.majority
     )
 }
 
@@ -18,24 +16,40 @@ pub fn quorum_lost_meanwhile(name: &str, quorum: &Quorum) -> String {
 pub fn majority_holds_meanwhile(quorum: &Quorum) -> String {
     format!(
         "The majority holds while this runs: {} of {} voters replicating, {} needed.",
-        quorum.participating(),
-        quorum.voters,
-        quorum.majority
+        quorum.participating, quorum.voters, quorum.majority
     )
 }
 
 #[must_use]
-pub fn learner_limit(learner: &str) -> String {
+pub fn learner_limit(backend: &str, learner: &str) -> String {
     format!(
-        "{learner} is already a learner. By default, etcd allows only one and rejects another. Promote or remove {learner} first."
+        "{learner} is already a learner. By default, {backend} allows only one and rejects another. Promote or remove {learner} first."
     )
 }
 
-/// A rule of etcd itself.
+/// The port of a new member is not the one that the other members use.
 #[must_use]
-pub fn etcd_needs_all_voters(away: &str) -> String {
+pub fn unusual_peer_port(
+    backend: &str,
+    port: u16,
+    usual: Option<u16>,
+    is_client_port: bool,
+) -> String {
+    let hint = if is_client_port {
+        format!("{port} is {backend}'s client port")
+    } else {
+        format!("check that {port} is the peer port of the new member")
+    };
+    match usual {
+        Some(usual) => format!("The other members use peer port {usual}; {hint}."),
+        None => format!("Enter the peer port of the new member; {hint}."),
+    }
+}
+
+#[must_use]
+pub fn needs_all_voters(backend: &str, away: &str) -> String {
     format!(
-        "etcd accepts no new member while a voter is missing. Start {away} again, or remove it first."
+        "{backend} accepts no new member while a voter is missing. Start {away} again, or remove it first."
     )
 }
 
@@ -84,9 +98,7 @@ pub fn one_voter_left(name: &str) -> String {
 pub fn quorum_would_be_lost(after: &Quorum) -> String {
     format!(
         "The majority would be lost: {} of {} voters replicating, {} needed.",
-        after.participating(),
-        after.voters,
-        after.majority
+        after.participating, after.voters, after.majority
     )
 }
 
@@ -94,9 +106,7 @@ pub fn quorum_would_be_lost(after: &Quorum) -> String {
 pub fn majority_holds(after: &Quorum) -> String {
     format!(
         "The majority holds after the change: {} of {} voters replicating, {} needed.",
-        after.participating(),
-        after.voters,
-        after.majority
+        after.participating, after.voters, after.majority
     )
 }
 

@@ -1,7 +1,7 @@
 //! Why any action is allowed, causes a warning or is refused, and why a user lacks permission.
 
 use super::{alternatives, duration, listed};
-use crate::types::{Kind, Quorum, ReasonCode};
+use crate::types::{Quorum, ReasonCode};
 
 /// A reason in a few words, for buttons and for lists of differences.
 #[must_use]
@@ -127,14 +127,6 @@ pub fn change_while_views_differ<T: AsRef<str>>(names: &[T]) -> String {
         "{} {verb} a different membership than the leader.",
         listed(names)
     )
-}
-
-#[must_use]
-pub fn backend_reports_unhealthy(kind: Kind, text: &str) -> String {
-    if kind == Kind::Openziti {
-        return text.to_owned();
-    }
-    format!("{text} It may delay this change.")
 }
 
 /// "Leader confirmed by 4 of 5 voters, 0.1 s ago."

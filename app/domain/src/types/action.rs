@@ -6,7 +6,7 @@ use crate::types::MemberId;
 
 /// A change that an operator requests. On the wire: `{"action":"promote","member":"n4"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "action", rename_all = "snake_case", try_from = "ActionFields")]
+#[serde(tag = "action", rename_all = "snake_case")]
 pub enum Action {
     AddLearner {
         /// The new member's API address on OpenBao, its peer address on etcd, its Raft or agent
@@ -43,40 +43,6 @@ pub enum Action {
     Disarm,
     /// Quorate continues with the cluster that has replaced the known one. Nothing is sent to it.
     AcceptCluster,
-}
-
-/// The deserialized form of an action: the verb next to all optional fields. In the browser this
-/// takes much less code than a tagged enum.
-#[derive(Deserialize)]
-struct ActionFields {
-    action: Verb,
-    address: Option<String>,
-    member: Option<MemberId>,
-}
-
-impl TryFrom<ActionFields> for Action {
-    type Error = &'static str;
-
-    fn try_from(fields: ActionFields) -> Result<Self, Self::Error> {
-        let member = fields.member;
-        let named = member.clone().ok_or("missing field `member`");
-        Ok(match fields.action {
-            Verb::AddLearner => Self::AddLearner {
-                address: fields.address.ok_or("missing field `address`")?,
-                member,
-            },
-            Verb::Promote => Self::Promote { member: named? },
-            Verb::Demote => Self::Demote { member: named? },
-            Verb::Remove => Self::Remove { member: named? },
-            Verb::Transfer => Self::Transfer { member },
-            Verb::Snapshot => Self::Snapshot,
-            Verb::Defragment => Self::Defragment { member: named? },
-            Verb::CheckIntegrity => Self::CheckIntegrity,
-            Verb::Compact => Self::Compact,
-            Verb::Disarm => Self::Disarm,
-            Verb::AcceptCluster => Self::AcceptCluster,
-        })
-    }
 }
 
 /// The action's name without its target.

@@ -117,7 +117,6 @@ pub struct Entry {
     /// The response of the backend.
     #[serde(default)]
     pub received: Value,
-    // Entries of earlier versions lack these fields and are written back unchanged.
     /// What caused the entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
@@ -130,7 +129,6 @@ pub struct Entry {
     /// Milliseconds since Quorate started, by the monotonic clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running_ms: Option<u64>,
-    // Since [`SCHEMA`] 2.
     /// The schema version of the entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schema: Option<u16>,
@@ -140,13 +138,12 @@ pub struct Entry {
     /// A digest prefix of the rules that mapped the actor to roles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mapping_version: Option<String>,
-    /// `info`, `notice` or `warning`.
+    /// `info` or `warning`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub severity: Option<String>,
     /// One of `change`, `sign_in`, `accounts`, `log`, `console`, `access`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub category: Option<String>,
-    // Since [`SCHEMA`] 3.
     /// Globally unique, also outside this log: a UUID of version 7 (RFC 9562).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
@@ -166,7 +163,7 @@ pub struct Entry {
 }
 
 /// The schema version of new entries.
-pub const SCHEMA: u16 = 3;
+pub const SCHEMA: u16 = 1;
 
 /// Replaces the name of a person whose key was destroyed.
 pub const ERASED: &str = "(erased)";
@@ -178,7 +175,7 @@ impl Entry {
         match (outcome, action) {
             (Some(Outcome::Failed | Outcome::Refused | Outcome::Unknown), _) => "warning",
             (_, "clock_set" | "audit_copy_failed" | "audit_report_failed") => "warning",
-            (_, "audit_key_renewed" | "audit_person_erased" | "audit_entries_removed") => "notice",
+            (_, "audit_key_renewed" | "audit_person_erased" | "audit_entries_removed") => "warning",
             _ => "info",
         }
     }
@@ -229,7 +226,6 @@ pub struct LogStatus {
     pub entries: u64,
     /// The number of entries that retention removed from the beginning of the log. Only their
     /// hashes remain.
-    #[serde(default)]
     pub removed: u64,
     /// The log's name, once something was signed.
     pub log: Option<String>,
@@ -237,25 +233,20 @@ pub struct LogStatus {
     pub signed: u64,
     pub signed_at: Option<Timestamp>,
     /// When all entries were last compared with their signed hashes.
-    #[serde(default)]
     pub checked_at: Option<Timestamp>,
     /// IDs of the keys that signed it.
     pub keys: Vec<String>,
     /// Copies of checkpoints outside Quorate.
     pub copies: Vec<CopyStatus>,
     /// Scheduled reports.
-    #[serde(default)]
     pub reports: Vec<ReportStatus>,
     /// Status of the report deliveries, by recipient.
-    #[serde(default)]
     pub deliveries: Vec<DeliveryStatus>,
     /// Why the log rejects writes. While it does, Quorate sends nothing to any cluster.
     pub trouble: Option<String>,
     /// Whether an administrator must acknowledge `trouble` before signing resumes.
-    #[serde(default)]
     pub to_acknowledge: bool,
     /// The newest entry that acknowledges missing entries before it.
-    #[serde(default)]
     pub incomplete_before: Option<u64>,
 }
 
@@ -281,7 +272,6 @@ pub struct DeliveryStatus {
     /// The number of reports not yet delivered.
     pub waiting: u64,
     /// The number of reports that cannot be delivered because their files were lost or changed.
-    #[serde(default)]
     pub set_aside: u64,
     /// The file of the newest report delivered since Quorate started, and when.
     pub last: Option<String>,
@@ -305,7 +295,6 @@ pub struct CopyStatus {
     pub error: Option<String>,
     /// The destination sends no acknowledgement: a checkpoint was sent, but delivery is
     /// unconfirmed.
-    #[serde(default)]
     pub handed_over: bool,
 }
 
@@ -316,7 +305,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn old_entries_are_written_back_unchanged() {
+    fn absent_fields_are_not_written_back() {
         let stored = r#"{"seq":7,"time":"2026-11-21T14:00:00.000Z","kind":"intent","action":"promote","actor":{"issuer":"local","subject":"0193","name":"ada","means":"password"},"source":{"peer":"10.0.0.7","user_agent":null,"request_id":null,"session":null},"cluster":"demo","member":"node-4","change":"0193-a","intent_seq":null,"outcome":null,"reason":"capacity","ticket":null,"text":"Promote node-4","seen":{},"sent":{},"received":null}"#;
         let entry: Entry = serde_json::from_str(stored).unwrap();
         assert_eq!((entry.origin, entry.running_ms), (None, None));

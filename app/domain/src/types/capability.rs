@@ -11,12 +11,7 @@ pub struct Capability {
     /// Why it is not supported, or how it differs, in words.
     pub note: Option<String>,
     /// Whether a transfer may name its target. Always true for other actions.
-    #[serde(default = "yes")]
     pub target: bool,
-}
-
-const fn yes() -> bool {
-    true
 }
 
 /// The capability for `verb`, if the backend reports one.

@@ -24,9 +24,7 @@ pub enum ReasonCode {
     // Refusals.
     ReadOnly,
     NotSupported,
-    #[serde(rename = "not-seen-yet")]
     NotPolledYet,
-    #[serde(rename = "look-too-old")]
     PollTooOld,
     NoAgreedLeader,
     NoQuorum,
@@ -44,7 +42,6 @@ pub enum ReasonCode {
     MemberNotSeen,
     TooFarBehind,
     LagUnknown,
-    #[serde(rename = "wish-pending")]
     RoleChangePending,
     TargetIsLeader,
     TargetNotVoter,
@@ -82,7 +79,6 @@ pub enum ReasonCode {
     /// Watchers and reads of old revisions fail.
     OldRevisionsLost,
     /// Together with a lost majority this is a refusal.
-    #[serde(rename = "member-apart")]
     MemberNotReplicating,
     // Passed checks.
     LeaderAgreed,

@@ -114,12 +114,6 @@ impl Kind {
             Self::Simulated => "Simulated",
         }
     }
-
-    /// Whether snapshots stay in the cluster. All others are downloaded by Quorate.
-    #[must_use]
-    pub const fn keeps_snapshots(self) -> bool {
-        matches!(self, Self::Agent | Self::Openziti | Self::Raftadmin)
-    }
 }
 
 /// A member's role in elections. Leading is not a role.

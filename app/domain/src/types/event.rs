@@ -8,7 +8,6 @@ use crate::types::{
 
 /// One line of the activity list.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(try_from = "fields::EventFields")]
 pub struct Event {
     pub id: u64,
     pub at: Timestamp,
@@ -18,11 +17,7 @@ pub struct Event {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(
-    rename_all = "snake_case",
-    tag = "event",
-    try_from = "fields::EventFields"
-)]
+#[serde(rename_all = "snake_case", tag = "event")]
 pub enum EventKind {
     LeaderAgreed {
         member: MemberId,
@@ -56,97 +51,6 @@ pub enum EventKind {
     },
 }
 
-mod fields {
-    //! The deserialized form of an event: all fields side by side. A tagged enum inside a flattened
-    //! struct would buffer all of it first, which costs the browser as much code as reading a whole
-    //! cluster.
-
-    use serde::Deserialize;
-
-    use super::{
-        ChangeId, ChangeState, ClusterName, Event, EventKind, FindingCode, MemberId, Severity,
-        Term, Timestamp,
-    };
-
-    #[derive(Deserialize)]
-    #[serde(rename_all = "snake_case")]
-    enum Kind {
-        LeaderAgreed,
-        LeaderLost,
-        FindingRaised,
-        FindingCleared,
-        MembershipChanged,
-        Change,
-    }
-
-    #[derive(Deserialize)]
-    pub struct EventFields {
-        id: Option<u64>,
-        at: Option<Timestamp>,
-        cluster: Option<ClusterName>,
-        event: Kind,
-        member: Option<MemberId>,
-        term: Option<Term>,
-        code: Option<FindingCode>,
-        severity: Option<Severity>,
-        text: Option<String>,
-        change: Option<ChangeId>,
-        state: Option<ChangeState>,
-        actor: Option<String>,
-        ticket: Option<String>,
-    }
-
-    impl TryFrom<EventFields> for Event {
-        type Error = &'static str;
-
-        fn try_from(mut fields: EventFields) -> Result<Self, Self::Error> {
-            Ok(Self {
-                id: fields.id.ok_or("missing field `id`")?,
-                at: fields.at.ok_or("missing field `at`")?,
-                cluster: fields.cluster.take().ok_or("missing field `cluster`")?,
-                what: fields.try_into()?,
-            })
-        }
-    }
-
-    impl TryFrom<EventFields> for EventKind {
-        type Error = &'static str;
-
-        fn try_from(fields: EventFields) -> Result<Self, Self::Error> {
-            let code = fields.code.ok_or("missing field `code`");
-            let text = fields.text.ok_or("missing field `text`");
-            Ok(match fields.event {
-                Kind::LeaderAgreed => Self::LeaderAgreed {
-                    member: fields.member.ok_or("missing field `member`")?,
-                    term: fields.term,
-                },
-                Kind::LeaderLost => Self::LeaderLost {
-                    member: fields.member.ok_or("missing field `member`")?,
-                },
-                Kind::FindingRaised => Self::FindingRaised {
-                    code: code?,
-                    member: fields.member,
-                    severity: fields.severity.ok_or("missing field `severity`")?,
-                    text: text?,
-                },
-                Kind::FindingCleared => Self::FindingCleared {
-                    code: code?,
-                    member: fields.member,
-                    text: text?,
-                },
-                Kind::MembershipChanged => Self::MembershipChanged { text: text? },
-                Kind::Change => Self::Change {
-                    id: fields.change.ok_or("missing field `change`")?,
-                    state: fields.state.ok_or("missing field `state`")?,
-                    text: text?,
-                    actor: fields.actor.ok_or("missing field `actor`")?,
-                    ticket: fields.ticket,
-                },
-            })
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -167,7 +71,7 @@ mod tests {
             EventKind::FindingRaised {
                 code: FindingCode::MemberUnreachable,
                 member: Some(member.clone()),
-                severity: Severity::Warn,
+                severity: Severity::Warning,
                 text: "n1 does not respond.".to_owned(),
             },
             EventKind::FindingCleared {

@@ -21,21 +21,20 @@ pub enum Verdict {
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
     Info,
-    Warn,
-    Bad,
+    Warning,
+    Critical,
 }
 
 impl Severity {
-    pub const ALL: [Self; 3] = [Self::Info, Self::Warn, Self::Bad];
+    pub const ALL: [Self; 3] = [Self::Info, Self::Warning, Self::Critical];
 
-    /// The name in the configuration, metrics and alerts: the usual names of Prometheus. REST has
-    /// its own.
+    /// The serialized name, as usual in Prometheus.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Info => "info",
-            Self::Warn => "warning",
-            Self::Bad => "critical",
+            Self::Warning => "warning",
+            Self::Critical => "critical",
         }
     }
 }
@@ -57,13 +56,11 @@ pub enum FindingCode {
     MemberDenied,
     MemberFault,
     MemberLagging,
-    #[serde(rename = "member-apart")]
     MemberNotReplicating,
     MemberUnconfirmed,
     ToleranceNone,
     EvenVoters,
     JointConfiguration,
-    #[serde(rename = "wish-pending")]
     RoleChangePending,
     RemovedStillRunning,
     LeftOutside,
@@ -118,12 +115,12 @@ impl FindingCode {
             Self::MemberDenied => "member-denied",
             Self::MemberFault => "member-fault",
             Self::MemberLagging => "member-lagging",
-            Self::MemberNotReplicating => "member-apart",
+            Self::MemberNotReplicating => "member-not-replicating",
             Self::MemberUnconfirmed => "member-unconfirmed",
             Self::ToleranceNone => "tolerance-none",
             Self::EvenVoters => "even-voters",
             Self::JointConfiguration => "joint-configuration",
-            Self::RoleChangePending => "wish-pending",
+            Self::RoleChangePending => "role-change-pending",
             Self::RemovedStillRunning => "removed-still-running",
             Self::LeftOutside => "left-outside",
             Self::ViewsDiffer => "views-differ",
@@ -203,7 +200,6 @@ pub struct Finding {
     /// The texts of `next_steps`, joined.
     pub hint: Option<String>,
     /// What to do about it, in working order.
-    #[serde(default)]
     pub next_steps: Vec<NextStep>,
 }
 

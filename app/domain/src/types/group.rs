@@ -88,7 +88,6 @@ pub struct GroupRow {
     /// The largest lag of a replica, in entries, against the leader's log at the last full reading.
     pub lag: Option<u64>,
     /// Age of the oldest report that this is based on; `None` if the caller did not need it.
-    #[serde(default)]
     pub age_ms: Option<u64>,
 }
 

@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{Action, Actor, Approvals, Check, ClusterName, Picture, Plan, Timestamp};
+use crate::types::{
+    Action, Actor, Approvals, Check, ClusterName, Picture, PreparedChange, Timestamp,
+};
 
 /// A UUID of version 7, so IDs sort by time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -95,7 +97,7 @@ pub struct Change {
     pub after: Picture,
     /// The observed state at the end.
     pub seen: Option<Picture>,
-    pub plan: Plan,
+    pub prepared: PreparedChange,
     /// Remaining manual steps (stop the removed process…).
     pub notes: Vec<String>,
     /// Sequence numbers of its audit entries: the intent and the outcome.

@@ -10,10 +10,8 @@ pub struct Quorum {
     pub voters: u32,
     /// Voters whose process answers.
     pub answering: u32,
-    /// Voters with evidence that the leader replicates to them. `None` in changes recorded before
-    /// this was measured.
-    #[serde(default)]
-    pub participating: Option<u32>,
+    /// Voters with evidence that the leader replicates to them.
+    pub participating: u32,
     pub majority: u32,
     /// How many more participating voters may fail before the majority is lost; negative if it is
     /// lost already. `None` if the membership is unknown.
@@ -22,12 +20,6 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Voters that take part; in records that do not distinguish, those that answered.
-    #[must_use]
-    pub fn participating(&self) -> u32 {
-        self.participating.unwrap_or(self.answering)
-    }
-
     /// Enough voters take part in every configuration.
     #[must_use]
     pub fn holds(&self) -> bool {

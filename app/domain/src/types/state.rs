@@ -45,53 +45,40 @@ pub struct Memory {
     /// (time, tolerated failures) for each change of the tolerance.
     pub tolerance_history: Vec<(Timestamp, i64)>,
     /// When Quorate last took a snapshot. The store knows it too, this saves a query per page.
-    #[serde(default)]
     pub last_snapshot_at: Option<Timestamp>,
-    #[serde(default)]
     pub snapshots: SnapshotStatus,
     /// When each current finding began.
     pub finding_since: BTreeMap<String, Timestamp>,
     /// Voters that lack entries which the leader has committed: the last index that they have stored,
     /// and since when it has not changed.
-    #[serde(default)]
     pub lacks_entries_since: BTreeMap<MemberId, (u64, Timestamp)>,
     pub leader: Option<MemberId>,
     /// When `leader` was observed to take over; `None` if it already led in the first poll.
     pub leader_since: Option<Timestamp>,
     /// Since when `leader` is observed to lead, whether or not it led before.
-    #[serde(default, rename = "leader_seen_since")]
     pub leader_observed_since: Option<Timestamp>,
     /// The term in which `leader` was last agreed, if the backend reports terms.
-    #[serde(default)]
     pub leader_term: Option<Term>,
     /// Since when a member has not answered, over consecutive polls.
-    #[serde(default)]
     pub silent_since: BTreeMap<MemberId, Timestamp>,
     pub instances: BTreeMap<MemberId, String>,
     /// When a member's instance (process or data) last changed.
     pub restarted_at: BTreeMap<MemberId, Timestamp>,
     /// Since when a member that answers has not followed the agreed leader, or not stored its entries.
-    #[serde(default)]
     pub diverging_since: BTreeMap<MemberId, Timestamp>,
     /// When a leader was last agreed; if never, the time of the first poll.
-    #[serde(default)]
     pub leader_agreed_at: Option<Timestamp>,
     /// The time of the last poll.
-    #[serde(default)]
     pub polled_at: Option<Timestamp>,
     /// When a node last reported the membership.
-    #[serde(default, rename = "membership_told_at")]
     pub membership_reported_at: Option<Timestamp>,
     /// Members that the backend removes by itself, and when.
-    #[serde(default)]
     pub scheduled_removals: BTreeMap<MemberId, Timestamp>,
-    #[serde(default)]
     pub trends: Trends,
 }
 
 /// What only several polls show. It must survive a restart: otherwise a finding would seem to end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct Trends {
     /// When the leader or its term changed, oldest first, over the last five minutes.
     pub leader_changes: Vec<Timestamp>,

@@ -45,10 +45,8 @@ pub struct MemberView {
     pub age_ms: Option<u64>,
     pub answering: bool,
     /// Its store has reached its quota, or the next requests exceed it.
-    #[serde(default)]
     pub store_full: bool,
     /// How its API responds; `None` if it was not polled, or something else responds.
-    #[serde(default)]
     pub response: Option<ResponseStatus>,
     pub participation: Participation,
     pub readiness: Readiness,
@@ -57,7 +55,6 @@ pub struct MemberView {
     pub claims_leadership: bool,
     pub instance: Option<String>,
     /// The version of its program, if it reports one.
-    #[serde(default)]
     pub version: Option<String>,
     pub findings: Vec<String>,
     pub actions: Vec<ActionVerdict>,
@@ -97,12 +94,9 @@ pub struct ClusterView {
     /// (moment, failures tolerated) for the last 24 h, oldest first.
     pub tolerance_history: Vec<(Timestamp, i64)>,
     /// Zones whose loss would stop the cluster.
-    #[serde(default)]
     pub critical_zones: Vec<String>,
     /// When Quorate last took a snapshot.
-    #[serde(default)]
     pub last_snapshot_at: Option<Timestamp>,
-    #[serde(default)]
     pub snapshots: SnapshotStatus,
     /// The group that this view shows, in a program with many groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]

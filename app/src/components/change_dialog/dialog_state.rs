@@ -7,9 +7,9 @@ use leptos::{
 };
 use quorate_domain::{
     action::{Action, Verb},
+    change::{Preview, PreviewBasis},
     cluster::MemberId,
     job::Change,
-    plan::{Preview, PreviewBasis},
     preflight::{self, Level},
     timestamp::Timestamp,
     view::ClusterView,

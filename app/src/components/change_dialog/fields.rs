@@ -6,6 +6,7 @@ use quorate_domain::{
     capability,
     cluster::MemberId,
     preflight::{self, Level},
+    text,
     view::ClusterView,
 };
 
@@ -28,7 +29,8 @@ fn address(state: DialogState) -> AnyView {
         state.load_preview();
     };
     let kind = state.view.with_value(|view| view.kind);
-    let (id_label, id_hint) = words::expected_id(kind);
+    let (id_label, id_hint) = words::expected_id(kind.membership_rules().needs_id_to_add);
+    let (address_hint, example) = text::of_backend(kind).address_hint();
     view! {
         <form
             class="aim"
@@ -41,9 +43,9 @@ fn address(state: DialogState) -> AnyView {
                 id="dialog-address"
                 label=words::ADDRESS
                 value=state.address
-                hint=words::address_hint(kind).into_any()
+                hint=address_hint.into_any()
                 is_name=true
-                placeholder=words::address_form(kind)
+                placeholder=example
                 required=true
             />
             <TextField

@@ -185,7 +185,7 @@ fn Body(state: DialogState, to_heading: Callback<()>) -> impl IntoView {
             {rejection}
             <div class="dialog-upper" aria-busy=move || busy(state)>{upper}</div>
             <Fields state/>
-            {move || (!recorded.get()).then(|| preview_panel::plan_view(state))}
+            {move || (!recorded.get()).then(|| preview_panel::steps_view(state))}
             {progress}
         </div>
     }

@@ -3,7 +3,7 @@
 
 use leptos::prelude::*;
 use quorate_domain::{
-    plan::{self, Preview},
+    change::{self, Preview},
     preflight::{self, Level},
     timestamp::Timestamp,
 };
@@ -73,7 +73,7 @@ fn ready(preview: &Preview) -> AnyView {
 }
 
 /// What will be done, if the checks allow it. Below the fields, so that these stay in view.
-pub fn plan_view(state: DialogState) -> Option<AnyView> {
+pub fn steps_view(state: DialogState) -> Option<AnyView> {
     let preview = state.preview.read();
     let allows = |preview: &&Preview| preflight::worst(&preview.checks) != Level::Refuse;
     let preview = preview.ready().filter(allows)?;
@@ -83,8 +83,8 @@ pub fn plan_view(state: DialogState) -> Option<AnyView> {
         .collect();
     let command = preview.command.clone();
     let command =
-        memo(move || plan::with_reason(&command, &state.reason.read(), &state.ticket.read()));
-    let plan = view! {
+        memo(move || change::with_reason(&command, &state.reason.read(), &state.ticket.read()));
+    let details = view! {
         {(!preview.notes.is_empty()).then(|| notes("", &preview.notes))}
         <details class="plan">
             <summary>{words::STEPS_AND_COMMAND}</summary>
@@ -92,7 +92,7 @@ pub fn plan_view(state: DialogState) -> Option<AnyView> {
             {move || view! { <Command command=command.get()/> }}
         </details>
     };
-    Some(plan.into_any())
+    Some(details.into_any())
 }
 
 /// Reports that the cluster has changed since the preview, and offers a new one.

@@ -1,6 +1,6 @@
 //! The ring in words, for screen readers.
 
-use quorate_domain::{plan::PictureMember, quorum::Quorum};
+use quorate_domain::{change::PictureMember, quorum::Quorum};
 
 use super::{Arc, counts};
 use crate::words::{figures::count, ring as words};
@@ -12,7 +12,7 @@ pub(super) fn label(members: &[PictureMember], quorum: &Quorum) -> String {
     let mut parts = Vec::new();
     let joint = quorum.configs.len() > 1;
     let all: Vec<&PictureMember> = members.iter().filter(|m| m.role.votes()).collect();
-    for (arc, voters) in counts(&all, if joint { 0 } else { quorum.participating() }) {
+    for (arc, voters) in counts(&all, if joint { 0 } else { quorum.participating }) {
         if voters > 0 {
             parts.push(format!("{voters} {}", word(arc)));
         }
@@ -28,7 +28,7 @@ pub(super) fn label(members: &[PictureMember], quorum: &Quorum) -> String {
     if joint {
         parts.push(words::JOINT.to_owned());
     }
-    let head = words::replicating(quorum.participating(), quorum.voters, quorum.majority);
+    let head = words::replicating(quorum.participating, quorum.voters, quorum.majority);
     format!("{head} {}", parts.join(", "))
 }
 

@@ -35,7 +35,7 @@ fn ring_is_solid_for_answering_voters_without_leader() {
             member.state = state;
         }
         view.quorum.voters = 3;
-        view.quorum.participating = Some(2);
+        view.quorum.participating = 2;
         view.quorum.majority = 2;
     };
     let html = drawn(leaderless, RingSize::Large);
@@ -90,7 +90,7 @@ fn single_voter_is_a_full_ring() {
         view.quorum = Quorum {
             voters: 1,
             answering: 1,
-            participating: Some(1),
+            participating: 1,
             majority: 1,
             tolerates: Some(0),
             configs: Vec::new(),

@@ -118,7 +118,7 @@ fn decide(change: &Change, approvals: &Approvals, session: &UserSession) -> AnyV
     let has_approved = approvals.given.iter().any(|it| it.by.subject == *subject);
     let approve = (!has_approved).then(|| {
         view! {
-            <button class="button button-primary" type="submit" name="word" value="approve">
+            <button class="button button-primary" type="submit" name="decision" value="approve">
                 {words::APPROVE}
             </button>
         }
@@ -139,7 +139,7 @@ fn decide(change: &Change, approvals: &Approvals, session: &UserSession) -> AnyV
             <p>
                 {approve}
                 " "
-                <button class="button" type="submit" name="word" value="deny">{words::DENY}</button>
+                <button class="button" type="submit" name="decision" value="deny">{words::DENY}</button>
             </p>
         </form>
     }
@@ -154,14 +154,14 @@ fn cancel(change: &Change, approvals: &Approvals) -> AnyView {
                 <span class="field-label">{words::CANCEL_REASON}</span>
                 <input class="input" name="reason" maxlength="500" autocomplete="off"/>
             </label>
-            <button class="button" type="submit" name="word" value="cancel">{words::CANCEL}</button>
+            <button class="button" type="submit" name="decision" value="cancel">{words::CANCEL}</button>
         </form>
     }
     .into_any()
 }
 
 fn action(change: &Change) -> String {
-    path(&format!("/changes/{}/word", segment(&change.id.0)))
+    path(&format!("/changes/{}/decision", segment(&change.id.0)))
 }
 
 #[cfg(all(test, feature = "ssr"))]
@@ -214,7 +214,7 @@ mod tests {
     fn approval_form_or_reason_depends_on_permission() {
         let approver = page(&waiting(), "a-3", AccessRole::Approver);
         for expected in [
-            "/q/changes/0193-a/word",
+            "/q/changes/0193-a/decision",
             "value=\"approve\"",
             "value=\"deny\"",
             "ab12",

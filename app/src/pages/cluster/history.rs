@@ -199,7 +199,7 @@ mod tests {
         let raised = || EventKind::FindingRaised {
             code: FindingCode::NoLeader,
             member: None,
-            severity: Severity::Bad,
+            severity: Severity::Critical,
             text: "No leader.".to_owned(),
         };
         let cleared = || EventKind::FindingCleared {

@@ -65,13 +65,8 @@ pub fn Members(cluster: LiveCluster, chosen: Memo<Option<String>>) -> impl IntoV
 
 /// Voters before learners, each sorted by name, so that a new leader moves no row.
 pub(super) fn sorted_member_ids(view: &ClusterView) -> Vec<MemberId> {
-    let rank = |member: &MemberView| (!member.role.votes(), natural_key(&member.name));
-    let mut ranked: Vec<&MemberView> = Vec::new();
-    for member in &view.members {
-        // Insertion sort: the generic sort would add much code to the browser's program.
-        let index = ranked.partition_point(|before| rank(before) <= rank(member));
-        ranked.insert(index, member);
-    }
+    let mut ranked: Vec<&MemberView> = view.members.iter().collect();
+    ranked.sort_by_key(|member| (!member.role.votes(), natural_key(&member.name)));
     ranked.into_iter().map(|member| member.id.clone()).collect()
 }
 

@@ -48,8 +48,8 @@ fn update_metrics(settings: &SinkSettings, entries: u64, for_ms: u64, alarm: boo
     };
     let seconds = Duration::from_millis(for_ms).as_secs_f64();
     let entries = f64::from(u32::try_from(entries).unwrap_or(u32::MAX));
-    gauge("quorate_audit_copy_behind_entries", entries);
-    gauge("quorate_audit_copy_behind_seconds", seconds);
+    gauge("quorate_audit_copy_lag_entries", entries);
+    gauge("quorate_audit_copy_lag_seconds", seconds);
     gauge("quorate_audit_copy_alarm", f64::from(u8::from(alarm)));
 }
 

@@ -15,7 +15,7 @@ use quorate_domain::audit::{DeliveryStatus, Outcome};
 use serde_json::json;
 
 use super::{
-    Keeping, ReportFile, outbox,
+    ReportFile, outbox,
     outbox::{DeliveryManifest, OutboxError},
 };
 use crate::{Draft, Log};
@@ -27,7 +27,8 @@ const RETRY_FIRST: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(10 * 60);
 /// Maximum time for one file, whatever timeout the recipient sets.
 const FILE_TIMEOUT: Duration = Duration::from_secs(60 * 60);
-const DAY_MS: u64 = 86_400_000;
+/// Age at which an undelivered report is deleted: 400 days.
+const GIVE_UP_AFTER_MS: u64 = 400 * 86_400_000;
 
 /// An external destination for reports.
 pub trait ReportRecipient: Send + Sync {
@@ -42,7 +43,7 @@ pub trait ReportRecipient: Send + Sync {
 /// Delivery status by recipient.
 pub(crate) type DeliveryStatuses = Arc<Mutex<BTreeMap<String, DeliveryStatus>>>;
 
-pub(super) async fn run(log: Log, recipient: Arc<dyn ReportRecipient>, keeping: Keeping) {
+pub(super) async fn run(log: Log, recipient: Arc<dyn ReportRecipient>) {
     let mut status = DeliveryStatus {
         to: recipient.name().to_owned(),
         ..DeliveryStatus::default()
@@ -51,7 +52,7 @@ pub(super) async fn run(log: Log, recipient: Arc<dyn ReportRecipient>, keeping: 
     let mut pause = None;
     loop {
         let state = (&mut status, &mut attempts);
-        let ended = deliver_queued(&log, &*recipient, keeping, state).await;
+        let ended = deliver_queued(&log, &*recipient, state).await;
         record_transition(&log, &status, ended.as_ref().err()).await;
         pause = match &ended {
             Ok(()) => None,
@@ -73,12 +74,11 @@ pub(super) async fn run(log: Log, recipient: Arc<dyn ReportRecipient>, keeping: 
 async fn deliver_queued(
     log: &Log,
     recipient: &dyn ReportRecipient,
-    keeping: Keeping,
     (status, attempts): (&mut DeliveryStatus, &mut FailedAttempts),
 ) -> Result<(), String> {
     let found = outbox::read(&log.data_dir, recipient.name()).await;
     let found = found.map_err(|error| super::error_chain(&error))?;
-    let oldest = log.now().minus_ms(keeping.days.saturating_mul(DAY_MS));
+    let oldest = log.now().minus_ms(GIVE_UP_AFTER_MS);
     status.waiting = u64::try_from(found.waiting.len()).unwrap_or(u64::MAX);
     status.set_aside = found.quarantined;
     for (folder, why) in found.broken {
@@ -255,7 +255,7 @@ async fn record_transition(log: &Log, before: &DeliveryStatus, error: Option<&St
 
 fn show(log: &Log, status: &DeliveryStatus) {
     let waiting = f64::from(u32::try_from(status.waiting).unwrap_or(u32::MAX));
-    metrics::gauge!("quorate_audit_reports_waiting", "to" => status.to.clone()).set(waiting);
+    metrics::gauge!("quorate_audit_reports_waiting", "recipient" => status.to.clone()).set(waiting);
     let mut all = log.deliveries.lock();
     all.insert(status.to.clone(), status.clone());
 }

@@ -8,7 +8,6 @@ use quorate_audit_verify::manifest::{Digesting, hex};
 use quorate_domain::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::folder;
 use crate::LogError;
 
 mod pending;
@@ -17,7 +16,7 @@ pub(super) use pending::write;
 
 const OUTBOX: &str = "audit-outbox";
 /// The manifest of a folder; written last.
-const MANIFEST_FILE: &str = "slip.json";
+const MANIFEST_FILE: &str = "delivery.json";
 /// Quarantine folder in a recipient's outbox.
 const QUARANTINE: &str = ".aside";
 /// Suffix of folders that are being deleted.
@@ -59,6 +58,18 @@ fn outbox_of(data: &Path, recipient: &str) -> PathBuf {
     data.join(OUTBOX).join(recipient)
 }
 
+async fn blocking<T: Send + 'static>(
+    folder: PathBuf,
+    work: impl FnOnce() -> std::io::Result<T> + Send + 'static,
+) -> Result<T, LogError> {
+    match tokio::task::spawn_blocking(work).await {
+        Ok(done) => done.map_err(LogError::file(&folder)),
+        Err(_) => Err(LogError::Internal {
+            doing: "delivering a report",
+        }),
+    }
+}
+
 fn digest(file: &mut std::fs::File) -> std::io::Result<(u64, [u8; 32])> {
     let mut digesting = Digesting::new(std::io::sink());
     std::io::copy(file, &mut digesting)?;
@@ -83,7 +94,7 @@ pub(super) struct Outbox {
 /// `File`.
 pub(super) async fn read(data: &Path, recipient: &str) -> Result<Outbox, LogError> {
     let outbox = outbox_of(data, recipient);
-    folder::blocking(outbox.clone(), move || {
+    blocking(outbox.clone(), move || {
         let mut found = Outbox::default();
         for folder in folders(&outbox)? {
             match read_manifest(&folder) {
@@ -145,7 +156,7 @@ fn is_broken(error: &std::io::Error) -> bool {
 /// A readable reason.
 pub(super) async fn is_undeliverable(place: &Path) -> Result<bool, String> {
     let place = place.to_path_buf();
-    let read = folder::blocking(place.clone(), move || match read_manifest(&place) {
+    let read = blocking(place.clone(), move || match read_manifest(&place) {
         Err(error) if is_broken(&error) => Ok(Err(place.exists())),
         read => read.map(Ok),
     });
@@ -175,7 +186,7 @@ fn delete_folder(folder: &Path) -> std::io::Result<()> {
 /// # Errors
 /// A readable reason.
 pub(super) async fn quarantine(folder: PathBuf) -> Result<(), String> {
-    let moved = folder::blocking(folder.clone(), move || {
+    let moved = blocking(folder.clone(), move || {
         let (Some(outbox), Some(name)) = (folder.parent(), folder.file_name()) else {
             return Err(std::io::ErrorKind::NotFound.into());
         };
@@ -227,7 +238,7 @@ impl DeliveryManifest {
     /// A readable reason.
     pub(super) async fn files(&self) -> Result<Vec<ReportFile>, OutboxError> {
         let delivery = self.clone();
-        let read = folder::blocking(self.folder.clone(), move || {
+        let read = blocking(self.folder.clone(), move || {
             let mut files = Vec::new();
             // The report comes last: once it appears, the other files are there.
             for entry in delivery.files.iter().rev() {
@@ -262,7 +273,7 @@ impl DeliveryManifest {
     /// Deletes the report after it was delivered or given up. A report that was recreated in the
     /// meantime stays queued.
     pub(super) async fn remove(self) {
-        let removed = folder::blocking(self.folder.clone(), move || {
+        let removed = blocking(self.folder.clone(), move || {
             match read_manifest(&self.folder)?.files == self.files {
                 true => delete_folder(&self.folder),
                 false => Ok(()),

@@ -1,12 +1,10 @@
-//! The end time and the delivered files of each scheduled report, in a small file in the data
+//! The end time and the newest file of each scheduled report, in a small file in the data
 //! directory that is replaced atomically. If it is lost, the schedule starts again.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
 use quorate_domain::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
-
-use super::folder::Delivered;
 
 const FILE: &str = "audit-reports.json";
 
@@ -15,15 +13,15 @@ const FILE: &str = "audit-reports.json";
 pub(super) struct PlanState {
     /// Start of the next report's period.
     pub(super) up_to: Timestamp,
-    /// Delivered files that still exist, oldest first.
-    pub(super) files: Vec<Delivered>,
+    /// When the newest report was due, and its file name.
+    pub(super) newest: Option<(Timestamp, String)>,
 }
 
 impl PlanState {
     pub(super) const fn since(up_to: Timestamp) -> Self {
         Self {
             up_to,
-            files: Vec::new(),
+            newest: None,
         }
     }
 }

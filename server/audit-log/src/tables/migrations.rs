@@ -25,13 +25,12 @@ pub(crate) const MIGRATIONS: &[&str] = &[
 
      CREATE TRIGGER entries_never_change BEFORE UPDATE ON entries
      BEGIN SELECT RAISE(ABORT, 'audit entries never change'); END;
-     CREATE TRIGGER entries_are_never_removed BEFORE DELETE ON entries
-     BEGIN SELECT RAISE(ABORT, 'audit entries are never removed'); END;
      CREATE TRIGGER entries_have_no_gaps BEFORE INSERT ON entries
      WHEN NEW.seq IS NOT (SELECT COALESCE(MAX(seq), 0) + 1 FROM entries)
-     BEGIN SELECT RAISE(ABORT, 'audit entries have no gaps'); END;",
-    // The hash tree over the entries: blocks of 256, signed checkpoints, and the keys that signed.
-    "CREATE TABLE blocks (number INTEGER PRIMARY KEY, hash BLOB NOT NULL) STRICT;
+     BEGIN SELECT RAISE(ABORT, 'audit entries have no gaps'); END;
+
+     -- The hash tree over the entries: blocks of 256, signed checkpoints, and the keys that signed.
+     CREATE TABLE blocks (number INTEGER PRIMARY KEY, hash BLOB NOT NULL) STRICT;
      CREATE TABLE checkpoints (
          size INTEGER PRIMARY KEY,
          time INTEGER NOT NULL,
@@ -53,10 +52,11 @@ pub(crate) const MIGRATIONS: &[&str] = &[
      CREATE TRIGGER keys_never_change BEFORE UPDATE ON keys
      BEGIN SELECT RAISE(ABORT, 'keys never change'); END;
      CREATE TRIGGER keys_are_never_removed BEFORE DELETE ON keys
-     BEGIN SELECT RAISE(ABORT, 'keys are never removed'); END;",
-    // Keys that encrypt identities in entries; leaf hashes of removed entries; and holds, which
-    // prevent removal.
-    "CREATE TABLE people (
+     BEGIN SELECT RAISE(ABORT, 'keys are never removed'); END;
+
+     -- Keys that encrypt identities in entries; leaf hashes of removed entries; and holds, which
+     -- prevent removal.
+     CREATE TABLE people (
          id TEXT PRIMARY KEY,
          issuer TEXT NOT NULL,
          subject TEXT NOT NULL,
@@ -86,13 +86,13 @@ pub(crate) const MIGRATIONS: &[&str] = &[
      BEGIN SELECT RAISE(ABORT, 'hashes of removed entries never change'); END;
      CREATE TRIGGER leaves_are_never_removed BEFORE DELETE ON leaves
      BEGIN SELECT RAISE(ABORT, 'hashes of removed entries are never removed'); END;
-     DROP TRIGGER IF EXISTS entries_are_never_removed;
      CREATE TRIGGER entries_are_removed_by_rule_alone BEFORE DELETE ON entries
      WHEN OLD.seq > (SELECT COALESCE(MAX(upto), 0) FROM removals)
          OR NOT EXISTS (SELECT 1 FROM leaves WHERE block = (OLD.seq - 1) / 256)
-     BEGIN SELECT RAISE(ABORT, 'audit entries are never removed'); END;",
-    // Entries that acknowledge suspected tampering, with the evidence.
-    "CREATE TABLE IF NOT EXISTS acknowledgements (
+     BEGIN SELECT RAISE(ABORT, 'audit entries are never removed'); END;
+
+     -- Entries that acknowledge suspected tampering, with the evidence.
+     CREATE TABLE acknowledgements (
          entry INTEGER PRIMARY KEY,
          since INTEGER NOT NULL,
          found INTEGER NOT NULL,

@@ -3,9 +3,7 @@
 use quorate_domain::audit::Filter;
 use serde_json::json;
 
-use super::{
-    entry, gathered, made_in, pdf_text::File, promoted, promotion, refusal, seen_state, text_of,
-};
+use super::{File, entry, gathered, made_in, promoted, promotion, refusal, seen_state, text_of};
 use crate::{Language, MAX_CHANGES, MAX_OTHERS, ReportData};
 
 #[test]

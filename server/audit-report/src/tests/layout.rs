@@ -6,7 +6,7 @@
 use quorate_domain::audit::Filter;
 use serde_json::{Value, json};
 
-use super::{entry, gathered, made_in, pdf_text::File, text_of};
+use super::{File, entry, gathered, made_in, text_of};
 use crate::{Language, ReportData};
 
 const CLUSTER: &str = "payments-vault-eu-west-1";

@@ -55,7 +55,7 @@ fn ocsf_events_have_all_required_fields() {
         (account("link_created"), 3001, 4, 1),
         (account("account_disabled"), 3001, 5, 1),
         (account("account_grants"), 3001, 7, 1),
-        // An entry of an earlier version without the affected account.
+        // An Account Change event needs the affected account.
         (access("account_created"), 6003, 1, 1),
         (access("audit_exported"), 6003, 2, 1),
         (access("token_revoked"), 6003, 4, 1),
@@ -111,25 +111,28 @@ fn ocsf_event_names_entry_change_and_subject() {
 }
 
 #[test]
-fn ocsf_event_omits_fields_missing_in_older_entries() {
-    let older = mapped(&promoted(3, 2));
-    assert!(older.get("duration").is_none(), "{older}");
-    assert!(older["metadata"].get("log_version").is_none(), "{older}");
-    assert!(older["unmapped"].get("id").is_none(), "{older}");
+fn ocsf_event_omits_fields_that_the_entry_lacks() {
+    let minimal = mapped(&promoted(3, 2));
+    assert!(minimal.get("duration").is_none(), "{minimal}");
+    assert!(
+        minimal["metadata"].get("log_version").is_none(),
+        "{minimal}"
+    );
+    assert!(minimal["unmapped"].get("id").is_none(), "{minimal}");
     let mut entry: Value = serde_json::from_slice(&promoted(3, 2)).unwrap();
-    let newer = json!({
-        "schema": 3, "writer": "0.1.0", "severity": "info", "category": "change", "id": "0193-b",
+    let optional = json!({
+        "schema": 1, "writer": "0.1.0", "severity": "info", "category": "change", "id": "0193-b",
         "took_ms": 95, "running_ms": 1200, "clock_synced": true, "mapping_version": "ab12",
         "origin": "console", "seen": {"step_up": {"means": "passkey"}},
         "approvals": [{"at": "2026-11-21T14:02:50.000Z", "reason": "agreed", "seq": 2,
             "by": {"issuer": "local", "subject": "0194", "name": "bob", "means": "password"}}],
     });
-    for (name, value) in newer.as_object().unwrap() {
+    for (name, value) in optional.as_object().unwrap() {
         entry[name] = value.clone();
     }
     let event = mapped(&serde_json::to_vec(&entry).unwrap());
     assert_eq!(event["duration"], 95);
-    assert_eq!(event["metadata"]["log_version"], "3");
+    assert_eq!(event["metadata"]["log_version"], "1");
     assert_eq!(event["metadata"]["product"]["version"], "0.1.0");
     let unmapped = &event["unmapped"];
     for name in [
@@ -140,7 +143,7 @@ fn ocsf_event_omits_fields_missing_in_older_entries() {
         "clock_synced",
         "mapping_version",
     ] {
-        assert_eq!(unmapped[name], newer[name], "{name}");
+        assert_eq!(unmapped[name], optional[name], "{name}");
     }
     assert_eq!(unmapped["origin"], "console");
     assert_eq!(unmapped["step_up"]["means"], "passkey");

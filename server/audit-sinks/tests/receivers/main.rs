@@ -3,10 +3,9 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod certificates;
-mod debian;
+mod program;
 mod storage;
 mod syslog;
-mod tools;
 mod webhook;
 
 use std::{future::Future, time::Duration};

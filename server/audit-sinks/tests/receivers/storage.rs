@@ -1,21 +1,17 @@
 //! Object storage on moto's server, which simulates the store but checks signatures, conditions and locks
 //! with AWS's own library.
 
-use std::process::Command;
-
 use quorate_audit_log::{
     copies::{AuditSink as _, CopyDelivery, DeliveryContent, SinkSettings},
     reports::{ReportFile, ReportRecipient as _},
 };
 use quorate_audit_sinks::{Lock, LockMode, ObjectStorage, ObjectStorageSettings, TlsCredentials};
 use quorate_drivers::Secret;
+use quorate_test_support::{process, tools};
 use sha2::{Digest as _, Sha256};
 use url::Url;
 
-use crate::{
-    checkpoint,
-    tools::{self, Program},
-};
+use crate::{checkpoint, program::Program};
 
 struct Store {
     _program: Program,
@@ -27,9 +23,9 @@ struct Store {
 impl Store {
     fn start() -> Self {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/receivers/storage.py");
-        let mut command = Command::new("python3");
-        command.arg(script).env("PYTHONPATH", tools::storage());
-        let (program, line) = Program::start(&mut command);
+        let mut command = process::command("python3");
+        command.arg(script).env("PYTHONPATH", tools::path("moto"));
+        let (program, line) = Program::start(command);
         let words: Vec<&str> = line.split(' ').collect();
         let [port, key_id, secret] = words.as_slice() else {
             panic!("{line}");

@@ -3,7 +3,6 @@
 
 use std::{
     path::{Path, PathBuf},
-    process::Command,
     sync::{
         Arc,
         atomic::{AtomicU16, Ordering},
@@ -20,13 +19,10 @@ use quorate_audit_verify::{
 };
 use quorate_control::Control;
 use quorate_domain::audit::Source;
+use quorate_test_support::{process, tools};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::{
-    certificates::Authority,
-    tools::{self, Program},
-    until,
-};
+use crate::{certificates::Authority, program::Program, until};
 
 struct Rsyslog {
     home: PathBuf,
@@ -56,17 +52,16 @@ impl Rsyslog {
         );
         std::fs::write(&settings, text).unwrap();
         let libraries = self.home.join("usr/lib/x86_64-linux-gnu");
-        let child = Command::new(self.home.join("usr/sbin/rsyslogd"))
+        let mut command = process::command(self.home.join("usr/sbin/rsyslogd"));
+        command
             .args(["-n", "-C", "-f"])
             .arg(&settings)
             .arg("-i")
             .arg(self.folder.join("pid"))
             .arg("-M")
             .arg(libraries.join("rsyslog"))
-            .env("LD_LIBRARY_PATH", &libraries)
-            .spawn()
-            .unwrap();
-        let program = Program(child);
+            .env("LD_LIBRARY_PATH", &libraries);
+        let program = Program(process::spawn(command));
         let port = until("rsyslog listens", || async {
             let text = std::fs::read_to_string(&port_file).ok()?;
             text.trim().parse().ok()
@@ -158,7 +153,7 @@ async fn verified(control: &Control, directory: &Path, found: &ExternalCopies) -
 
 #[tokio::test]
 async fn rsyslog_copy_verifies_log_and_reveals_truncation() {
-    let home = tokio::task::spawn_blocking(tools::rsyslog).await.unwrap();
+    let home = tools::path("rsyslog");
     let folder = tempfile::tempdir().unwrap();
     let dir = folder.path();
     let authority = Authority::new();

@@ -1,17 +1,16 @@
 //! A webhook against an HTTPS server that verifies the signature independently.
 
-use std::process::Command;
-
 use quorate_audit_log::{
     copies::{AuditSink as _, CopyDelivery, DeliveryContent, SinkSettings},
     reports::{ReportFile, ReportRecipient as _},
 };
 use quorate_audit_sinks::{TlsCredentials, Webhook, WebhookSettings};
 use quorate_drivers::Secret;
+use quorate_test_support::process;
 use sha2::{Digest as _, Sha256};
 use url::Url;
 
-use crate::{certificates::Authority, checkpoint, tools::Program};
+use crate::{certificates::Authority, checkpoint, program::Program};
 
 const SECRET: &str = "a secret that both sides know";
 
@@ -38,12 +37,12 @@ async fn webhook_receiver_accepts_only_signed_requests() {
     let secret = dir.join("secret");
     std::fs::write(&secret, SECRET).unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/receivers/keeper.py");
-    let mut command = Command::new("python3");
+    let mut command = process::command("python3");
     command
         .arg(script)
         .args([&certificate, &key, &secret])
         .arg(dir);
-    let (_keeper, port) = Program::start(&mut command);
+    let (_keeper, port) = Program::start(command);
     let at = |path: &str| format!("https://127.0.0.1:{port}{path}?key=hidden-in-query");
 
     let keeper = webhook(&at("/keep"), &authority, SECRET);

@@ -97,7 +97,7 @@ fn masks_names_only_as_whole_words() {
 #[test]
 fn sealed_data_is_bound_to_its_entry() {
     let mut first = entry();
-    (first.schema, first.id) = (Some(3), Some("0193-first".to_owned()));
+    first.id = Some("0193-first".to_owned());
     let stored = sealed(first.clone(), &key(1), &key(2));
     let mut people = People::default();
     people.add(key(1));
@@ -106,11 +106,10 @@ fn sealed_data_is_bound_to_its_entry() {
     people.open(&mut opened);
     assert_eq!(opened, first);
     type Change = fn(&mut Entry);
-    let changes: [Change; 4] = [
+    let changes: [Change; 3] = [
         |entry| entry.seq = 8,
         |entry| entry.id = Some("0193-other".to_owned()),
         |entry| entry.id = None,
-        |entry| entry.schema = Some(2),
     ];
     for (number, change) in changes.into_iter().enumerate() {
         let mut moved = stored.clone();
@@ -122,17 +121,11 @@ fn sealed_data_is_bound_to_its_entry() {
     // It does not open under another person's key either, whatever id it carries.
     let (_, own) = split(&stored.sealed[0]).unwrap();
     assert_eq!(key(2).open(own, &Binding::of(&stored)), None);
-
-    let before = sealed(entry(), &key(1), &key(2));
-    let mut moved = before.clone();
-    moved.seq = 8;
-    people.open(&mut moved);
-    assert_eq!(moved.actor.name, "ada");
 }
 
 #[test]
 fn sealed_data_rejects_wrong_key_and_bit_flips() {
-    let any = Binding::default();
+    let any = Binding::new(7, "0193-first");
     let part = key(1).seal(&Personal::default(), &any).unwrap();
     let (id, sealed) = split(&part).unwrap();
     assert_eq!(id, key(1).id());

@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 use super::{LogVerifier, TrustedInputs};
 use crate::{
     archive::{self, ArchiveError, MemberRange},
-    bundle::{self, LEGACY_MEMBERS, MEMBERS},
+    bundle::{self, MEMBERS},
     checkpoint::Signed,
     manifest::Manifest,
     note::{self, Note},
@@ -33,28 +33,19 @@ pub enum VerifyError {
     Member(&'static str),
 }
 
-/// The members of a bundle with their positions.
+/// The positions of a bundle's members, in the order of [`MEMBERS`].
 struct Members {
-    names: &'static [&'static str],
     ranges: Vec<MemberRange>,
 }
 
 impl Members {
-    /// Accepts the current format, and the one before personal data was sealed.
     fn find<R: Read + Seek>(file: &mut R) -> Result<Self, VerifyError> {
-        let now = archive::ranges(file, &MEMBERS);
-        let (names, ranges): (&'static [&'static str], _) = match now {
-            Ok(ranges) => (&MEMBERS, ranges),
-            Err(wrong) => match archive::ranges(file, &LEGACY_MEMBERS) {
-                Ok(ranges) => (&LEGACY_MEMBERS, ranges),
-                Err(_) => return Err(wrong.into()),
-            },
-        };
-        Ok(Self { names, ranges })
+        let ranges = archive::ranges(file, &MEMBERS)?;
+        Ok(Self { ranges })
     }
 
     fn range_of(&self, name: &'static str) -> Result<MemberRange, VerifyError> {
-        let at = self.names.iter().position(|member| *member == name);
+        let at = MEMBERS.iter().position(|member| *member == name);
         at.and_then(|at| self.ranges.get(at).copied())
             .ok_or(VerifyError::Member(name))
     }
@@ -67,11 +58,7 @@ impl Members {
         text(file, self.range_of(name)?, name)
     }
 
-    /// The keys of people; older bundles have none.
     fn people<R: Read + Seek>(&self, file: &mut R) -> Result<People, VerifyError> {
-        if !self.names.contains(&bundle::PEOPLE) {
-            return Ok(People::default());
-        }
         let listed = self.text(file, bundle::PEOPLE)?;
         People::parse(&listed).ok_or(VerifyError::Member(bundle::PEOPLE))
     }
@@ -203,8 +190,7 @@ fn digests<R: Read + Seek>(
     manifest: &Manifest,
     report: &mut Report,
 ) -> Result<(), VerifyError> {
-    let names = found.names.iter();
-    let members = names.filter(|name| **name != bundle::MANIFEST);
+    let members = MEMBERS.iter().filter(|name| **name != bundle::MANIFEST);
     let named: Vec<&str> = manifest.files.iter().map(|it| it.name.as_str()).collect();
     if !members.clone().eq(named.iter()) {
         report.fault("the manifest lists other files than there are");

@@ -15,8 +15,6 @@ pub(super) struct Head<'a> {
     pub(super) intent_seq: Option<u64>,
     #[serde(borrow, default)]
     pub(super) action: Cow<'a, str>,
-    #[serde(default)]
-    pub(super) schema: Option<u16>,
     #[serde(borrow, default)]
     pub(super) id: Cow<'a, str>,
     #[serde(borrow, default)]

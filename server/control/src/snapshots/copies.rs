@@ -49,7 +49,7 @@ impl Snapshots {
         let settings = settings.ok_or("the storage is no longer configured")?;
         let recipients = self
             .plan
-            .recipients(self.access.scope(&snapshot.cluster), storage)?;
+            .recipients(self.monitor.scope(&snapshot.cluster), storage)?;
         let (Some(bytes), Some(sha256)) = (snapshot.bytes, snapshot.sha256.clone()) else {
             return Err("the size and the SHA-256 of the snapshot are unknown".to_owned());
         };
@@ -83,7 +83,7 @@ impl Snapshots {
 
     pub(crate) async fn repeat_pending(&self) -> Result<()> {
         for (mut snapshot, file) in self.snapshot_table.pending().await? {
-            let Some(monitor) = self.access.clusters.get(&snapshot.cluster) else {
+            let Some(monitor) = self.monitor.clusters.get(&snapshot.cluster) else {
                 continue;
             };
             // The change itself is still storing them.

@@ -59,7 +59,7 @@ impl Snapshots {
             schedule: snapshot.schedule.as_deref(),
             is_stored: snapshot.has_copy(storage, CopyState::Stored),
         });
-        let cluster = self.access.scope(&newest.cluster);
+        let cluster = self.monitor.scope(&newest.cluster);
         let rules = self.plan.keep_rules(cluster, storage);
         let expired = expired(&past.chain(next).collect::<Vec<_>>(), &rules);
         let is_leaving = |snapshot: &&Snapshot| {

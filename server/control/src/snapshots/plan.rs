@@ -14,10 +14,7 @@ use quorate_object_storage::{Recipients, StorageSettings};
 use quorate_schedule::{Progress, Schedule};
 use serde::{Deserialize, Serialize};
 
-use crate::{ControlError, Result};
-
-/// A cluster as schedules refer to it: name and tags.
-pub(crate) type Scope<'a> = (&'a ClusterName, &'a [String]);
+use crate::{ControlError, Result, auth::Scope};
 
 /// A configured schedule.
 #[derive(Clone, Debug)]
@@ -114,7 +111,7 @@ impl SnapshotPlan {
 
     /// Checks the storages that a request for a snapshot names.
     pub(crate) fn check_storage(&self, names: &[String], kind: Kind) -> Result<()> {
-        if kind.keeps_snapshots() && !names.is_empty() {
+        if kind.profile().keeps_snapshots && !names.is_empty() {
             let problem = format!(
                 "snapshots of {} stay in the cluster, so they cannot be stored elsewhere",
                 kind.title()

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_domain::{health::SnapshotStatus, snapshots::COMPARED_SIZES, timestamp::Timestamp};
 
-use crate::{CopyState, Result, Snapshot, SnapshotSchedule, Snapshots, watch::ClusterMonitor};
+use crate::{CopyState, Result, Snapshot, SnapshotSchedule, Snapshots, monitor::ClusterMonitor};
 
 /// A first failure is repeated after a minute, and not worth an alarm.
 const REPORTED_ATTEMPTS: u32 = 2;

@@ -6,13 +6,13 @@ use std::{
 };
 
 use async_trait::async_trait;
-use quorate_control::{ControlError, FileSink, Format, Keeping, Language, ReportPlan, Schedule};
+use quorate_control::{ControlError, FileSink, Format, Language, ReportPlan, Schedule};
 use quorate_domain::{
     audit::Filter,
+    change::Step,
     cluster::{Kind, MemberId},
     health::{Finding, FindingCode},
     observation::Observation,
-    plan::Step,
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
 use quorate_simulated::Cluster;
@@ -78,21 +78,21 @@ async fn audit_findings_end_when_their_cause_is_fixed() {
         format: Format::Pdf,
         language: Language::English,
         filter: Filter::default(),
-        folder: Some(missing.clone()),
-        deliver_to: Vec::new(),
+        deliver_to: vec!["archive".to_owned()],
     };
-    let memory = serde_json::json!({ "daily": { "up_to": "2020-01-01T00:00:00Z", "files": [] } });
+    let not_a_folder = fixture.directory.path().join("audit-outbox");
+    std::fs::write(&not_a_folder, "").unwrap();
+    let memory = serde_json::json!({ "daily": { "up_to": "2020-01-01T00:00:00Z" } });
     let file = fixture.directory.path().join("audit-reports.json");
     std::fs::write(file, memory.to_string()).unwrap();
     let control = &fixture.control;
-    control
-        .audit_log
-        .start_reports(vec![plan], Keeping::default(), Vec::new());
+    control.audit_log.start_reports(vec![plan], Vec::new());
     let codes = [FindingCode::AuditCopyFails, FindingCode::AuditReportFails];
     for code in codes {
         wait_for_advice(&fixture, code, "Fix the cause: ").await;
     }
     std::fs::create_dir(missing).unwrap();
+    std::fs::remove_file(not_a_folder).unwrap();
     for code in codes {
         is_settled(&fixture, code).await;
     }

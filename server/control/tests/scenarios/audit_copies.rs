@@ -213,7 +213,7 @@ async fn hanging_copy_blocks_nothing_and_alarms_until_synced() {
     })
     .await;
     assert!(found.text.contains("keeper"), "{}", found.text);
-    assert_eq!(found.severity, Severity::Bad);
+    assert_eq!(found.severity, Severity::Critical);
     let again = own(&fixture, FindingCode::AuditCopyBehind);
     assert_eq!(again.map(|it| it.since), Some(found.since));
     until("the alarm is on record", || async {

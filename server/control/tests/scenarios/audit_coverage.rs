@@ -129,7 +129,7 @@ const COVERED: &[&str] = &[
     "audit_administration.add_hold",
     "audit_administration.release_hold",
     // Its refusals are those of the use cases that call it.
-    "access.require_permission",
+    "monitor.require_permission",
     // Tested over HTTP in `audit_log_replaced`.
     "audit_administration.acknowledge",
     "audit_administration.acknowledge_with_proof",

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_control::{Operator, RotationReason, everywhere};
+use quorate_control::{Operator, everywhere};
 use quorate_domain::{
     action::Action,
     audit::{AuthMethod, Entry, EntryKind},
@@ -316,9 +316,7 @@ async fn every_account_action_writes_exactly_its_entries() {
         .await
         .unwrap();
     ledger.made(&access("identity_changed")).await;
-    let renewed = control
-        .access
-        .session_renewed(&bob, "bob-0", RotationReason::RolesChanged);
+    let renewed = control.access.session_renewed(&bob, "bob-0");
     renewed.await.unwrap();
     ledger.made(&access("session_renewed")).await;
     control

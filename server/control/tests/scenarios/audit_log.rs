@@ -99,7 +99,7 @@ async fn entries_have_unique_ids_and_outcomes_have_durations() {
         let (seconds, nanos) = id.get_timestamp().unwrap().to_unix();
         let millis = i64::try_from(seconds * 1_000 + u64::from(nanos / 1_000_000)).unwrap();
         assert_eq!(millis, entry.time.unix_ms(), "the id begins with the time");
-        assert_eq!(entry.schema, Some(3));
+        assert_eq!(entry.schema, Some(1));
         let outcome = entry.kind == EntryKind::Outcome;
         assert_eq!(entry.took_ms.is_some(), outcome, "{}", entry.text);
     }

@@ -2,7 +2,6 @@
 
 use std::{
     io::Read as _,
-    path::Path,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
@@ -16,8 +15,7 @@ use quorate_audit_verify::{
     verify::{self, TrustedInputs},
 };
 use quorate_control::{
-    ControlError, Export, Format, Keeping, Language, ReportFile, ReportPlan, ReportRecipient,
-    Schedule,
+    ControlError, Export, Format, Language, ReportFile, ReportPlan, ReportRecipient, Schedule,
 };
 use quorate_domain::{
     audit::{Entry, Filter, Outcome, ReportStatus},
@@ -145,13 +143,13 @@ async fn exports_one_siem_event_per_line() {
 }
 
 /// A daily report, due twelve hours ago, whose last one was created `days` before that.
-fn plan(fixture: &Fixture, folder: &Path, days: u64) -> ReportPlan {
+fn plan(fixture: &Fixture, days: u64) -> ReportPlan {
     const MINUTE: u64 = 60_000;
     const DAY: u64 = 1_440 * MINUTE;
     let epoch = Timestamp::from_unix_ms(0);
     let minutes = fixture.control.now().minus_ms(DAY / 2).since(epoch) / MINUTE;
     let made = epoch.plus_ms(minutes * MINUTE - days * DAY);
-    let memory = json!({ "daily": { "up_to": made, "files": [] } });
+    let memory = json!({ "daily": { "up_to": made } });
     let file = fixture.directory.path().join("audit-reports.json");
     std::fs::write(file, memory.to_string()).unwrap();
     let daily = format!("{} {} * * *", minutes % 60, minutes / 60 % 24);
@@ -161,8 +159,7 @@ fn plan(fixture: &Fixture, folder: &Path, days: u64) -> ReportPlan {
         format: Format::Pdf,
         language: Language::English,
         filter: Filter::default(),
-        folder: Some(folder.to_path_buf()),
-        deliver_to: Vec::new(),
+        deliver_to: vec!["archive".to_owned()],
     }
 }
 
@@ -185,17 +182,33 @@ async fn made(fixture: &Fixture, action: &str) -> Vec<Entry> {
     entries
 }
 
+/// Starts the plan, and returns its status and the files of its first report.
+async fn first_report(fixture: &Fixture, plan: ReportPlan) -> (ReportStatus, Vec<Delivered>) {
+    let got: Arc<Mutex<Vec<Delivered>>> = Arc::default();
+    let archive = Arc::new(Archive {
+        takes: Arc::new(AtomicBool::new(true)),
+        got: Arc::clone(&got),
+    });
+    let log = &fixture.control.audit_log;
+    log.start_reports(vec![plan], vec![archive]);
+    until("the report is delivered", || async {
+        made(fixture, "audit_report_delivered").await.pop()
+    })
+    .await;
+    let shown = standing(fixture, "the report is shown", |it| it.file.is_some()).await;
+    (shown, got.lock().unwrap().clone())
+}
+
 #[tokio::test]
 async fn reports_continue_after_clock_was_years_ahead() {
     let fixture = Fixture::small().await;
-    let folder = tempfile::tempdir().unwrap();
-    let plan = plan(&fixture, folder.path(), 3);
+    let plan = plan(&fixture, 3);
     let file = fixture.directory.path().join("audit-reports.json");
     let years_ahead = fixture.control.now().plus_ms(5 * 365 * 86_400_000);
-    let memory = json!({ "daily": { "up_to": years_ahead, "files": [] } });
+    let memory = json!({ "daily": { "up_to": years_ahead } });
     std::fs::write(&file, memory.to_string()).unwrap();
     let log = &fixture.control.audit_log;
-    log.start_reports(vec![plan], Keeping::default(), Vec::new());
+    log.start_reports(vec![plan], Vec::new());
     until(
         "the next report begins at the last planned time",
         || async {
@@ -210,13 +223,7 @@ async fn reports_continue_after_clock_was_years_ahead() {
 #[tokio::test]
 async fn missed_scheduled_report_is_created_once() {
     let fixture = Fixture::small().await;
-    let folder = tempfile::tempdir().unwrap();
-    let plan = plan(&fixture, folder.path(), 3);
-    fixture
-        .control
-        .audit_log
-        .start_reports(vec![plan], Keeping::default(), Vec::new());
-    let shown = standing(&fixture, "the report is delivered", |it| it.file.is_some()).await;
+    let (shown, got) = first_report(&fixture, plan(&fixture, 3)).await;
     assert_eq!(shown.error, None);
     assert!(shown.next > fixture.control.now());
     let file = shown.file.unwrap();
@@ -224,12 +231,9 @@ async fn missed_scheduled_report_is_created_once() {
         file.starts_with("daily-") && file.ends_with(".pdf"),
         "{file}"
     );
-    let pdf = std::fs::read(folder.path().join(&file)).unwrap();
+    let (_, pdf) = got.iter().find(|(name, _)| *name == file).unwrap();
     assert!(pdf.starts_with(b"%PDF"));
-    let names: Vec<String> = std::fs::read_dir(folder.path())
-        .unwrap()
-        .map(|it| it.unwrap().file_name().to_string_lossy().into_owned())
-        .collect();
+    let names: Vec<String> = got.into_iter().map(|(name, _)| name).collect();
     assert_eq!(names.len(), 3, "{names:?}");
     assert!(names.contains(&format!("{file}.manifest")), "{names:?}");
     assert!(names.iter().any(|name| name.ends_with(".tar")), "{names:?}");
@@ -245,33 +249,29 @@ async fn missed_scheduled_report_is_created_once() {
 #[tokio::test]
 async fn scheduled_zip_report_holds_its_bundle() {
     let fixture = Fixture::small().await;
-    let folder = tempfile::tempdir().unwrap();
-    let mut plan = plan(&fixture, folder.path(), 1);
+    let mut plan = plan(&fixture, 1);
     plan.format = Format::Zip;
-    let reports = &fixture.control.audit_log;
-    reports.start_reports(vec![plan], Keeping::default(), Vec::new());
-    let shown = standing(&fixture, "the report is delivered", |it| it.file.is_some()).await;
+    let (shown, got) = first_report(&fixture, plan).await;
     let file = shown.file.unwrap();
     assert!(file.ends_with(".zip"), "{file}");
-    let names = std::fs::read_dir(folder.path()).unwrap();
-    let mut names: Vec<_> = names.map(|it| it.unwrap().file_name()).collect();
+    let mut names: Vec<String> = got.into_iter().map(|(name, _)| name).collect();
     names.sort();
     assert_eq!(names, [file.as_str(), &format!("{file}.manifest")]);
 }
 
 #[tokio::test]
-async fn undeliverable_report_is_audited_once_and_shown() {
+async fn unwritable_report_is_audited_once_and_shown() {
     let fixture = Fixture::small().await;
-    let folder = tempfile::tempdir().unwrap();
-    let missing = folder.path().join("not mounted");
-    let plan = plan(&fixture, &missing, 1);
+    let not_a_folder = fixture.directory.path().join("audit-outbox");
+    std::fs::write(not_a_folder, "").unwrap();
+    let plan = plan(&fixture, 1);
     fixture
         .control
         .audit_log
-        .start_reports(vec![plan], Keeping::default(), Vec::new());
+        .start_reports(vec![plan], Vec::new());
     let shown = standing(&fixture, "the failure is shown", |it| it.error.is_some()).await;
     assert_eq!(shown.file, None);
-    assert!(shown.error.unwrap().contains("not mounted"));
+    assert!(shown.error.unwrap().contains("audit-outbox"));
     assert_eq!(made(&fixture, "audit_report_failed").await.len(), 1);
     assert_eq!(made(&fixture, "audit_report_made").await.len(), 0);
 }
@@ -306,9 +306,7 @@ impl ReportRecipient for Archive {
 #[tokio::test]
 async fn queued_report_survives_restart_and_arrives_unchanged() {
     let fixture = Fixture::small().await;
-    let folder = tempfile::tempdir().unwrap();
-    let mut plan = plan(&fixture, folder.path(), 1);
-    plan.deliver_to = vec!["archive".to_owned()];
+    let plan = plan(&fixture, 1);
     let (takes, got) = (Arc::new(AtomicBool::new(false)), Arc::default());
     let archive = || -> Vec<Arc<dyn ReportRecipient>> {
         vec![Arc::new(Archive {
@@ -318,13 +316,8 @@ async fn queued_report_survives_restart_and_arrives_unchanged() {
     };
     let plans = vec![plan.clone()];
     let control = &fixture.control;
-    control
-        .audit_log
-        .start_reports(plans.clone(), Keeping::default(), archive());
-    let shown = standing(&fixture, "the report is in the folder", |it| {
-        it.file.is_some()
-    })
-    .await;
+    control.audit_log.start_reports(plans.clone(), archive());
+    let shown = standing(&fixture, "the report is queued", |it| it.file.is_some()).await;
     let file = shown.file.unwrap();
     until("the delivery fails", || async {
         let standing = control.audit_log.status(&fixture.ada).await.unwrap();
@@ -334,13 +327,19 @@ async fn queued_report_survives_restart_and_arrives_unchanged() {
     })
     .await;
 
+    let outbox = fixture.directory.path().join("audit-outbox/archive");
+    let folder = std::fs::read_dir(outbox).unwrap().next().unwrap().unwrap();
+    let mut queued = std::collections::BTreeMap::new();
+    for entry in std::fs::read_dir(folder.path()).unwrap() {
+        let entry = entry.unwrap();
+        let name = entry.file_name().into_string().unwrap();
+        queued.insert(name, std::fs::read(entry.path()).unwrap());
+    }
+
     let (directory, cluster) = fixture.stop().await;
     let fixture = Fixture::again(directory, cluster).await;
     takes.store(true, Ordering::SeqCst);
-    fixture
-        .control
-        .audit_log
-        .start_reports(plans, Keeping::default(), archive());
+    fixture.control.audit_log.start_reports(plans, archive());
     until("it arrived", || async {
         let standing = fixture
             .control
@@ -355,13 +354,12 @@ async fn queued_report_survives_restart_and_arrives_unchanged() {
     let got = got.lock().unwrap().clone();
     assert_eq!(got.len(), 3, "the report, its digests, its bundle");
     assert_eq!(got.last().unwrap().0, file, "the report itself comes last");
-    for (name, bytes) in &got {
-        let delivered = std::fs::read(folder.path().join(name)).unwrap();
-        assert!(*bytes == delivered, "{name}");
-    }
     let delivered = made(&fixture, "audit_report_delivered").await;
     assert_eq!(delivered.len(), 1);
     assert_eq!(delivered[0].sent["to"], "archive");
+    for (name, bytes) in &got {
+        assert!(*bytes == queued[name], "{name}");
+    }
     assert_eq!(made(&fixture, "audit_delivery_failed").await.len(), 1);
     let made = made(&fixture, "audit_report_made").await;
     assert_eq!(made.len(), 1);
@@ -374,23 +372,24 @@ async fn queued_report_survives_restart_and_arrives_unchanged() {
 #[tokio::test]
 async fn modified_queued_report_is_quarantined() {
     let fixture = Fixture::small().await;
-    let folder = tempfile::tempdir().unwrap();
-    let mut plan = plan(&fixture, folder.path(), 1);
-    plan.deliver_to = vec!["archive".to_owned()];
-    plan.folder = None;
+    let plan = plan(&fixture, 1);
     // Two older reports are queued already: one with a missing file, one with an unreadable
     // manifest.
     let outbox = fixture.directory.path().join("audit-outbox/archive");
-    for (name, slip) in [
+    for (name, manifest) in [
         (
             "00000000000001-lost",
             json!({ "report": "lost", "due": fixture.control.now().minus_ms(1), "files": [{
                 "name": "lost.pdf", "media": "application/pdf", "bytes": 1, "sha256": "00" }] }),
         ),
-        ("00000000000002-torn", json!("no slip")),
+        ("00000000000002-torn", json!("no manifest")),
     ] {
         std::fs::create_dir_all(outbox.join(name)).unwrap();
-        std::fs::write(outbox.join(name).join("slip.json"), slip.to_string()).unwrap();
+        std::fs::write(
+            outbox.join(name).join("delivery.json"),
+            manifest.to_string(),
+        )
+        .unwrap();
     }
     let got: Arc<Mutex<Vec<Delivered>>> = Arc::default();
     let archive = Arc::new(Archive {
@@ -398,9 +397,7 @@ async fn modified_queued_report_is_quarantined() {
         got: Arc::clone(&got),
     });
     let control = &fixture.control;
-    control
-        .audit_log
-        .start_reports(vec![plan], Keeping::default(), vec![archive]);
+    control.audit_log.start_reports(vec![plan], vec![archive]);
     let standing = until("the new one arrived", || async {
         let standing = control.audit_log.status(&fixture.ada).await.unwrap();
         let delivery = standing.deliveries.into_iter().next()?;
@@ -444,10 +441,7 @@ impl ReportRecipient for SelectiveRecipient {
 #[tokio::test]
 async fn rejected_report_does_not_block_later_ones() {
     let fixture = Fixture::small().await;
-    let folder = tempfile::tempdir().unwrap();
-    let mut plan = plan(&fixture, folder.path(), 1);
-    plan.deliver_to = vec!["archive".to_owned()];
-    plan.folder = None;
+    let plan = plan(&fixture, 1);
     let own = fixture
         .directory
         .path()
@@ -455,16 +449,14 @@ async fn rejected_report_does_not_block_later_ones() {
     std::fs::create_dir_all(&own).unwrap();
     let file = b"x";
     std::fs::write(own.join("large.pdf"), file).unwrap();
-    let slip = json!({ "report": "large", "due": fixture.control.now().minus_ms(1), "files": [{
+    let manifest = json!({ "report": "large", "due": fixture.control.now().minus_ms(1), "files": [{
         "name": "large.pdf", "media": "application/pdf", "bytes": 1,
         "sha256": "2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db02258717921a4881" }] });
-    std::fs::write(own.join("slip.json"), slip.to_string()).unwrap();
+    std::fs::write(own.join("delivery.json"), manifest.to_string()).unwrap();
     let control = &fixture.control;
-    control.audit_log.start_reports(
-        vec![plan],
-        Keeping::default(),
-        vec![Arc::new(SelectiveRecipient)],
-    );
+    control
+        .audit_log
+        .start_reports(vec![plan], vec![Arc::new(SelectiveRecipient)]);
     let standing = until("the later one arrived", || async {
         let standing = control.audit_log.status(&fixture.ada).await.unwrap();
         let delivery = standing.deliveries.into_iter().next()?;

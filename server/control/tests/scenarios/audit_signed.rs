@@ -452,13 +452,12 @@ async fn missing_key_blocks_log_until_replaced_explicitly() {
 }
 
 #[tokio::test]
-async fn log_without_merkle_tree_is_upgraded() {
+async fn log_that_was_never_signed_gets_first_key() {
     let fixture = with_entries(300).await;
     let (directory, cluster) = fixture.stop().await;
-    let before = "DROP TABLE blocks; DROP TABLE checkpoints; DROP TABLE keys; DROP TABLE copies;
-                  DROP TABLE people; DROP TABLE removals; DROP TABLE leaves; DROP TABLE holds;
-                  PRAGMA user_version = 1";
-    attack(directory.path(), before).await;
+    let unsign = "DELETE FROM blocks; DELETE FROM checkpoints; DELETE FROM keys;
+                  DELETE FROM copies; DELETE FROM people";
+    attack(directory.path(), unsign).await;
     std::fs::remove_file(directory.path().join("audit.key")).unwrap();
     let Fixture {
         control, directory, ..

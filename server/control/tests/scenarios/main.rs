@@ -1,16 +1,12 @@
 //! Scenarios of changes and sign-ins, on the simulated cluster.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-#[path = "../support/authenticator.rs"]
-mod authenticator;
-
 mod accidents;
 mod account_fixture;
 mod accounts;
 mod advice;
 mod approval_endings;
 mod approvals;
-mod audit_compatibility;
 mod audit_copies;
 mod audit_coverage;
 mod audit_entries;

@@ -9,9 +9,9 @@ use quorate_domain::{
     job::ChangeState,
     permission::AccessRole,
 };
+use quorate_test_support::authenticator::{Authenticator, Said};
 
 use crate::{
-    authenticator::{Authenticator, Said},
     fixture::{CLUSTER, Fixture, person},
     step_up::{
         HOST, ORIGIN, by_password, challenge_id, create_user, move_session, proofs, remove, rules,

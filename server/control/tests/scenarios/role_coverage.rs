@@ -228,7 +228,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
         "reads or updates the permissions of the caller",
         &[
             "access.current_operator",
-            "access.require_permission",
+            "monitor.require_permission",
             "access.save_groups",
         ],
     ),

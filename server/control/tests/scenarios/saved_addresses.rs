@@ -8,10 +8,10 @@ use std::{
 use async_trait::async_trait;
 use quorate_control::{Control, ControlError};
 use quorate_domain::{
+    change::Step,
     cluster::{Kind, MemberId},
     health::FindingCode,
     observation::Observation,
-    plan::Step,
     view::{ClusterView, LeaderStatus},
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};

@@ -23,7 +23,6 @@ pub struct Roster {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RosterNode {
     pub id: u64,
-    #[serde(rename = "standing")]
     pub role: NodeRole,
     /// It has run before and must never start again without its data.
     pub started: bool,

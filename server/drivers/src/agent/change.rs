@@ -1,7 +1,7 @@
 //! Sends one change to the leader, with the membership revision it was decided on, and interprets
 //! the response.
 
-use quorate_domain::{action::Action, cluster::MemberId, plan::Step};
+use quorate_domain::{action::Action, change::Step, cluster::MemberId};
 use serde_json::{Value, json};
 use url::Url;
 

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use quorate_domain::{
     action::Action,
+    change,
     cluster::{ClusterName, Kind, MemberId, Thresholds},
     health::{ClusterState, Memory, Registration, remember},
     observation::Observation,
-    plan,
     view::render,
 };
 use url::Url;
@@ -68,7 +68,7 @@ pub fn evaluate(identity: &[u8], view: &[u8]) -> bool {
                 member: Some(member),
             },
         ] {
-            let _checked = plan::preview(&view, &action);
+            let _checked = change::preview(&view, &action);
         }
     }
     true

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_domain::{
+    change::Step,
     cluster::{Kind, MemberId, Membership},
     observation::{Observation, SelfReport},
-    plan::Step,
 };
 use tokio::sync::watch;
 use url::Url;

@@ -7,8 +7,8 @@ use std::{
 };
 
 use quorate_domain::{
+    change::Step,
     cluster::{MemberId, Membership},
-    plan::Step,
 };
 use url::Url;
 

@@ -8,9 +8,9 @@ use std::{
 
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
 use quorate_domain::{
+    change::Step,
     cluster::MemberId,
     observation::{Answer, Observation},
-    plan::Step,
 };
 use url::Url;
 

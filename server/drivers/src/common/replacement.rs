@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use quorate_domain::{
     action::Action,
+    change::Step,
     observation::{Answer, Note},
-    plan::Step,
 };
 use serde_json::json;
 

@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::{action::Action, cluster::MemberId, plan::Step};
+use quorate_domain::{action::Action, change::Step, cluster::MemberId};
 use serde_json::{Value, json};
 use url::Url;
 

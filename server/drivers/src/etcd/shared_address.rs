@@ -11,9 +11,9 @@ use std::{
 
 use futures::{StreamExt as _, future::join_all, stream};
 use quorate_domain::{
+    change::Step,
     cluster::MemberId,
     observation::{Answer, Observation, ResponseStatus},
-    plan::Step,
 };
 use reqwest::Method;
 use serde_json::json;

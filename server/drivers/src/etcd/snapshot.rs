@@ -3,7 +3,7 @@
 //! its final name only after it has been verified.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use quorate_domain::plan::Step;
+use quorate_domain::change::Step;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use url::Url;

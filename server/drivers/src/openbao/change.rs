@@ -1,7 +1,7 @@
 //! Applies one step: sends one change to the leader and interprets the response. A change with an
 //! uncertain result is reported as unknown and never sent again.
 
-use quorate_domain::{action::Action, cluster::MemberId, plan::Step};
+use quorate_domain::{action::Action, change::Step, cluster::MemberId};
 use reqwest::Method;
 use serde_json::{Value, json};
 use url::Url;

@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use quorate_domain::{
     action::Action,
+    change::Step,
     cluster::{MemberId, Role},
-    plan::Step,
 };
 use reqwest::Method;
 use serde_json::{Value, json};

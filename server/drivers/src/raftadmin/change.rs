@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use quorate_domain::{
     action::Action,
+    change::Step,
     cluster::{MemberId, Membership},
-    plan::Step,
 };
 use serde_json::{Value, json};
 use url::Url;

@@ -12,7 +12,7 @@ use quorate_audit_verify::{
 use quorate_control::{Control, Hold, audit_people};
 use quorate_domain::timestamp::Timestamp;
 
-use crate::{cli::output, exit::Exit};
+use crate::cli::{exit::Exit, output};
 
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]

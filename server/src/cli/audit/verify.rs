@@ -19,7 +19,7 @@ use quorate_audit_verify::{
 };
 
 use super::entry_of;
-use crate::{cli::output, exit::Exit};
+use crate::cli::{exit::Exit, output};
 
 mod package;
 
@@ -32,11 +32,7 @@ pub struct Verify {
     keys: Vec<String>,
     /// External copies of the log: a file of checkpoints or entries, a log file of a syslog server, or
     /// a folder with objects; repeatable
-    #[arg(
-        long = "checkpoint",
-        visible_alias = "copies",
-        value_name = "FILE|FOLDER"
-    )]
+    #[arg(long = "checkpoint", value_name = "FILE|FOLDER")]
     checkpoints: Vec<PathBuf>,
     /// For a proof: file with the entry [default: the proof's path with the extension .json]
     #[arg(long, value_name = "FILE")]

@@ -8,7 +8,7 @@ use super::{
     client::{Client, Failure},
     show,
 };
-use crate::{cli::output, exit::Exit};
+use crate::cli::{exit::Exit, output};
 
 /// Arguments of `approve`, `deny` and `cancel`.
 #[derive(Clone, Debug, Args)]

@@ -16,7 +16,7 @@ use super::{
     client::{Client, Failure},
     show::{self, list},
 };
-use crate::{cli::output, exit::Exit};
+use crate::cli::{exit::Exit, output};
 
 /// The state of a change that needs approval by other people.
 const WAITING: &str = "waiting_approval";

@@ -9,7 +9,7 @@ use reqwest::{Certificate, Method, RequestBuilder, Response, StatusCode, redirec
 use serde_json::Value;
 use url::Url;
 
-use crate::{cli::output, exit::Exit};
+use crate::cli::{exit::Exit, output};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(70);
 const CONNECT_WAIT: Duration = Duration::from_secs(5);

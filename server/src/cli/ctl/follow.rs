@@ -8,7 +8,7 @@ use super::{
     client::{self, Client, Failure},
     show,
 };
-use crate::{cli::output, exit::Exit};
+use crate::cli::{exit::Exit, output};
 
 /// Larger than any event that Quorate sends.
 const LIMIT: usize = 16 * 1024 * 1024;

@@ -9,7 +9,7 @@ use super::{
     ReadArgs,
     client::{Client, Failure},
 };
-use crate::{cli::output, exit::Exit};
+use crate::cli::{exit::Exit, output};
 
 /// The maximum number of items that a list shows.
 const PAGE: &str = "1000";

@@ -10,7 +10,7 @@ use super::{
     client::{Client, Failure},
     show,
 };
-use crate::{cli::output, exit::Exit};
+use crate::cli::{exit::Exit, output};
 
 #[derive(Debug, Subcommand)]
 pub enum ScheduleCommand {

@@ -8,7 +8,9 @@ use serde::Deserialize;
 use url::Url;
 
 use super::is_plain_name;
-use crate::identity::protected;
+use crate::{configuration::TimeSpan, identity::protected};
+
+const ALARM_AFTER: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -16,7 +18,7 @@ pub struct CopySection {
     name: String,
     to: String,
     what: Option<String>,
-    alarm_after_ms: Option<u64>,
+    alarm_after: Option<TimeSpan>,
     path: String,
     url: String,
     token_file: Option<PathBuf>,
@@ -33,7 +35,7 @@ pub struct CopySection {
     secret_key_file: String,
     if_none_match: Option<bool>,
     lock_mode: Option<String>,
-    lock_days: Option<u64>,
+    lock: Option<TimeSpan>,
 }
 
 /// What a destination receives.
@@ -138,19 +140,20 @@ impl CopySection {
         };
         if what == CopyContent::Reports && matches!(to, Target::File(_) | Target::Syslog { .. }) {
             let expected =
-                "webhook or objects for reports; for a local folder, set `folder` of the report";
+                "webhook or objects for reports; for a local folder, set `storage` of the report";
             return Err(self.wrong("to", expected));
         }
         if self.cert_file.is_some() != self.key_file.is_some() {
             return Err(self.wrong("cert_file", "both cert_file and key_file"));
         }
-        if self.alarm_after_ms == Some(0) {
-            return Err(self.wrong("alarm_after_ms", "a whole number above 0"));
+        let alarm_after = self.alarm_after.map_or(ALARM_AFTER, TimeSpan::duration);
+        if alarm_after.is_zero() {
+            return Err(self.wrong("alarm_after", "a duration above 0"));
         }
         Ok(Destination {
             name: self.name,
             what,
-            alarm_after: Duration::from_millis(self.alarm_after_ms.unwrap_or(60_000)),
+            alarm_after,
             to,
             certificates: Certificates {
                 ca_file: self.ca_file,
@@ -215,7 +218,7 @@ impl CopySection {
         let secret = "the file with the secret of the access key";
         let secret = self.needed("secret_key_file", &self.secret_key_file, secret)?;
         Ok(Target::Objects {
-            endpoint: endpoint.ok_or_else(|| self.wrong("the name of the bucket", expected))?,
+            endpoint: endpoint.ok_or_else(|| self.wrong("endpoint", expected))?,
             bucket: self.needed("bucket", &self.bucket, "the bucket's name")?,
             prefix: prefix.clone(),
             region: self.region.clone().unwrap_or("us-east-1".to_owned()),
@@ -233,9 +236,9 @@ impl CopySection {
             Some("compliance") => LockMode::Compliance,
             Some(_) => return Err(self.wrong("lock_mode", "governance or compliance")),
         };
-        let days = self.lock_days.and_then(|days| u32::try_from(days).ok());
+        let days = self.lock.and_then(|it| u32::try_from(it.days()).ok());
         let days = days.filter(|days| (1..=36_500).contains(days));
-        let days = days.ok_or_else(|| self.wrong("lock_days", "1 to 36500 days"))?;
+        let days = days.ok_or_else(|| self.wrong("lock", "1d to 36500d"))?;
         Ok(Some(Lock { mode, days }))
     }
 }

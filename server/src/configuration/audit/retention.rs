@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use quorate_control::Retention;
 use serde::Deserialize;
 
-use super::Problems;
+use crate::configuration::{Problems, TimeSpan};
 
 /// The minimum number of days that regulations for such logs require.
 const MIN_DAYS: u64 = 365;
@@ -13,21 +13,22 @@ const MIN_DAYS: u64 = 365;
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RetentionSection {
-    keep_days: Option<u64>,
+    keep: Option<TimeSpan>,
     allow_short: bool,
     archive_dir: Option<PathBuf>,
 }
 
 impl RetentionSection {
     pub fn retention(self, problems: &mut Problems) -> Option<Retention> {
-        let key = "audit.retention.keep_days";
-        let Some(keep_days) = self.keep_days else {
-            problems.add(key, "missing; expected a number of days");
+        let key = "audit.retention.keep";
+        let Some(keep_days) = self.keep.map(TimeSpan::days) else {
+            problems.add(key, "missing; expected a duration like \"400d\"");
             return None;
         };
         if keep_days == 0 || (keep_days < MIN_DAYS && !self.allow_short) {
-            let problem =
-                format!("expected {MIN_DAYS} or more; to allow fewer days, set allow_short = true");
+            let problem = format!(
+                "expected {MIN_DAYS}d or more; to allow fewer days, set allow_short = true"
+            );
             problems.add(key, problem);
         }
         Some(Retention {

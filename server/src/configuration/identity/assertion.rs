@@ -1,13 +1,15 @@
 //! Mode `jwt-header`: the expected issuer and audience of the signed assertion, and the source of
 //! its keys.
 
+use std::time::Duration;
+
 use url::Url;
 
 use super::{IdentitySection, Problems, ProxyMode, headers::header, needed};
 use crate::identity::{ExpectedClaims, KeyLocation, Preset, protected};
 
 const MODE: &str = "the mode \"jwt-header\"";
-const LEEWAY_MS: u64 = 30_000;
+const LEEWAY: Duration = Duration::from_secs(30);
 const MAX_LEEWAY_MS: u64 = 120_000;
 
 impl IdentitySection {
@@ -70,12 +72,8 @@ impl IdentitySection {
 
     /// How far clocks may differ, in seconds.
     pub(super) fn leeway(&self, problems: &mut Problems) -> u64 {
-        let leeway = self.leeway_ms.unwrap_or(LEEWAY_MS);
-        if leeway > MAX_LEEWAY_MS {
-            let problem = format!("expected at most {MAX_LEEWAY_MS}; found {leeway}");
-            problems.add("identity.leeway_ms", problem);
-        }
-        leeway / 1_000
+        let leeway = problems.duration("identity.leeway", self.leeway, 0..=MAX_LEEWAY_MS, LEEWAY);
+        leeway.as_secs()
     }
 
     fn keys(&self, preset: Preset, problems: &mut Problems) -> Option<KeyLocation> {

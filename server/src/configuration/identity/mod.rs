@@ -17,15 +17,17 @@ use quorate_drivers::Secret;
 use serde::Deserialize;
 use toml::{Table, Value};
 
-use super::Problems;
+use super::{DAY_MS, Problems, TimeSpan};
 use crate::{
+    http::{
+        auth::sessions::{ABSOLUTE, IDLE},
+        listening::break_glass::BreakGlassSocket,
+    },
     identity::{
         AssertionSource, AssertionVerifier, ExpectedClaims, HeaderNames, Identity, KeyLocation,
         KeySource, KeyTimeouts, LOCAL_MODE, SignOnProxy, TrustedHeaders, TrustedProxies,
         own_user_ids, user_ids,
     },
-    listening::break_glass::BreakGlassSocket,
-    sessions::{ABSOLUTE, IDLE},
 };
 
 use grants::GrantSection;
@@ -61,7 +63,7 @@ const MODE_KEYS: [(&str, &[&str]); 3] = [
             "jwks_url",
             "jwks_file",
             "groups_claim",
-            "leeway_ms",
+            "leeway",
             "sign_out_path",
         ],
     ),
@@ -75,19 +77,18 @@ const MODE_KEYS: [(&str, &[&str]); 3] = [
             "provider_name",
             "issuer",
             "groups_claim",
-            "leeway_ms",
+            "leeway",
         ],
     ),
 ];
 const SECRET_SHORTEST: usize = 16;
-const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct IdentitySection {
     mode: Option<String>,
-    session_idle_ms: Option<u64>,
-    session_absolute_ms: Option<u64>,
+    session_idle: Option<TimeSpan>,
+    session_absolute: Option<TimeSpan>,
     denied_groups: Vec<String>,
     denied_users: Vec<String>,
     break_glass: Option<BreakGlassSocket>,
@@ -114,7 +115,7 @@ pub struct IdentitySection {
     jwks_url: Option<String>,
     jwks_file: Option<PathBuf>,
     groups_claim: Option<String>,
-    leeway_ms: Option<u64>,
+    leeway: Option<TimeSpan>,
 
     client_id: Option<String>,
     client_secret_file: Option<PathBuf>,
@@ -296,14 +297,14 @@ impl IdentitySection {
     pub fn sessions(&self, problems: &mut Problems) -> SessionTimeouts {
         SessionTimeouts {
             idle: problems.duration(
-                "identity.session_idle_ms",
-                self.session_idle_ms,
+                "identity.session_idle",
+                self.session_idle,
                 60_000..=DAY_MS,
                 IDLE,
             ),
             absolute: problems.duration(
-                "identity.session_absolute_ms",
-                self.session_absolute_ms,
+                "identity.session_absolute",
+                self.session_absolute,
                 300_000..=DAY_MS,
                 ABSOLUTE,
             ),

@@ -4,7 +4,7 @@ use quorate_control::step_up::{LINK_WAIT_LONGEST, Method, StepUpRules};
 use quorate_domain::action::Verb;
 use serde::Deserialize;
 
-use super::{IdentitySection, Problems};
+use super::{IdentitySection, Problems, TimeSpan};
 
 /// An action in addition to the verbs: approving another person's change.
 const APPROVE: &str = "approve";
@@ -18,7 +18,7 @@ pub struct StepUpSection {
     methods: Vec<String>,
     tokens: bool,
     acr_values: Vec<String>,
-    link_wait_ms: Option<u64>,
+    link_wait: Option<TimeSpan>,
 }
 
 impl Default for StepUpSection {
@@ -28,7 +28,7 @@ impl Default for StepUpSection {
             methods: Method::ALL.map(|it| it.as_str().to_owned()).to_vec(),
             tokens: false,
             acr_values: Vec::new(),
-            link_wait_ms: None,
+            link_wait: None,
         }
     }
 }
@@ -52,8 +52,8 @@ impl IdentitySection {
             tokens: section.tokens,
             acr_values: section.acr_values.clone(),
             link_wait: problems.duration(
-                "identity.step_up.link_wait_ms",
-                section.link_wait_ms,
+                "identity.step_up.link_wait",
+                section.link_wait,
                 LINK_WAIT_SHORTEST..=LINK_WAIT_LONGEST,
                 default.link_wait,
             ),

@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
 
 use super::OidcError;
-use crate::guards::peer::network;
+use crate::http::guards::peer::network;
 
 /// Anonymous callers can start sign-ins; at this limit, the oldest one is dropped.
 const MAX_ATTEMPTS: usize = 16_384;

@@ -52,8 +52,6 @@ fn with(claim: &str, value: impl Into<Value>) -> Value {
 }
 
 fn keys(location: KeyLocation, timeouts: KeyTimeouts) -> KeySource {
-    // Fails only if another test installed it first.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     KeySource::new(location, timeouts).unwrap()
 }
 

@@ -38,8 +38,8 @@ fn rejects_incomplete_assertion_configuration() {
             "identity.jwks_url: set either",
         ),
         (
-            format!("{whole}leeway_ms = 600000"),
-            "identity.leeway_ms: expected at most",
+            format!("{whole}leeway = \"10m\""),
+            "identity.leeway: expected 0ms to 2m, found 10m",
         ),
         (
             format!("{whole}header = \"x\""),

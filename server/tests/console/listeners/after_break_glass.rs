@@ -1,10 +1,10 @@
 //! Credentials created in a break-glass session, after the session ended.
 
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::Form as _;
 use serde_json::json;
 
 use super::break_glass::{BreakGlassSetup, TUNNEL};
-use crate::support::Form as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn emergency_token_is_revoked_with_its_session() {

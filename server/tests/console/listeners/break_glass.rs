@@ -9,17 +9,17 @@ use std::{
 use quorate::{
     configuration::{Configuration, Listen},
     console::{Application, Settings},
-    listening::break_glass::BreakGlassSocket,
+    http::listening::break_glass::BreakGlassSocket,
 };
 use quorate_domain::{
     audit::{Assurance, AuthMethod, Outcome},
     permission::AccessRole,
 };
+use quorate_test_support::console::{Events, Form as _, Running, cookie, json as body_of, until};
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::json;
 
 use super::recorded;
-use crate::support::{Events, Form as _, Running, cookie, json as body_of, until};
 
 const REASON: &str = "the provider is away";
 /// The browser's end of a tunnel (`ssh -L 8443:…`).
@@ -102,7 +102,7 @@ fn socket_settings(socket: &Path, users: &[&str]) -> BreakGlassSocket {
 }
 
 fn at(socket: &Path) -> Client {
-    let client = crate::support::client_builder().unix_socket(socket);
+    let client = quorate_test_support::console::client_builder().unix_socket(socket);
     client.build().unwrap()
 }
 
@@ -417,7 +417,6 @@ async fn emergency_access_works_without_identity_provider() {
          trusted_proxies = [\"192.0.2.7\"]\n{grants}"
     );
     for text in [away, behind] {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let configuration = Configuration::parse(&text, []).unwrap();
         let identity = configuration.identity.identity().unwrap();
         let setup = BreakGlassSetup::with(move |settings| settings.identity = identity).await;

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use quorate::listening::tls::TlsFiles;
+use quorate::http::listening::tls::TlsFiles;
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Events, Form as _, Running, client_builder, cookie};
 use reqwest::{Client, Version};
 use tempfile::TempDir;
 
 use super::mutual_tls::{Authority, files, write_own};
-use crate::support::{Events, Form as _, Running, client_builder, cookie};
 
 /// The longest wait for the first events of a stream.
 const SOON: Duration = Duration::from_secs(60);

@@ -6,14 +6,14 @@ use std::{
     time::Duration,
 };
 
-use quorate::{configuration::Configuration, listening::tls::TlsFiles};
+use quorate::{configuration::Configuration, http::listening::tls::TlsFiles};
 use quorate_domain::audit::Assurance;
+use quorate_test_support::console::{Running, client_builder, json as body_of, until};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
 use reqwest::{Certificate, Client, Identity, Response};
 use tempfile::TempDir;
 
 use super::{headers, recorded};
-use crate::support::{Running, client_builder, json as body_of, until};
 
 const NAME: &str = "proxy.example";
 

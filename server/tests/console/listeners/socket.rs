@@ -2,11 +2,11 @@
 
 use quorate::configuration::{Configuration, Listen};
 use quorate_domain::audit::Assurance;
+use quorate_test_support::console::{Running, client_builder};
 use reqwest::Client;
 use tempfile::TempDir;
 
 use super::{headers, recorded};
-use crate::support::{Running, client_builder};
 
 async fn listening(more: &str) -> (Running, Client, TempDir) {
     let folder = tempfile::tempdir().unwrap();

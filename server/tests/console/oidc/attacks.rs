@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorate_domain::audit::Outcome;
+use quorate_test_support::console::until;
 use ring::hmac;
 use serde_json::{Value, json};
 
@@ -14,7 +15,7 @@ use super::{
     provider::{CLIENT, Change, Lies, Sign, now},
     session_of,
 };
-use crate::{assertions::Signer, support::until};
+use crate::assertions::Signer;
 
 /// Redirect target of a rejected sign-in.
 const FAILED: &str = "/sign-in?problem=sign-on-failed";

@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use quorate::{configuration::Configuration, identity::Identity};
 use quorate_domain::audit::{AuthMethod, Entry, Filter, Outcome};
+use quorate_test_support::console::{Events, Form as _, Running, cookie};
 use reqwest::Response;
 use serde_json::json;
 
-use crate::support::{Events, Form as _, Running, cookie};
 use provider::{CLIENT, Provider, SECRET, now};
 
 const GRANTS: &str = r#"
@@ -39,7 +39,7 @@ fn configured(provider: &Provider, more: &str) -> (tempfile::TempDir, String) {
     std::fs::write(&file, format!("{SECRET}\n")).unwrap();
     let text = format!(
         "[identity]\nmode = \"oidc\"\nissuer = {:?}\nclient_id = {CLIENT:?}\n\
-         client_secret_file = {:?}\nleeway_ms = 5000\n{more}\n{GRANTS}",
+         client_secret_file = {:?}\nleeway = \"5s\"\n{more}\n{GRANTS}",
         provider.issuer(),
         file.display().to_string(),
     );
@@ -47,8 +47,6 @@ fn configured(provider: &Provider, more: &str) -> (tempfile::TempDir, String) {
 }
 
 fn identity(provider: &Provider, more: &str) -> Identity {
-    // Fails only if another test installed it first.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let (_folder, text) = configured(provider, more);
     let configuration = Configuration::parse(&text, []).unwrap();
     configuration.identity.identity().unwrap()

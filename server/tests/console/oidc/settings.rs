@@ -60,8 +60,8 @@ fn rejects_incomplete_oidc_client_configuration() {
             "identity.jwks_url: cannot be used with the mode \"oidc\"",
         ),
         (
-            format!("{COMPLETE}leeway_ms = 600000\n{GRANT}"),
-            "identity.leeway_ms: expected at most",
+            format!("{COMPLETE}leeway = \"10m\"\n{GRANT}"),
+            "identity.leeway: expected 0ms to 2m, found 10m",
         ),
         (
             format!("{COMPLETE}scopes = [\"a b\"]\n{GRANT}"),
@@ -116,8 +116,6 @@ fn unreadable_client_secret_prevents_start() {
     std::fs::write(&file, " \n").unwrap();
     assert!(identity().unwrap_err().contains("is empty"));
     std::fs::write(&file, "secret\n").unwrap();
-    // Fails only if another test installed it first.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     assert!(identity().is_ok());
 }
 

@@ -1,6 +1,7 @@
 //! Sign-out at Quorate, at the provider, and by back-channel logout.
 
 use quorate_domain::audit::{AuthMethod, Outcome};
+use quorate_test_support::console::{Events, Form as _};
 use serde_json::{Value, json};
 
 use super::{
@@ -9,10 +10,7 @@ use super::{
     location,
     provider::{CLIENT, now},
 };
-use crate::{
-    assertions::Signer,
-    support::{Events, Form as _},
-};
+use crate::assertions::Signer;
 
 impl OidcSetup {
     pub(super) async fn send_logout_token(&self, token: &str) -> u16 {

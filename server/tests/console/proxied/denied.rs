@@ -1,10 +1,10 @@
 //! A deny list of users or groups also applies to their tokens, pending changes and approvals.
 
 use quorate_domain::{action::Verb, approval::Rule, permission::AccessRole};
+use quorate_test_support::console::{Running, json as body_of, until};
 use serde_json::{Value, json};
 
 use super::{Said as _, TRUST_LOCALHOST, headers_mode, identity};
-use crate::support::{Running, json as body_of, until};
 
 const MORE: &str = r#"
     [[identity.grants]]
@@ -101,13 +101,13 @@ async fn denied_users_lose_tokens_changes_and_approvals() {
     let approve = async |console: &Running, (user, groups): (&str, &str), change: &Value| {
         let digest = change["approvals"]["digest"].as_str().unwrap();
         let form = [
-            ("word", "approve"),
+            ("decision", "approve"),
             ("reason", "looked at it"),
             ("digest", digest),
         ];
         let page = format!("/changes/{}", change["id"].as_str().unwrap());
-        let word = console.post(&format!("{page}/word"));
-        let word = crate::support::Form::form(word, &form);
+        let word = console.post(&format!("{page}/decision"));
+        let word = quorate_test_support::console::Form::form(word, &form);
         let answer = word.by_proxy(user, groups).send().await.unwrap();
         assert_eq!(answer.headers()["location"], page);
     };

@@ -15,15 +15,13 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_drivers::{Connection, Secret};
+use quorate_test_support::console::{Running, cookie, json as body_of, until};
 use serde_json::json;
 
 use super::{
     GRANTS, SECRET, Said as _, TRUST_LOCALHOST, by_headers, headers_mode, identity, recorded,
 };
-use crate::{
-    assertions::{Signer, claims},
-    support::{Running, cookie, json as body_of, until},
-};
+use crate::assertions::{Signer, claims};
 
 /// The attack, its headers, and the expected status.
 type Case<'a> = (&'a str, Vec<(&'a str, String)>, u16);
@@ -318,8 +316,6 @@ async fn browser_headers_are_not_forwarded_to_members() {
     let (seed, sent) = listening().await;
     let (_folder, text) = headers_mode(TRUST_LOCALHOST);
     let identity = identity(&text);
-    // The client is created before the server installs its TLS provider.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let console = Running::with(move |settings| {
         settings.identity = identity;
         settings.clusters.push(member(seed));

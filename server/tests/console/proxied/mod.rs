@@ -14,13 +14,11 @@ use quorate_domain::{
     audit::{AuthMethod, Entry, Filter},
     permission::AccessRole,
 };
+use quorate_test_support::console::{Events, Form as _, Running, cookie, json as body_of};
 use reqwest::RequestBuilder;
 use serde_json::json;
 
-use crate::{
-    assertions::{Signer, claims},
-    support::{Events, Form as _, Running, cookie, json as body_of},
-};
+use crate::assertions::{Signer, claims};
 
 const SECRET: &str = "a-secret-of-the-proxy";
 const GRANTS: &str = r#"
@@ -363,7 +361,7 @@ async fn stream_ends_when_its_assertion_expires() {
     std::fs::write(&file, json!({ "keys": [signer.jwk()] }).to_string()).unwrap();
     let identity = identity(&format!(
         "[identity]\nmode = \"jwt-header\"\npreset = \"generic\"\nheader = \"X-Assertion\"\n\
-         issuer = \"issuer\"\naudience = \"console\"\nleeway_ms = 0\njwks_file = {:?}\n{GRANTS}",
+         issuer = \"issuer\"\naudience = \"console\"\nleeway = \"0s\"\njwks_file = {:?}\n{GRANTS}",
         file.display().to_string()
     ));
     let console = Running::with(move |settings| settings.identity = identity).await;

@@ -1,15 +1,15 @@
 //! Behind a sign-on proxy, step-up uses a passkey.
 
 use quorate_domain::action::Verb;
+use quorate_test_support::{
+    authenticator::{Authenticator, Said},
+    console::{Form as _, cookie},
+};
 
 use super::{Said as _, TRUST_LOCALHOST, by_headers};
-use crate::{
-    authenticator::{Authenticator, Said},
-    step_up::{
-        HOST, ORIGIN, attribute, audit_entries_of, change_body, fields, location, made, remove,
-        rules, step_up_page, used,
-    },
-    support::{Form as _, cookie},
+use crate::step_up::{
+    HOST, ORIGIN, attribute, audit_entries_of, change_body, fields, location, made, remove, rules,
+    step_up_page, used,
 };
 
 #[tokio::test(flavor = "multi_thread")]

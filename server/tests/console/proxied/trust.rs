@@ -2,9 +2,9 @@
 
 use quorate::configuration::Configuration;
 use quorate_domain::audit::AuthMethod;
+use quorate_test_support::console::json as body_of;
 
 use super::{SECRET, Said as _, TRUST_LOCALHOST, by_headers, headers_mode, log, recorded};
-use crate::support::json as body_of;
 
 /// Gitea `*` (CVE-2026-20896), Gogs GHSA-w6j9-vw59-27wv: headers trusted from any client. Bypasses of the
 /// proxy itself: GHSA-f24x-5g9q-753f, GHSA-5hvv-m4w4-gf6v, GHSA-pxq7-h93f-9jrg, GHSA-c5c4-8r6x-56w3. Each

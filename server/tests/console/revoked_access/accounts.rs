@@ -1,6 +1,7 @@
 //! Two concurrent account changes, and a request that started before its session ended.
 
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Running, cookie};
 use serde_json::json;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -8,7 +9,6 @@ use tokio::{
 };
 
 use super::{call, entries};
-use crate::support::{Running, cookie};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mutual_admin_removal_leaves_one_admin() {

@@ -6,10 +6,10 @@ use quorate_domain::{
     audit::{EntryKind, Outcome},
     permission::AccessRole,
 };
+use quorate_test_support::console::{Running, cookie, json as body_of, until};
 use serde_json::{Value, json};
 
 use super::{call, entries, make_token};
-use crate::support::{Running, cookie, json as body_of, until};
 
 /// A server whose cluster takes this long for every poll.
 async fn slow(poll: Duration) -> Running {

@@ -5,16 +5,16 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use quorate_domain::{
     audit::EntryKind,
+    change::Step,
     cluster::{Kind, MemberId},
     observation::Observation,
     permission::AccessRole,
-    plan::Step,
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
+use quorate_test_support::console::{Running, json as body_of, until};
 use serde_json::json;
 
 use super::{call, entries, make_token};
-use crate::support::{Running, json as body_of, until};
 
 /// More than the system buffers for a client that does not read.
 const LARGE: usize = 32 * 1024 * 1024;

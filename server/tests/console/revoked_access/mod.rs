@@ -7,10 +7,9 @@ mod downloads;
 
 use quorate_control::Control;
 use quorate_domain::audit::{Entry, Filter};
+use quorate_test_support::console::Running;
 use reqwest::Response;
 use serde_json::{Value, json};
-
-use crate::support::Running;
 
 /// Calls a server function of the page with this session.
 async fn call(console: &Running, cookie: &str, function: &str, body: &Value) -> Response {

@@ -1,7 +1,7 @@
 //! Why a cluster has no quorum: the voters that do not take part, grouped by cause.
 
 use super::advice;
-use crate::rules::status::{ClusterStatus, MemberStatus};
+use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::text::{self, Absent};
 use crate::types::{Answer, MemberState, NextStep};
 
@@ -25,7 +25,7 @@ pub(super) fn repair(status: &ClusterStatus<'_>) -> Vec<NextStep> {
         .map(|it| it.member.name.as_str())
         .collect();
     let quorum = &status.quorum;
-    let missing = u64::from(quorum.majority.saturating_sub(quorum.participating()));
+    let missing = u64::from(quorum.majority.saturating_sub(quorum.participating));
     let mut steps = vec![NextStep::manual(text::bring_back_voters(missing, &away))];
     let sealed = status
         .away_voters()

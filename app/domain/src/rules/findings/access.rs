@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::{finding, warning::expiry_severity};
-use crate::rules::status::ClusterStatus;
+use crate::rules::observe::status::ClusterStatus;
 use crate::text;
 use crate::types::{
     Answer, Finding, FindingCode, NodeReport, Note, ResponseStatus, Severity, Statement, Timestamp,
@@ -77,8 +77,8 @@ fn denied(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
         }
     }
     let severity = match causes_of_silence(status).is_empty() {
-        true => Severity::Warn,
-        false => Severity::Bad,
+        true => Severity::Warning,
+        false => Severity::Critical,
     };
     found.extend(by_reason.into_iter().map(|(why, nodes)| {
         let describe = |names: &[&str]| text::members_denied(names, why);

@@ -1,6 +1,6 @@
 //! Next steps that depend on the state of the whole cluster.
 
-use crate::rules::status::{ClusterStatus, MemberStatus};
+use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::text;
 use crate::types::{Action, Answer, Divergence, Kind, MemberState, NextStep, Role, StoreSize};
 
@@ -61,8 +61,11 @@ pub(super) fn reconnect(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -
         let remove = Action::Remove {
             member: member.member.id.clone(),
         };
-        // Agents refuse IDs of former members.
-        let needs_new_id = status.observation.kind == Kind::Agent;
+        let needs_new_id = status
+            .observation
+            .kind
+            .membership_rules()
+            .refuses_former_ids;
         return vec![
             NextStep::change(text::remove_moved(name), remove),
             NextStep::manual(text::join_again(name, needs_new_id)),
@@ -74,18 +77,13 @@ pub(super) fn reconnect(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -
     vec![NextStep::manual(text::check_connection(name, address))]
 }
 
-/// How to start a member that was added and has never run. Only etcd has such members.
+/// How to start a member that was added and has never run.
 pub(super) fn start(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Vec<NextStep> {
-    let members = status.members.iter();
-    let peers: Vec<text::Peer<'_>> = members.map(|it| text::Peer::from(it.member)).collect();
+    let members: Vec<_> = status.members.iter().map(|it| it.member).collect();
     let address = &member.member.address;
-    vec![
-        NextStep::command(
-            text::start_member(&peers, address),
-            text::start_command(&peers, address),
-        ),
-        NextStep::manual(text::remove_if_misplaced(address)),
-    ]
+    let start = text::of_backend(status.observation.kind).start_step(&members, address);
+    let remove = NextStep::manual(text::remove_if_misplaced(address));
+    start.into_iter().chain([remove]).collect()
 }
 
 /// How to bring back a member that lost its data.
@@ -103,14 +101,9 @@ pub(super) fn restore_data(status: &ClusterStatus<'_>, member: &MemberStatus<'_>
 
 /// How to unseal a member. The key goes to the member's own address.
 pub(super) fn unseal(kind: Kind, address: Option<&str>) -> Vec<NextStep> {
-    let program = match kind {
-        Kind::Openbao => "bao",
-        Kind::Vault => "vault",
-        _ => return vec![NextStep::manual(text::unseal())],
-    };
-    vec![match address {
-        Some(address) => NextStep::command(text::unseal(), text::unseal_command(program, address)),
-        None => NextStep::manual(text::unseal()),
+    vec![NextStep {
+        command: address.and_then(|address| text::of_backend(kind).unseal_command(address)),
+        ..NextStep::manual(text::unseal())
     }]
 }
 
@@ -136,19 +129,16 @@ fn add(address: &str) -> Action {
 
 /// How to fix what makes a backend report itself as unhealthy.
 pub(super) fn repair_backend_health(status: &ClusterStatus<'_>) -> Vec<NextStep> {
-    let program = match status.observation.kind {
-        Kind::Openbao => "bao",
-        Kind::Vault => "vault",
-        _ => return vec![NextStep::manual(text::fix_at_backend())],
-    };
+    let kind = status.observation.kind;
+    if !kind.membership_rules().has_autopilot {
+        return vec![NextStep::manual(text::fix_at_backend())];
+    }
     let leader = status.leader.member.as_ref();
     let leader = leader.and_then(|id| status.member(id)?.report);
-    vec![match leader.and_then(|report| report.asked.as_deref()) {
-        Some(address) => NextStep::command(
-            text::raise_trailing_logs(),
-            text::trailing_logs_command(program, address),
-        ),
-        None => NextStep::manual(text::raise_trailing_logs()),
+    let address = leader.and_then(|report| report.asked.as_deref());
+    vec![NextStep {
+        command: address.and_then(|it| text::of_backend(kind).trailing_logs_command(it)),
+        ..NextStep::manual(text::raise_trailing_logs())
     }]
 }
 
@@ -261,7 +251,7 @@ pub(super) fn restore_tolerance(status: &ClusterStatus<'_>) -> Vec<NextStep> {
 }
 
 fn add_learner(status: &ClusterStatus<'_>) -> NextStep {
-    if status.observation.kind == Kind::Vault {
+    if status.observation.kind.membership_rules().joins_as_voter {
         return NextStep::manual(text::join_voter());
     }
     NextStep::change(text::add_learner(), add(""))

@@ -1,8 +1,8 @@
 //! Findings about one member: why it does not answer, its lag, its pending role change.
 
 use super::{access::cause, advice, finding, votes_and_answers};
-use crate::rules::participation::has_leader_contact;
-use crate::rules::status::{ClusterStatus, MemberStatus};
+use crate::rules::observe::participation::has_leader_contact;
+use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::text;
 use crate::types::{
     Answer, Finding, FindingCode, MemberState, NextStep, NodeReport, Note, ResponseStatus, Role,
@@ -38,8 +38,8 @@ pub(super) fn member_findings(
                 let severity = match silent {
                     silent if silent < thresholds.silent_after_ms => Severity::Info,
                     // It may be restarting.
-                    silent if silent < thresholds.lost_after_ms => Severity::Warn,
-                    _ if has_leader_contact => Severity::Warn,
+                    silent if silent < thresholds.lost_after_ms => Severity::Warning,
+                    _ if has_leader_contact => Severity::Warning,
                     _ => absent,
                 };
                 let zone = last_of_zone(status, member);
@@ -76,7 +76,7 @@ pub(super) fn member_findings(
         Some(Answer::InvalidResponse(why)) => {
             add(
                 FindingCode::MemberMisread,
-                Severity::Warn,
+                Severity::Warning,
                 text::member_invalid_response(name, why),
             );
         }
@@ -85,7 +85,7 @@ pub(super) fn member_findings(
         Some(Answer::NotAsked) => {
             add(
                 FindingCode::MemberUnconfirmed,
-                Severity::Warn,
+                Severity::Warning,
                 text::member_unconfirmed(name),
             );
         }
@@ -95,14 +95,18 @@ pub(super) fn member_findings(
         let leads = status.leader.member.as_ref() == Some(&member.member.id);
         add(
             FindingCode::MemberNotServing,
-            if leads { Severity::Bad } else { Severity::Warn },
+            if leads {
+                Severity::Critical
+            } else {
+                Severity::Warning
+            },
             text::member_not_serving(name, leads, why),
         );
     }
     if let Some(fault) = member.fault() {
         add(
             FindingCode::MemberFault,
-            Severity::Bad,
+            Severity::Critical,
             text::member_fault(name, fault),
         );
     }
@@ -119,7 +123,7 @@ pub(super) fn member_findings(
     }
     if member.state == MemberState::CatchingUp {
         let severity = if role.votes() {
-            Severity::Warn
+            Severity::Warning
         } else {
             Severity::Info
         };
@@ -184,7 +188,7 @@ pub(super) fn unlisted_node_findings(status: &ClusterStatus<'_>, found: &mut Vec
             },
             Answer::Denied(_) | Answer::NotAsked => continue,
         };
-        let mut node_finding = finding(status, code, None, Severity::Warn, statement);
+        let mut node_finding = finding(status, code, None, Severity::Warning, statement);
         node_finding.member = Some(report.id.clone());
         found.push(node_finding);
     }
@@ -231,21 +235,21 @@ fn pending_role_finding(
         statement,
     );
     if leads || status.now.since(pending.since) >= ROLE_CHANGE_DELAY_MS {
-        pending.severity = Severity::Warn;
+        pending.severity = Severity::Warning;
     }
     found.push(pending);
 }
 
-/// The severity of an absent member: `Bad` for a voter once the cluster tolerates no failure.
+/// The severity of an absent member: `Critical` for a voter once the cluster tolerates no failure.
 fn absence_severity(status: &ClusterStatus<'_>, role: Role) -> Severity {
     let spare = status
         .quorum
         .tolerates
         .is_some_and(|tolerates| tolerates > 0);
     if role.votes() && !spare {
-        Severity::Bad
+        Severity::Critical
     } else {
-        Severity::Warn
+        Severity::Warning
     }
 }
 

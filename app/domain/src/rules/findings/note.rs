@@ -5,7 +5,7 @@ use super::{
     advice, finding, finding_key,
     warning::expiry_severity,
 };
-use crate::rules::status::{ClusterStatus, MemberStatus};
+use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::text;
 use crate::types::{Finding, FindingCode, MemberId, Note, Severity};
 
@@ -25,18 +25,18 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
     let new_finding = match note {
         Note::PlainHttp { address } => cluster_finding(
             FindingCode::PlainHttp,
-            Severity::Warn,
+            Severity::Warning,
             text::plain_http(address),
         ),
         Note::NoAuthentication => cluster_finding(
             FindingCode::NoAuthentication,
-            Severity::Warn,
+            Severity::Warning,
             text::no_authentication(status.observation.kind),
         ),
         Note::RemovedStillRunning { member, address } => {
             let mut new_finding = cluster_finding(
                 FindingCode::RemovedStillRunning,
-                Severity::Warn,
+                Severity::Warning,
                 text::removed_still_running(member.as_str(), address),
             );
             new_finding.member = Some(member.clone());
@@ -58,7 +58,7 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
                     status,
                     FindingCode::ViewsDiffer,
                     Some(member),
-                    Severity::Warn,
+                    Severity::Warning,
                     statement,
                 ));
             }
@@ -80,13 +80,13 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
         }
         Note::MissingPermission { what } => cluster_finding(
             FindingCode::MissingPermission,
-            Severity::Warn,
+            Severity::Warning,
             text::missing_permission(what),
         ),
         Note::CredentialExpires { at } => {
             let remaining_ms = at.since(status.now);
             let severity = if remaining_ms < CREDENTIAL_SOON_MS {
-                Severity::Warn
+                Severity::Warning
             } else {
                 Severity::Info
             };
@@ -98,7 +98,7 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
         }
         Note::CredentialEnded { why } => cluster_finding(
             FindingCode::CredentialEnded,
-            Severity::Bad,
+            Severity::Critical,
             text::credential_ended(why),
         ),
         Note::ClientCertificateExpires { at } if !is_certificate_ending(status, *at) => return,
@@ -116,13 +116,13 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
                 status,
                 FindingCode::RemovalScheduled,
                 Some(member),
-                Severity::Warn,
+                Severity::Warning,
                 text::removal_scheduled(name, at.since(status.now)),
             )
         }
         Note::TwoClusters { addresses } => cluster_finding(
             FindingCode::TwoClusters,
-            Severity::Bad,
+            Severity::Critical,
             text::two_clusters(addresses),
         ),
         Note::ClusterReplaced {
@@ -133,7 +133,7 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             found.retain(|finding| !finding.code.affects_verdict());
             cluster_finding(
                 FindingCode::ClusterReplaced,
-                Severity::Bad,
+                Severity::Critical,
                 text::cluster_replaced(cluster_id, addresses),
             )
         }
@@ -148,13 +148,13 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             kept,
         } => cluster_finding(
             FindingCode::SourceFailed,
-            Severity::Warn,
+            Severity::Warning,
             text::source_failed(source, why, hint, *kept),
         ),
         Note::InvalidResponse { address, .. } if is_explained(address) => return,
         Note::InvalidResponse { address, why } => cluster_finding(
             FindingCode::MemberMisread,
-            Severity::Warn,
+            Severity::Warning,
             text::invalid_response(address, why),
         ),
         Note::MaybeNoMember { member } => {
@@ -165,7 +165,7 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
                 status,
                 FindingCode::MemberUnconfirmed,
                 Some(member),
-                Severity::Warn,
+                Severity::Warning,
                 text::maybe_no_member(
                     &member.member.name,
                     advice::confirm_membership(&member.member.address),
@@ -175,7 +175,7 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
         Note::LeftOutside { member, address } => {
             let mut new_finding = cluster_finding(
                 FindingCode::LeftOutside,
-                Severity::Bad,
+                Severity::Critical,
                 text::left_outside(member.as_str(), advice::add_again(address)),
             );
             new_finding.member = Some(member.clone());
@@ -212,7 +212,7 @@ fn alarm_finding(status: &ClusterStatus<'_>, member: &MemberId, alarm: &str) -> 
         status,
         FindingCode::BackendAlarm,
         subject,
-        Severity::Bad,
+        Severity::Critical,
         text::backend_alarm(&text::listed(&names), alarm, next_steps),
     ))
 }

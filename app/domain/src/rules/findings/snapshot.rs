@@ -1,14 +1,14 @@
 //! Findings about snapshots: late, failed, or much smaller than before.
 
 use super::finding;
-use crate::rules::{snapshots::usual_size_if_small, status::ClusterStatus};
+use crate::rules::{observe::status::ClusterStatus, snapshots::usual_size_if_small};
 use crate::text;
 use crate::types::{Action, Finding, FindingCode, NextStep, Severity};
 
 pub(super) fn snapshot_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     let snapshots = &status.memory.snapshots;
     let mut add =
-        |code, statement| found.push(finding(status, code, None, Severity::Warn, statement));
+        |code, statement| found.push(finding(status, code, None, Severity::Warning, statement));
     let take = || vec![NextStep::change(text::take_snapshot(), Action::Snapshot)];
     if let (Some(alert_after), Some(good_at)) = (snapshots.alert_after_ms, snapshots.good_at) {
         let age = status.now.since(good_at);

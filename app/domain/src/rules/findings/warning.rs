@@ -7,8 +7,8 @@ use super::{
     access::{finding_about, nodes},
     advice, finding,
 };
-use crate::rules::health::UNSTABLE_WITHIN_MS;
-use crate::rules::status::{ClusterStatus, MemberStatus};
+use crate::rules::observe::status::{ClusterStatus, MemberStatus};
+use crate::rules::observe::trends::UNSTABLE_WITHIN_MS;
 use crate::text;
 use crate::text::listed;
 use crate::types::{
@@ -33,7 +33,7 @@ pub(super) fn warnings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
             status,
             FindingCode::RemovedAutomatically,
             None,
-            Severity::Warn,
+            Severity::Warning,
             statement,
         );
         removed.member = Some(id.clone());
@@ -45,8 +45,8 @@ pub(super) fn warnings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
 /// The severity of something that expires at `at`.
 pub(super) fn expiry_severity(at: Timestamp, now: Timestamp) -> Severity {
     match at.since(now) {
-        left if left <= DAY_MS => Severity::Bad,
-        left if left <= 7 * DAY_MS => Severity::Warn,
+        left if left <= DAY_MS => Severity::Critical,
+        left if left <= 7 * DAY_MS => Severity::Warning,
         _ => Severity::Info,
     }
 }
@@ -63,8 +63,8 @@ fn store_size(status: &ClusterStatus<'_>) -> Option<Finding> {
         return None;
     }
     let severity = match percent {
-        STORE_CRITICAL_PERCENT.. => Severity::Bad,
-        _ => Severity::Warn,
+        STORE_CRITICAL_PERCENT.. => Severity::Critical,
+        _ => Severity::Warning,
     };
     let statement =
         text::store_nearly_full(&fullest.member.name, percent, advice::free_space(status));
@@ -102,7 +102,7 @@ fn clocks(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
             status,
             FindingCode::ClockSkew,
             None,
-            Severity::Warn,
+            Severity::Warning,
             statement,
         ));
     }
@@ -113,7 +113,7 @@ fn clocks(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
                 status,
                 FindingCode::ClockSkew,
                 &[node],
-                Severity::Warn,
+                Severity::Warning,
                 |names| text::clock_skew(&listed(names), difference),
             ));
         }
@@ -139,7 +139,7 @@ fn differing_data(status: &ClusterStatus<'_>) -> Option<Finding> {
         status,
         FindingCode::DataDiffers,
         subject,
-        Severity::Bad,
+        Severity::Critical,
         text::data_differs(&names, advice::replace_damaged(status, &differing)),
     ))
 }
@@ -180,7 +180,7 @@ fn unstable_leadership(status: &ClusterStatus<'_>) -> Option<Finding> {
         status,
         FindingCode::LeadershipUnstable,
         None,
-        Severity::Warn,
+        Severity::Warning,
         text::leadership_unstable(changes.len(), within_ms),
     ))
 }
@@ -204,7 +204,7 @@ fn local_addresses(status: &ClusterStatus<'_>) -> Vec<Finding> {
                 status,
                 FindingCode::LocalRaftAddress,
                 Some(member),
-                Severity::Warn,
+                Severity::Warning,
                 text::local_raft_address(&member.member.name, &member.member.address),
             )
         })

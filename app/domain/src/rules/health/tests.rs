@@ -52,37 +52,37 @@ fn each_answer_has_its_finding() {
         (
             cluster().answer("n2", Answer::Sealed),
             MemberSealed,
-            Severity::Warn,
+            Severity::Warning,
             MemberState::Sealed,
         ),
         (
             cluster().answer("n2", Answer::NotStarted),
             MemberNotStarted,
-            Severity::Warn,
+            Severity::Warning,
             MemberState::NotStarted,
         ),
         (
             cluster().answer("n2", Answer::InvalidResponse(why())),
             MemberMisread,
-            Severity::Warn,
+            Severity::Warning,
             MemberState::Unknown,
         ),
         (
             cluster().answer("n2", Answer::Denied(why())),
             MemberDenied,
-            Severity::Warn,
+            Severity::Warning,
             MemberState::Unknown,
         ),
         (
             cluster().answer("n2", Answer::NotAsked),
             MemberUnconfirmed,
-            Severity::Warn,
+            Severity::Warning,
             MemberState::Unconfirmed,
         ),
         (
             cluster().says("n2", |says| says.fault = Some(why())),
             MemberFault,
-            Severity::Bad,
+            Severity::Critical,
             MemberState::Unreachable,
         ),
     ];
@@ -102,11 +102,11 @@ fn silence_severity_grows_with_time_and_low_tolerance() {
     let table = [
         (5, "n5", 0, Severity::Info),
         (5, "n5", 4_900, Severity::Info),
-        (5, "n5", 5_000, Severity::Warn),
-        (5, "n4 n5", 5_000, Severity::Warn),
-        (5, "n4 n5", 60_000, Severity::Bad),
-        (3, "n3", 59_900, Severity::Warn),
-        (3, "n3", 60_000, Severity::Bad),
+        (5, "n5", 5_000, Severity::Warning),
+        (5, "n4 n5", 5_000, Severity::Warning),
+        (5, "n4 n5", 60_000, Severity::Critical),
+        (3, "n3", 59_900, Severity::Warning),
+        (3, "n3", 60_000, Severity::Critical),
         (3, "n3", 500, Severity::Info),
     ];
     for (voters, silent, milliseconds, severity) in table {
@@ -127,7 +127,11 @@ fn silence_severity_grows_with_time_and_low_tolerance() {
         .view();
     assert_eq!(
         found(&learner),
-        [about(FindingCode::MemberUnreachable, "n4", Severity::Warn)]
+        [about(
+            FindingCode::MemberUnreachable,
+            "n4",
+            Severity::Warning
+        )]
     );
 }
 
@@ -297,11 +301,11 @@ fn leader_missing_in_rare_polls_is_not_lost_at_once() {
             .says("n1", |says| says.claims_leadership = false)
     };
     let mut cluster = missing(TestCluster::voters(3).poll().later(15_000)).poll();
-    assert_eq!(cluster.clone().view().quorum.participating(), 3);
+    assert_eq!(cluster.clone().view().quorum.participating, 3);
     for _ in 0..8 {
         cluster = cluster.later(500).poll();
     }
-    assert_eq!(cluster.view().quorum.participating(), 0);
+    assert_eq!(cluster.view().quorum.participating, 0);
 }
 
 #[test]
@@ -380,7 +384,11 @@ fn override_mutes_alarm_until_it_expires() {
     let ended = cluster.view_after(1_000);
     assert_eq!(
         found(&ended),
-        [about(FindingCode::MemberUnreachable, "n5", Severity::Warn)]
+        [about(
+            FindingCode::MemberUnreachable,
+            "n5",
+            Severity::Warning
+        )]
     );
 }
 
@@ -398,7 +406,11 @@ fn role_change_pending_for_a_minute_warns() {
     let old = cluster.later(60_000).view();
     assert_eq!(
         found(&old),
-        [about(FindingCode::RoleChangePending, "n4", Severity::Warn)]
+        [about(
+            FindingCode::RoleChangePending,
+            "n4",
+            Severity::Warning
+        )]
     );
 }
 
@@ -416,25 +428,25 @@ fn notes_become_findings() {
                 alarm: "NOSPACE".to_owned(),
             },
             BackendAlarm,
-            Severity::Bad,
+            Severity::Critical,
         ),
         (
             Note::PlainHttp { address: text() },
             PlainHttp,
-            Severity::Warn,
+            Severity::Warning,
         ),
-        (Note::NoAuthentication, NoAuthentication, Severity::Warn),
+        (Note::NoAuthentication, NoAuthentication, Severity::Warning),
         (
             Note::MissingPermission { what: text() },
             MissingPermission,
-            Severity::Warn,
+            Severity::Warning,
         ),
         (
             Note::TwoClusters {
                 addresses: vec![text()],
             },
             TwoClusters,
-            Severity::Bad,
+            Severity::Critical,
         ),
         (
             Note::SourceFailed {
@@ -444,7 +456,7 @@ fn notes_become_findings() {
                 kept: 3,
             },
             SourceFailed,
-            Severity::Warn,
+            Severity::Warning,
         ),
         (
             Note::InvalidResponse {
@@ -452,14 +464,14 @@ fn notes_become_findings() {
                 why: text(),
             },
             MemberMisread,
-            Severity::Warn,
+            Severity::Warning,
         ),
         (
             Note::CredentialExpires {
                 at: FIRST_POLL.plus_ms(3_600_000),
             },
             CredentialExpires,
-            Severity::Warn,
+            Severity::Warning,
         ),
         (
             Note::CredentialExpires {
@@ -474,7 +486,7 @@ fn notes_become_findings() {
                 address: text(),
             },
             RemovedStillRunning,
-            Severity::Warn,
+            Severity::Warning,
         ),
     ];
     for (note, code, severity) in table {
@@ -549,7 +561,10 @@ fn member_that_only_quorate_misses_is_not_replaced() {
 #[test]
 fn nodes_that_answer_without_membership_lack_a_leader() {
     let view = render(&TestCluster::voters(3).without_membership(), FIRST_POLL);
-    assert_eq!(found(&view), [(FindingCode::NoLeader, None, Severity::Bad)]);
+    assert_eq!(
+        found(&view),
+        [(FindingCode::NoLeader, None, Severity::Critical)]
+    );
 }
 
 #[test]
@@ -565,7 +580,7 @@ fn replaced_cluster_is_one_finding() {
     let view = cluster.note(note).view();
     assert_eq!(
         found(&view),
-        [(FindingCode::ClusterReplaced, None, Severity::Bad)]
+        [(FindingCode::ClusterReplaced, None, Severity::Critical)]
     );
 }
 

@@ -1,7 +1,7 @@
 //! The effect of a voter change on the majority.
 
 use super::{Checks, Level, ReasonCode, pending_demotion, required_voters, why_not_replicating};
-use crate::rules::projected_quorum;
+use crate::rules::preflight::projected_quorum;
 use crate::text;
 use crate::types::{Action, MemberId};
 

@@ -2,7 +2,7 @@
 //! working majority, and no other running change.
 
 use super::{Checks, ReasonCode};
-use crate::rules::leader::CLAIM_HOLDS_MS;
+use crate::rules::observe::leader::CLAIM_HOLDS_MS;
 use crate::text;
 use crate::types::{Action, FindingCode, LeaderStatus, capability};
 
@@ -77,7 +77,7 @@ impl Checks<'_> {
         }
         self.check_membership_views();
         if let Some(unhealthy) = view.finding(FindingCode::BackendUnhealthy) {
-            let text = text::backend_reports_unhealthy(view.kind, &unhealthy.text);
+            let text = text::of_backend(view.kind).unhealthy_warning(&unhealthy.text);
             self.warn(ReasonCode::BackendUnhealthy, text);
         }
     }

@@ -1,11 +1,9 @@
 //! Rules for adding, promoting, demoting and removing members.
 
 use super::{Checks, ReasonCode, why_not_replicating};
-use crate::rules::lag::is_growing;
+use crate::rules::observe::lag::is_growing;
 use crate::text;
-use crate::types::{
-    Action, ETCD_CLIENT_PORT, Kind, MemberId, MemberState, MemberView, PeerAddress, Role,
-};
+use crate::types::{Action, MemberId, MemberState, MemberView, PeerAddress, Role};
 
 /// A learner without contact to the leader for this long is not promoted, in milliseconds. Some
 /// backends hear from a healthy follower only every five seconds.
@@ -34,17 +32,25 @@ impl Checks<'_> {
             };
             self.refuse(ReasonCode::AlreadyMember, text::already_member(what));
         }
+        let (rules, backend) = (self.view.kind.membership_rules(), self.view.kind.title());
         // Callers that only ask whether adding is available pass no address; then no ID is missing
         // yet.
-        if self.view.kind == Kind::Raftadmin && id.is_none() && !address.is_empty() {
+        if rules.needs_id_to_add && id.is_none() && !address.is_empty() {
             let text = text::id_not_given(self.view.backend());
             self.refuse(ReasonCode::IdNotGiven, text);
         }
-        self.check_etcd_voters();
-        self.check_peer_port(address);
+        let is_away = |member: &&MemberView| member.votes() && !member.participation.counts;
+        let away = self.view.members.iter().find(is_away);
+        if let Some(away) = away.filter(|_| rules.needs_all_voters_to_add) {
+            let text = text::needs_all_voters(backend, &away.name);
+            self.refuse(ReasonCode::ClusterUnhealthy, text);
+        }
+        if let Some(client_port) = rules.client_port {
+            self.check_peer_port(address, client_port);
+        }
         let mut learners = self.view.members.iter().filter(|member| !member.votes());
-        if let Some(learner) = learners.next().filter(|_| self.view.kind == Kind::Etcd) {
-            let text = text::learner_limit(&learner.name);
+        if let Some(learner) = learners.next().filter(|_| rules.has_one_learner_slot) {
+            let text = text::learner_limit(backend, &learner.name);
             self.warn(ReasonCode::LearnerLimit, text);
         }
         self.allow(
@@ -56,29 +62,14 @@ impl Checks<'_> {
     /// OpenZiti lists connected controllers as learners. Adding one shows whether it is a member;
     /// adding a member again changes nothing there.
     fn may_be_no_member(&self, member: &MemberView) -> bool {
-        let only_connected = self.view.kind == Kind::Openziti && !member.votes();
+        let only_connected =
+            self.view.kind.membership_rules().lists_connected_nodes && !member.votes();
         member.state == MemberState::Unconfirmed && (member.answering || only_connected)
-    }
-
-    /// etcd accepts no new member, not even a learner, unless its leader is connected to every
-    /// voter.
-    fn check_etcd_voters(&mut self) {
-        if self.view.kind != Kind::Etcd {
-            return;
-        }
-        let away = |member: &&MemberView| member.votes() && !member.participation.counts;
-        if let Some(away) = self.view.members.iter().find(away) {
-            let text = text::etcd_needs_all_voters(&away.name);
-            self.refuse(ReasonCode::ClusterUnhealthy, text);
-        }
     }
 
     /// etcd accepts any peer address. A learner with a wrong one never joins and blocks the only learner
     /// slot.
-    fn check_peer_port(&mut self, address: &str) {
-        if self.view.kind != Kind::Etcd {
-            return;
-        }
+    fn check_peer_port(&mut self, address: &str, client_port: u16) {
         let entered = PeerAddress::of(address.trim());
         let Some(port) = entered.port else { return };
         let voters = || self.view.members.iter().filter(|member| member.votes());
@@ -92,12 +83,12 @@ impl Checks<'_> {
         let usual = peers.first().and_then(|first| first.port);
         let usual = usual.filter(|_| peers.iter().all(|peer| peer.port == usual));
         let mut clients = voters().filter_map(|member| member.api_address.as_deref());
-        let is_client_port = port == ETCD_CLIENT_PORT
-            || clients.any(|client| PeerAddress::of(client).port == Some(port));
+        let is_client_port =
+            port == client_port || clients.any(|client| PeerAddress::of(client).port == Some(port));
         // A second member on the same machine needs its own port.
         let shares_host = peers.iter().any(|peer| peer.host == entered.host);
         if is_client_port || (usual.is_some() && !shares_host) {
-            let text = text::unusual_peer_port(port, usual, is_client_port);
+            let text = text::unusual_peer_port(self.view.kind.title(), port, usual, is_client_port);
             self.warn(ReasonCode::UnusualPeerPort, text);
         }
     }
@@ -229,7 +220,7 @@ impl Checks<'_> {
     /// voter, the configuration in between is the one that must hold afterwards too. The remaining
     /// risk is that the second half fails, which is certain if the member cannot be reached.
     fn check_removal_before_add(&mut self, member: &MemberView) {
-        if self.view.kind != Kind::Openziti {
+        if !self.view.kind.membership_rules().removes_before_adding {
             return;
         }
         let backend = self.view.backend();

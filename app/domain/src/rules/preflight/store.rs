@@ -1,7 +1,7 @@
 //! Rules for changes of the members' stores.
 
 use super::{Checks, ReasonCode};
-use crate::rules::projected_quorum;
+use crate::rules::preflight::projected_quorum;
 use crate::text;
 use crate::types::{FindingCode, MemberId};
 

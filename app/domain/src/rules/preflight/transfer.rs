@@ -2,7 +2,7 @@
 //! writes, so the target must be able to take over at once.
 
 use super::{Checks, ReasonCode, why_not_replicating};
-use crate::rules::projected_quorum;
+use crate::rules::preflight::projected_quorum;
 use crate::text;
 use crate::types::{MemberId, MemberView, Role, Verb, capability};
 

@@ -44,7 +44,7 @@ fn json_has_documented_fields() {
         "quorum": {"voters": 5, "answering": 4, "majority": 3, "tolerates": 1,
             "configs": [["n1", "n2", "n3", "n5", "n6"]]},
         "findings": [{"code": "member-unreachable", "member": "n5", "since": "…",
-            "severity": "warn", "text": "…"}],
+            "severity": "warning", "text": "…"}],
         "capabilities": [{"action": "transfer", "supported": true, "note": null}]
     });
     let promised_member = json!({

@@ -115,13 +115,6 @@ pub fn unseal() -> String {
     "Unseal it at its own address.".to_owned()
 }
 
-/// The command prompts for the key.
-#[must_use]
-pub fn unseal_command(program: &str, address: &str) -> String {
-    let address = crate::text::command::quoted(address);
-    format!("{program} operator unseal -address={address}")
-}
-
 #[must_use]
 pub fn start_with_data() -> String {
     "Start it with its existing data directory.".to_owned()
@@ -147,14 +140,6 @@ pub fn fix_at_backend() -> String {
 pub fn raise_trailing_logs() -> String {
     "Check that the leader can reach these members. If it can, increase max_trailing_logs. Until then, no member is promoted."
         .to_owned()
-}
-
-#[must_use]
-pub fn trailing_logs_command(program: &str, address: &str) -> String {
-    let address = crate::text::command::quoted(address);
-    format!(
-        "{program} operator raft autopilot set-config -address={address} -max-trailing-logs=10000"
-    )
 }
 
 /// Adding an existing member changes nothing.

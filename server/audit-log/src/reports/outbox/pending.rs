@@ -8,11 +8,12 @@ use std::{
 use quorate_audit_verify::manifest::hex;
 use quorate_domain::timestamp::Timestamp;
 
-use super::{DeliveryManifest, FileEntry, MANIFEST_FILE, OUTBOX, delete_folder, digest, outbox_of};
+use super::{
+    DeliveryManifest, FileEntry, MANIFEST_FILE, OUTBOX, blocking, delete_folder, digest, outbox_of,
+};
 use crate::{
     LogError,
     export::{Export, Format},
-    reports::folder,
 };
 
 /// A written report that is not queued yet.
@@ -44,7 +45,7 @@ pub(in crate::reports) async fn write(
         files: Vec::new(),
         folder: PathBuf::new(),
     };
-    folder::blocking(data.join(OUTBOX), move || {
+    blocking(data.join(OUTBOX), move || {
         let mut pending = PendingReport {
             folders: Vec::new(),
         };
@@ -130,7 +131,7 @@ impl PendingReport {
     /// before its end time was saved is delivered twice, under the same name, with two audit
     /// entries.
     pub(in crate::reports) async fn post(self, data: PathBuf) -> Result<(), LogError> {
-        folder::blocking(data.join(OUTBOX), move || {
+        blocking(data.join(OUTBOX), move || {
             for (part, own) in &self.folders {
                 // The same report, created again after a crash.
                 if own.exists() {
@@ -147,7 +148,12 @@ impl PendingReport {
     }
 
     pub(in crate::reports) async fn discard(self) {
-        folder::discard(move || self.remove()).await;
+        if tokio::task::spawn_blocking(move || self.remove())
+            .await
+            .is_err()
+        {
+            tracing::warn!("cannot delete the files of an unrecorded report");
+        }
     }
 
     fn remove(&self) {

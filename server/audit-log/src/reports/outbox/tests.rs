@@ -25,10 +25,10 @@ fn queue_report(folder: &Path, content: &[u8]) {
 async fn recreated_delivery_survives_removal_of_old_one() {
     let directory = tempfile::tempdir().unwrap();
     let folder = outbox_of(directory.path(), "archive").join("1-daily");
-    queue_report(&folder, b"former");
+    queue_report(&folder, b"first");
     let old = read_manifest(&folder).unwrap();
     assert_eq!(is_undeliverable(&folder).await, Ok(false));
-    queue_report(&folder, b"anew");
+    queue_report(&folder, b"second");
     assert!(matches!(old.files().await, Err(OutboxError::Broken(_))));
     assert_eq!(is_undeliverable(&folder).await, Ok(false));
     old.remove().await;

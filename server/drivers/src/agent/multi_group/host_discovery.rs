@@ -16,8 +16,7 @@ use crate::{
 
 /// How many groups each poll asks for their members, to find hosts.
 const MAX_GROUP_QUERIES: usize = 8;
-/// A search can time out, and a host that has just started knows only some addresses. But an agent may also
-/// have none to report.
+/// A host that has just started knows only some addresses. But an agent may also have none to report.
 const SEARCHES: u8 = 10;
 
 impl MultiGroup {
@@ -25,7 +24,7 @@ impl MultiGroup {
     pub(super) async fn discover(&self, agent: &Agent, wait: Duration, full: bool) {
         let mut wanted: Vec<(Arc<str>, Arc<str>)> = Vec::new();
         let hosts = self.write().hosts().count();
-        let is_searching = self.state().take_search(hosts);
+        let is_searching = self.state().is_search_due(hosts);
         {
             let mut fleet = self.write();
             // Evaluates the new data, so that unknown hosts appear in `strangers`.
@@ -53,7 +52,19 @@ impl MultiGroup {
                 call.bearer(agent.connection.token.as_ref()).json().await;
             (source.clone(), view)
         });
-        for (source, view) in join_all(answers).await {
+        let answers = join_all(answers).await;
+        // A search gets only the rest of a poll's time. If timeouts counted, a few slow polls would
+        // use up all searches.
+        let has_result = answers.iter().any(|(_, view)| {
+            !matches!(
+                view,
+                Err(HttpError::TimedOut(_) | HttpError::ConnectTimedOut(_))
+            )
+        });
+        if is_searching && has_result {
+            self.state().count_search();
+        }
+        for (source, view) in answers {
             let Some(membership) = view.ok().and_then(|view| view.membership()) else {
                 continue;
             };
@@ -75,15 +86,17 @@ impl MultiGroupState {
         self.searches_left = SEARCHES;
     }
 
+    const fn count_search(&mut self) {
+        self.searches_left = self.searches_left.saturating_sub(1);
+    }
+
     /// Whether to search now for the address of one of this many hosts.
-    fn take_search(&mut self, hosts: usize) -> bool {
+    fn is_search_due(&self, hosts: usize) -> bool {
         let found = self
             .host_addresses
             .iter()
             .filter_map(|url| self.hosts.get(url)?.member.as_ref());
-        let is_due = self.searches_left > 0 && found.collect::<BTreeSet<_>>().len() < hosts;
-        self.searches_left -= u8::from(is_due);
-        is_due
+        self.searches_left > 0 && found.collect::<BTreeSet<_>>().len() < hosts
     }
 
     /// Adds addresses of hosts. At the limit, they replace addresses where no host answers. Returns
@@ -109,8 +122,34 @@ impl MultiGroupState {
                 self.host_addresses.remove(&silent);
                 self.hosts.remove(&silent);
             }
+            // The host may have answered at a seed first. Poll this address again, so that it
+            // replaces the seed, which may be a load balancer.
+            if let Some(known) = self.hosts.get_mut(&url) {
+                known.alias = false;
+            }
             self.host_addresses.insert(url);
         }
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::{super::KnownHost, MultiGroupState, Url};
+
+    #[test]
+    fn polls_alias_again_when_hosts_report_it() {
+        let own = Url::parse("http://10.0.0.1:7000").unwrap();
+        let alias = KnownHost {
+            member: Some("host-1".to_owned()),
+            alias: true,
+            ..KnownHost::default()
+        };
+        let mut state = MultiGroupState::default();
+        state.hosts.insert(own.clone(), alias);
+        assert!(state.add_host_addresses(vec![own.clone()]));
+        assert!(!state.hosts[&own].alias);
     }
 }

@@ -2,8 +2,8 @@
 
 use quorate_domain::{
     action::Action,
+    change::Step,
     cluster::{Member, MemberId, Membership, Role},
-    plan::Step,
 };
 
 use crate::{

@@ -11,7 +11,7 @@ use quorate_audit_verify::verify::TrustedInputs;
 use rawzip::{FileReader, RECOMMENDED_BUFFER_SIZE, ZipArchive, ZipArchiveEntryWayfinder};
 
 use super::{bundle, signed_export};
-use crate::exit::Exit;
+use crate::cli::exit::Exit;
 
 const DAMAGED: &str = "cannot read the ZIP file";
 

@@ -34,11 +34,11 @@ fn certificates_warn_earlier_the_longer_they_last() {
             30 * DAY_MS - 1,
             Some((Severity::Info, "expires in 29 days.")),
         ),
-        (7 * DAY_MS, Some((Severity::Warn, "expires in 7 days."))),
-        (DAY_MS, Some((Severity::Bad, "expires in 1 d."))),
+        (7 * DAY_MS, Some((Severity::Warning, "expires in 7 days."))),
+        (DAY_MS, Some((Severity::Critical, "expires in 1 d."))),
         (
             0,
-            Some((Severity::Bad, "has expired. New connections fail.")),
+            Some((Severity::Critical, "has expired. New connections fail.")),
         ),
     ];
     for (lifetime, expected) in table {
@@ -104,7 +104,7 @@ fn client_certificate_warns_by_the_same_threshold() {
     let (code, severity, _) = client(2 * DAY_MS).expect("found");
     assert_eq!(
         (code, severity),
-        (FindingCode::CertificateExpires, Severity::Warn)
+        (FindingCode::CertificateExpires, Severity::Warning)
     );
 }
 
@@ -123,9 +123,12 @@ fn fullest_store_is_reported_near_its_quota() {
     let (code, severity, _) = only(store(800)).expect("found");
     assert_eq!(
         (code, severity),
-        (FindingCode::StoreNearlyFull, Severity::Warn)
+        (FindingCode::StoreNearlyFull, Severity::Warning)
     );
-    assert_eq!(only(store(950)).map(|found| found.1), Some(Severity::Bad));
+    assert_eq!(
+        only(store(950)).map(|found| found.1),
+        Some(Severity::Critical)
+    );
     // The alarm is the same cause.
     let full = store(999).note(Note::Alarm {
         member: "n2".into(),
@@ -178,7 +181,10 @@ fn different_data_needs_three_comparisons() {
     );
     let thrice = twice.clone().later(1_000);
     let (code, severity, text) = only(thrice).expect("found");
-    assert_eq!((code, severity), (FindingCode::DataDiffers, Severity::Bad));
+    assert_eq!(
+        (code, severity),
+        (FindingCode::DataDiffers, Severity::Critical)
+    );
     assert!(text.starts_with("The data of n3 differs"), "{text}");
     assert_eq!(only(data(twice.later(1_000), 7)), None);
 }
@@ -214,7 +220,7 @@ fn frequent_elections_are_unstable_leadership() {
         texts(&view),
         [(
             FindingCode::LeadershipUnstable,
-            Severity::Warn,
+            Severity::Warning,
             "Leadership is unstable: 7 leader changes in 1 minute."
         )]
     );
@@ -272,7 +278,7 @@ fn leader_that_rejects_all_requests_is_bad() {
     let (code, severity, text) = only(cluster).expect("found");
     assert_eq!(
         (code, severity),
-        (FindingCode::MemberNotServing, Severity::Bad)
+        (FindingCode::MemberNotServing, Severity::Critical)
     );
     assert!(
         text.starts_with("n1 is the leader and rejects all requests: its audit device is full.")

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
-use crate::rules::plan;
+use crate::rules::planning::change;
 use crate::types::{Kind, MemberState};
 
 fn openziti() -> TestCluster {
@@ -21,7 +21,7 @@ fn openziti_role_change_warns_of_removal() {
         let checks = check(&other.view(), &action);
         assert!(!codes(&checks, Level::Warn).contains(&ReasonCode::RemovedThenAdded));
     }
-    let steps = plan::preview(&openziti().view(), &promote("n5")).steps;
+    let steps = change::preview(&openziti().view(), &promote("n5")).steps;
     assert!(
         steps[0]
             .rest

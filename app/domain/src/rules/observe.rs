@@ -1,0 +1,10 @@
+//! What is true: who leads, who takes part, and what several polls show.
+
+pub mod groups;
+pub mod lag;
+pub mod leader;
+pub mod participation;
+pub mod quorum;
+pub mod readiness;
+pub(super) mod status;
+pub(super) mod trends;

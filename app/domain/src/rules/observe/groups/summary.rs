@@ -1,0 +1,145 @@
+//! The summary of a program with many groups: the sentence of its card, its verdict, its findings.
+
+use super::{Class, Fleet, Host};
+use crate::text;
+use crate::types::{
+    Answer, ClusterView, Finding, FindingCode, LeaderStatus, MemberId, NextStep, Severity,
+    Statement, Timestamp, Verdict,
+};
+
+/// A poll this old is no basis for statements about the current state, in milliseconds.
+const STALE_AFTER_MS: u64 = 15_000;
+/// How many groups a finding names.
+const MAX_NAMED_GROUPS: usize = 3;
+
+/// Adds the state of the groups to the view of their program, which so far contains only the
+/// configuration and the program's identity.
+pub fn with_groups(view: &mut ClusterView, fleet: &Fleet, now: Timestamp) {
+    let old = view.age_ms.filter(|age| *age > STALE_AFTER_MS);
+    view.verdict = old.map_or_else(|| verdict(fleet), |_| Verdict::Unknown);
+    view.sentence = old.map_or_else(|| sentence(fleet), text::poll_is_old);
+    view.leader_sentence = String::new();
+    if view.verdict == Verdict::AtRisk {
+        if fleet.count(Class::LeaderDisputed) > 0 {
+            view.leader.status = LeaderStatus::Disputed;
+        } else if fleet.count(Class::NoLeader) > 0 {
+            view.leader.status = LeaderStatus::None;
+        }
+    }
+    view.findings
+        .retain(|finding| is_about_access(finding.code));
+    if view.verdict == Verdict::Ok && view.findings.iter().any(|it| it.code.affects_verdict()) {
+        view.verdict = Verdict::AtRisk;
+    }
+    let (mut causes, mut others): (Vec<Finding>, Vec<Finding>) = std::mem::take(&mut view.findings)
+        .into_iter()
+        .partition(is_cause);
+    causes.extend(findings(fleet, now));
+    causes.append(&mut others);
+    view.findings = causes;
+    // Every change applies to one group.
+    view.actions = Vec::new();
+    view.groups = Some(fleet.view(now));
+}
+
+/// The worst verdict of any group; unknown only if no host answers.
+fn verdict(fleet: &Fleet) -> Verdict {
+    if !fleet.hosts().any(Host::answers) {
+        return Verdict::Unknown;
+    }
+    let silent = fleet.hosts().any(|host| !host.answers());
+    let minimum = if silent { Verdict::AtRisk } else { Verdict::Ok };
+    let found = Class::ALL.into_iter().filter(|it| fleet.count(*it) > 0);
+    found.map(Class::verdict).fold(minimum, Verdict::max)
+}
+
+fn sentence(fleet: &Fleet) -> String {
+    let number = |it: usize| u32::try_from(it).unwrap_or(u32::MAX);
+    let hosts = fleet.hosts().count();
+    let answering = fleet.hosts().filter(|host| host.answers()).count();
+    let problem_classes: Vec<(Class, u32)> = Class::ALL
+        .into_iter()
+        .filter(|class| *class != Class::Ok)
+        .map(|class| (class, fleet.count(class)))
+        .filter(|(_, number)| *number > 0)
+        .collect();
+    text::groups_sentence(
+        fleet.total(),
+        number(hosts),
+        number(answering),
+        &problem_classes,
+    )
+}
+
+/// Findings that do not depend on the state of a group.
+const fn is_about_access(code: FindingCode) -> bool {
+    matches!(
+        code,
+        FindingCode::PlainHttp
+            | FindingCode::MissingPermission
+            | FindingCode::CredentialExpires
+            | FindingCode::CredentialEnded
+            | FindingCode::CertificateExpires
+            | FindingCode::ClockSkew
+            | FindingCode::TwoClusters
+            | FindingCode::SourceFailed
+    )
+}
+
+/// A problem of the access that explains why hosts do not answer.
+fn is_cause(finding: &Finding) -> bool {
+    let code = finding.code;
+    finding.severity == Severity::Critical
+        && matches!(
+            code,
+            FindingCode::CertificateExpires | FindingCode::CredentialEnded
+        )
+}
+
+fn findings(fleet: &Fleet, now: Timestamp) -> Vec<Finding> {
+    let mut found: Vec<Finding> = Class::ALL
+        .into_iter()
+        .filter_map(|class| class_finding(fleet, class, now))
+        .collect();
+    let silent = fleet.hosts().filter(|host| !host.answers());
+    found.extend(silent.map(|host| host_finding(host, now)));
+    found.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+    found
+}
+
+fn class_finding(fleet: &Fleet, class: Class, now: Timestamp) -> Option<Finding> {
+    let (code, severity) = match class {
+        Class::NoQuorum => (FindingCode::NoQuorum, Severity::Critical),
+        Class::LeaderDisputed => (FindingCode::LeaderDisputed, Severity::Critical),
+        Class::NoLeader => (FindingCode::NoLeader, Severity::Critical),
+        Class::Unknown => (FindingCode::LeaderUnknown, Severity::Warning),
+        Class::ReducedTolerance => (FindingCode::MemberUnconfirmed, Severity::Warning),
+        Class::Fault => (FindingCode::MemberFault, Severity::Warning),
+        Class::Lagging => (FindingCode::MemberLagging, Severity::Warning),
+        Class::Ok => return None,
+    };
+    let number = fleet.count(class);
+    let names: Vec<&str> = fleet.some(class).take(MAX_NAMED_GROUPS).collect();
+    let statement = Statement::new(
+        text::groups_finding(class, number, &names),
+        vec![NextStep::manual(text::groups_hint(class))],
+    );
+    let since = fleet.since(class).unwrap_or(now);
+    (number > 0).then(|| Finding::new(code, None, since, severity, statement))
+}
+
+fn host_finding(host: &Host, now: Timestamp) -> Finding {
+    let (code, why) = match &host.answer {
+        Answer::InvalidResponse(why) => (FindingCode::MemberMisread, Some(why.as_str())),
+        Answer::Denied(why) => (FindingCode::MemberDenied, Some(why.as_str())),
+        Answer::Silent(why) => (FindingCode::MemberUnreachable, Some(why.as_str())),
+        _ => (FindingCode::MemberUnreachable, None),
+    };
+    let member = Some(MemberId::from(host.id.as_ref()));
+    let since = host.silent_since.unwrap_or(now);
+    let statement = Statement::new(
+        text::host_silent(&host.id, why),
+        vec![NextStep::manual(text::host_hint())],
+    );
+    Finding::new(code, member, since, Severity::Warning, statement)
+}

@@ -1,0 +1,97 @@
+//! What only several polls show: an unstable leader, members on different versions, data that
+//! differs, and members that the backend removes by itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::rules::observe::leader::active_report;
+use crate::types::{
+    DIFFERING_COMPARISONS, MemberId, Memory, NodeReport, Note, Observation, Timestamp, Trends,
+};
+
+/// Changes of the leader within this time count as instability, in milliseconds.
+pub(crate) const UNSTABLE_WITHIN_MS: u64 = 5 * 60_000;
+
+/// The backend may remove a member this much earlier than reported, in milliseconds.
+const REMOVAL_TOLERANCE_MS: u64 = 5_000;
+
+/// How long a member that the backend removed is reported, in milliseconds.
+const REMOVAL_REPORTED_MS: u64 = 24 * 3_600_000;
+
+impl Trends {
+    pub(crate) fn update(&mut self, observation: &Observation, now: Timestamp) {
+        self.leader_changes
+            .retain(|at| now.since(*at) < UNSTABLE_WITHIN_MS);
+        self.update_versions(observation);
+        self.compare_data(observation);
+    }
+
+    fn update_versions(&mut self, observation: &Observation) {
+        let reports = observation.nodes.iter().filter_map(active_report);
+        let versions: BTreeSet<&String> = reports.filter_map(|it| it.version.as_ref()).collect();
+        match versions.len() {
+            // While no member answers, nothing is known.
+            0 => {}
+            1 => self.versions_differ_since = None,
+            _ => {
+                self.versions_differ_since
+                    .get_or_insert(observation.taken_at);
+            }
+        }
+    }
+
+    /// Compares members with the same applied index. One difference proves nothing, because a member
+    /// reads the two numbers one after the other.
+    fn compare_data(&mut self, observation: &Observation) {
+        let mut by_index: BTreeMap<u64, Vec<(&MemberId, u64)>> = BTreeMap::new();
+        for (id, applied, revision) in observation.nodes.iter().filter_map(data_revision) {
+            by_index.entry(applied).or_default().push((id, revision));
+        }
+        for same_index in by_index.values().filter(|members| members.len() > 1) {
+            let count = |revision: u64| same_index.iter().filter(|it| it.1 == revision).count();
+            let most = same_index.iter().map(|it| count(it.1)).max();
+            let is_agreed = most.is_some_and(|most| most * 2 > same_index.len());
+            for (id, revision) in same_index {
+                if is_agreed && Some(count(*revision)) == most {
+                    self.differing_data.remove(*id);
+                } else {
+                    let count = self.differing_data.entry((*id).clone()).or_default();
+                    *count = (*count + 1).min(DIFFERING_COMPARISONS);
+                }
+            }
+        }
+    }
+}
+
+impl Memory {
+    pub(crate) fn update_removals(&mut self, observation: &Observation) {
+        let now = observation.taken_at;
+        if observation.membership_remembered {
+            return;
+        }
+        let Some(membership) = &observation.membership else {
+            return;
+        };
+        let is_member = |id: &MemberId| membership.member(id).is_some();
+        for (id, at) in &self.scheduled_removals {
+            if !is_member(id) && now.plus_ms(REMOVAL_TOLERANCE_MS) >= *at {
+                self.trends.automatic_removals.insert(id.clone(), now);
+            }
+        }
+        let automatic = &mut self.trends.automatic_removals;
+        automatic.retain(|id, at| !is_member(id) && now.since(*at) < REMOVAL_REPORTED_MS);
+        self.scheduled_removals = observation
+            .notes
+            .iter()
+            .filter_map(|note| match note {
+                Note::RemovalScheduled { member, at } => Some((member.clone(), *at)),
+                _ => None,
+            })
+            .collect();
+    }
+}
+
+/// A member with its applied index and the revision of its data.
+fn data_revision(report: &NodeReport) -> Option<(&MemberId, u64, u64)> {
+    let reported = active_report(report)?;
+    Some((&report.id, reported.applied_index?, reported.data_revision?))
+}

@@ -1,0 +1,3 @@
+//! What to do next. Sends nothing.
+
+pub mod change;

@@ -1,0 +1,100 @@
+//! Previews a change and prepares its step, the expected result, and the fingerprint of the state
+//! that they are based on.
+
+use crate::rules::preflight;
+use crate::text;
+use crate::types::{Action, ClusterView, Revision, Verb, capability};
+
+pub use crate::text::command::with_reason;
+pub use crate::types::{
+    Expectation, Picture, PictureMember, PreparedChange, Preview, Step, StepText,
+};
+
+mod basis;
+mod expectation;
+mod picture;
+
+pub use basis::PreviewBasis;
+pub use expectation::met;
+
+/// Before → after with checks and steps; changes nothing.
+#[must_use]
+pub fn preview(view: &ClusterView, action: &Action) -> Preview {
+    let checks = preflight::check(view, action);
+    let basis = PreviewBasis::of(view, &checks).on(action);
+    let may_choose =
+        capability::of(&view.capabilities, Verb::Transfer).is_some_and(|transfer| transfer.target);
+    Preview {
+        action: action.clone(),
+        title: text::change_title(view, action),
+        before: picture::before(view, action),
+        after: picture::after(view, action),
+        checks,
+        steps: steps(view, action),
+        notes: notes(view, action, may_choose),
+        command: text::command::line(view, action),
+        revision: basis.revision.clone(),
+        fingerprint: basis.fingerprint(),
+        age_ms: view.age_ms.unwrap_or(0),
+        approvals: None,
+    }
+}
+
+/// Notes on the action, including the backend's own note on its capability.
+fn notes(view: &ClusterView, action: &Action, may_choose: bool) -> Vec<String> {
+    let mut notes = text::notes(view, action, may_choose);
+    let particular = capability::of(&view.capabilities, action.verb())
+        .filter(|capability| capability.supported && capability.target)
+        .and_then(|capability| capability.note.clone());
+    notes.extend(particular.filter(|note| !notes.contains(note)));
+    notes
+}
+
+fn steps(view: &ClusterView, action: &Action) -> Vec<StepText> {
+    let step = |lead: &str, rest: String| StepText {
+        lead: lead.to_owned(),
+        rest,
+    };
+    vec![
+        step(
+            &text::step_prefix(view.backend(), action),
+            text::request(view, action),
+        ),
+        step(text::WAIT, text::waiting(view, action, timeout_ms(action))),
+        step(text::CHECK, text::final_check(view, action)),
+    ]
+}
+
+/// How long to poll for the expected result, in milliseconds.
+const fn timeout_ms(action: &Action) -> u64 {
+    match action {
+        Action::AddLearner { .. } | Action::Promote { .. } | Action::Demote { .. } => 60_000,
+        Action::Remove { .. } | Action::Disarm | Action::AcceptCluster => 30_000,
+        Action::Transfer { .. } => 15_000,
+        Action::Defragment { .. } | Action::CheckIntegrity | Action::Compact => 600_000,
+        // Enough for 10 GB at 4 MB/s.
+        Action::Snapshot => 3_600_000,
+    }
+}
+
+/// The step of an action that preflight allows.
+#[must_use]
+pub fn prepare(view: &ClusterView, action: &Action) -> PreparedChange {
+    let target = action.member().and_then(|id| view.member(id));
+    PreparedChange {
+        step: Step {
+            action: action.clone(),
+            revision: view
+                .revision
+                .clone()
+                .unwrap_or_else(|| Revision(String::new())),
+            leader: view.leader.member.clone(),
+            address: target.map(|member| member.address.clone()),
+        },
+        expectation: expectation::of(view, action),
+        timeout_ms: timeout_ms(action),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,175 @@
+//! Checks whether the expected result was reached. Only the cluster's own configuration, reported
+//! while a leader is agreed, is proof; an accepted request is not.
+
+use super::Expectation;
+use crate::rules::observe::leader::CLAIM_HOLDS_MS;
+use crate::text;
+use crate::types::{Action, ClusterView, FindingCode, LeaderStatus, MemberId, MemberView, Role};
+
+pub(super) fn of(view: &ClusterView, action: &Action) -> Expectation {
+    let role = |member: &MemberId, role| Expectation::MemberHasRole {
+        member: Some(member.clone()),
+        address: None,
+        role,
+    };
+    match action {
+        Action::AddLearner { address, member } => Expectation::MemberHasRole {
+            member: member.clone(),
+            address: Some(address.clone()),
+            role: Role::Learner,
+        },
+        Action::Promote { member } => role(member, Role::Voter),
+        Action::Demote { member } => role(member, Role::Learner),
+        Action::Remove { member } => Expectation::MemberGone {
+            member: member.clone(),
+        },
+        Action::Transfer { member } => Expectation::LeaderMoved {
+            from: view.leader.member.clone(),
+            to: member.clone(),
+        },
+        Action::Snapshot => Expectation::Receipt,
+        Action::Defragment { member } => Expectation::MemberAnswers {
+            member: member.clone(),
+        },
+        // Refused without an agreed leader.
+        Action::CheckIntegrity | Action::Compact => match &view.leader.member {
+            Some(leader) => Expectation::MemberAnswers {
+                member: leader.clone(),
+            },
+            None => Expectation::Receipt,
+        },
+        Action::Disarm => Expectation::NoAlarm,
+        Action::AcceptCluster => Expectation::NotReplaced,
+    }
+}
+
+/// Checks whether `view` shows what `expectation` waits for.
+///
+/// # Errors
+/// The reason why it does not yet, as a sentence ("OpenBao has accepted it and not carried it out
+/// yet, because: …").
+pub fn met(expectation: &Expectation, view: &ClusterView) -> Result<(), String> {
+    // A new cluster may still lack a leader, or reject the old credential.
+    if !matches!(expectation, Expectation::Receipt | Expectation::NotReplaced) {
+        require_reliable_view(view)?;
+    }
+    let is_gone = |code| view.finding(code).map_or(Ok(()), |it| Err(it.text.clone()));
+    match expectation {
+        Expectation::MemberHasRole {
+            member,
+            address,
+            role,
+        } => check_role(view, member.as_ref(), address.as_deref(), *role),
+        Expectation::MemberGone { member } => match view.member(member) {
+            Some(member) => Err(text::waits_for_removal(&member.name)),
+            None => Ok(()),
+        },
+        Expectation::LeaderMoved { from, to } => {
+            check_leader_moved(view, from.as_ref(), to.as_ref())
+        }
+        Expectation::Receipt => Ok(()),
+        Expectation::MemberAnswers { member } => match view.member(member) {
+            Some(member) if member.answering => Ok(()),
+            Some(member) => Err(text::waits_for_answer(&member.name)),
+            None => Err(text::waits_for_member(member.as_str())),
+        },
+        Expectation::NoAlarm => is_gone(FindingCode::BackendAlarm),
+        Expectation::NotReplaced => is_gone(FindingCode::ClusterReplaced),
+    }
+}
+
+fn require_reliable_view(view: &ClusterView) -> Result<(), String> {
+    let age = view.age_ms.unwrap_or(u64::MAX);
+    if age > CLAIM_HOLDS_MS {
+        return Err(text::waits_for_poll(age));
+    }
+    if view.leader.status != LeaderStatus::Agreed {
+        return Err(text::waits_for_leader());
+    }
+    if view.quorum.is_joint() {
+        return Err(text::waits_for_joint());
+    }
+    Ok(())
+}
+
+fn check_role(
+    view: &ClusterView,
+    id: Option<&MemberId>,
+    address: Option<&str>,
+    role: Role,
+) -> Result<(), String> {
+    let Some(member) = find_member(view, id, address) else {
+        let what = id
+            .map(MemberId::as_str)
+            .or(address)
+            .unwrap_or("The new member");
+        let joins_sealed = view.kind.membership_rules().joins_sealed;
+        return Err(match address {
+            Some(_) if joins_sealed => text::waits_for_unsealed_member(what),
+            _ => text::waits_for_member(what),
+        });
+    };
+    match (member.role == role, member.wanted_role) {
+        (true, None) => Ok(()),
+        (false, None) if address.is_some() => Err(text::joined_with_other_role(
+            &member.name,
+            member.role,
+            role,
+        )),
+        (false, None) => Err(text::waits_for_role(&member.name, member.role)),
+        (false, Some(_)) | (true, Some(_)) => Err(text::waits_for_role_change(
+            view.backend(),
+            delay_reason(view, member).as_deref(),
+        )),
+    }
+}
+
+/// The new member by its ID, or by the address it was added with if the ID is unknown.
+fn find_member<'a>(
+    view: &'a ClusterView,
+    id: Option<&MemberId>,
+    address: Option<&str>,
+) -> Option<&'a MemberView> {
+    let normalized = |text: &str| text.trim_end_matches('/').to_ascii_lowercase();
+    let at = |member: &&MemberView| {
+        address.map(normalized).is_some_and(|wanted| {
+            normalized(&member.address) == wanted
+                || member.api_address.as_deref().map(normalized).as_ref() == Some(&wanted)
+        })
+    };
+    match id {
+        Some(id) => view.member(id),
+        None => view.members.iter().find(at),
+    }
+}
+
+/// Why a backend may delay a role change that it has accepted, as far as the view shows it.
+fn delay_reason(view: &ClusterView, member: &MemberView) -> Option<String> {
+    if view.is_led_by(&member.id) {
+        return Some(text::role_change_waits_for_transfer(&member.name));
+    }
+    if !member.answering {
+        return Some(text::not_taking_part(member));
+    }
+    view.finding(FindingCode::BackendUnhealthy)
+        .map(|finding| finding.text.clone())
+}
+
+fn check_leader_moved(
+    view: &ClusterView,
+    from: Option<&MemberId>,
+    to: Option<&MemberId>,
+) -> Result<(), String> {
+    let Some(leader) = &view.leader.member else {
+        return Err(text::waits_for_new_leader());
+    };
+    if from == Some(leader) {
+        return Err(text::leader_did_not_move(view.name_of(leader)));
+    }
+    match to {
+        Some(to) if to != leader => {
+            Err(text::another_leads(view.name_of(leader), view.name_of(to)))
+        }
+        _ => Ok(()),
+    }
+}

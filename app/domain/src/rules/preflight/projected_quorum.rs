@@ -1,0 +1,94 @@
+//! The voter sets and the quorum after an action, by simple bookkeeping.
+
+use crate::rules::observe::quorum;
+use crate::types::{Action, ClusterView, MemberId, MemberView, Quorum};
+
+/// The quorum after `action`, if exactly the voters take part that do now.
+pub(crate) fn after(view: &ClusterView, action: &Action) -> Quorum {
+    count(view, &configs(view, action), |_| true)
+}
+
+/// The quorum after `action`, if only `proven` voters take part.
+pub(crate) fn after_with(view: &ClusterView, action: &Action, proven: &[MemberId]) -> Quorum {
+    count(view, &configs(view, action), |id| proven.contains(id))
+}
+
+/// The quorum after this member has lost its vote.
+pub(crate) fn without_vote(view: &ClusterView, gone: &MemberId) -> Quorum {
+    count(view, &without(&view.quorum.configs, gone), |_| true)
+}
+
+/// The same, if only `proven` voters take part.
+pub(crate) fn without_vote_with(
+    view: &ClusterView,
+    gone: &MemberId,
+    proven: &[MemberId],
+) -> Quorum {
+    let configs = without(&view.quorum.configs, gone);
+    count(view, &configs, |id| proven.contains(id))
+}
+
+/// The quorum while this member does not answer.
+pub(crate) fn during_absence(view: &ClusterView, away: &MemberId) -> Quorum {
+    count(view, &view.quorum.configs, |id| id != away)
+}
+
+/// A voter counts only while it takes part: before a change, no grace period for elections applies.
+fn count(
+    view: &ClusterView,
+    configs: &[Vec<MemberId>],
+    counts: impl Fn(&MemberId) -> bool,
+) -> Quorum {
+    let is = |id: &MemberId, test: fn(&MemberView) -> bool| {
+        counts(id) && view.member(id).is_some_and(test)
+    };
+    quorum::count(
+        configs,
+        |id| is(id, |member| member.answering),
+        |id| is(id, MemberView::takes_part),
+    )
+}
+
+/// Voters that run but do not take part.
+pub(crate) fn non_replicating_voters(view: &ClusterView) -> impl Iterator<Item = &MemberView> {
+    let voters = view.members.iter().filter(|member| member.votes());
+    voters.filter(|member| member.answering && !member.takes_part())
+}
+
+fn configs(view: &ClusterView, action: &Action) -> Vec<Vec<MemberId>> {
+    let now = &view.quorum.configs;
+    match action {
+        Action::Promote { member } => now
+            .iter()
+            .map(|voters| {
+                let mut voters = voters.clone();
+                if !voters.contains(member) {
+                    voters.push(member.clone());
+                }
+                voters
+            })
+            .collect(),
+        Action::Demote { member } | Action::Remove { member } => without(now, member),
+        Action::AddLearner { .. }
+        | Action::Transfer { .. }
+        | Action::Snapshot
+        | Action::Defragment { .. }
+        | Action::CheckIntegrity
+        | Action::Compact
+        | Action::Disarm
+        | Action::AcceptCluster => now.clone(),
+    }
+}
+
+fn without(configs: &[Vec<MemberId>], gone: &MemberId) -> Vec<Vec<MemberId>> {
+    configs
+        .iter()
+        .map(|voters| {
+            voters
+                .iter()
+                .filter(|voter| *voter != gone)
+                .cloned()
+                .collect()
+        })
+        .collect()
+}

@@ -1,0 +1,67 @@
+//! Changes that take a vote away.
+
+use super::*;
+
+#[test]
+fn voter_that_does_not_replicate_counts_for_no_majority() {
+    let cut_off = TestCluster::voters(3)
+        .learner("n4")
+        .names("n3", None)
+        .view();
+    for action in [remove("n2"), demote("n2")] {
+        refused(&cut_off, &action, ReasonCode::QuorumWouldBeLost);
+        refused(&cut_off, &action, ReasonCode::MemberNotReplicating);
+    }
+    warned(&cut_off, &remove("n3"), ReasonCode::NoTolerance);
+    warned(&cut_off, &promote("n4"), ReasonCode::MemberNotReplicating);
+    let named = TestCluster::voters(5).names("n4", Some("n2")).view();
+    warned(&named, &remove("n2"), ReasonCode::MemberNotReplicating);
+    let spoken = check(&named, &remove("n2"));
+    assert!(spoken.iter().any(|check| check.text
+        == "n4 runs but does not replicate: it follows n2, not the confirmed leader."));
+}
+
+#[test]
+fn leader_is_neither_demoted_nor_removed() {
+    let view = roomy().view();
+    refused(&view, &demote("n1"), ReasonCode::IsLeader);
+    refused(&view, &remove("n1"), ReasonCode::IsLeader);
+}
+
+#[test]
+fn refuses_changes_that_lose_the_majority() {
+    // Voters, silent voters, the action, the expected reason.
+    let lost = [
+        (3, "n3", demote("n2")),
+        (3, "n3", remove("n2")),
+        (5, "n4 n5", demote("n2")),
+        (5, "n4 n5", remove("n3")),
+    ];
+    for (voters, silent, action) in lost {
+        let cluster = silent
+            .split(' ')
+            .fold(TestCluster::voters(voters), TestCluster::silent);
+        refused(&cluster.view(), &action, ReasonCode::QuorumWouldBeLost);
+    }
+    let kept = [
+        (3, "n3", remove("n3"), ReasonCode::RemovesSilentMember),
+        (3, "n3", demote("n3"), ReasonCode::NoTolerance),
+        (5, "n4 n5", remove("n5"), ReasonCode::EvenVoters),
+        (5, "n5", demote("n4"), ReasonCode::ToleranceFalls),
+    ];
+    for (voters, silent, action, code) in kept {
+        let cluster = silent
+            .split(' ')
+            .fold(TestCluster::voters(voters), TestCluster::silent);
+        warned(&cluster.view(), &action, code);
+    }
+}
+
+#[test]
+fn last_two_voters_are_kept() {
+    let single = TestCluster::voters(1).learner("n2").view();
+    refused(&single, &demote("n1"), ReasonCode::LastVoter);
+    refused(&single, &remove("n1"), ReasonCode::LastVoter);
+    let two = TestCluster::voters(2).learner("n3").view();
+    refused(&two, &demote("n2"), ReasonCode::LastVoter);
+}

@@ -1,0 +1,56 @@
+//! Sentences and printed commands that differ by backend: one module for each.
+
+use crate::types::{Action, ClusterView, Kind, Member, NextStep};
+
+mod agent;
+mod etcd;
+mod openbao;
+mod openziti;
+mod raftadmin;
+
+pub use etcd::is_command;
+
+/// `None` means that the usual text applies, or that the backend has no such command.
+pub trait BackendTexts {
+    /// Which address of a new member to enter, and an example.
+    fn address_hint(&self) -> (&'static str, &'static str);
+
+    fn request(&self, _view: &ClusterView, _action: &Action) -> Option<String> {
+        None
+    }
+
+    fn notes(&self, _view: &ClusterView, _action: &Action) -> Option<Vec<String>> {
+        None
+    }
+
+    /// The warning before a change while the backend reports itself as unhealthy.
+    fn unhealthy_warning(&self, report: &str) -> String {
+        format!("{report} It may delay this change.")
+    }
+
+    /// How to start a member that was added and has never run.
+    fn start_step(&self, _members: &[&Member], _address: &str) -> Option<NextStep> {
+        None
+    }
+
+    /// The command prompts for the key.
+    fn unseal_command(&self, _address: &str) -> Option<String> {
+        None
+    }
+
+    fn trailing_logs_command(&self, _address: &str) -> Option<String> {
+        None
+    }
+}
+
+#[must_use]
+pub fn of_backend(kind: Kind) -> &'static dyn BackendTexts {
+    match kind {
+        Kind::Agent | Kind::Simulated => &agent::Agent,
+        Kind::Openbao => &openbao::Openbao { program: "bao" },
+        Kind::Vault => &openbao::Openbao { program: "vault" },
+        Kind::Etcd => &etcd::Etcd,
+        Kind::Openziti => &openziti::Openziti,
+        Kind::Raftadmin => &raftadmin::Raftadmin,
+    }
+}

@@ -1,0 +1,207 @@
+//! Texts and commands for etcd: start a new member's process, and delete the data of a removed one.
+
+use crate::text::command::quoted;
+use crate::types::{
+    Action, ClusterView, ETCD_CLIENT_PORT, Member, MemberId, MemberView, NextStep, PeerAddress,
+};
+
+pub(super) struct Etcd;
+
+impl super::BackendTexts for Etcd {
+    fn address_hint(&self) -> (&'static str, &'static str) {
+        let hint = "Its peer URL, as in --initial-advertise-peer-urls.";
+        (hint, "https://10.20.0.4:2380")
+    }
+
+    fn request(&self, _view: &ClusterView, action: &Action) -> Option<String> {
+        matches!(action, Action::Snapshot)
+            .then(|| "for a copy of the store of a voter that is in sync".to_owned())
+    }
+
+    fn notes(&self, view: &ClusterView, action: &Action) -> Option<Vec<String>> {
+        match action {
+            Action::AddLearner { address, .. } => Some(new_member(view, address)),
+            Action::Remove { member } => Some(removed(view, member)),
+            _ => None,
+        }
+    }
+
+    fn start_step(&self, members: &[&Member], address: &str) -> Option<NextStep> {
+        let peers: Vec<Peer<'_>> = members.iter().copied().map(Peer::from).collect();
+        let command = start_command(&peers, address);
+        Some(NextStep::command(start_member(&peers, address), command))
+    }
+}
+
+/// What the start command needs to know about a member.
+#[derive(Clone, Copy, Debug)]
+struct Peer<'a> {
+    name: &'a str,
+    /// Its peer URLs, separated by commas.
+    address: &'a str,
+    api_address: Option<&'a str>,
+}
+
+impl<'a> From<&'a Member> for Peer<'a> {
+    fn from(member: &'a Member) -> Self {
+        Self {
+            name: &member.name,
+            address: &member.address,
+            api_address: member.api_address.as_deref(),
+        }
+    }
+}
+
+impl<'a> From<&'a MemberView> for Peer<'a> {
+    fn from(member: &'a MemberView) -> Self {
+        Self {
+            name: &member.name,
+            address: &member.address,
+            api_address: member.api_address.as_deref(),
+        }
+    }
+}
+
+impl Peer<'_> {
+    fn uses_tls(&self) -> bool {
+        let api = self.api_address.unwrap_or_default();
+        api.starts_with("https:") || self.address.starts_with("https:")
+    }
+}
+
+/// How to start a new member after it was added.
+fn new_member(view: &ClusterView, address: &str) -> Vec<String> {
+    let peers: Vec<Peer<'_>> = view.members.iter().map(Peer::from).collect();
+    let address = address.trim().trim_end_matches('/');
+    let start = start_member(&peers, address);
+    vec![
+        format!("Start the new member after you have added it, not before. {start}"),
+        start_command(&peers, address),
+    ]
+}
+
+/// The sentence before the start command.
+fn start_member(peers: &[Peer<'_>], address: &str) -> String {
+    let certificates = if address.starts_with("https:") || peers.iter().any(Peer::uses_tls) {
+        " Add the certificate options that the other members have, such as --cert-file and --peer-cert-file."
+    } else {
+        ""
+    };
+    let host = PeerAddress::of(address).host;
+    format!("Run this command on {host}, with an empty data directory.{certificates}")
+}
+
+/// Whether a note is a shell command and not a sentence.
+#[must_use]
+pub fn is_command(note: &str) -> bool {
+    note.starts_with("etcd --")
+}
+
+/// What to clean up after a removal.
+fn removed(view: &ClusterView, id: &MemberId) -> Vec<String> {
+    let name = view.name_of(id);
+    let address = view.member(id).map_or("", |member| member.address.as_str());
+    vec![
+        format!(
+            "If {name} is running at {address}, its process stops within seconds. Make sure that nothing starts it again, and delete its data directory (--data-dir, by default {name}.etcd)."
+        ),
+        "To add it again later, empty its data directory first. It then gets a new ID.".to_owned(),
+    ]
+}
+
+/// The command that starts the member at `address`, for a POSIX shell. `peers` may contain that member.
+fn start_command(peers: &[Peer<'_>], address: &str) -> String {
+    let others: Vec<Peer<'_>> = peers
+        .iter()
+        .filter(|peer| peer.address != address)
+        .copied()
+        .collect();
+    let urls: Vec<&str> = address.split(',').collect();
+    let first = PeerAddress::of(urls.first().copied().unwrap_or_default());
+    let name = new_name(&others, first);
+    let client = format!(
+        "{}://{}:{}",
+        client_scheme(&others),
+        first.host,
+        client_port(&others, first.port)
+    );
+    let listen: Vec<String> = urls.iter().map(|url| listen_url(url)).collect();
+    let mut cluster: Vec<String> = others
+        .iter()
+        .flat_map(|peer| urls_of(peer.name, peer.address))
+        .collect();
+    cluster.extend(urls_of(&name, address));
+    let words = [
+        "etcd".to_owned(),
+        format!("--name {}", quoted(&name)),
+        format!("--data-dir {}", quoted(&format!("{name}.etcd"))),
+        "--initial-cluster-state existing".to_owned(),
+        format!("--initial-cluster {}", quoted(&cluster.join(","))),
+        format!("--initial-advertise-peer-urls {}", quoted(address)),
+        format!("--listen-peer-urls {}", quoted(&listen.join(","))),
+        format!("--advertise-client-urls {}", quoted(&client)),
+        format!("--listen-client-urls {}", quoted(&listen_url(&client))),
+    ];
+    words.join(" ")
+}
+
+/// `name=url` for each of a member's peer URLs.
+fn urls_of<'a>(name: &'a str, address: &'a str) -> impl Iterator<Item = String> + 'a {
+    address.split(',').map(move |url| format!("{name}={url}"))
+}
+
+/// etcd listens on IP addresses only, not on names.
+fn listen_url(url: &str) -> String {
+    let parts = PeerAddress::of(url);
+    if parts.has_dns_name() {
+        url.replacen(parts.host, "0.0.0.0", 1)
+    } else {
+        url.to_owned()
+    }
+}
+
+/// A name derived from the host that no other member has.
+fn new_name(others: &[Peer<'_>], address: PeerAddress<'_>) -> String {
+    let label = address.host.split('.').next().unwrap_or_default();
+    let base = if address.has_dns_name() && !label.is_empty() {
+        label.to_owned()
+    } else {
+        let plain = |c: char| if c.is_ascii_alphanumeric() { c } else { '-' };
+        let host: String = address.host.chars().map(plain).collect();
+        format!("etcd-{}", host.trim_matches('-'))
+    };
+    let taken = |name: &str| others.iter().any(|peer| peer.name == name);
+    let with_port = format!("{base}-{}", address.port.unwrap_or_default());
+    [base, with_port.clone()]
+        .into_iter()
+        .find(|name| !taken(name))
+        .unwrap_or_else(|| format!("{with_port}-new"))
+}
+
+fn client_scheme(others: &[Peer<'_>]) -> &'static str {
+    let mut api_addresses = others.iter().filter_map(|peer| peer.api_address);
+    if api_addresses.any(|api| api.starts_with("https:")) {
+        "https"
+    } else {
+        "http"
+    }
+}
+
+/// The same distance from the peer port as on the other members.
+fn client_port(others: &[Peer<'_>], peer_port: Option<u16>) -> u16 {
+    let distance = others.iter().find_map(|other| {
+        let peer = PeerAddress::of(other.address.split(',').next()?).port?;
+        let client = PeerAddress::of(other.api_address?).port?;
+        Some(i32::from(client) - i32::from(peer))
+    });
+    let found = distance
+        .zip(peer_port)
+        .map(|(distance, peer)| i32::from(peer) + distance);
+    found
+        .and_then(|port| u16::try_from(port).ok())
+        .filter(|port| *port > 0)
+        .unwrap_or(ETCD_CLIENT_PORT)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,273 @@
+//! What only administrators may do with the audit log: acknowledge tampering, erase a person, hold
+//! entries, and rotate the signing keys.
+
+use std::sync::Arc;
+
+use quorate_audit_log::{Draft, erasure, holds, signing_keys};
+use quorate_audit_verify::verify::ACKNOWLEDGED;
+use quorate_domain::{audit::Entry, timestamp::Timestamp};
+
+use crate::{
+    Access, ControlError, Core, Erasure, ErasurePreview, Hold, Operator, Result, StepUp,
+    auth::step_up::{ProofId, ProtectedAction, add_evidence},
+    secrets,
+};
+
+/// Name of the audit action of an erasure.
+const ERASED: &str = "audit_person_erased";
+const MIN_REASON_LENGTH: usize = 3;
+
+/// Administration of the audit log.
+#[derive(Clone)]
+pub struct AuditAdministration {
+    pub(crate) core: Arc<Core>,
+    pub(crate) access: Access,
+    pub(crate) step_up: StepUp,
+}
+
+impl AuditAdministration {
+    /// The suspected tampering that an administrator has to acknowledge, as a sentence; `None` if
+    /// there is none.
+    ///
+    /// # Errors
+    /// `NotAllowed` without the administrator role.
+    pub async fn suspicion(&self, operator: &Operator) -> Result<Option<String>> {
+        self.access.require_admin(operator, ACKNOWLEDGED).await?;
+        Ok(self.core.log.suspicion())
+    }
+
+    /// Acknowledges suspected tampering. The entry about it is the first one that is signed again.
+    ///
+    /// # Errors
+    /// `NotAllowed` without the administrator role, `Invalid` without a reason or if there is
+    /// nothing to acknowledge, `StepUpNeeded`, `AuditUnavailable`.
+    pub async fn acknowledge(&self, operator: &Operator, reason: &str) -> Result<Entry> {
+        let protected_action = ProtectedAction::Acknowledge {
+            reason: reason.trim().to_owned(),
+        };
+        self.acknowledge_with(operator, &protected_action, None)
+            .await
+    }
+
+    /// Like [`AuditAdministration::acknowledge`], with a step-up proof, which this call consumes.
+    ///
+    /// # Errors
+    /// Those of [`AuditAdministration::acknowledge`]; `Internal` for another kind of action.
+    pub async fn acknowledge_with_proof(
+        &self,
+        operator: &Operator,
+        proof: ProofId,
+        protected_action: &ProtectedAction,
+    ) -> Result<Entry> {
+        self.acknowledge_with(operator, protected_action, Some(&proof))
+            .await
+    }
+
+    async fn acknowledge_with(
+        &self,
+        operator: &Operator,
+        protected_action: &ProtectedAction,
+        proof: Option<&ProofId>,
+    ) -> Result<Entry> {
+        let ProtectedAction::Acknowledge { reason } = protected_action else {
+            return Err(ControlError::Internal {
+                doing: "acknowledging by another action",
+            });
+        };
+        let suspicion = self.suspicion(operator).await?;
+        let suspicion = suspicion.ok_or_else(nothing_to_acknowledge)?;
+        if reason.chars().count() < MIN_REASON_LENGTH {
+            return Err(ControlError::invalid(
+                "a reason is missing",
+                "Describe what happened to the audit log, for example from which backup it was restored.",
+            ));
+        }
+        let proved = self
+            .step_up
+            .require(operator, protected_action, proof)
+            .await?;
+        let text = format!("Acknowledged a problem of the audit log: {suspicion}");
+        let mut draft = Draft::access(operator, ACKNOWLEDGED, text);
+        draft.reason = Some(reason.clone());
+        add_evidence(&mut draft, proved.as_ref());
+        let entry = self.core.log.acknowledge(draft).await?;
+        let entry = entry.ok_or_else(nothing_to_acknowledge)?;
+        self.core.save_checkpoint().await;
+        self.core.tick();
+        Ok(entry)
+    }
+
+    /// Erases a person, either by stable ID (with all names) or by name. This is irreversible. The
+    /// same transaction records the reason and the IDs of the keys, but not the name. A hold on an
+    /// entry that names the person blocks the erasure.
+    ///
+    /// # Errors
+    /// `NotFound` if there is no key for this person, `Invalid` unless exactly one of ID and name
+    /// and a reason are set, or if a hold blocks it; `NotAllowed` without the administrator role,
+    /// `StepUpNeeded`, `AuditUnavailable`.
+    pub async fn erase(
+        &self,
+        operator: &Operator,
+        (subject, name): (Option<&str>, Option<&str>),
+        reason: &str,
+    ) -> Result<Erasure> {
+        let protected_action = ProtectedAction::Erase {
+            subject: subject.map(str::to_owned),
+            name: name.map(str::to_owned),
+            reason: reason.trim().to_owned(),
+            salt: secrets::fresh("")?.reveal().to_owned(),
+        };
+        self.erase_with(operator, &protected_action, None).await
+    }
+
+    /// Like [`AuditAdministration::erase`], with a step-up proof.
+    ///
+    /// # Errors
+    /// Those of [`AuditAdministration::erase`]; `Internal` for another kind of action.
+    pub async fn erase_with_proof(
+        &self,
+        operator: &Operator,
+        proof: ProofId,
+        protected_action: &ProtectedAction,
+    ) -> Result<Erasure> {
+        self.erase_with(operator, protected_action, Some(&proof))
+            .await
+    }
+
+    /// Previews an erasure; changes nothing.
+    ///
+    /// # Errors
+    /// `NotFound`, `Invalid`, `NotAllowed` as in [`AuditAdministration::erase`]; `Store`.
+    pub async fn preview_erasure(
+        &self,
+        operator: &Operator,
+        person: (Option<&str>, Option<&str>),
+    ) -> Result<ErasurePreview> {
+        self.access.require_admin(operator, ERASED).await?;
+        Ok(erasure::preview(&self.core.log, person).await?)
+    }
+
+    async fn erase_with(
+        &self,
+        operator: &Operator,
+        protected_action: &ProtectedAction,
+        proof: Option<&ProofId>,
+    ) -> Result<Erasure> {
+        let ProtectedAction::Erase {
+            subject,
+            name,
+            reason,
+            ..
+        } = protected_action
+        else {
+            return Err(ControlError::Internal {
+                doing: "erasing by what is no erasure",
+            });
+        };
+        self.access.require_admin(operator, ERASED).await?;
+        let (log, person) = (&self.core.log, (subject.as_deref(), name.as_deref()));
+        erasure::check(log, person, reason).await?;
+        let proved = self
+            .step_up
+            .require(operator, protected_action, proof)
+            .await?;
+        // Check again: the search reads the whole log.
+        self.access.require_admin(operator, ERASED).await?;
+        let text = "Destroyed the encryption keys of a person. Entries that name this person are no longer readable.";
+        let mut draft = Draft::access(operator, ERASED, text);
+        draft.reason = Some(reason.clone());
+        add_evidence(&mut draft, proved.as_ref());
+        Ok(erasure::erase(log, person, draft).await?)
+    }
+
+    /// The current holds.
+    ///
+    /// # Errors
+    /// `NotAllowed` without the administrator role, `Store`.
+    pub async fn holds(&self, operator: &Operator) -> Result<Vec<Hold>> {
+        self.access
+            .require_admin(operator, "audit_hold_list")
+            .await?;
+        Ok(holds::list(&self.core.log).await?)
+    }
+
+    /// Adds a hold on the entries of this period.
+    ///
+    /// # Errors
+    /// `Invalid` without a reason or if the end is before the start, `NotAllowed` without the
+    /// administrator role, `AuditUnavailable`.
+    pub async fn add_hold(
+        &self,
+        operator: &Operator,
+        period: (Option<Timestamp>, Option<Timestamp>),
+        reason: &str,
+    ) -> Result<Hold> {
+        self.access
+            .require_admin(operator, "audit_hold_added")
+            .await?;
+        Ok(holds::add(&self.core.log, operator, period, reason).await?)
+    }
+
+    /// Releases a hold.
+    ///
+    /// # Errors
+    /// `NotFound`, `NotAllowed` without the administrator role, `AuditUnavailable`.
+    pub async fn release_hold(&self, operator: &Operator, id: &str, reason: &str) -> Result<()> {
+        self.access
+            .require_admin(operator, "audit_hold_released")
+            .await?;
+        Ok(holds::release(&self.core.log, operator, id, reason).await?)
+    }
+
+    /// The public keys that currently sign, in their published form.
+    ///
+    /// # Errors
+    /// `NotAllowed` without the administrator role, `AuditUnavailable`.
+    pub async fn signing_keys(&self, operator: &Operator) -> Result<Vec<String>> {
+        self.access
+            .require_admin(operator, "audit_key_list")
+            .await?;
+        Ok(signing_keys::list(&self.core.log)?)
+    }
+
+    /// Adds a key, which signs together with the others from now on. Returns its public key.
+    ///
+    /// # Errors
+    /// `NotAllowed` without the administrator role, `AuditUnavailable`.
+    pub async fn add_key(&self, operator: &Operator) -> Result<String> {
+        self.access
+            .require_admin(operator, "audit_key_added")
+            .await?;
+        Ok(signing_keys::add(&self.core.log, operator).await?)
+    }
+
+    /// Retires a key after it has signed together with the remaining ones.
+    ///
+    /// # Errors
+    /// `NotFound`, `Invalid` for the only key, `NotAllowed`, `AuditUnavailable`.
+    pub async fn retire_key(&self, operator: &Operator, id: &str) -> Result<()> {
+        self.access
+            .require_admin(operator, "audit_key_retired")
+            .await?;
+        Ok(signing_keys::retire(&self.core.log, operator, id).await?)
+    }
+
+    /// Replaces lost keys with a new one. No earlier key vouches for it: auditors must receive the
+    /// new public key.
+    ///
+    /// # Errors
+    /// `Invalid` while there is a key, `NotAllowed`, `AuditUnavailable`.
+    pub async fn renew_key(&self, operator: &Operator) -> Result<String> {
+        self.access
+            .require_admin(operator, "audit_key_renewed")
+            .await?;
+        Ok(signing_keys::renew(&self.core.log, operator).await?)
+    }
+}
+
+fn nothing_to_acknowledge() -> ControlError {
+    ControlError::invalid(
+        "there is nothing to acknowledge",
+        "The audit log is intact and accepts changes.",
+    )
+}

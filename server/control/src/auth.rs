@@ -1,0 +1,34 @@
+//! Who the caller is and what they may do: accounts, sessions, tokens, step-up and grants. Knows a
+//! cluster only by the name and tags that the caller passes.
+
+use quorate_domain::{
+    cluster::ClusterName,
+    permission::{AccessRole, Grant},
+};
+
+pub(crate) mod access;
+pub(crate) mod accounts;
+pub(crate) mod break_glass;
+mod browsers;
+pub(crate) mod data;
+pub(crate) mod external_users;
+mod links;
+pub(crate) mod passwords;
+mod restored;
+pub(crate) mod role_mapping;
+pub(crate) mod sessions;
+pub(crate) mod sign_in;
+mod sign_in_count;
+pub mod step_up;
+pub(crate) mod store;
+mod throttle;
+mod tokens;
+
+/// A cluster as grants and schedules refer to it: name and tags.
+pub(crate) type Scope<'a> = (&'a ClusterName, &'a [String]);
+
+/// Grants for these roles on all clusters.
+#[must_use]
+pub fn everywhere(roles: &[AccessRole]) -> Vec<Grant> {
+    roles.iter().copied().map(Grant::everywhere).collect()
+}

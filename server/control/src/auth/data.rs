@@ -1,0 +1,58 @@
+//! Accounts, tokens and sessions, as use cases return them.
+
+use std::collections::BTreeMap;
+
+use quorate_domain::{permission::Grant, timestamp::Timestamp};
+use serde::{Deserialize, Serialize};
+
+/// A local account.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Account {
+    pub id: String,
+    pub name: String,
+    pub grants: Vec<Grant>,
+    pub disabled: bool,
+    pub has_password: bool,
+    pub created_at: Timestamp,
+    pub last_sign_in: Option<Timestamp>,
+}
+
+/// An API token, without its secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Token {
+    pub id: String,
+    pub name: String,
+    /// The grants at creation; in the list of tokens, the effective ones.
+    pub grants: Vec<Grant>,
+    pub created_at: Timestamp,
+    pub expires_at: Timestamp,
+    pub last_used: Option<Timestamp>,
+    pub revoked: bool,
+    /// Whether `grants` are fewer than at creation, because the creator has lost grants since.
+    pub cut: bool,
+}
+
+/// A session in the list of sessions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Session {
+    /// SHA-256 of the session id: enough to end the session, useless to use it.
+    pub hash: String,
+    pub account: String,
+    pub created_at: Timestamp,
+    pub last_seen: Timestamp,
+    pub expires_at: Timestamp,
+    pub peer: Option<String>,
+    pub user_agent: Option<String>,
+    pub current: bool,
+}
+
+/// A stored session.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SessionRecord {
+    /// `None` before sign-in.
+    pub account: Option<String>,
+    pub data: BTreeMap<String, serde_json::Value>,
+    pub expires_at: Timestamp,
+    pub peer: Option<String>,
+    pub user_agent: Option<String>,
+}

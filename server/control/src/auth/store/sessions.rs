@@ -1,0 +1,134 @@
+//! Rows of sessions, keyed by the SHA-256 of their IDs.
+
+use quorate_domain::timestamp::Timestamp;
+use sqlx::{FromRow, Row as _, sqlite::SqliteRow};
+
+use crate::{
+    Database, Json, Result, SessionRecord,
+    base::database::{json, time},
+};
+
+pub(crate) struct StoredSession {
+    pub(crate) hash: String,
+    pub(crate) record: SessionRecord,
+    pub(crate) created_at: Timestamp,
+    pub(crate) last_seen: Timestamp,
+}
+
+impl FromRow<'_, SqliteRow> for StoredSession {
+    fn from_row(row: &SqliteRow) -> sqlx::Result<Self> {
+        Ok(Self {
+            hash: row.try_get("hash")?,
+            record: SessionRecord {
+                account: row.try_get("account")?,
+                data: json(row, "data")?,
+                expires_at: time(row, "expires_at")?,
+                peer: row.try_get("peer")?,
+                user_agent: row.try_get("user_agent")?,
+            },
+            created_at: time(row, "created_at")?,
+            last_seen: time(row, "last_seen")?,
+        })
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct SessionTable(pub(crate) Database);
+
+impl SessionTable {
+    /// True if the session is new; an existing ID is never taken over. Fails for an account that
+    /// was disabled since it signed in.
+    pub(crate) async fn insert(
+        &self,
+        hash: &str,
+        record: &SessionRecord,
+        now: Timestamp,
+    ) -> Result<bool> {
+        let insert = sqlx::query(
+            "INSERT INTO sessions
+                 (hash, account, data, created_at, last_seen, expires_at, peer, user_agent)
+             SELECT ?1, ?2, ?3, ?4, ?4, ?5, ?6, ?7
+             WHERE NOT EXISTS (SELECT 1 FROM accounts WHERE id = ?2 AND disabled = 1)
+             ON CONFLICT DO NOTHING",
+        )
+        .bind(hash)
+        .bind(&record.account)
+        .bind(Json(&record.data))
+        .bind(now.unix_ms())
+        .bind(record.expires_at.unix_ms())
+        .bind(&record.peer)
+        .bind(&record.user_agent);
+        self.0.changes_row("adding a session", insert).await
+    }
+
+    /// False if the session does not exist. An update can make it end sooner, but never later.
+    pub(crate) async fn update(
+        &self,
+        hash: &str,
+        record: &SessionRecord,
+        now: Timestamp,
+    ) -> Result<bool> {
+        let update = sqlx::query(
+            "UPDATE sessions SET account = ?, data = ?, last_seen = ?,
+                 expires_at = MIN(expires_at, ?), peer = COALESCE(?, peer),
+                 user_agent = COALESCE(?, user_agent)
+             WHERE hash = ?",
+        )
+        .bind(&record.account)
+        .bind(Json(&record.data))
+        .bind(now.unix_ms())
+        .bind(record.expires_at.unix_ms())
+        .bind(&record.peer)
+        .bind(&record.user_agent)
+        .bind(hash);
+        self.0.changes_row("saving a session", update).await
+    }
+
+    pub(crate) async fn by_hash(&self, hash: &str) -> Result<Option<StoredSession>> {
+        let session = sqlx::query_as("SELECT * FROM sessions WHERE hash = ?").bind(hash);
+        self.0.row("reading a session", session).await
+    }
+
+    pub(crate) async fn set_last_seen(&self, hash: &str, now: Timestamp) -> Result<()> {
+        let update = sqlx::query("UPDATE sessions SET last_seen = ? WHERE hash = ?")
+            .bind(now.unix_ms())
+            .bind(hash);
+        self.0
+            .execute("saving the last use of a session", update)
+            .await
+    }
+
+    /// False if the session does not exist.
+    pub(crate) async fn delete(&self, hash: &str) -> Result<bool> {
+        let delete = sqlx::query("DELETE FROM sessions WHERE hash = ?").bind(hash);
+        self.0.changes_row("ending a session", delete).await
+    }
+
+    /// Signed-in sessions, most recently used first.
+    pub(crate) async fn list(&self, account: Option<&str>) -> Result<Vec<StoredSession>> {
+        let sessions = sqlx::query_as(
+            "SELECT * FROM sessions
+             WHERE account IS NOT NULL AND (?1 IS NULL OR account = ?1)
+             ORDER BY last_seen DESC",
+        )
+        .bind(account);
+        self.0.rows("listing sessions", sessions).await
+    }
+
+    /// Deletes sessions that expired because of idle time or maximum age.
+    pub(crate) async fn delete_expired(
+        &self,
+        now: Timestamp,
+        last_seen_before: Timestamp,
+        created_before: Timestamp,
+    ) -> Result<()> {
+        let delete = sqlx::query(
+            "DELETE FROM sessions WHERE expires_at <= ? OR last_seen <= ? OR created_at <= ?",
+        )
+        .bind(now.unix_ms())
+        .bind(last_seen_before.unix_ms())
+        .bind(created_before.unix_ms());
+        let doing = "deleting ended sessions";
+        self.0.execute(doing, delete).await
+    }
+}

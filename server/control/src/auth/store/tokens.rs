@@ -1,0 +1,99 @@
+//! Rows of API tokens, keyed by the SHA-256 of their secrets.
+
+use quorate_domain::timestamp::Timestamp;
+use sqlx::{FromRow, Row as _, sqlite::SqliteRow};
+
+use crate::{
+    Database, Json, Result, Token,
+    base::database::{json, optional_time, time},
+};
+
+pub(crate) struct StoredToken {
+    pub(crate) token: Token,
+    /// Who created it: an account ID, or the command line.
+    pub(crate) creator: String,
+    /// Hash of the ID of the emergency session that created the token; the token ends with it.
+    pub(crate) emergency: Option<String>,
+}
+
+impl FromRow<'_, SqliteRow> for StoredToken {
+    fn from_row(row: &SqliteRow) -> sqlx::Result<Self> {
+        Ok(Self {
+            token: Token {
+                id: row.try_get("id")?,
+                name: row.try_get("name")?,
+                grants: json(row, "grants")?,
+                created_at: time(row, "created_at")?,
+                expires_at: time(row, "expires_at")?,
+                last_used: optional_time(row, "last_used")?,
+                revoked: optional_time(row, "revoked_at")?.is_some(),
+                cut: false,
+            },
+            creator: row.try_get("creator")?,
+            emergency: row.try_get("emergency")?,
+        })
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct TokenTable(pub(crate) Database);
+
+impl TokenTable {
+    pub(crate) async fn list(&self) -> Result<Vec<StoredToken>> {
+        let tokens = sqlx::query_as(
+            "SELECT * FROM tokens ORDER BY revoked_at IS NOT NULL, name, created_at",
+        );
+        self.0.rows("listing tokens", tokens).await
+    }
+
+    pub(crate) async fn by_hash(&self, hash: &str) -> Result<Option<StoredToken>> {
+        let token = sqlx::query_as("SELECT * FROM tokens WHERE hash = ?").bind(hash);
+        self.0.row("reading a token", token).await
+    }
+
+    /// A token by its ID, or the active one of this name.
+    pub(crate) async fn by_id_or_name(&self, id_or_name: &str) -> Result<Option<StoredToken>> {
+        let token = sqlx::query_as(
+            "SELECT * FROM tokens WHERE id = ?1 OR name = ?1
+             ORDER BY id = ?1 DESC, revoked_at IS NOT NULL, created_at DESC LIMIT 1",
+        )
+        .bind(id_or_name);
+        self.0.row("reading a token", token).await
+    }
+
+    /// False if an active token has this name.
+    pub(crate) async fn insert(&self, stored: &StoredToken, hash: &str) -> Result<bool> {
+        let token = &stored.token;
+        let insert = sqlx::query(
+            "INSERT INTO tokens
+                 (id, name, hash, grants, creator, created_at, expires_at, emergency)
+             VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING",
+        )
+        .bind(&token.id)
+        .bind(&token.name)
+        .bind(hash)
+        .bind(Json(&token.grants))
+        .bind(&stored.creator)
+        .bind(token.created_at.unix_ms())
+        .bind(token.expires_at.unix_ms())
+        .bind(&stored.emergency);
+        self.0.changes_row("adding a token", insert).await
+    }
+
+    pub(crate) async fn revoke(&self, id: &str, now: Timestamp) -> Result<()> {
+        let update =
+            sqlx::query("UPDATE tokens SET revoked_at = ? WHERE id = ? AND revoked_at IS NULL")
+                .bind(now.unix_ms())
+                .bind(id);
+        self.0.execute("revoking a token", update).await
+    }
+
+    pub(crate) async fn set_last_used(&self, id: &str, now: Timestamp) -> Result<()> {
+        let update = sqlx::query("UPDATE tokens SET last_used = ? WHERE id = ?")
+            .bind(now.unix_ms())
+            .bind(id);
+        self.0
+            .execute("saving the last use of a token", update)
+            .await
+    }
+}

@@ -1,0 +1,96 @@
+//! What all services share: errors, the database, the clock, the audit log, and the signal that
+//! something changed. Depends on no other folder.
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use quorate_audit_log::{Draft, Log, clock::Clock};
+use quorate_domain::{audit::Outcome, timestamp::Timestamp};
+use tokio::sync::watch::Sender;
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use crate::{ControlError, Result};
+
+pub(crate) mod anchor;
+pub(crate) mod data;
+pub(crate) mod database;
+pub(crate) mod error;
+pub(crate) mod refusals;
+mod schema;
+pub(crate) mod secrets;
+pub(crate) mod wording;
+
+use anchor::AnchorTable;
+use refusals::Refusals;
+
+pub(crate) struct Core {
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) log: Log,
+    /// What the store knows about the log.
+    pub(crate) anchor: AnchorTable,
+    pub(crate) data_dir: PathBuf,
+    pub(crate) refusals: Refusals,
+    /// Changes when anything about any cluster or change may have changed.
+    pub(crate) tick: Sender<u64>,
+    /// Cancelled when Quorate stops.
+    pub(crate) stopping: CancellationToken,
+    /// Poll loops and housekeeping; they end as soon as Quorate stops.
+    pub(crate) loops: TaskTracker,
+    /// Held by the server, but not by commands that run next to it.
+    pub(crate) _lock: Option<std::fs::File>,
+}
+
+impl Core {
+    /// Never runs backwards: wall clock at start plus a monotonic clock.
+    pub(crate) fn now(&self) -> Timestamp {
+        self.clock.now()
+    }
+
+    pub(crate) fn tick(&self) {
+        self.tick
+            .send_modify(|count| *count = count.wrapping_add(1));
+    }
+
+    /// Waits; returns false if Quorate stops first.
+    pub(crate) async fn wait_unless_stopping(&self, time: Duration) -> bool {
+        tokio::select! {
+            () = tokio::time::sleep(time) => true,
+            () = self.stopping.cancelled() => false,
+        }
+    }
+
+    /// Writes the audit entry, then runs `act`. If `act` fails, adds a second entry about the failure.
+    /// Runs to its end even if the caller disconnects.
+    pub(crate) async fn recorded<T: Send + 'static>(
+        self: &Arc<Self>,
+        draft: Draft,
+        act: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> Result<T> {
+        let core = Arc::clone(self);
+        let both = async move {
+            let entry = core.log.append(draft.clone()).await?;
+            let done = act.await;
+            if let Err(error) = &done {
+                core.record_not_done(draft, entry.seq, error).await;
+            }
+            done
+        };
+        tokio::spawn(both)
+            .await
+            .unwrap_or(Err(ControlError::Internal {
+                doing: "saving a change to the database",
+            }))
+    }
+
+    /// Adds to entry `seq`, which was written from `draft`, that its action failed.
+    pub(crate) async fn record_not_done(&self, mut draft: Draft, seq: u64, error: &ControlError) {
+        draft.intent_seq = Some(seq);
+        draft.outcome = Some(Outcome::Failed);
+        draft.text = format!("Not done: {error}.");
+        self.refused(draft).await;
+    }
+}
+
+/// The duration in milliseconds, as times and entries count them.
+pub(crate) fn milliseconds(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,105 @@
+//! What the store knows about the audit log: the newest checkpoint, and a counter of starts and
+//! stops. The log has the same counter, so an older store next to a newer log is detected.
+
+use std::sync::Arc;
+
+use quorate_database::{signed, unsigned};
+
+use super::database::Database;
+use crate::{ControlError, Core, Result};
+
+/// State of the log at the last write.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Anchor {
+    /// A signed note.
+    pub(crate) checkpoint: Option<String>,
+    pub(crate) generation: u64,
+}
+
+#[derive(Clone)]
+pub(crate) struct AnchorTable(pub(crate) Database);
+
+impl AnchorTable {
+    pub(crate) async fn read(&self) -> Result<Anchor> {
+        let (checkpoint, generation): (Option<String>, i64) =
+            sqlx::query_as("SELECT checkpoint, generation FROM log_anchor")
+                .fetch_one(&self.0.read)
+                .await
+                .map_err(ControlError::store(
+                    "reading the last known state of the audit log",
+                ))?;
+        Ok(Anchor {
+            checkpoint,
+            generation: unsigned(generation),
+        })
+    }
+
+    pub(crate) async fn set_checkpoint(&self, note: &str) -> Result<()> {
+        let update = sqlx::query("UPDATE log_anchor SET checkpoint = ?").bind(note);
+        self.0.execute("saving the newest checkpoint", update).await
+    }
+
+    /// Increments the counter at a start or stop; the audit entry has to contain the new number.
+    pub(crate) async fn next_generation(&self) -> Result<u64> {
+        sqlx::query_scalar::<_, i64>(
+            "UPDATE log_anchor SET generation = generation + 1 RETURNING generation",
+        )
+        .fetch_one(&self.0.write)
+        .await
+        .map(unsigned)
+        .map_err(ControlError::store("counting starts and stops"))
+    }
+
+    /// Call this if the store is older than the log: invalidates all sessions and links of that
+    /// time, and updates the counter.
+    pub(crate) async fn catch_up(&self, generation: u64) -> Result<()> {
+        let write = async {
+            let mut transaction = self.0.begin().await?;
+            sqlx::raw_sql(
+                "DELETE FROM sessions; DELETE FROM links; DELETE FROM break_glass WHERE used_at IS NULL",
+            )
+            .execute(&mut *transaction)
+            .await?;
+            sqlx::query("UPDATE log_anchor SET generation = ?")
+                .bind(signed(generation))
+                .execute(&mut *transaction)
+                .await?;
+            transaction.commit().await
+        };
+        write
+            .await
+            .map_err(ControlError::store("ending old sessions"))
+    }
+}
+
+impl Core {
+    /// Counts the start or end of a run; `None` if the store cannot be written.
+    pub(crate) async fn next_generation(&self) -> Option<u64> {
+        let counted = self.anchor.next_generation().await;
+        counted
+            .inspect_err(|error| tracing::error!(%error, "cannot count a start or stop"))
+            .ok()
+    }
+
+    /// Saves the newest checkpoint in the store, if possible.
+    pub(crate) async fn save_checkpoint(&self) {
+        let Some(note) = self.log.trusted_checkpoint() else {
+            return;
+        };
+        if let Err(error) = self.anchor.set_checkpoint(&note).await {
+            tracing::warn!(%error, "cannot save the newest checkpoint in quorate.db");
+        }
+    }
+}
+
+/// Runs until Quorate stops.
+pub(crate) async fn save_checkpoints(core: Arc<Core>) {
+    let mut signatures = core.log.signatures();
+    loop {
+        tokio::select! {
+            () = core.stopping.cancelled() => return,
+            signed = signatures.next() => if !signed { return },
+        }
+        core.save_checkpoint().await;
+    }
+}

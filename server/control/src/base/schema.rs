@@ -1,0 +1,143 @@
+//! The schema of `quorate.db`, as migrations in order. Never edit a released one.
+
+pub(super) const MIGRATIONS: &[&str] = &[
+    "CREATE TABLE probe (id INTEGER PRIMARY KEY, filling BLOB) STRICT;
+
+     CREATE TABLE accounts (
+         id TEXT PRIMARY KEY,
+         name TEXT NOT NULL UNIQUE,
+         grants TEXT NOT NULL,
+         disabled INTEGER NOT NULL DEFAULT 0,
+         password TEXT,
+         created_at INTEGER NOT NULL,
+         last_sign_in INTEGER,
+         password_set_at INTEGER
+     ) STRICT;
+
+     CREATE TABLE links (
+         hash TEXT PRIMARY KEY,
+         account TEXT NOT NULL REFERENCES accounts (id) ON DELETE CASCADE,
+         made_by TEXT,
+         expires_at INTEGER NOT NULL,
+         used_at INTEGER
+     ) STRICT;
+     CREATE INDEX links_by_account ON links (account);
+
+     CREATE TABLE sessions (
+         hash TEXT PRIMARY KEY,
+         account TEXT,
+         data TEXT NOT NULL,
+         created_at INTEGER NOT NULL,
+         last_seen INTEGER NOT NULL,
+         expires_at INTEGER NOT NULL,
+         peer TEXT,
+         user_agent TEXT
+     ) STRICT;
+     CREATE INDEX sessions_by_account ON sessions (account);
+
+     CREATE TABLE tokens (
+         id TEXT PRIMARY KEY,
+         name TEXT NOT NULL,
+         hash TEXT NOT NULL UNIQUE,
+         grants TEXT NOT NULL,
+         creator TEXT NOT NULL,
+         created_at INTEGER NOT NULL,
+         expires_at INTEGER NOT NULL,
+         last_used INTEGER,
+         revoked_at INTEGER,
+         emergency TEXT
+     ) STRICT;
+     CREATE UNIQUE INDEX one_live_token_per_name ON tokens (name) WHERE revoked_at IS NULL;
+
+     CREATE TABLE changes (
+         id TEXT PRIMARY KEY,
+         cluster TEXT NOT NULL,
+         final INTEGER NOT NULL,
+         slot INTEGER NOT NULL,
+         document TEXT NOT NULL,
+         response TEXT,
+         approval_request TEXT
+     ) STRICT;
+     CREATE INDEX changes_by_cluster ON changes (cluster, id);
+     CREATE UNIQUE INDEX one_open_change_per_slot ON changes (cluster, slot) WHERE final = 0;
+
+     CREATE TABLE idempotency (
+         actor TEXT NOT NULL,
+         key TEXT NOT NULL,
+         digest TEXT NOT NULL,
+         change TEXT NOT NULL REFERENCES changes (id) ON DELETE CASCADE,
+         PRIMARY KEY (actor, key)
+     ) STRICT, WITHOUT ROWID;
+     CREATE INDEX idempotency_by_change ON idempotency (change);
+
+     CREATE TABLE events (
+         id INTEGER PRIMARY KEY,
+         cluster TEXT NOT NULL,
+         document TEXT NOT NULL
+     ) STRICT;
+     CREATE INDEX events_by_cluster ON events (cluster, id);
+
+     CREATE TABLE clusters (
+         cluster TEXT PRIMARY KEY,
+         membership TEXT,
+         summary TEXT,
+         addresses TEXT
+     ) STRICT;
+
+     CREATE TABLE snapshots (
+         id TEXT PRIMARY KEY,
+         cluster TEXT NOT NULL,
+         file TEXT,
+         document TEXT NOT NULL
+     ) STRICT;
+
+     CREATE TABLE overrides (
+         cluster TEXT NOT NULL,
+         member TEXT NOT NULL,
+         document TEXT NOT NULL,
+         PRIMARY KEY (cluster, member)
+     ) STRICT, WITHOUT ROWID;
+
+     CREATE TABLE break_glass (
+         hash TEXT PRIMARY KEY,
+         reason TEXT NOT NULL,
+         made_by TEXT NOT NULL,
+         expires_at INTEGER NOT NULL,
+         used_at INTEGER
+     ) STRICT;
+
+     CREATE TABLE passkeys (
+         id TEXT PRIMARY KEY,
+         credential TEXT NOT NULL UNIQUE,
+         person TEXT NOT NULL,
+         name TEXT NOT NULL,
+         key BLOB NOT NULL,
+         counter INTEGER NOT NULL,
+         created_at INTEGER NOT NULL,
+         last_used INTEGER
+     ) STRICT;
+     CREATE INDEX passkeys_by_person ON passkeys (person);
+
+     CREATE TABLE external_users (
+         person TEXT PRIMARY KEY,
+         member_of TEXT NOT NULL,
+         seen_at INTEGER NOT NULL
+     ) STRICT, WITHOUT ROWID;
+
+     CREATE TABLE log_anchor (
+         id INTEGER PRIMARY KEY CHECK (id = 1),
+         checkpoint TEXT,
+         generation INTEGER NOT NULL
+     ) STRICT;
+     INSERT INTO log_anchor (id, generation) VALUES (1, 0);
+
+     CREATE TABLE notification_receivers (
+         name TEXT PRIMARY KEY,
+         state TEXT NOT NULL
+     ) STRICT, WITHOUT ROWID;
+
+     CREATE TABLE schedules (
+         name TEXT PRIMARY KEY,
+         state TEXT NOT NULL
+     ) STRICT, WITHOUT ROWID;",
+];

@@ -1,0 +1,320 @@
+//! Rows of changes, the slots of each cluster, and Idempotency-Keys.
+
+use quorate_domain::{
+    job::{Change, ChangeId, ChangeState},
+    timestamp::Timestamp,
+};
+use sha2::{Digest as _, Sha256};
+
+use super::{approvals::ApprovalRequest, jobs::StepResponse};
+use crate::{ControlError, Database, Json, Result};
+
+/// The digest of the request distinguishes a repeat from another request with the same key.
+pub(crate) struct IdempotencyKey {
+    pub(crate) actor: String,
+    pub(crate) key: String,
+    pub(crate) digest: String,
+}
+
+/// Result of an attempt to take a slot for a change.
+pub(crate) enum SlotResult {
+    Done,
+    /// The key was used before, for the same request.
+    Repeat(ChangeId),
+    /// The key was used before, for another request.
+    KeyReused,
+    /// Another open change has the cluster's slot.
+    Busy,
+}
+
+/// The slot that a change needs. One open change can use each slot of a cluster: 1 for changes to
+/// the cluster, 0 for a snapshot. In a program with many groups each group has two slots of its
+/// own, derived from the digest of its name.
+fn slot(change: &Change) -> i64 {
+    let place = i64::from(change.action.is_exclusive());
+    match &change.group {
+        Some(group) => (slot_number(group) << 1) | place,
+        None => place,
+    }
+}
+
+/// The separate slot of a change that waits for approval. It never conflicts with another change.
+fn waiting_slot(id: &ChangeId) -> i64 {
+    -slot_number(&id.0)
+}
+
+/// The first 56 bits of the digest of `name`.
+fn slot_number(name: &str) -> i64 {
+    Sha256::digest(name.as_bytes())
+        .iter()
+        .take(7)
+        .fold(1_i64, |sum, byte| (sum << 8) | i64::from(*byte))
+}
+
+#[derive(Clone)]
+pub(crate) struct ChangeTable(pub(crate) Database);
+
+impl ChangeTable {
+    /// Inserts the change and its key in one transaction.
+    pub(crate) async fn insert(
+        &self,
+        change: &Change,
+        key: Option<&IdempotencyKey>,
+    ) -> Result<SlotResult> {
+        self.try_insert(change, key).await.or_else(busy)
+    }
+
+    async fn try_insert(
+        &self,
+        change: &Change,
+        key: Option<&IdempotencyKey>,
+    ) -> sqlx::Result<SlotResult> {
+        let mut transaction = self.0.begin().await?;
+        if let Some(key) = key
+            && let Some(used) = find_key(&mut *transaction, key).await?
+        {
+            return Ok(used);
+        }
+        sqlx::query(
+            "INSERT INTO changes (id, cluster, final, slot, document) VALUES (?, ?, 0, ?, ?)",
+        )
+        .bind(&change.id.0)
+        .bind(change.cluster.as_str())
+        .bind(match change.state {
+            ChangeState::WaitingApproval => waiting_slot(&change.id),
+            _ => slot(change),
+        })
+        .bind(Json(change))
+        .execute(&mut *transaction)
+        .await?;
+        if let Some(key) = key {
+            sqlx::query("INSERT INTO idempotency (actor, key, digest, change) VALUES (?, ?, ?, ?)")
+                .bind(&key.actor)
+                .bind(&key.key)
+                .bind(&key.digest)
+                .bind(&change.id.0)
+                .execute(&mut *transaction)
+                .await?;
+        }
+        transaction.commit().await?;
+        Ok(SlotResult::Done)
+    }
+
+    /// Moves a change that waited for approval to its cluster's slot, if that is free.
+    pub(crate) async fn take_slot(&self, change: &Change) -> Result<SlotResult> {
+        let taken = sqlx::query("UPDATE changes SET slot = ? WHERE id = ? AND final = 0")
+            .bind(slot(change))
+            .bind(&change.id.0)
+            .execute(&self.0.write)
+            .await;
+        match taken {
+            Ok(taken) if taken.rows_affected() == 1 => Ok(SlotResult::Done),
+            Ok(_) => Err(ControlError::Internal {
+                doing: "saving a change",
+            }),
+            Err(error) => busy(error),
+        }
+    }
+
+    /// Moves a change that could not start back to its separate slot.
+    pub(crate) async fn leave_slot(&self, change: &Change) -> Result<()> {
+        let update = sqlx::query("UPDATE changes SET slot = ? WHERE id = ? AND final = 0")
+            .bind(waiting_slot(&change.id))
+            .bind(&change.id.0);
+        let doing = "releasing the slot of a change";
+        self.0.execute(doing, update).await
+    }
+
+    /// Looks up a key that was used before.
+    pub(crate) async fn by_key(&self, key: &IdempotencyKey) -> Result<Option<SlotResult>> {
+        find_key(&self.0.read, key)
+            .await
+            .map_err(ControlError::store("reading an Idempotency-Key"))
+    }
+
+    /// Deletes the keys of finished changes that were requested before `moment`; from then on a
+    /// repeated request is a new one. The ID of a change starts with its time.
+    pub(crate) async fn delete_old_keys(&self, moment: Timestamp) -> Result<()> {
+        let hex = format!("{:012x}", moment.unix_ms().max(0));
+        let (high, low) = hex.split_at(8);
+        let delete = sqlx::query(
+            "DELETE FROM idempotency WHERE change < ?
+             AND change IN (SELECT id FROM changes WHERE final = 1)",
+        )
+        .bind(format!("{high}-{low}"));
+        let doing = "deleting old Idempotency-Keys";
+        self.0.execute(doing, delete).await
+    }
+
+    /// Deletes a change whose intent could not be recorded: it never started.
+    pub(crate) async fn delete(&self, id: &ChangeId) -> Result<()> {
+        let delete = sqlx::query("DELETE FROM changes WHERE id = ? AND final = 0").bind(&id.0);
+        self.0.execute("deleting a change", delete).await
+    }
+
+    pub(crate) async fn update(&self, change: &Change) -> Result<()> {
+        let update = sqlx::query("UPDATE changes SET document = ?, final = ? WHERE id = ?")
+            .bind(Json(change))
+            .bind(change.state.is_final())
+            .bind(&change.id.0);
+        self.0.execute("saving a change", update).await
+    }
+
+    /// Saves the backend's response, in case Quorate crashes before it records the outcome.
+    pub(crate) async fn save_response(&self, id: &ChangeId, response: &StepResponse) -> Result<()> {
+        let update = sqlx::query("UPDATE changes SET response = ? WHERE id = ?")
+            .bind(Json(response))
+            .bind(&id.0);
+        self.0
+            .execute("saving the response to a change", update)
+            .await
+    }
+
+    pub(crate) async fn by_id(&self, id: &str) -> Result<Option<Change>> {
+        let change = sqlx::query_as("SELECT document FROM changes WHERE id = ?").bind(id);
+        let found = self.0.row("reading a change", change).await?;
+        Ok(found.map(|(Json(change),)| change))
+    }
+
+    /// Open changes with the response of their backend, oldest first.
+    pub(crate) async fn open(&self) -> Result<Vec<(Change, Option<String>)>> {
+        let open =
+            sqlx::query_as("SELECT document, response FROM changes WHERE final = 0 ORDER BY id");
+        let rows = self.0.rows("reading open changes", open).await?;
+        let row = |(Json(change), response)| (change, response);
+        Ok(rows.into_iter().map(row).collect())
+    }
+
+    /// Finished changes of these clusters, newest first, before `before` (a change ID).
+    pub(crate) async fn ended(
+        &self,
+        clusters: &[String],
+        before: Option<&str>,
+        limit: u32,
+    ) -> Result<Vec<Change>> {
+        let ended = sqlx::query_as(
+            "SELECT document FROM changes
+             WHERE final = 1 AND cluster IN (SELECT value FROM json_each(?1))
+               AND (?2 IS NULL OR id < ?2)
+             ORDER BY id DESC LIMIT ?3",
+        )
+        .bind(Json(clusters))
+        .bind(before)
+        .bind(limit);
+        self.0.documents("listing changes", ended).await
+    }
+
+    /// The newest finished changes of all clusters, newest first.
+    pub(crate) async fn newest(&self, limit: u32) -> Result<Vec<Change>> {
+        let newest =
+            sqlx::query_as("SELECT document FROM changes WHERE final = 1 ORDER BY id DESC LIMIT ?")
+                .bind(limit);
+        self.0.documents("listing changes", newest).await
+    }
+
+    /// Clusters that ever had a change, whether still configured or not.
+    pub(crate) async fn clusters(&self) -> Result<Vec<String>> {
+        let clusters = sqlx::query_as("SELECT DISTINCT cluster FROM changes");
+        let rows = self.0.rows("listing changes", clusters).await?;
+        Ok(rows.into_iter().map(|(cluster,)| cluster).collect())
+    }
+
+    /// Writes a change that waits for approval, and the data that running it later needs.
+    pub(crate) async fn save_approval_request(
+        &self,
+        change: &Change,
+        approval_request: &ApprovalRequest,
+    ) -> Result<()> {
+        let update = sqlx::query(
+            "UPDATE changes SET document = ?, approval_request = ? WHERE id = ? AND final = 0",
+        )
+        .bind(Json(change))
+        .bind(Json(approval_request))
+        .bind(&change.id.0);
+        if self.0.changes_row("saving an approval", update).await? {
+            return Ok(());
+        }
+        Err(ControlError::Internal {
+            doing: "saving an approval of a change that has ended",
+        })
+    }
+
+    /// `None` for a change that never needed approval.
+    pub(crate) async fn approval_request(&self, id: &ChangeId) -> Result<Option<ApprovalRequest>> {
+        let request =
+            sqlx::query_as("SELECT approval_request FROM changes WHERE id = ?").bind(&id.0);
+        let found: Option<(Option<Json<_>>,)> = self.0.row("reading an approval", request).await?;
+        Ok(found.and_then(|(request,)| request).map(|Json(it)| it))
+    }
+}
+
+/// The database keeps one open change per slot.
+fn busy(error: sqlx::Error) -> Result<SlotResult> {
+    match error {
+        sqlx::Error::Database(error) if error.is_unique_violation() => Ok(SlotResult::Busy),
+        // The row is the first part of the record: without it nothing is sent.
+        source => Err(ControlError::AuditUnavailable { source }),
+    }
+}
+
+async fn find_key(
+    read: impl sqlx::SqliteExecutor<'_>,
+    key: &IdempotencyKey,
+) -> sqlx::Result<Option<SlotResult>> {
+    let known: Option<(String, String)> =
+        sqlx::query_as("SELECT digest, change FROM idempotency WHERE actor = ? AND key = ?")
+            .bind(&key.actor)
+            .bind(&key.key)
+            .fetch_optional(read)
+            .await?;
+    Ok(known.map(|(digest, id)| match digest == key.digest {
+        true => SlotResult::Repeat(ChangeId(id)),
+        false => SlotResult::KeyReused,
+    }))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use quorate_domain::timestamp::Timestamp;
+    use uuid::{NoContext, Uuid};
+
+    use crate::base::database::Database;
+
+    #[tokio::test]
+    async fn deletes_only_keys_of_old_finished_changes() {
+        let directory = tempfile::tempdir().unwrap();
+        let table = super::ChangeTable(Database::open(directory.path()).await.unwrap());
+        let moment = 1_800_000_000_u64;
+        for (key, seconds, ended) in [
+            ("old and ended", moment - 60, true),
+            ("old and open", moment - 60, false),
+            ("newer", moment + 1, true),
+        ] {
+            let at = uuid::Timestamp::from_unix(NoContext, seconds, 0);
+            let id = Uuid::new_v7(at).to_string();
+            sqlx::query("INSERT INTO changes (id, cluster, final, slot, document) VALUES (?, 'blue', ?, 1, '{}')")
+                .bind(&id)
+                .bind(ended)
+                .execute(&table.0.write)
+                .await
+                .unwrap();
+            sqlx::query(
+                "INSERT INTO idempotency (actor, key, digest, change) VALUES ('ada', ?, 'd', ?)",
+            )
+            .bind(key)
+            .bind(&id)
+            .execute(&table.0.write)
+            .await
+            .unwrap();
+        }
+        let moment = Timestamp::from_unix_ms(i64::try_from(moment * 1_000).unwrap());
+        table.delete_old_keys(moment).await.unwrap();
+        let left: Vec<(String,)> = sqlx::query_as("SELECT key FROM idempotency ORDER BY key")
+            .fetch_all(&table.0.read)
+            .await
+            .unwrap();
+        let left: Vec<_> = left.iter().map(|(key,)| key.as_str()).collect();
+        assert_eq!(left, ["newer", "old and open"]);
+    }
+}

@@ -1,0 +1,108 @@
+//! The client of one cluster. Sending consumes an [`Intent`]: nothing is sent without an audit
+//! entry, and nothing is sent twice.
+
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
+
+use futures::FutureExt as _;
+use quorate_audit_log::Intent;
+use quorate_domain::{change::Step, cluster::MemberId, groups::Fleet, observation::Observation};
+use quorate_drivers::{Applied, Depth, Driver, Exchange, SnapshotTarget};
+use serde_json::Value;
+use tokio::sync::watch;
+
+/// Extra time for a driver that exceeds its deadline.
+const CONFIRM_GRACE: Duration = Duration::from_secs(3);
+
+pub(crate) struct ClusterClient {
+    driver: Arc<dyn Driver>,
+}
+
+impl ClusterClient {
+    pub(crate) fn new(driver: Arc<dyn Driver>) -> Self {
+        Self { driver }
+    }
+
+    /// Polls the cluster once; `None` if the driver panicked or did not finish in time.
+    pub(crate) async fn poll(
+        &self,
+        depth: Depth,
+        deadline: Duration,
+        grace: Duration,
+    ) -> Option<Observation> {
+        let polled = AssertUnwindSafe(self.driver.poll(depth, deadline)).catch_unwind();
+        match tokio::time::timeout(deadline + grace, polled).await {
+            Ok(Ok(observation)) => Some(observation),
+            Ok(Err(_panic)) => {
+                tracing::error!("polling a cluster panicked");
+                None
+            }
+            Err(_late) => {
+                tracing::error!("polling a cluster timed out");
+                None
+            }
+        }
+    }
+
+    /// The seeds as configured.
+    pub(crate) fn seeds(&self) -> Vec<String> {
+        self.driver.seeds()
+    }
+
+    /// Polls these addresses too while no node reports the membership.
+    pub(crate) fn set_fallback_addresses(&self, places: &[url::Url]) {
+        self.driver.set_fallback_addresses(places);
+    }
+
+    /// The groups of a multi-group program.
+    pub(crate) fn groups(&self) -> Option<Arc<std::sync::RwLock<Fleet>>> {
+        self.driver.groups()
+    }
+
+    /// A driver for one of its groups.
+    pub(crate) fn group(&self, group: &str) -> Option<Arc<dyn Driver>> {
+        self.driver.group(group)
+    }
+
+    pub(crate) fn pushes(&self) -> Option<watch::Receiver<u64>> {
+        self.driver.pushes()
+    }
+
+    /// Like [`Driver::confirm_replication`]; a driver that fails confirms no member.
+    pub(crate) async fn confirm_replication(
+        &self,
+        members: &[MemberId],
+        deadline: Duration,
+    ) -> Option<Vec<MemberId>> {
+        let confirming = self.driver.confirm_replication(members, deadline);
+        let confirming = AssertUnwindSafe(confirming).catch_unwind();
+        match tokio::time::timeout(deadline + CONFIRM_GRACE, confirming).await {
+            Ok(Ok(proven)) => proven,
+            Ok(Err(_)) | Err(_) => Some(Vec::new()),
+        }
+    }
+
+    /// Sends one changing request and waits at most `longest`.
+    pub(crate) async fn send(
+        &self,
+        intent: Intent,
+        step: &Step,
+        place: &SnapshotTarget,
+        longest: Duration,
+    ) -> Applied {
+        tracing::info!(
+            intent = intent.seq(),
+            action = step.action.verb().as_str(),
+            "sending"
+        );
+        match tokio::time::timeout(longest, self.driver.apply(step, place)).await {
+            Ok(applied) => applied,
+            Err(_late) => Applied::Unknown {
+                exchange: Exchange {
+                    sent: serde_json::to_value(step).unwrap_or(Value::Null),
+                    received: Value::Null,
+                },
+                text: format!("no response within {} s", longest.as_secs()),
+            },
+        }
+    }
+}

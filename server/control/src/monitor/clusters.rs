@@ -1,0 +1,126 @@
+//! The registry of clusters: who may see them, and where new members may run.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use quorate_domain::{
+    action::Action,
+    cluster::ClusterName,
+    health::Registration,
+    permission::{Permission, allows},
+};
+use quorate_drivers::Driver;
+
+use super::{
+    ClusterMonitor,
+    cluster_client::ClusterClient,
+    join_rules::{Address, JoinRule, correction},
+    store::ClusterTable,
+};
+use crate::{ControlError, Monitor, Operator, PollIntervals, Result, auth::Scope};
+
+/// A cluster to monitor: its configuration and its driver.
+pub struct ClusterSetup {
+    pub registration: Registration,
+    pub driver: Arc<dyn Driver>,
+    /// Where new members may run: `https://10.20.0.0/16:8200` or an exact address.
+    pub join_allowed: Vec<String>,
+    pub polling: PollIntervals,
+}
+
+/// All configured clusters, with their saved state.
+pub(crate) async fn load_monitors(
+    setups: Vec<ClusterSetup>,
+    read_only: bool,
+    table: &ClusterTable,
+) -> Result<BTreeMap<ClusterName, Arc<ClusterMonitor>>> {
+    let mut clusters = BTreeMap::new();
+    for setup in setups {
+        let mut registration = setup.registration;
+        registration.read_only |= read_only;
+        let name = registration.name.clone();
+        let rules = setup.join_allowed.iter().map(|text| join_rule(&name, text));
+        let rules = rules.collect::<Result<Vec<_>, _>>()?;
+        let known = table.state(&name).await?;
+        let client = ClusterClient::new(setup.driver);
+        let monitor = ClusterMonitor::new(registration, client, rules, setup.polling, known);
+        monitor.load_overrides(table).await?;
+        if clusters.insert(name.clone(), Arc::new(monitor)).is_some() {
+            return Err(ControlError::invalid(
+                format!("two clusters are named {name}"),
+                "Give each cluster a unique name.",
+            ));
+        }
+    }
+    Ok(clusters)
+}
+
+fn join_rule(cluster: &ClusterName, text: &str) -> Result<JoinRule> {
+    JoinRule::parse(text).ok_or_else(|| {
+        ControlError::invalid(
+            format!("join_allowed of {cluster} contains `{text}`, which is not a valid address"),
+            "Use a network like https://10.20.0.0/16:8200, or one exact address.",
+        )
+    })
+}
+
+impl ClusterMonitor {
+    fn is_visible(&self, operator: &Operator) -> bool {
+        allows(&operator.grants, Permission::View, Some(self.scope()))
+    }
+
+    /// Checks that the configuration allows the new member's address.
+    pub(crate) fn may_join(&self, action: &Action) -> Result<()> {
+        let Action::AddLearner { address, .. } = action else {
+            return Ok(());
+        };
+        let rules = &self.join_allowed;
+        let allows = |address| rules.iter().any(|rule| rule.allows(&address));
+        if Address::parse(address).is_some_and(allows) {
+            return Ok(());
+        }
+        Err(ControlError::AddressNotAllowed {
+            address: address.clone(),
+            hint: correction(address, rules),
+        })
+    }
+}
+
+impl Monitor {
+    /// Without tags if the cluster is not registered.
+    pub(crate) fn scope<'a>(&'a self, cluster: &'a ClusterName) -> Scope<'a> {
+        let monitor = self.clusters.get(cluster);
+        (cluster, monitor.map_or(&[][..], |it| it.scope().1))
+    }
+
+    /// Requires that `operator` has this permission on the cluster, or on all clusters for `None`.
+    ///
+    /// # Errors
+    /// `NotAllowed`, which is audited; `Store`.
+    pub async fn require_permission(
+        &self,
+        operator: &Operator,
+        (permission, cluster): (Permission, Option<&ClusterName>),
+        action: &str,
+    ) -> Result<()> {
+        let needed = (permission, cluster.map(|name| self.scope(name)));
+        self.access
+            .require_permission(operator, needed, action)
+            .await
+    }
+
+    pub(crate) fn visible_clusters(
+        &self,
+        operator: &Operator,
+    ) -> impl Iterator<Item = &Arc<ClusterMonitor>> {
+        let clusters = self.clusters.values();
+        clusters.filter(move |monitor| monitor.is_visible(operator))
+    }
+
+    /// The cluster of this name, if `operator` may see it.
+    pub(crate) fn visible(&self, operator: &Operator, name: &str) -> Result<&Arc<ClusterMonitor>> {
+        let monitor = self.clusters.get(&ClusterName::from(name));
+        monitor
+            .filter(|monitor| monitor.is_visible(operator))
+            .ok_or_else(|| ControlError::not_found("cluster", name))
+    }
+}

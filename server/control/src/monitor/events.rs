@@ -1,0 +1,376 @@
+//! The activity log: the newest events in memory for pages, all retained events in the store.
+//!
+//! Each group of a multi-group program has its own timeline, stored as `cluster/group`.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::{
+        Weak,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use quorate_domain::{
+    cluster::ClusterName,
+    event::{Event, EventKind},
+    timestamp::Timestamp,
+};
+use tokio::sync::{mpsc, oneshot};
+
+use super::{ClusterMonitor, groups::split_group, store::EventTable};
+use crate::{Page, Result};
+
+mod groups;
+
+pub(crate) use groups::LeaderAndTerm;
+
+/// Events per cluster in memory.
+const IN_MEMORY: usize = 200;
+/// Retained events per cluster in the store.
+const RETAINED: u32 = 10_000;
+/// Retained events per group in the store: there may be thousands of groups.
+const RETAINED_PER_GROUP: u32 = 500;
+/// Retained events of all groups of one program in the store: about 4 MB.
+const RETAINED_FOR_GROUPS: u32 = 20_000;
+/// Group events are counted after this many new ones, and once after a start.
+const PRUNE_GROUPS_EVERY: usize = 2_000;
+/// Old events are removed once per this many new ones.
+const PRUNE_EVERY: u64 = 256;
+const QUEUE: usize = 1_024;
+const MAX_PAGE_SIZE: u32 = 1_000;
+
+/// A message to the task that writes events to the store.
+pub(crate) enum StoreMessage {
+    Add(Vec<Event>),
+    /// Answered when all earlier events are in the store.
+    Flush(oneshot::Sender<()>),
+}
+
+/// The queue of messages to that task.
+pub(crate) type StoreQueue = mpsc::Receiver<StoreMessage>;
+
+pub(crate) struct EventLog {
+    table: EventTable,
+    recent: Mutex<RecentEvents>,
+    to_store: mpsc::Sender<StoreMessage>,
+    /// Events in the queue.
+    waiting: AtomicU64,
+    /// Events of this run that could not be stored.
+    lost: AtomicU64,
+}
+
+struct RecentEvents {
+    last_id: u64,
+    /// Newest first.
+    by_cluster: BTreeMap<ClusterName, VecDeque<Event>>,
+    /// Events of groups whose timeline is being loaded from the store.
+    opening: BTreeMap<ClusterName, VecDeque<Event>>,
+}
+
+impl RecentEvents {
+    fn event(&mut self, cluster: &ClusterName, at: Timestamp, what: EventKind) -> Event {
+        self.last_id += 1;
+        let event = Event {
+            id: self.last_id,
+            at,
+            cluster: cluster.clone(),
+            what,
+        };
+        if !is_group(cluster) {
+            self.by_cluster.entry(cluster.clone()).or_default();
+        }
+        let open = self.by_cluster.get_mut(cluster);
+        if let Some(list) = open.or_else(|| self.opening.get_mut(cluster)) {
+            list.push_front(event.clone());
+            list.truncate(IN_MEMORY);
+        }
+        event
+    }
+}
+
+impl EventLog {
+    /// Loads the log from the store, and returns the queue that [`write_queued`] writes to the store.
+    pub(crate) async fn load(
+        table: EventTable,
+        clusters: impl Iterator<Item = &ClusterName>,
+    ) -> Result<(Self, StoreQueue)> {
+        let mut by_cluster = BTreeMap::new();
+        let in_memory = u32::try_from(IN_MEMORY).unwrap_or(u32::MAX);
+        for name in clusters {
+            by_cluster.insert(name.clone(), table.newest(name, in_memory).await?.into());
+        }
+        let last_id = table.last_id().await?;
+        let (to_store, waiting) = mpsc::channel(QUEUE);
+        let recent = Mutex::new(RecentEvents {
+            last_id,
+            by_cluster,
+            opening: BTreeMap::new(),
+        });
+        let log = Self {
+            table,
+            recent,
+            to_store,
+            waiting: AtomicU64::new(0),
+            lost: AtomicU64::new(0),
+        };
+        Ok((log, waiting))
+    }
+
+    pub(crate) fn add(&self, cluster: &ClusterName, at: Timestamp, happened: Vec<EventKind>) {
+        if happened.is_empty() {
+            return;
+        }
+        let mut recent = self.recent.lock();
+        let events = happened
+            .into_iter()
+            .map(|what| recent.event(cluster, at, what))
+            .collect();
+        drop(recent);
+        self.enqueue(events);
+    }
+
+    /// Queues events for the store.
+    fn enqueue(&self, events: Vec<Event>) {
+        let count = event_count(&events);
+        self.waiting.fetch_add(count, Ordering::Relaxed);
+        if self.to_store.try_send(StoreMessage::Add(events)).is_err() {
+            tracing::warn!("events are lost: the store is too slow");
+            self.count_written(count, false);
+        }
+    }
+
+    /// Counts events that left the queue.
+    fn count_written(&self, count: u64, kept: bool) {
+        self.waiting.fetch_sub(count, Ordering::Relaxed);
+        if !kept {
+            self.lost.fetch_add(count, Ordering::Relaxed);
+        }
+    }
+
+    /// Waits until the queued events are stored, but not longer than `timeout`. Returns the number of
+    /// events that are not stored: those still queued, and those lost since the start of Quorate.
+    pub(crate) async fn flush(&self, timeout: Duration) -> u64 {
+        let (reply, reported) = oneshot::channel();
+        let settle = async {
+            if self.to_store.send(StoreMessage::Flush(reply)).await.is_ok() {
+                let _gone = reported.await;
+            }
+        };
+        let _late = tokio::time::timeout(timeout, settle).await;
+        self.waiting.load(Ordering::Relaxed) + self.lost.load(Ordering::Relaxed)
+    }
+
+    /// Adds events of a cluster, or of one group: those also go into the timeline of its program.
+    pub(crate) fn add_for(
+        &self,
+        monitor: &ClusterMonitor,
+        at: Timestamp,
+        happened: Vec<EventKind>,
+    ) {
+        if monitor.group.is_some() {
+            self.add(&monitor.key(), at, happened.clone());
+        }
+        self.add(monitor.name(), at, happened);
+    }
+
+    /// The newest events of these clusters, newest first. Reads the store only for long lists and
+    /// for groups without a timeline in memory.
+    pub(crate) async fn newest(&self, clusters: &[ClusterName], limit: u32) -> Result<Vec<Event>> {
+        let limit = limit.clamp(1, MAX_PAGE_SIZE);
+        let count = usize::try_from(limit).unwrap_or(usize::MAX);
+        let mut events = self.in_memory(clusters, count);
+        if events.is_none() {
+            let mut stored = Vec::new();
+            for name in clusters {
+                stored.extend(self.table.newest(name, limit).await?);
+            }
+            events = Some(stored);
+        }
+        let mut events = events.unwrap_or_default();
+        events.sort_by_key(|event| std::cmp::Reverse(event.id));
+        events.truncate(count);
+        Ok(events)
+    }
+
+    /// One page of a timeline from the store, oldest first; the newest events may still be queued.
+    pub(crate) async fn page(
+        &self,
+        key: &ClusterName,
+        between: (Option<Timestamp>, Option<Timestamp>),
+        after: u64,
+        limit: u32,
+    ) -> Result<Page<Event>> {
+        let limit = limit.clamp(1, MAX_PAGE_SIZE);
+        let one_more = limit.saturating_add(1);
+        let items = self.table.between(key, between, after, one_more).await?;
+        Ok(Page::of(items, limit, |event| event.id))
+    }
+
+    /// The newest `count` events of each cluster, if all of them are in memory.
+    fn in_memory(&self, clusters: &[ClusterName], count: usize) -> Option<Vec<Event>> {
+        let recent = self.recent.lock();
+        let lists = clusters.iter().map(|name| recent.by_cluster.get(name));
+        let lists: Option<Vec<_>> = lists.collect();
+        let lists = lists.filter(|_| count <= IN_MEMORY)?;
+        let newest = lists.into_iter().flat_map(|list| list.iter().take(count));
+        Some(newest.cloned().collect())
+    }
+}
+
+/// The timeline of a group is named `cluster/group`; names of clusters contain no slash.
+fn is_group(name: &ClusterName) -> bool {
+    name.as_str().contains('/')
+}
+
+fn event_count(events: &[Event]) -> u64 {
+    u64::try_from(events.len()).unwrap_or(u64::MAX)
+}
+
+/// Writes queued events to the store until the log is dropped.
+pub(crate) async fn write_queued(log: Weak<EventLog>, mut waiting: StoreQueue) {
+    let mut since = BTreeMap::new();
+    while let Some(order) = waiting.recv().await {
+        let events = match order {
+            StoreMessage::Add(events) => events,
+            StoreMessage::Flush(reply) => {
+                let _gone = reply.send(());
+                continue;
+            }
+        };
+        let Some(log) = log.upgrade() else {
+            return;
+        };
+        let added = log.table.insert(&events).await;
+        log.count_written(event_count(&events), added.is_ok());
+        if let Err(error) = added {
+            tracing::warn!(%error, "cannot store events");
+            continue;
+        }
+        let pruned = prune(&log.table, &events, &mut since).await;
+        if let Err(error) = pruned {
+            tracing::warn!(%error, "cannot remove old events");
+        }
+    }
+}
+
+/// Removes old events now and then. `since` counts the events of each program's groups.
+async fn prune(
+    table: &EventTable,
+    events: &[Event],
+    since: &mut BTreeMap<String, usize>,
+) -> Result<()> {
+    // Two consecutive ids: a group's event is followed by a copy for its program, so a single
+    // remainder could always hit the same one of the two.
+    if let Some(event) = events.iter().find(|event| event.id % PRUNE_EVERY < 2) {
+        let kept = if is_group(&event.cluster) {
+            RETAINED_PER_GROUP
+        } else {
+            RETAINED
+        };
+        table.prune(&event.cluster, kept).await?;
+    }
+    let of_groups = events.iter().filter(|event| is_group(&event.cluster));
+    for event in of_groups {
+        let (program, _) = split_group(event.cluster.as_str());
+        match since.get_mut(program) {
+            Some(count) if *count < PRUNE_GROUPS_EVERY => *count += 1,
+            _ => {
+                since.insert(program.to_owned(), 0);
+                table.prune_groups(program, RETAINED_FOR_GROUPS).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::path::Path;
+
+    use quorate_domain::audit::Entry;
+
+    use super::*;
+    use crate::{ApprovalPolicy, Control, Settings, base::database::Database};
+
+    async fn console(directory: &Path) -> Control {
+        let settings = Settings {
+            data_dir: directory.to_owned(),
+            read_only: false,
+            clusters: Vec::new(),
+            version: "0.0.0-test".to_owned(),
+            session_idle: Duration::from_secs(60),
+            session_absolute: Duration::from_secs(60),
+            approvals: ApprovalPolicy::default(),
+            storage: Vec::new(),
+            schedules: Vec::new(),
+            role_mapping: None,
+            configuration: None,
+        };
+        Control::start(settings).await.unwrap()
+    }
+
+    /// Adds events in one go: nothing else runs between them.
+    fn happen(control: &Control, count: usize) {
+        let cluster = ClusterName::from("demo");
+        for number in 0..count {
+            let text = format!("Membership {number}.");
+            let what = vec![EventKind::MembershipChanged { text }];
+            control.monitor.events.add(&cluster, control.now(), what);
+        }
+    }
+
+    async fn stored(directory: &Path) -> u64 {
+        let store = Database::open(directory).await.unwrap();
+        let last = EventTable(store.clone()).last_id().await.unwrap();
+        store.close().await;
+        last
+    }
+
+    /// The newest entry, which is the stop.
+    async fn stop_of(directory: &Path) -> Entry {
+        let control = Control::offline(directory.to_owned()).await.unwrap();
+        let machine = control.access.command_line_operator();
+        let last = control.audit_log.size(&machine).await.unwrap();
+        let (row, _) = control.audit_log.entry(&machine, last).await.unwrap();
+        assert_eq!(row.entry.action, "stopped");
+        row.entry
+    }
+
+    #[tokio::test]
+    async fn events_before_stop_are_stored() {
+        let directory = tempfile::tempdir().unwrap();
+        let control = console(directory.path()).await;
+        happen(&control, 300);
+        // Some may already be stored.
+        let waiting = control.monitor.events.flush(Duration::ZERO).await;
+        assert!((1..=300).contains(&waiting), "{waiting}");
+        let unsaved = control.monitor.events.flush(Duration::from_secs(120)).await;
+        assert_eq!(unsaved, 0);
+        happen(&control, 10);
+        control.stop().await;
+        let stop = stop_of(directory.path()).await;
+        let reported = stop
+            .seen
+            .get("events_not_kept")
+            .and_then(serde_json::Value::as_u64);
+        // A machine that is too slow to store them before the stop reports their number instead.
+        let kept = stored(directory.path()).await;
+        assert!(kept + reported.unwrap_or(0) >= 310, "{kept} {reported:?}");
+    }
+
+    #[tokio::test]
+    async fn stop_entry_counts_lost_events() {
+        let directory = tempfile::tempdir().unwrap();
+        let control = console(directory.path()).await;
+        happen(&control, QUEUE + 7);
+        control.stop().await;
+        let stop = stop_of(directory.path()).await;
+        let reported = stop.seen["events_not_kept"].as_u64().unwrap();
+        assert!(reported >= 7, "{reported}");
+        assert!(stop.text.contains("could not be saved"), "{}", stop.text);
+    }
+}

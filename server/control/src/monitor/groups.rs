@@ -1,0 +1,378 @@
+//! Programs with many groups: the list of groups, and each group as a cluster of its own. A group
+//! has its own monitor only while someone views it; otherwise its hosts report on it in bulk.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, PoisonError, RwLock},
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use quorate_audit_log::MAX_PAGE_SIZE;
+use quorate_domain::{
+    cluster::ClusterName,
+    groups::{Class, Fleet, GroupRow},
+    timestamp::Timestamp,
+    view::ClusterView,
+};
+
+use super::{
+    ClusterMonitor, POLL_WAIT,
+    cluster_client::ClusterClient,
+    watch::{self, MAX_POLL_AGE_MS, POLL_TIMEOUT},
+};
+use crate::{ControlError, Monitor, Operator, Page, Result};
+
+mod bulk_events;
+
+pub(crate) use bulk_events::record_bulk_events;
+
+/// How often a group's monitor checks whether anyone still views the group.
+const USE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Maximum number of monitored groups per program. Another one replaces the group that nobody has
+/// viewed for the longest time.
+const MAX_MONITORED: usize = 64;
+
+/// The monitored groups of one program.
+#[derive(Default)]
+pub(crate) struct Groups {
+    monitors: Mutex<BTreeMap<String, Arc<ClusterMonitor>>>,
+}
+
+/// Who needs the monitor of a group.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Requester {
+    /// Users can be asked to try again later.
+    User,
+    /// Quorate itself, which must observe the outcome of a change.
+    System,
+}
+
+impl Groups {
+    /// The group's monitor, created by `begin` if there is none. `on_evict` is called with the monitor
+    /// that has to make room.
+    fn monitor(
+        &self,
+        group: &str,
+        requester: Requester,
+        on_evict: impl FnOnce(&str, &ClusterMonitor),
+        begin: impl FnOnce() -> Option<Arc<ClusterMonitor>>,
+    ) -> Result<Arc<ClusterMonitor>> {
+        let mut monitors = self.monitors.lock();
+        if let Some(known) = monitors.get(group) {
+            // Under the lock, so that the monitor does not end at this moment.
+            known.mark_viewed();
+            return Ok(Arc::clone(known));
+        }
+        let room = monitors.len() < MAX_MONITORED || evict_idle(&mut monitors, on_evict);
+        if !room && requester == Requester::User {
+            return Err(ControlError::TooManyWatched {
+                limit: MAX_MONITORED,
+            });
+        }
+        let new = begin().ok_or_else(|| ControlError::not_found("group", group))?;
+        new.mark_viewed();
+        monitors.insert(group.to_owned(), Arc::clone(&new));
+        Ok(new)
+    }
+
+    /// Removes a group's monitor if nobody needs it, and calls `on_evict`. Returns whether it is
+    /// removed; another monitor of the same group may have replaced it.
+    fn remove_unused(
+        &self,
+        group: &str,
+        monitor: &Arc<ClusterMonitor>,
+        on_evict: impl FnOnce(&str, &ClusterMonitor),
+    ) -> bool {
+        let mut monitors = self.monitors.lock();
+        let is_current = monitors
+            .get(group)
+            .is_some_and(|it| Arc::ptr_eq(it, monitor));
+        if is_current && monitor.is_in_use() {
+            return false;
+        }
+        if is_current {
+            monitors.remove(group);
+            on_evict(group, monitor);
+        }
+        true
+    }
+
+    fn has(&self, group: &str) -> bool {
+        self.monitors.lock().contains_key(group)
+    }
+}
+
+/// Removes the monitor that has not been viewed for the longest time, among those that no stream
+/// follows and no caller uses. Returns whether there was one.
+fn evict_idle(
+    monitors: &mut BTreeMap<String, Arc<ClusterMonitor>>,
+    on_evict: impl FnOnce(&str, &ClusterMonitor),
+) -> bool {
+    // The map and the poll loop; any other reference belongs to a caller that is about to use it.
+    const OWN_REFERENCES: usize = 2;
+    let idle = monitors.iter().filter_map(|(group, it)| {
+        let since = it
+            .idle_since()
+            .filter(|_| Arc::strong_count(it) <= OWN_REFERENCES)?;
+        Some((since, group.clone()))
+    });
+    let Some((_, group)) = idle.min() else {
+        return false;
+    };
+    if let Some(out) = monitors.remove(&group) {
+        on_evict(&group, &out);
+        out.evicted.cancel();
+    }
+    true
+}
+
+/// Splits `cluster/group`; names of clusters contain no slash.
+pub(crate) fn split_group(name: &str) -> (&str, Option<&str>) {
+    match name.split_once('/') {
+        Some((cluster, group)) => (cluster, Some(group)),
+        None => (name, None),
+    }
+}
+
+impl Monitor {
+    /// Whether a cluster is a multi-group program, as far as known.
+    #[must_use]
+    pub fn is_multi_group(&self, cluster: &ClusterName) -> bool {
+        let monitor = self.clusters.get(cluster);
+        monitor.is_some_and(|monitor| monitor.client.groups().is_some())
+    }
+
+    /// One page of a program's groups by name, starting after the group `after`: those of `class`
+    /// whose name or leader contains `q`.
+    ///
+    /// # Errors
+    /// `NotFound` for clusters that `operator` may not see, and for single-group clusters.
+    pub async fn groups(
+        &self,
+        operator: &Operator,
+        cluster: &str,
+        class: Option<Class>,
+        q: Option<&str>,
+        after: Option<&str>,
+        limit: u32,
+    ) -> Result<Page<GroupRow>> {
+        let monitor = Arc::clone(self.visible(operator, cluster)?);
+        monitor.mark_viewed();
+        if monitor
+            .age(self.core.now())
+            .is_none_or(|age| age > MAX_POLL_AGE_MS)
+        {
+            monitor.refresh(POLL_TIMEOUT).await;
+        }
+        let fleet = fleet(&monitor)?;
+        let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
+        let page_size = usize::try_from(limit.clamp(1, MAX_PAGE_SIZE)).unwrap_or(usize::MAX);
+        let (items, next) = fleet.page(class, q, after, page_size, self.core.now());
+        Ok(Page { items, next })
+    }
+
+    /// The current view of one group, as a cluster of its own; polls first if the last poll is
+    /// older than a second.
+    ///
+    /// # Errors
+    /// `NotFound` for clusters that `operator` may not see, for single-group clusters, and for groups
+    /// that no host has reported; `TooManyWatched`.
+    pub async fn group_view(
+        &self,
+        operator: &Operator,
+        cluster: &str,
+        group: &str,
+    ) -> Result<ClusterView> {
+        let monitor = self.group(operator, cluster, group).await?;
+        Ok(self.fresh(&monitor).await)
+    }
+
+    async fn group(
+        &self,
+        operator: &Operator,
+        cluster: &str,
+        group: &str,
+    ) -> Result<Arc<ClusterMonitor>> {
+        let program = Arc::clone(self.visible(operator, cluster)?);
+        program.mark_viewed();
+        if program.age(self.core.now()).is_none() {
+            program.refresh(POLL_TIMEOUT).await;
+        }
+        if !self.knows_group(&program, group)? {
+            return Err(ControlError::not_found("group", group));
+        }
+        self.monitor_group(&program, group, Requester::User)
+    }
+
+    /// Whether a host has reported this group.
+    ///
+    /// # Errors
+    /// `NotFound` for a single-group cluster.
+    pub(crate) fn knows_group(&self, program: &ClusterMonitor, group: &str) -> Result<bool> {
+        let fleet = fleet(program)?;
+        let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
+        Ok(fleet.row(group).is_some())
+    }
+
+    /// The target of a change: the cluster, or one group of a multi-group program.
+    ///
+    /// # Errors
+    /// `NotFound`; `Invalid` if the program runs many groups and none is named.
+    pub(crate) async fn changeable(
+        &self,
+        operator: &Operator,
+        cluster: &str,
+        group: Option<&str>,
+    ) -> Result<Arc<ClusterMonitor>> {
+        if let Some(group) = group {
+            return self.group(operator, cluster, group).await;
+        }
+        let monitor = self.visible(operator, cluster)?;
+        if monitor.client.groups().is_some() {
+            return Err(ControlError::invalid(
+                "this program runs many groups, and `group` is missing",
+                "Send the name of the group to change as `group`.",
+            ));
+        }
+        Ok(Arc::clone(monitor))
+    }
+
+    /// The current view; polls first if the last poll is older than a second.
+    pub(crate) async fn fresh(&self, monitor: &ClusterMonitor) -> ClusterView {
+        monitor.mark_viewed();
+        let view = monitor.view(self.core.now());
+        if view.age_ms.is_some_and(|age| age <= MAX_POLL_AGE_MS) {
+            return view;
+        }
+        monitor.refresh(POLL_TIMEOUT).await;
+        monitor.view(self.core.now())
+    }
+
+    /// The view for a decision about a change: like [`Monitor::fresh`], and nothing in it is from an
+    /// earlier poll.
+    pub(crate) async fn view_for_change(&self, monitor: &ClusterMonitor) -> ClusterView {
+        monitor.mark_viewed();
+        if !monitor.is_recently_complete() {
+            monitor.poll(POLL_WAIT).await;
+        }
+        monitor.view(self.core.now())
+    }
+
+    /// For Quorate's own use, whether or not anyone views it: the monitor of a cluster, or of a
+    /// group, even if no host has reported that group yet.
+    pub(crate) fn monitor_of(
+        &self,
+        cluster: &ClusterName,
+        group: Option<&str>,
+    ) -> Option<Arc<ClusterMonitor>> {
+        let program = self.clusters.get(cluster)?;
+        match group {
+            None => Some(Arc::clone(program)),
+            Some(group) => self.monitor_group(program, group, Requester::System).ok(),
+        }
+    }
+
+    /// The monitor of a cluster, or of one group (`cluster/group`), for a client that follows it.
+    ///
+    /// # Errors
+    /// `NotFound` also for clusters `operator` may not see; `TooManyWatched`.
+    pub(crate) fn followed(&self, operator: &Operator, name: &str) -> Result<Arc<ClusterMonitor>> {
+        let (cluster, group) = split_group(name);
+        let program = self.visible(operator, cluster)?;
+        match group {
+            None => Ok(Arc::clone(program)),
+            Some(group) => self.monitor_group(program, group, Requester::User),
+        }
+    }
+
+    fn monitor_group(
+        &self,
+        program: &Arc<ClusterMonitor>,
+        group: &str,
+        requester: Requester,
+    ) -> Result<Arc<ClusterMonitor>> {
+        let now = self.core.now();
+        let on_evict =
+            |group: &str, monitor: &ClusterMonitor| Groups::hand_back(program, group, monitor, now);
+        program.groups.monitor(group, requester, on_evict, || {
+            let driver = program.client.group(group)?;
+            let monitor = Arc::new(ClusterMonitor::of_group(
+                program,
+                group,
+                ClusterClient::new(driver),
+            ));
+            let run = run(self.clone(), Arc::clone(program), Arc::clone(&monitor));
+            self.core.loops.spawn(run);
+            Some(monitor)
+        })
+    }
+}
+
+/// Monitors one group until nobody views it any longer. Its timeline continues from the state that
+/// was saved when the group was last monitored.
+async fn run(service: Monitor, program: Arc<ClusterMonitor>, monitor: Arc<ClusterMonitor>) {
+    let (key, group) = (monitor.key(), monitor.group.as_deref().unwrap_or_default());
+    let opened = async {
+        monitor.load_saved_state(&service.cluster_table).await?;
+        service.events.open(&key).await
+    };
+    if let Err(error) = opened.await {
+        tracing::warn!(group = %key, %error, "cannot read the saved state of a group");
+    }
+    if let Some(leader) = service.events.last_leader(&key) {
+        monitor.set_last_leader(leader);
+    }
+    let unwanted = async {
+        loop {
+            tokio::select! {
+                () = monitor.evicted.cancelled() => return,
+                () = tokio::time::sleep(USE_CHECK_INTERVAL) => {}
+            }
+            share_host_addresses(&program, &monitor);
+            let on_evict = |group: &str, monitor: &ClusterMonitor| {
+                Groups::hand_back(&program, group, monitor, service.core.now());
+            };
+            if program.groups.remove_unused(group, &monitor, on_evict) {
+                return;
+            }
+        }
+    };
+    watch::run_until(&service, &monitor, unwanted).await;
+    if !program.groups.has(group) {
+        service.events.close(&key);
+    }
+}
+
+/// A group may be monitored before the program's hosts are found: this adds their addresses later.
+fn share_host_addresses(program: &ClusterMonitor, monitor: &ClusterMonitor) {
+    let Some(fleet) = program.client.groups() else {
+        return;
+    };
+    let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
+    let hosts = fleet.hosts().filter(|host| host.answers());
+    let places: Vec<url::Url> = hosts.filter_map(|host| host.address.parse().ok()).collect();
+    monitor.client.set_fallback_addresses(&places);
+}
+
+fn fleet(monitor: &ClusterMonitor) -> Result<Arc<RwLock<Fleet>>> {
+    monitor
+        .client
+        .groups()
+        .ok_or_else(|| ControlError::not_found("program with groups", monitor.name().as_str()))
+}
+
+impl ClusterMonitor {
+    /// Adds what the groups contribute to a program's view.
+    pub(crate) fn with_groups(&self, mut view: ClusterView, now: Timestamp) -> ClusterView {
+        view.group.clone_from(&self.group);
+        if let Some(fleet) = self.client.groups() {
+            let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
+            quorate_domain::groups::with_groups(&mut view, &fleet, now);
+        }
+        view
+    }
+}
+
+#[cfg(test)]
+mod tests;

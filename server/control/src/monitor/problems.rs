@@ -1,0 +1,133 @@
+//! All problems: the findings of the clusters, and the problems of Quorate itself. The latter count
+//! from when they were first noticed.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use parking_lot::Mutex;
+use quorate_audit_log::LogFinding;
+use quorate_database::Reserve;
+use quorate_domain::{
+    cluster::ClusterName,
+    health::{Finding, FindingCode, Severity},
+    next_step::{NextStep, Statement},
+    permission::{Permission, allows},
+    text,
+    timestamp::Timestamp,
+    view::findings_by_severity,
+};
+
+use super::cluster_metrics;
+use crate::{Monitor, Operator};
+
+/// How often to check whether open pages need an update.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// The problems at the last check, and since when each has existed.
+#[derive(Default)]
+pub(crate) struct KnownProblems(Mutex<Vec<(Timestamp, LogFinding)>>);
+
+impl KnownProblems {
+    /// Replaces the list; problems that were already in it keep their start time.
+    fn update(&self, findings: Vec<LogFinding>, now: Timestamp) -> Vec<(Timestamp, LogFinding)> {
+        let mut known = self.0.lock();
+        let since = |finding: &LogFinding| {
+            let same = |(_, it): &&(Timestamp, LogFinding)| {
+                it.code == finding.code && it.text == finding.text
+            };
+            known.iter().find(same).map_or(now, |(since, _)| *since)
+        };
+        let renewed: Vec<_> = findings.into_iter().map(|it| (since(&it), it)).collect();
+        known.clone_from(&renewed);
+        renewed
+    }
+}
+
+/// Why receivers cannot be reached, by their names.
+#[derive(Default)]
+pub(crate) struct FailingReceivers(pub(crate) Mutex<BTreeMap<String, String>>);
+
+impl FailingReceivers {
+    fn findings(&self) -> Vec<LogFinding> {
+        let failing = self.0.lock();
+        let finding = |(name, error): (&String, &String)| LogFinding {
+            code: FindingCode::NotificationFails,
+            severity: Severity::Warning,
+            text: text::notification_fails(name),
+            why: text::audit_fix(error),
+        };
+        failing.iter().map(finding).collect()
+    }
+}
+
+/// Re-renders pages when the problems of Quorate itself change.
+pub(crate) async fn watch(service: Monitor) {
+    let mut before = Vec::new();
+    loop {
+        // After the cause is fixed, hours may pass without a write: a probe notices the recovery.
+        let refuses =
+            |(_, finding): &(Timestamp, LogFinding)| finding.code == FindingCode::AuditRefuses;
+        if before.iter().any(refuses) {
+            let _still_refuses = service.core.log.probe().await;
+        }
+        service.reserve.restore();
+        let now = service.own_problems();
+        cluster_metrics::update_own_findings(now.iter().map(|(_, finding)| finding.severity));
+        if now != before {
+            service.core.tick();
+            before = now;
+        }
+        if !service.core.wait_unless_stopping(CHECK_EVERY).await {
+            return;
+        }
+    }
+}
+
+impl Monitor {
+    /// Problems of Quorate itself: of its audit log, the log's copies and reports, and of
+    /// notifications. Everyone sees the problem; only users who may read the audit log see the cause.
+    #[must_use]
+    pub fn console_findings(&self, operator: &Operator) -> Vec<Finding> {
+        self.own_findings(allows(&operator.grants, Permission::ReadAudit, None))
+    }
+
+    /// `reads`: with the causes.
+    pub(crate) fn own_findings(&self, reads: bool) -> Vec<Finding> {
+        let finding = |(since, finding): (Timestamp, LogFinding)| {
+            let next_step = match (reads, finding.code) {
+                (true, _) => Some(finding.why),
+                (false, FindingCode::AuditRefuses | FindingCode::DiskFull) => {
+                    Some(text::AUDIT_ASK.to_owned())
+                }
+                (false, _) => None,
+            };
+            let next_steps = next_step.into_iter().map(NextStep::manual).collect();
+            let statement = Statement::new(finding.text, next_steps);
+            Finding::new(finding.code, None, since, finding.severity, statement)
+        };
+        self.own_problems().into_iter().map(finding).collect()
+    }
+
+    /// All problems that `operator` may see, worst first; those without a cluster concern Quorate
+    /// itself.
+    #[must_use]
+    pub fn problems(&self, operator: &Operator) -> Vec<(Option<ClusterName>, Finding)> {
+        findings_by_severity(&self.fleet(operator), &self.console_findings(operator))
+    }
+
+    fn own_problems(&self) -> Vec<(Timestamp, LogFinding)> {
+        let now = self.core.now();
+        let mut findings = self.core.log.findings(now);
+        findings.extend(self.reserve.is_in_use().then(disk_full));
+        findings.extend(self.failing_receivers.findings());
+        self.known_problems.update(findings, now)
+    }
+}
+
+fn disk_full() -> LogFinding {
+    LogFinding {
+        code: FindingCode::DiskFull,
+        severity: Severity::Critical,
+        text: text::DISK_FULL.to_owned(),
+        why: text::disk_full_fix(Reserve::wanted()),
+    }
+}

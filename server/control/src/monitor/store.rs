@@ -1,0 +1,203 @@
+//! Rows of monitored clusters: their state at the last poll, manual overrides, and events.
+
+use quorate_database::{signed, unsigned};
+use quorate_domain::{
+    cluster::{ClusterName, MemberId, Membership},
+    event::Event,
+    health::Override,
+    timestamp::Timestamp,
+};
+use sqlx::{FromRow, sqlite::SqliteRow};
+
+use super::watch::{PollSummary, SavedAddresses};
+use crate::{ControlError, Database, Json, Result, base::database::optional_json};
+
+/// State of a cluster at the last poll.
+#[derive(Clone, Default)]
+pub(crate) struct SavedClusterState {
+    pub(crate) membership: Option<Membership>,
+    pub(crate) summary: Option<PollSummary>,
+    pub(crate) addresses: Option<SavedAddresses>,
+}
+
+impl FromRow<'_, SqliteRow> for SavedClusterState {
+    fn from_row(row: &SqliteRow) -> sqlx::Result<Self> {
+        Ok(Self {
+            membership: optional_json(row, "membership")?,
+            summary: optional_json(row, "summary")?,
+            addresses: optional_json(row, "addresses")?,
+        })
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct ClusterTable(pub(crate) Database);
+
+impl ClusterTable {
+    pub(crate) async fn state(&self, cluster: &ClusterName) -> Result<SavedClusterState> {
+        let state =
+            sqlx::query_as("SELECT membership, summary, addresses FROM clusters WHERE cluster = ?")
+                .bind(cluster.as_str());
+        let doing = "reading the saved state of a cluster";
+        Ok(self.0.row(doing, state).await?.unwrap_or_default())
+    }
+
+    /// Keeps the saved value of each part that is `None`.
+    pub(crate) async fn save_state(
+        &self,
+        cluster: &ClusterName,
+        state: &SavedClusterState,
+    ) -> Result<()> {
+        let upsert = sqlx::query(
+            "INSERT INTO clusters (cluster, membership, summary, addresses) VALUES (?, ?, ?, ?)
+             ON CONFLICT DO UPDATE SET
+                 membership = COALESCE(excluded.membership, membership),
+                 summary = COALESCE(excluded.summary, summary),
+                 addresses = COALESCE(excluded.addresses, addresses)",
+        )
+        .bind(cluster.as_str())
+        .bind(state.membership.as_ref().map(Json))
+        .bind(state.summary.as_ref().map(Json))
+        .bind(state.addresses.as_ref().map(Json));
+        let doing = "saving the state of a cluster";
+        self.0.execute(doing, upsert).await
+    }
+
+    pub(crate) async fn overrides(&self, cluster: &ClusterName) -> Result<Vec<Override>> {
+        let overrides =
+            sqlx::query_as("SELECT document FROM overrides WHERE cluster = ? ORDER BY member")
+                .bind(cluster.as_str());
+        let doing = "reading overrides";
+        self.0.documents(doing, overrides).await
+    }
+
+    pub(crate) async fn set_override(
+        &self,
+        cluster: &ClusterName,
+        manual: &Override,
+    ) -> Result<()> {
+        let replace = sqlx::query(
+            "INSERT OR REPLACE INTO overrides (cluster, member, document) VALUES (?, ?, ?)",
+        )
+        .bind(cluster.as_str())
+        .bind(manual.member.as_str())
+        .bind(Json(manual));
+        self.0.execute("saving an override", replace).await
+    }
+
+    pub(crate) async fn delete_override(
+        &self,
+        cluster: &ClusterName,
+        member: &MemberId,
+    ) -> Result<()> {
+        let delete = sqlx::query("DELETE FROM overrides WHERE cluster = ? AND member = ?")
+            .bind(cluster.as_str())
+            .bind(member.as_str());
+        self.0.execute("deleting an override", delete).await
+    }
+
+    /// Deletes exactly this expired override; one that was set again in the meantime stays.
+    pub(crate) async fn delete_expired_override(
+        &self,
+        cluster: &ClusterName,
+        expired: &Override,
+    ) -> Result<()> {
+        let delete =
+            sqlx::query("DELETE FROM overrides WHERE cluster = ? AND member = ? AND document = ?")
+                .bind(cluster.as_str())
+                .bind(expired.member.as_str())
+                .bind(Json(expired));
+        self.0.execute("deleting an override", delete).await
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct EventTable(pub(crate) Database);
+
+impl EventTable {
+    /// Fails on a full disk: its last space is for more important rows.
+    pub(crate) async fn insert(&self, events: &[Event]) -> Result<()> {
+        let write = async {
+            if self.0.reserve.is_in_use() {
+                return Err(sqlx::Error::Protocol("the disk is full".to_owned()));
+            }
+            let mut transaction = self.0.begin().await?;
+            for event in events {
+                sqlx::query("INSERT INTO events (id, cluster, document) VALUES (?, ?, ?)")
+                    .bind(signed(event.id))
+                    .bind(event.cluster.as_str())
+                    .bind(Json(event))
+                    .execute(&mut *transaction)
+                    .await?;
+            }
+            transaction.commit().await
+        };
+        write.await.map_err(ControlError::store("adding events"))
+    }
+
+    /// Keeps the newest `keep` events of a cluster.
+    pub(crate) async fn prune(&self, cluster: &ClusterName, keep: u32) -> Result<()> {
+        let delete = sqlx::query(
+            "DELETE FROM events WHERE cluster = ?1 AND id <= COALESCE(
+                 (SELECT id FROM events WHERE cluster = ?1 ORDER BY id DESC LIMIT 1 OFFSET ?2), 0)",
+        )
+        .bind(cluster.as_str())
+        .bind(keep);
+        self.0.execute("deleting old events", delete).await
+    }
+
+    /// Keeps the newest `keep` events of all groups of a program together.
+    pub(crate) async fn prune_groups(&self, program: &str, keep: u32) -> Result<()> {
+        // The range from `program/` to the end of all names `program/…`: `0` follows `/`.
+        let delete = sqlx::query(
+            "DELETE FROM events WHERE cluster > ?1 || '/' AND cluster < ?1 || '0' AND id <= COALESCE(
+                 (SELECT id FROM events WHERE cluster > ?1 || '/' AND cluster < ?1 || '0'
+                  ORDER BY id DESC LIMIT 1 OFFSET ?2), 0)",
+        )
+        .bind(program)
+        .bind(keep);
+        let doing = "deleting old events of groups";
+        self.0.execute(doing, delete).await
+    }
+
+    /// Newest first.
+    pub(crate) async fn newest(&self, cluster: &ClusterName, limit: u32) -> Result<Vec<Event>> {
+        let newest = sqlx::query_as(
+            "SELECT document FROM events WHERE cluster = ? ORDER BY id DESC LIMIT ?",
+        )
+        .bind(cluster.as_str())
+        .bind(limit);
+        self.0.documents("reading events", newest).await
+    }
+
+    /// Events after the event `after`, between two times (both included), oldest first.
+    pub(crate) async fn between(
+        &self,
+        cluster: &ClusterName,
+        (from, to): (Option<Timestamp>, Option<Timestamp>),
+        after: u64,
+        limit: u32,
+    ) -> Result<Vec<Event>> {
+        // Stored times have a fixed number of digits, so they sort as text.
+        let events = sqlx::query_as(
+            "SELECT document FROM events WHERE cluster = ?1 AND id > ?2
+                 AND (?3 IS NULL OR json_extract(document, '$.at') >= ?3)
+                 AND (?4 IS NULL OR json_extract(document, '$.at') <= ?4)
+             ORDER BY id LIMIT ?5",
+        )
+        .bind(cluster.as_str())
+        .bind(signed(after))
+        .bind(from.map(|at| at.to_string()))
+        .bind(to.map(|at| at.to_string()))
+        .bind(limit);
+        self.0.documents("reading events", events).await
+    }
+
+    pub(crate) async fn last_id(&self) -> Result<u64> {
+        sqlx::query_scalar::<_, i64>("SELECT COALESCE(MAX(id), 0) FROM events")
+            .fetch_one(&self.0.read)
+            .await
+            .map(unsigned)
+            .map_err(ControlError::store("reading events"))
+    }
+}

@@ -1,0 +1,352 @@
+//! One poll loop per cluster. It saves the state and reports events. `schedule` decides when it polls,
+//! and how much each poll reads.
+//!
+//! Only this loop polls. Callers that need a newer state request a poll and wait for it.
+
+use std::{sync::PoisonError, time::Duration};
+
+use parking_lot::{Mutex, RwLock};
+use quorate_domain::{
+    action::Action,
+    cluster::{ClusterName, Membership},
+    health::{ClusterState, Memory, Registration},
+    job::ChangeId,
+    timestamp::Timestamp,
+    view::{ClusterView, render},
+};
+use tokio::{
+    sync::{Notify, watch},
+    time::Instant,
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    cluster_client::ClusterClient,
+    events::LeaderAndTerm,
+    groups::Groups,
+    join_rules::JoinRule,
+    store::{ClusterTable, SavedClusterState},
+    viewers::{Attention, Viewers},
+};
+use crate::{Result, milliseconds};
+
+mod assessment;
+mod known_addresses;
+mod poll_slots;
+mod poll_summary;
+mod polling;
+mod row;
+mod saved_state;
+mod schedule;
+mod views;
+
+pub(crate) use known_addresses::SavedAddresses;
+pub(crate) use poll_slots::PollSlots;
+pub(crate) use poll_summary::PollSummary;
+pub(crate) use polling::{run, run_until};
+use row::CachedRow;
+pub use schedule::PollIntervals;
+pub(crate) use schedule::{Demand, PollResult, PollSchedule};
+
+/// Timeout of one poll, status calls included.
+pub(crate) const POLL_TIMEOUT: Duration = Duration::from_millis(1_200);
+/// How long polls stay frequent after a user has viewed the cluster.
+const VIEW_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum age of a poll in milliseconds before a view triggers a new one.
+pub(crate) const MAX_POLL_AGE_MS: u64 = 1_000;
+/// How long a caller waits for a poll that starts after its request: long enough for the poll in
+/// progress and the requested one.
+pub(crate) const POLL_WAIT: Duration = Duration::from_millis(3_200);
+
+/// A monitored cluster.
+pub(crate) struct ClusterMonitor {
+    pub(crate) registration: Registration,
+    pub(crate) client: ClusterClient,
+    pub(crate) join_allowed: Vec<JoinRule>,
+    /// Held from the poll before a change is checked until the change runs. So only one request at a
+    /// time is checked.
+    pub(crate) decision_lock: tokio::sync::Mutex<()>,
+    /// The running snapshot; it does not take the cluster's slot for changes.
+    pub(crate) running_snapshot: Mutex<Option<ChangeId>>,
+    pub(crate) state: RwLock<ClusterState>,
+    summary: Mutex<Option<PollSummary>>,
+    last_membership: Mutex<Option<Membership>>,
+    known_addresses: known_addresses::KnownAddresses,
+    state_queue: saved_state::StateQueue,
+    /// The name of the group, if this is one of a multi-group program.
+    pub(crate) group: Option<String>,
+    /// The monitored groups of a multi-group program.
+    pub(crate) groups: Groups,
+    /// Cancelled when this group is no longer monitored because another one needs its slot.
+    pub(crate) evicted: CancellationToken,
+    /// Users who view it now.
+    pub(crate) viewers: Viewers,
+    /// Its row in cluster lists, shared by all readers.
+    row: CachedRow,
+    tick: watch::Sender<u64>,
+    /// When the newest finished poll started.
+    last_poll: watch::Sender<Option<Instant>>,
+    poll_request: Notify,
+    schedule: Mutex<PollSchedule>,
+    last_viewed: Mutex<Option<Instant>>,
+}
+
+impl ClusterMonitor {
+    pub(crate) fn new(
+        registration: Registration,
+        client: ClusterClient,
+        join_allowed: Vec<JoinRule>,
+        intervals: PollIntervals,
+        known: SavedClusterState,
+    ) -> Self {
+        let known_addresses = known_addresses::KnownAddresses::of(client.seeds(), known.addresses);
+        let trends = known.summary.as_ref().map(|summary| summary.trends.clone());
+        let memory = Memory {
+            membership_reported_at: known_addresses.reported_at(),
+            trends: trends.unwrap_or_default(),
+            ..Memory::default()
+        };
+        let state = ClusterState {
+            registration: registration.clone(),
+            observation: None,
+            memory,
+            overrides: Vec::new(),
+            running_change: None,
+        };
+        Self {
+            registration,
+            client,
+            join_allowed,
+            decision_lock: tokio::sync::Mutex::new(()),
+            running_snapshot: Mutex::new(None),
+            state: RwLock::new(state),
+            summary: Mutex::new(known.summary),
+            last_membership: Mutex::new(known.membership),
+            known_addresses,
+            state_queue: saved_state::StateQueue::new(),
+            group: None,
+            groups: Groups::default(),
+            evicted: CancellationToken::new(),
+            viewers: Viewers::default(),
+            row: CachedRow::default(),
+            tick: watch::Sender::new(0),
+            last_poll: watch::Sender::new(None),
+            poll_request: Notify::new(),
+            schedule: Mutex::new(PollSchedule::new(intervals)),
+            last_viewed: Mutex::new(None),
+        }
+    }
+
+    /// The key in the store: the cluster's name, or `cluster/group` for a group.
+    pub(crate) fn key(&self) -> ClusterName {
+        match &self.group {
+            None => self.name().clone(),
+            Some(group) => ClusterName(format!("{}/{group}", self.name())),
+        }
+    }
+
+    /// Loads the state that was saved when the group was last monitored. A cluster has it from the
+    /// start.
+    pub(crate) async fn load_saved_state(&self, table: &ClusterTable) -> Result<()> {
+        let known = table.state(&self.key()).await?;
+        *self.summary.lock() = known.summary;
+        *self.last_membership.lock() = known.membership;
+        self.load_overrides(table).await
+    }
+
+    /// The monitor of one group of a program: has the program's registration and its own driver.
+    pub(crate) fn of_group(program: &Self, group: &str, client: ClusterClient) -> Self {
+        let (registration, rules) = (program.registration.clone(), program.join_allowed.clone());
+        let (intervals, known) = (program.intervals(), SavedClusterState::default());
+        Self {
+            group: Some(group.to_owned()),
+            ..Self::new(registration, client, rules, intervals, known)
+        }
+    }
+
+    pub(crate) fn name(&self) -> &ClusterName {
+        &self.registration.name
+    }
+
+    /// Name and tags, which grants refer to.
+    pub(crate) fn scope(&self) -> (&ClusterName, &[String]) {
+        (&self.registration.name, &self.registration.tags)
+    }
+
+    /// The known state at `now`.
+    pub(crate) fn view(&self, now: Timestamp) -> ClusterView {
+        let view = {
+            let state = self.state.read();
+            render(&state, now)
+        };
+        self.with_groups(view, now)
+    }
+
+    /// The state for lists, notifications and the audit log. A cluster that nobody views is polled less
+    /// often than a leader's claim is valid. So this is the state at the last poll, with its present age,
+    /// until the next poll is overdue.
+    pub(crate) fn overview(&self, now: Timestamp) -> ClusterView {
+        let valid = milliseconds(self.intervals().longest() + 2 * POLL_TIMEOUT);
+        let polled_at = self.state.read().observation.as_ref().map(|it| it.taken_at);
+        match polled_at.filter(|at| now.since(*at) <= valid) {
+            Some(at) => ClusterView {
+                age_ms: Some(now.since(at)),
+                ..self.view(at)
+            },
+            None => self.view(now),
+        }
+    }
+
+    fn intervals(&self) -> PollIntervals {
+        self.schedule.lock().intervals
+    }
+
+    /// Age of the newest poll in milliseconds; `None` before the first one.
+    pub(crate) fn age(&self, now: Timestamp) -> Option<u64> {
+        let state = self.state.read();
+        state
+            .observation
+            .as_ref()
+            .map(|poll| now.since(poll.taken_at))
+    }
+
+    /// The last known membership, which may come from an earlier process.
+    pub(crate) fn membership(&self) -> Option<Membership> {
+        self.last_membership.lock().clone()
+    }
+
+    pub(crate) fn running_change(&self) -> Option<ChangeId> {
+        self.state.read().running_change.clone()
+    }
+
+    pub(crate) fn set_running(&self, action: &Action, change: Option<ChangeId>) {
+        if action.is_exclusive() {
+            self.state.write().running_change = change;
+            self.poll_request.notify_one();
+        } else {
+            *self.running_snapshot.lock() = change;
+        }
+    }
+
+    pub(crate) fn set_last_snapshot(&self, at: Timestamp) {
+        let last = &mut self.state.write().memory.last_snapshot_at;
+        *last = (*last).max(Some(at));
+    }
+
+    /// Requests a complete poll and waits for it. False if none that started after this call finished
+    /// within `wait`.
+    pub(crate) async fn poll(&self, wait: Duration) -> bool {
+        let now = {
+            let mut schedule = self.schedule.lock();
+            let now = Instant::now();
+            schedule.request_complete(now);
+            now
+        };
+        self.poll_since(now, wait).await
+    }
+
+    /// Like [`ClusterMonitor::poll`], to show the current state: the poll reads no more than usual.
+    pub(crate) async fn refresh(&self, wait: Duration) -> bool {
+        self.poll_since(Instant::now(), wait).await
+    }
+
+    async fn poll_since(&self, now: Instant, wait: Duration) -> bool {
+        let mut last_poll = self.last_poll.subscribe();
+        self.poll_request.notify_one();
+        let newer = last_poll.wait_for(|began| began.is_some_and(|began| began >= now));
+        matches!(tokio::time::timeout(wait, newer).await, Ok(Ok(_)))
+    }
+
+    /// Waits for the next poll to finish, whenever it started, but not longer than `timeout`.
+    pub(crate) async fn next_poll(&self, timeout: Duration) {
+        let mut last_poll = self.last_poll.subscribe();
+        last_poll.borrow_and_update();
+        let _late_or_ended = tokio::time::timeout(timeout, last_poll.changed()).await;
+    }
+
+    /// Whether a complete poll began within the last second.
+    pub(crate) fn is_recently_complete(&self) -> bool {
+        let since = Instant::now().checked_sub(Duration::from_millis(MAX_POLL_AGE_MS));
+        since.is_some_and(|since| self.schedule.lock().is_complete_since(since))
+    }
+
+    /// Polls soon, because a user opens the cluster.
+    pub(crate) fn open(&self) {
+        self.schedule.lock().open(Instant::now());
+        self.poll_request.notify_one();
+    }
+
+    /// Records that a user views this cluster, and requests a poll if nobody did recently.
+    pub(crate) fn mark_viewed(&self) {
+        if !was_recent(self.last_viewed.lock().replace(Instant::now())) {
+            self.open();
+        }
+    }
+
+    /// The leader in the last reported state; `None` if there is none.
+    pub(crate) fn last_leader(&self) -> Option<LeaderAndTerm> {
+        let summary = self.summary.lock();
+        summary
+            .as_ref()
+            .map(|summary| summary.last_leader().clone())
+    }
+
+    /// Sets the leader that was reported last by the group's hosts.
+    pub(crate) fn set_last_leader(&self, leader: LeaderAndTerm) {
+        let mut summary = self.summary.lock();
+        summary.get_or_insert_default().set_leader(leader);
+    }
+
+    /// Whether a user views or a client follows the cluster, or a change or snapshot runs on it.
+    pub(crate) fn is_in_use(&self) -> bool {
+        let snapshot = self.running_snapshot.lock().is_some();
+        let followed = self.tick.receiver_count() > 0;
+        snapshot || followed || self.is_viewed() || self.running_change().is_some()
+    }
+
+    /// Whether this is a multi-group program with a reachable host: then the membership is not
+    /// needed.
+    fn has_reachable_hosts(&self) -> bool {
+        self.client.groups().is_some_and(|fleet| {
+            let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
+            fleet.hosts().any(quorate_domain::groups::Host::answers)
+        })
+    }
+
+    /// When a user last viewed it; `None` while it is in use.
+    pub(crate) fn idle_since(&self) -> Option<Instant> {
+        let snapshot = self.running_snapshot.lock().is_some();
+        if snapshot || self.tick.receiver_count() > 0 || self.running_change().is_some() {
+            return None;
+        }
+        *self.last_viewed.lock()
+    }
+
+    fn is_viewed(&self) -> bool {
+        self.viewers.attention() == Some(Attention::Page) || was_recent(*self.last_viewed.lock())
+    }
+
+    fn demand(&self) -> Demand {
+        if self.running_change().is_some() {
+            Demand::Change
+        } else if self.is_viewed() {
+            Demand::Viewer
+        } else if self.viewers.attention().is_some() {
+            Demand::Fleet
+        } else {
+            Demand::Nobody
+        }
+    }
+
+    pub(crate) fn tick(&self) {
+        self.tick
+            .send_modify(|count| *count = count.wrapping_add(1));
+    }
+}
+
+fn was_recent(viewed: Option<Instant>) -> bool {
+    viewed.is_some_and(|at| at.elapsed() < VIEW_TIMEOUT)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,173 @@
+//! Evaluates the result of a poll: assesses it, saves it, and reports the differences to the
+//! previous one.
+
+use std::{collections::BTreeSet, sync::PoisonError};
+
+use quorate_domain::{
+    cluster::Membership,
+    event::EventKind,
+    health::{Override, remember},
+    observation::{Note, Observation, ResponseStatus},
+    timestamp::Timestamp,
+    view::{ClusterView, LeaderStatus, MemberView, render},
+};
+
+use super::{ClusterMonitor, PollResult, PollSummary};
+use crate::{
+    Monitor,
+    monitor::{cluster_metrics, groups},
+    wording,
+};
+
+/// Updates the cluster's state from a poll, and reports what has changed.
+pub(super) fn apply_observation(
+    service: &Monitor,
+    monitor: &ClusterMonitor,
+    mut observation: Observation,
+    now: Timestamp,
+) -> PollResult {
+    let fleet = monitor.client.groups();
+    let has_new_addresses = match &fleet {
+        None => monitor.known_addresses.learn(&observation, now),
+        Some(fleet) => {
+            let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
+            monitor.known_addresses.learn_hosts(&fleet, now)
+        }
+    };
+    // Only a membership that a node reported now counts as news. Without one, the last known is shown.
+    let membership = match observation.membership.clone() {
+        Some(membership) if !observation.membership_remembered => Some(membership),
+        reported => {
+            if let (None, Some(last)) = (reported, monitor.membership()) {
+                observation.use_remembered(last);
+            }
+            None
+        }
+    };
+    if let Some(fleet) = &fleet {
+        let mut fleet = fleet.write().unwrap_or_else(PoisonError::into_inner);
+        fleet.set_lag_warning(monitor.registration.thresholds.lag_warn);
+    }
+    let has_noted_problem = observation.notes.iter().any(is_problem);
+    let is_missing = |note: &Note| matches!(note, Note::MissingPermission { .. });
+    let lacks_permission = observation.notes.iter().any(is_missing);
+    let view = {
+        let mut state = monitor.state.write();
+        monitor.state_queue.drop_overrides(ended_overrides(
+            &mut state.overrides,
+            membership.as_ref(),
+            now,
+        ));
+        let previous = std::mem::take(&mut state.memory);
+        state.memory = remember(
+            previous,
+            &monitor.registration,
+            &observation,
+            &state.overrides,
+            now,
+        );
+        state.observation = Some(observation);
+        render(&state, now)
+    };
+    let view = monitor.with_groups(view, now);
+    if monitor.group.is_none() {
+        cluster_metrics::update(&view);
+    }
+    report_changes(service, monitor, &view, membership, has_new_addresses, now);
+    groups::record_bulk_events(service, monitor, now);
+    result_of(&view, has_noted_problem, lacks_permission)
+}
+
+fn result_of(view: &ClusterView, has_noted_problem: bool, lacks_permission: bool) -> PollResult {
+    let answers = |member: &&MemberView| {
+        let serves = |status| {
+            use ResponseStatus::{Forwards, Ok, OtherNode};
+            matches!(status, Ok | Forwards | OtherNode)
+        };
+        member.answering && member.response.is_none_or(serves)
+    };
+    let answering = view.members.iter().filter(answers);
+    let answering: BTreeSet<_> = answering.map(|member| member.id.clone()).collect();
+    let is_led = view.leader.status == LeaderStatus::Agreed;
+    let are_all_there =
+        answering.len() == view.members.len() && view.quorum.participating == view.quorum.voters;
+    PollResult {
+        verdict: view.verdict,
+        leader: view.leader.member.clone(),
+        has_problem: has_noted_problem || !is_led || !are_all_there,
+        lacks_permission,
+        answering,
+    }
+}
+
+/// Whether the end of what the driver noted may show only in a complete poll. The other notes are facts
+/// that rarely change.
+const fn is_problem(note: &Note) -> bool {
+    !matches!(
+        note,
+        Note::PlainHttp { .. }
+            | Note::NoAuthentication
+            | Note::MissingPermission { .. }
+            | Note::CredentialExpires { .. }
+            | Note::ClientCertificateExpires { .. }
+            | Note::Alarm { .. }
+            | Note::SourceFailed { .. }
+    )
+}
+
+/// Removes overrides that have expired or whose member is gone: a later member with the same id
+/// must not inherit them. A membership that no node reported in this poll proves nothing.
+fn ended_overrides(
+    overrides: &mut Vec<Override>,
+    reported: Option<&Membership>,
+    now: Timestamp,
+) -> Vec<Override> {
+    let is_over = |set: &mut Override| {
+        set.until <= now || reported.is_some_and(|reported| reported.member(&set.member).is_none())
+    };
+    overrides.extract_if(.., is_over).collect()
+}
+
+/// Reports what changed since the last poll as events, and saves the state. Events of a group go
+/// only into its own timeline: a program has thousands of groups.
+fn report_changes(
+    service: &Monitor,
+    monitor: &ClusterMonitor,
+    view: &ClusterView,
+    membership: Option<Membership>,
+    has_new_addresses: bool,
+    now: Timestamp,
+) {
+    let mut happened = Vec::new();
+    let old = monitor.membership();
+    let moved = membership
+        .as_ref()
+        .is_some_and(|new| old.as_ref() != Some(new));
+    if let (Some(old), Some(new)) = (&old, &membership)
+        && let Some(text) = wording::membership_changed(old, new)
+    {
+        happened.push(EventKind::MembershipChanged { text });
+    }
+    let trends = monitor.state.read().memory.trends.clone();
+    let summary = PollSummary::of(view, trends);
+    let before = monitor.summary.lock().clone();
+    if let Some(before) = &before {
+        happened.extend(before.until(&summary));
+    } else {
+        happened.extend(PollSummary::default().until(&summary));
+    }
+    if before.as_ref() == Some(&summary) && !moved && !has_new_addresses {
+        return;
+    }
+    *monitor.summary.lock() = Some(summary.clone());
+    if let Some(new) = &membership {
+        *monitor.last_membership.lock() = Some(new.clone());
+    }
+    service.events.add(&monitor.key(), now, happened);
+    // The addresses of a group's hosts are saved with its program.
+    let addresses = monitor.known_addresses.to_save(now);
+    let addresses = addresses.filter(|_| monitor.group.is_none());
+    monitor
+        .state_queue
+        .enqueue(monitor.membership(), summary, addresses);
+}

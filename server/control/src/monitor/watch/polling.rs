@@ -1,0 +1,179 @@
+//! The poll loop: when the next poll is due, and a single poll.
+
+use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
+
+use futures::FutureExt as _;
+use quorate_domain::{
+    observation::{Answer, Observation, ResponseStatus},
+    timestamp::Timestamp,
+};
+use quorate_drivers::Depth;
+use tokio::{sync::watch, time::Instant};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    ClusterMonitor, Demand, POLL_TIMEOUT, assessment::apply_observation, poll_slots::PollSlot,
+    saved_state,
+};
+use crate::Monitor;
+
+/// How much longer than its timeout a poll may take before it is abandoned.
+const POLL_GRACE: Duration = Duration::from_millis(300);
+/// How long the first polls may leave out members. Judged earlier, a cluster whose members are still
+/// being found would seem to have lost them.
+const DISCOVERY: Duration = Duration::from_secs(3);
+/// Minimum time between polls, however often a backend pushes.
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Polls until Quorate stops.
+pub(crate) async fn run(service: Monitor, monitor: Arc<ClusterMonitor>) {
+    run_until(&service, &monitor, std::future::pending()).await;
+}
+
+/// Polls until Quorate stops or `unwanted` completes, and saves the state. A slow disk delays no
+/// poll.
+pub(crate) async fn run_until(
+    service: &Monitor,
+    monitor: &Arc<ClusterMonitor>,
+    unwanted: impl Future<Output = ()>,
+) {
+    let ended = CancellationToken::new();
+    let state_queue = saved_state::write_queued(monitor, &service.cluster_table, &ended);
+    let polling = async {
+        tokio::select! {
+            () = poll_loop(service, monitor) => {}
+            () = unwanted => {}
+        }
+        ended.cancel();
+    };
+    tokio::join!(polling, state_queue);
+}
+
+/// Polls until Quorate stops. A poll that fails is logged and followed by another.
+async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
+    let mut pushes = monitor.client.pushes();
+    let mut first_poll = None;
+    loop {
+        let slot = tokio::select! {
+            () = service.core.stopping.cancelled() => return,
+            slot = wait_for_slot(service, monitor) => slot,
+        };
+        let demand = monitor.demand();
+        let (began, depth) = {
+            let schedule = monitor.schedule.lock();
+            let began = Instant::now();
+            (began, schedule.depth(demand, began))
+        };
+        let discovery_ends = *first_poll.get_or_insert(began) + DISCOVERY;
+        let poll = slot.run(poll(service, monitor, (began, depth), discovery_ends));
+        if AssertUnwindSafe(poll).catch_unwind().await.is_err() {
+            tracing::error!(cluster = %monitor.name(), "evaluating a poll panicked");
+            tokio::time::sleep(monitor.intervals().active).await;
+        }
+        let pause = pause(monitor);
+        tokio::select! {
+            () = service.core.stopping.cancelled() => return,
+            () = tokio::time::sleep_until(began + pause) => {}
+            () = monitor.poll_request.notified() => {}
+            () = pushed(&mut pushes) => {}
+        }
+        tokio::select! {
+            () = service.core.stopping.cancelled() => return,
+            () = tokio::time::sleep_until(began + MIN_POLL_INTERVAL) => {}
+        }
+    }
+}
+
+/// A cluster that somebody views, changes or is about to change does not wait.
+async fn wait_for_slot<'a>(service: &'a Monitor, monitor: &ClusterMonitor) -> PollSlot<'a> {
+    let mut slot = pin!(service.poll_slots.acquire());
+    while matches!(monitor.demand(), Demand::Nobody | Demand::Fleet)
+        && !monitor.schedule.lock().is_complete_requested()
+    {
+        tokio::select! {
+            slot = &mut slot => return slot,
+            () = monitor.poll_request.notified() => {}
+        }
+    }
+    PollSlot::default()
+}
+
+/// Returns when the backend pushes something; never, if it does not push.
+async fn pushed(pushes: &mut Option<watch::Receiver<u64>>) {
+    if let Some(receiver) = pushes {
+        if receiver.changed().await.is_ok() {
+            return;
+        }
+        *pushes = None;
+    }
+    std::future::pending().await
+}
+
+/// The time from the start of a poll to the next, with some jitter so that many clusters are not
+/// polled at the same moment.
+fn pause(monitor: &ClusterMonitor) -> Duration {
+    let interval = monitor
+        .schedule
+        .lock()
+        .interval(monitor.demand(), Instant::now());
+    interval.mul_f64(rand::random_range(0.9..1.0))
+}
+
+async fn poll(
+    service: &Monitor,
+    monitor: &Arc<ClusterMonitor>,
+    (began, depth): (Instant, Depth),
+    discovery_ends: Instant,
+) {
+    let name = monitor.name().0.clone();
+    let began_at = service.core.now();
+    let observed = monitor.client.poll(depth, POLL_TIMEOUT, POLL_GRACE).await;
+    metrics::counter!("quorate_polls_total", "cluster" => name.clone()).increment(1);
+    metrics::histogram!("quorate_poll_seconds", "cluster" => name)
+        .record(began.elapsed().as_secs_f64());
+    if let Some(mut observation) = observed {
+        let now = service.core.now();
+        adjust_clock(&mut observation, began_at, now);
+        if !monitor.has_reachable_hosts()
+            && let Some(addresses) = monitor.known_addresses.recalled(&observation)
+        {
+            let count = addresses.len();
+            tracing::info!(cluster = %monitor.name(), count, "no seed reports the membership; polling the last known addresses");
+            monitor.client.set_fallback_addresses(&addresses);
+            monitor.poll_request.notify_one();
+        }
+        let is_first = monitor.last_poll.borrow().is_none();
+        if !(is_first && began < discovery_ends && is_incomplete(&observation)) {
+            let result = apply_observation(service, monitor, observation, now);
+            monitor.schedule.lock().record(began, depth, result);
+            monitor.last_poll.send_replace(Some(began));
+        }
+    } else {
+        monitor.schedule.lock().record_failure(began);
+    }
+    monitor.tick();
+    service.core.tick();
+}
+
+/// Whether a member may still answer. One that refuses connections is certainly down.
+fn is_incomplete(observation: &Observation) -> bool {
+    let mut nodes = observation.nodes.iter();
+    nodes.any(|node| {
+        node.answer == Answer::NotAsked || node.response.status == Some(ResponseStatus::Timeout)
+    })
+}
+
+/// Drivers read the wall clock, which may be set while Quorate runs. On Quorate's clock, a poll
+/// ended between its start and now; if the driver's time disagrees, all its times are shifted.
+fn adjust_clock(observation: &mut Observation, began: Timestamp, now: Timestamp) {
+    let taken = observation.taken_at;
+    if (began.minus_ms(100)..=now.plus_ms(5)).contains(&taken) {
+        return;
+    }
+    let shift =
+        |at: Timestamp| Timestamp::from_unix_ms(at.unix_ms() - taken.unix_ms() + now.unix_ms());
+    observation.taken_at = now;
+    for node in &mut observation.nodes {
+        node.at = shift(node.at);
+    }
+}

@@ -1,0 +1,69 @@
+#![allow(clippy::unwrap_used)]
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use quorate_domain::{
+    cluster::{Kind, Thresholds},
+    view::LeaderStatus,
+};
+use quorate_drivers::Driver;
+use quorate_simulated::Cluster;
+
+use super::*;
+
+fn monitor(driver: Arc<dyn Driver>) -> ClusterMonitor {
+    let registration = Registration {
+        name: ClusterName::from("listed"),
+        kind: Kind::Simulated,
+        tags: Vec::new(),
+        zones: BTreeMap::new(),
+        thresholds: Thresholds::default(),
+        read_only: false,
+    };
+    ClusterMonitor::new(
+        registration,
+        ClusterClient::new(driver),
+        Vec::new(),
+        PollIntervals::default(),
+        SavedClusterState::default(),
+    )
+}
+
+#[tokio::test]
+async fn closest_attention_decides_how_often_cluster_is_polled() {
+    let monitor = monitor(Cluster::healthy(3, 0).driver());
+    assert_eq!(monitor.demand(), Demand::Nobody);
+    let row = monitor.viewers.add(Attention::Row);
+    assert_eq!(monitor.demand(), Demand::Fleet);
+    let page = monitor.viewers.add(Attention::Page);
+    assert_eq!(monitor.demand(), Demand::Viewer);
+    monitor.set_running(&Action::Compact, Some(ChangeId("c-1".to_owned())));
+    assert_eq!(monitor.demand(), Demand::Change);
+    monitor.set_running(&Action::Compact, None);
+    drop(page);
+    assert_eq!(monitor.demand(), Demand::Fleet);
+    drop(row);
+    assert_eq!(monitor.demand(), Demand::Nobody);
+    // A reader without a stream.
+    monitor.mark_viewed();
+    assert_eq!(monitor.demand(), Demand::Viewer);
+}
+
+#[tokio::test]
+async fn overview_shows_last_poll_until_the_next_is_overdue() {
+    let driver = Cluster::healthy(3, 0).driver();
+    let observation = driver.observe(POLL_TIMEOUT).await;
+    let monitor = monitor(driver);
+    let polled_at = observation.taken_at;
+    monitor.state.write().observation = Some(observation);
+    let status_after = |ms| {
+        let view = monitor.overview(polled_at.plus_ms(ms));
+        assert_eq!(view.age_ms, Some(ms));
+        view.leader.status
+    };
+    assert_eq!(status_after(15_000), LeaderStatus::Agreed);
+    assert_eq!(status_after(18_000), LeaderStatus::Unknown);
+    // The cluster's own page does not use old claims.
+    let view = monitor.view(polled_at.plus_ms(5_000));
+    assert_eq!(view.leader.status, LeaderStatus::Unknown);
+}

@@ -1,0 +1,301 @@
+//! Notifies receivers such as a chat or an alerting system of findings that start and end.
+//!
+//! One loop per receiver, so a slow one delays no other. What each receiver knows is in the store:
+//! a restart repeats nothing.
+
+use std::{sync::Arc, time::Duration};
+
+use futures::future::BoxFuture;
+use quorate_domain::{
+    cluster::ClusterName,
+    health::{Finding, Severity},
+    permission::Grant,
+    text,
+    timestamp::Timestamp,
+    view::ClusterSummary,
+};
+use serde::{Deserialize, Serialize};
+use tokio::{sync::watch, time::Instant};
+
+use crate::{Core, Monitor, Result};
+
+mod receiver_state;
+pub(crate) mod store;
+
+pub(crate) use receiver_state::ReceiverState;
+use store::NotificationTable;
+
+/// How often findings are compared with what the receivers know.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// After a start, some findings take this long to be found again. Until then, none counts as ended.
+const STARTUP: Duration = Duration::from_secs(60);
+/// First pause after a failed delivery; it doubles up to the maximum.
+const RETRY_FIRST: Duration = Duration::from_secs(2);
+const RETRY_MAX: Duration = Duration::from_secs(60);
+/// How long a stop waits for a delivery in progress. It is repeated after the next start.
+const STOP_WAIT: Duration = Duration::from_secs(2);
+
+/// An issue that a notification reports.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NotifiedIssue {
+    /// The same in all notifications from its start to its end.
+    pub id: String,
+    /// `None` for issues of Quorate itself.
+    pub cluster: Option<ClusterName>,
+    #[serde(flatten)]
+    pub finding: Finding,
+    /// `None` while it exists.
+    pub ended_at: Option<Timestamp>,
+    /// False also for an issue that ended because its cluster is no longer monitored.
+    #[serde(rename = "resolved")]
+    pub is_resolved: bool,
+}
+
+/// One message to a receiver.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notification {
+    pub sent_at: Timestamp,
+    /// The issues that started or ended. Empty if only `open` or `missed` is of interest.
+    pub issues: Vec<NotifiedIssue>,
+    /// Changes that were over before the receiver could be reached.
+    pub missed: u32,
+    /// The issues that the receiver knows and that still exist.
+    pub open: Vec<NotifiedIssue>,
+}
+
+/// What a receiver is notified of.
+#[derive(Clone, Debug)]
+pub struct ReceiverSettings {
+    /// Unique, without confidential data.
+    pub name: String,
+    /// This severity and more severe ones.
+    pub severity: Severity,
+    /// The clusters that it may see. Everyone sees the issues of Quorate itself.
+    pub scope: Grant,
+    /// How often open issues are sent again, for receivers that otherwise consider them ended.
+    pub repeat_every: Option<Duration>,
+}
+
+/// A receiver of notifications.
+pub trait NotificationReceiver: Send + Sync {
+    fn settings(&self) -> &ReceiverSettings;
+
+    /// Returns `Ok` once the receiver has accepted the notification, within a time limit of its own.
+    /// The error is a readable reason without secrets.
+    fn send<'a>(&'a self, notification: &'a Notification) -> BoxFuture<'a, Result<(), String>>;
+}
+
+/// Delivers notifications.
+#[derive(Clone)]
+pub struct Notifications {
+    pub(crate) core: Arc<Core>,
+    pub(crate) monitor: Monitor,
+    pub(crate) table: NotificationTable,
+}
+
+/// All findings at one moment. `is_complete`: those that are missing have ended.
+#[derive(Default)]
+struct CurrentFindings {
+    of_clusters: Vec<Arc<ClusterSummary>>,
+    of_quorate: Vec<Finding>,
+    is_complete: bool,
+}
+
+impl Notifications {
+    /// Starts to notify these receivers, each independently.
+    ///
+    /// # Errors
+    /// `Store`.
+    pub async fn start(&self, receivers: Vec<Arc<dyn NotificationReceiver>>) -> Result<()> {
+        self.start_complete_after(receivers, STARTUP).await
+    }
+
+    pub(crate) async fn start_complete_after(
+        &self,
+        receivers: Vec<Arc<dyn NotificationReceiver>>,
+        startup: Duration,
+    ) -> Result<()> {
+        let names = receivers.iter().map(|it| it.settings().name.as_str());
+        self.table.keep_only(&names.collect::<Vec<_>>()).await?;
+        if receivers.is_empty() {
+            return Ok(());
+        }
+        let (sender, findings) = watch::channel(Arc::default());
+        self.core
+            .loops
+            .spawn(self.clone().watch_findings(sender, startup));
+        for receiver in receivers {
+            let state = self.known_state(receiver.settings()).await;
+            let delivery = Delivery {
+                service: self.clone(),
+                receiver,
+                state,
+                failed_attempts: 0,
+                next_attempt: Instant::now(),
+                last_sent: None,
+            };
+            self.core.loops.spawn(delivery.run(findings.clone()));
+        }
+        Ok(())
+    }
+
+    /// What the receiver knows from before the start.
+    async fn known_state(
+        &self,
+        ReceiverSettings { name, scope, .. }: &ReceiverSettings,
+    ) -> ReceiverState {
+        let state = self.table.state(name).await.unwrap_or_else(|error| {
+            tracing::error!(%error, receiver = name, "open issues are reported again");
+            None
+        });
+        let mut state = state.unwrap_or_default();
+        let is_monitored = |cluster: &ClusterName| {
+            let monitor = self.monitor.clusters.get(cluster);
+            monitor.is_some_and(|monitor| scope.covers(cluster, monitor.scope().1))
+        };
+        state.end_unmonitored(is_monitored, self.core.now());
+        state
+    }
+
+    /// Updates the findings until Quorate stops. Reads them like a list of clusters does, which does not
+    /// cause more frequent polls.
+    async fn watch_findings(self, sender: watch::Sender<Arc<CurrentFindings>>, startup: Duration) {
+        let started = Instant::now();
+        loop {
+            let now = self.core.now();
+            let clusters = self.monitor.clusters.values();
+            let current = CurrentFindings {
+                of_clusters: clusters.map(|cluster| cluster.row(now)).collect(),
+                of_quorate: self.monitor.own_findings(false),
+                is_complete: started.elapsed() >= startup,
+            };
+            sender.send_replace(Arc::new(current));
+            if !self.core.wait_unless_stopping(CHECK_EVERY).await {
+                return;
+            }
+        }
+    }
+}
+
+/// The loop of one receiver.
+struct Delivery {
+    service: Notifications,
+    receiver: Arc<dyn NotificationReceiver>,
+    state: ReceiverState,
+    /// Since the last success.
+    failed_attempts: u32,
+    next_attempt: Instant,
+    last_sent: Option<Instant>,
+}
+
+impl Delivery {
+    async fn run(mut self, mut findings: watch::Receiver<Arc<CurrentFindings>>) {
+        let name = self.receiver.settings().name.clone();
+        let mut saved = self.state.durable();
+        // The findings end when Quorate stops.
+        while findings.changed().await.is_ok() {
+            let current = Arc::clone(&findings.borrow_and_update());
+            let now = self.service.core.now();
+            let severity = self.receiver.settings().severity;
+            let visible = self.visible(&current);
+            self.state
+                .update(&visible, severity, current.is_complete, now);
+            if Instant::now() >= self.next_attempt
+                && let Some(notification) = self.due(now)
+            {
+                self.deliver(notification).await;
+            }
+            let durable = self.state.durable();
+            if durable == saved {
+                continue;
+            }
+            match self.service.table.save(&name, &durable).await {
+                Ok(()) => saved = durable,
+                // Notifications go on, for example about the full disk.
+                Err(error) => {
+                    tracing::warn!(%error, receiver = name, "a restart may repeat notifications");
+                }
+            }
+        }
+    }
+
+    /// The findings that the receiver may see, without those about itself.
+    fn visible(&self, current: &CurrentFindings) -> Vec<receiver_state::Located> {
+        let settings = self.receiver.settings();
+        let own_failure = text::notification_fails(&settings.name);
+        let clusters = current.of_clusters.iter();
+        let clusters = clusters.filter(|it| settings.scope.covers(&it.name, &it.tags));
+        let of_clusters = clusters.flat_map(|cluster| {
+            let findings = cluster.findings.iter().cloned();
+            findings.map(|finding| (Some(cluster.name.clone()), finding))
+        });
+        let of_quorate = current.of_quorate.iter().cloned();
+        let of_quorate = of_quorate.filter(|finding| finding.text != own_failure);
+        of_clusters
+            .chain(of_quorate.map(|finding| (None, finding)))
+            .collect()
+    }
+
+    fn due(&self, now: Timestamp) -> Option<Notification> {
+        let open = self.state.open();
+        let repeat_every = self.receiver.settings().repeat_every;
+        let is_repeat_due = repeat_every.is_some_and(|every| {
+            let last_sent = self.last_sent;
+            !open.is_empty() && last_sent.is_none_or(|last_sent| last_sent.elapsed() >= every)
+        });
+        let (issues, missed) = match self.state.due(now) {
+            Some(due) => due,
+            None if is_repeat_due => (Vec::new(), 0),
+            None => return None,
+        };
+        Some(Notification {
+            sent_at: now,
+            issues,
+            missed,
+            open,
+        })
+    }
+
+    async fn deliver(&mut self, notification: Notification) {
+        let core = &self.service.core;
+        let stopped = async {
+            core.stopping.cancelled().await;
+            tokio::time::sleep(STOP_WAIT).await;
+        };
+        let result = tokio::select! {
+            result = self.receiver.send(&notification) => result,
+            () = stopped => return,
+        };
+        let name = &self.receiver.settings().name;
+        let result_label = if result.is_ok() {
+            "delivered"
+        } else {
+            "failed"
+        };
+        metrics::counter!(
+            "quorate_notifications_total", "receiver" => name.clone(), "result" => result_label
+        )
+        .increment(1);
+        let mut failing = self.service.monitor.failing_receivers.0.lock();
+        match result {
+            Ok(()) => {
+                failing.remove(name);
+                self.state.accepted(&notification.issues);
+                self.failed_attempts = 0;
+                self.last_sent = Some(Instant::now());
+            }
+            Err(error) => {
+                if self.failed_attempts == 0 {
+                    tracing::warn!(receiver = name, error, "cannot deliver a notification");
+                } else {
+                    // Not after the first failure, because the first retry usually succeeds.
+                    failing.insert(name.clone(), error);
+                }
+                self.state.failed();
+                let pause = RETRY_FIRST.saturating_mul(1 << self.failed_attempts.min(8));
+                self.next_attempt = Instant::now() + pause.min(RETRY_MAX);
+                self.failed_attempts = self.failed_attempts.saturating_add(1);
+            }
+        }
+    }
+}

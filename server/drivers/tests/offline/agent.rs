@@ -1,0 +1,4 @@
+//! The agent driver on stand-ins.
+
+mod groups;
+mod invalid_responses;

@@ -1,0 +1,87 @@
+//! Simulated programs with many groups, read in bulk through one address.
+
+use quorate_domain::{
+    groups::{Class, HostState},
+    timestamp::Timestamp,
+};
+use quorate_test_support::{
+    contract::groups::{TIMEOUT, connect_program, fleet, groups_view, observe_until},
+    dragonboat::fake_hosts::{self, FakeHosts},
+    ports,
+};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn finds_groups_when_seed_is_dead() {
+    let hosts = FakeHosts::start(20).await;
+    let [dead, removed] = [(), ()].map(|()| format!("http://127.0.0.1:{}", ports::reserve()));
+    let driver = connect_program(dead.clone());
+    driver.observe(TIMEOUT).await;
+    assert!(driver.groups().is_none(), "nobody answers at the seed");
+    let remembered = [hosts.origin(1), removed.clone()].map(|it| it.parse().unwrap());
+    driver.set_fallback_addresses(&remembered);
+    observe_until(&driver, "all groups are sound", |fleet| {
+        fleet.count(Class::Ok) == 20
+    })
+    .await;
+    let view = groups_view(&fleet(&driver));
+    let silent = |at: &str| view.hosts.iter().any(|host| host.address == at);
+    assert!(silent(&dead) && !silent(&removed), "{view:#?}");
+    let answering = view
+        .hosts
+        .iter()
+        .filter(|it| it.state == HostState::Answering);
+    assert_eq!(answering.count(), 3, "{view:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn polls_only_changes_of_10000_groups() {
+    const GROUPS: u32 = 10_000;
+    let hosts = FakeHosts::start(10_000).await;
+    let driver = connect_program(hosts.origin(1));
+    observe_until(&driver, "all groups are sound", |fleet| {
+        fleet.count(Class::Ok) == GROUPS && fleet.hosts().count() == 3
+    })
+    .await;
+
+    // The driver reads everything every 30 s. The minimum of three polls excludes such a full read.
+    let mut least = u64::MAX;
+    for _ in 0..3 {
+        hosts.take_reported_lines();
+        driver.observe(TIMEOUT).await;
+        least = least.min(hosts.take_reported_lines());
+    }
+    assert_eq!(least, 0, "nothing moved");
+    let mut least = u64::MAX;
+    for round in 0..3 {
+        for group in [round * 3, round * 3 + 1, round * 3 + 2] {
+            hosts.set_leader(group, None);
+        }
+        hosts.take_reported_lines();
+        driver.observe(TIMEOUT).await;
+        least = least.min(hosts.take_reported_lines());
+    }
+    assert_eq!(least, 9, "three groups moved on three hosts");
+    let read = fleet(&driver);
+    let (rows, next) = {
+        let fleet = read.read().unwrap();
+        assert_eq!(fleet.count(Class::NoLeader), 9);
+        fleet.page(Some(Class::NoLeader), None, None, 5, Timestamp::default())
+    };
+    let names: Vec<&str> = rows.iter().map(|row| row.group.as_str()).collect();
+    let expected: Vec<String> = (0..5).map(fake_hosts::name).collect();
+    assert_eq!(names, expected);
+    assert_eq!(next.as_deref(), Some(expected[4].as_str()));
+
+    for group in 0..9 {
+        hosts.set_leader(group, Some(0));
+    }
+    observe_until(&driver, "all are led again", |fleet| {
+        fleet.count(Class::Ok) == GROUPS
+    })
+    .await;
+    hosts.stop(2);
+    observe_until(&driver, "a host is missed", |fleet| {
+        fleet.count(Class::ReducedTolerance) + fleet.count(Class::NoLeader) == GROUPS
+    })
+    .await;
+}

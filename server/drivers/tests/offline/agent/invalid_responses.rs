@@ -1,0 +1,322 @@
+//! Stand-in agents with a few fixed responses, some of them invalid.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use axum::{
+    Json, Router,
+    extract::{Path, State},
+    http::StatusCode,
+    response::{IntoResponse, Response},
+    routing::{get, post},
+};
+use quorate_domain::{
+    action::Action,
+    change::Step,
+    cluster::{Kind, MemberId, Revision},
+    observation::{Answer, Note},
+};
+use quorate_drivers::{Applied, Connection, Driver, Secret, SnapshotTarget, connect};
+use quorate_test_support::contract::checks::{DEADLINE, report};
+use serde_json::{Value, json};
+
+/// The responses of a stand-in. Tests change them while it runs.
+#[derive(Clone, Default)]
+struct Script {
+    answers: Arc<Mutex<BTreeMap<String, Value>>>,
+    /// Bytes after which a response ends.
+    truncate_after: Arc<Mutex<BTreeMap<String, usize>>>,
+    /// Status and body of the response to a change; `None`: no response.
+    change: Arc<Mutex<Option<(u16, Value)>>>,
+    change_count: Arc<Mutex<u32>>,
+}
+
+struct FakeAgent {
+    address: String,
+    script: Script,
+}
+
+impl FakeAgent {
+    async fn start(member: &str) -> Self {
+        let script = Script::default();
+        let app = Router::new()
+            .route("/quorate/agent/v1/{*path}", get(answer))
+            .route("/quorate/agent/v1/groups/default/changes", post(change))
+            .with_state(script.clone());
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move { axum::serve(listener, app).await });
+        let agent = Self { address, script };
+        agent.set_response(
+            "identity",
+            json!({
+                "protocol": 1, "implementation": "openraft", "cluster_id": "c1", "member": member,
+            }),
+        );
+        agent
+    }
+
+    fn set_response(&self, path: &str, answer: Value) {
+        self.script
+            .answers
+            .lock()
+            .unwrap()
+            .insert(path.to_owned(), answer);
+    }
+
+    fn set_change_response(&self, status: u16, body: Value) {
+        *self.script.change.lock().unwrap() = Some((status, body));
+    }
+
+    fn change_count(&self) -> u32 {
+        *self.script.change_count.lock().unwrap()
+    }
+}
+
+async fn answer(State(script): State<Script>, Path(path): Path<String>) -> Response {
+    let answer = script.answers.lock().unwrap().get(&path).cloned();
+    let truncate_after = script.truncate_after.lock().unwrap().get(&path).copied();
+    if let (Some(answer), Some(bytes)) = (&answer, truncate_after) {
+        let mut text = answer.to_string();
+        text.truncate(bytes);
+        return text.into_response();
+    }
+    answer.map_or(StatusCode::NOT_FOUND.into_response(), |answer| {
+        Json(answer).into_response()
+    })
+}
+
+async fn change(State(script): State<Script>) -> Response {
+    *script.change_count.lock().unwrap() += 1;
+    let answer = script.change.lock().unwrap().clone();
+    match answer {
+        Some((status, body)) => (StatusCode::from_u16(status).unwrap(), Json(body)).into_response(),
+        None => {
+            tokio::time::sleep(Duration::from_secs(30)).await;
+            StatusCode::OK.into_response()
+        }
+    }
+}
+
+fn view(member: &str, members: &[(&str, &str)]) -> Value {
+    let lines: Vec<Value> = members
+        .iter()
+        .map(|(id, address)| {
+            json!({ "id": id, "address": "raft", "agent_address": address, "role": "voter" })
+        })
+        .collect();
+    let ids: Vec<&str> = members.iter().map(|(id, _)| *id).collect();
+    json!({
+        "member": member, "state": "follower", "term": 3, "leader": "n1",
+        "membership": { "revision": "r1", "members": lines, "configs": [ids] },
+    })
+}
+
+fn driver(seeds: &[&FakeAgent]) -> Arc<dyn Driver> {
+    let seeds = seeds.iter().map(|seed| seed.address.clone()).collect();
+    connect(Connection {
+        token: Some(Secret::new("a-token-for-tests")),
+        change_timeout: Duration::from_millis(500),
+        ..Connection::new("agents", Kind::Agent, seeds)
+    })
+    .unwrap()
+}
+
+async fn promote(driver: &Arc<dyn Driver>, leader: &str) -> Applied {
+    let step = Step {
+        action: Action::Promote {
+            member: MemberId::from("n9"),
+        },
+        revision: Revision::from("r1"),
+        leader: Some(MemberId::from(leader)),
+        address: None,
+    };
+    driver
+        .apply(&step, &SnapshotTarget::new("none".into()))
+        .await
+}
+
+#[tokio::test]
+async fn rejects_wrong_types_and_absurd_numbers() {
+    let agent = FakeAgent::start("n1").await;
+    for (key, value) in [
+        ("term", json!(-3)),
+        ("term", json!("three")),
+        ("last_index", json!(1.5)),
+        ("last_index", json!(18_446_744_073_709_551_616.0)),
+        ("membership", json!([])),
+        ("member", json!("")),
+        ("member", json!("somebody-else")),
+        ("claims_leadership", json!("yes")),
+    ] {
+        let mut invalid = view("n1", &[("n1", &agent.address)]);
+        invalid[key] = value.clone();
+        agent.set_response("groups/default", invalid);
+        let observation = driver(&[&agent]).observe(DEADLINE).await;
+        assert!(
+            matches!(observation.nodes[0].answer, Answer::InvalidResponse(_)),
+            "{key}: {value}"
+        );
+        assert!(
+            observation
+                .notes
+                .iter()
+                .any(|note| matches!(note, Note::InvalidResponse { .. }))
+        );
+        assert!(observation.membership.is_none());
+    }
+}
+
+#[tokio::test]
+async fn rejects_truncated_agent_responses() {
+    let (whole, truncated) = (FakeAgent::start("n1").await, FakeAgent::start("n2").await);
+    let members = [("n1", whole.address.as_str()), ("n2", &truncated.address)];
+    for (agent, member) in [(&whole, "n1"), (&truncated, "n2")] {
+        agent.set_response("groups/default", view(member, &members));
+    }
+    for path in ["identity", "groups/default"] {
+        for bytes in [0, 1, 20, 60] {
+            truncated
+                .script
+                .truncate_after
+                .lock()
+                .unwrap()
+                .insert(path.to_owned(), bytes);
+            let observation = driver(&[&whole]).observe(DEADLINE).await;
+            let reported = &report(&observation, "n2").answer;
+            assert!(
+                matches!(reported, Answer::InvalidResponse(_)),
+                "{path} {bytes}: {reported:?}"
+            );
+            assert!(report(&observation, "n1").answered(), "{path} {bytes}");
+            assert_eq!(
+                observation.membership.unwrap().members.len(),
+                2,
+                "{path} {bytes}"
+            );
+        }
+        truncated.script.truncate_after.lock().unwrap().clear();
+    }
+}
+
+#[tokio::test]
+async fn rejects_other_protocol_version() {
+    let agent = FakeAgent::start("n1").await;
+    agent.set_response("groups/default", view("n1", &[("n1", &agent.address)]));
+    agent.set_response(
+        "identity",
+        json!({ "protocol": 2, "implementation": "x", "member": "n1" }),
+    );
+    let observation = driver(&[&agent]).observe(DEADLINE).await;
+    assert!(
+        matches!(&observation.nodes[0].answer, Answer::InvalidResponse(why) if why.contains("version 2"))
+    );
+}
+
+#[tokio::test]
+async fn rejects_response_of_another_member() {
+    let (one, two) = (FakeAgent::start("n1").await, FakeAgent::start("n7").await);
+    let members = [("n1", one.address.as_str()), ("n2", two.address.as_str())];
+    one.set_response("groups/default", view("n1", &members));
+    two.set_response("groups/default", view("n7", &members));
+    let observation = driver(&[&one]).observe(DEADLINE).await;
+    assert_eq!(
+        report(&observation, "n2").answer,
+        Answer::InvalidResponse("n7 responds at this address".to_owned())
+    );
+    assert!(report(&observation, "n2").says.is_none());
+}
+
+#[tokio::test]
+async fn ignores_stale_leadership_claim() {
+    let (old, new) = (FakeAgent::start("n1").await, FakeAgent::start("n2").await);
+    let members = [("n1", old.address.as_str()), ("n2", new.address.as_str())];
+    let mut claims = view("n1", &members[..1]);
+    claims["claims_leadership"] = json!(true);
+    claims["quorum_evidence_ms"] = json!(60_000);
+    claims["election_timeout_ms"] = json!(1_000);
+    old.set_response("groups/default", claims);
+    let mut follows = view("n2", &members);
+    follows["term"] = json!(4);
+    follows["voter"] = json!(true);
+    new.set_response("groups/default", follows);
+    let observation = driver(&[&old, &new]).observe(DEADLINE).await;
+    assert_eq!(observation.membership.unwrap().members.len(), 2);
+    assert!(observation.progress.is_empty());
+}
+
+#[tokio::test]
+async fn never_repeats_change_without_response() {
+    let agent = FakeAgent::start("n1").await;
+    agent.set_response("groups/default", view("n1", &[("n1", &agent.address)]));
+    let driver = driver(&[&agent]);
+    driver.observe(DEADLINE).await;
+    let applied = promote(&driver, "n1").await;
+    assert!(matches!(applied, Applied::Unknown { .. }), "{applied:?}");
+    assert_eq!(agent.change_count(), 1);
+}
+
+#[tokio::test]
+async fn maps_change_response_to_outcome() {
+    let agent = FakeAgent::start("n1").await;
+    agent.set_response("groups/default", view("n1", &[("n1", &agent.address)]));
+    let driver = driver(&[&agent]);
+    driver.observe(DEADLINE).await;
+    let problem = |code: &str| json!({ "code": code, "detail": "why" });
+    for (status, body, expected) in [
+        (409, problem("revision-moved"), Some("revision-moved")),
+        (422, problem("not-level"), Some("not-level")),
+        (503, problem("no-quorum"), Some("no-quorum")),
+        (500, problem("core-stopped"), Some("core-stopped")),
+        (403, problem("not-allowed"), Some("not-allowed")),
+        (500, problem("agent-fault"), None),
+        (504, problem("unknown"), None),
+        (502, json!("bad gateway"), None),
+        (200, json!("yes"), None),
+    ] {
+        agent.set_change_response(status, body);
+        match (promote(&driver, "n1").await, expected) {
+            (Applied::Refused { code, .. }, Some(expected)) => assert_eq!(code, expected),
+            (Applied::Unknown { .. }, None) => {}
+            (other, _) => panic!("{status}: {other:?}"),
+        }
+    }
+}
+
+#[tokio::test]
+async fn sends_credentials_to_known_members_only() {
+    let (agent, trap) = (FakeAgent::start("n1").await, FakeAgent::start("n2").await);
+    agent.set_response("groups/default", view("n1", &[("n1", &agent.address)]));
+    let driver = driver(&[&agent]);
+    driver.observe(DEADLINE).await;
+    let leader = json!({ "member": "n2", "agent_address": trap.address });
+    agent.set_change_response(
+        421,
+        json!({ "code": "not-leader", "detail": "n2", "leader": leader }),
+    );
+    let applied = promote(&driver, "n1").await;
+    assert!(
+        matches!(&applied, Applied::Refused { code, .. } if code == "no-address"),
+        "{applied:?}"
+    );
+    assert_eq!(trap.change_count(), 0);
+}
+
+#[tokio::test]
+async fn gives_up_on_redirect_loop() {
+    let (one, two) = (FakeAgent::start("n1").await, FakeAgent::start("n2").await);
+    let members = [("n1", one.address.as_str()), ("n2", two.address.as_str())];
+    one.set_response("groups/default", view("n1", &members));
+    two.set_response("groups/default", view("n2", &members));
+    let driver = driver(&[&one]);
+    driver.observe(DEADLINE).await;
+    let to = |member: &str| json!({ "code": "not-leader", "detail": "", "leader": { "member": member, "agent_address": null } });
+    one.set_change_response(421, to("n2"));
+    two.set_change_response(421, to("n1"));
+    let applied = promote(&driver, "n1").await;
+    assert!(matches!(&applied, Applied::Refused { code, .. } if code == "not-leader"));
+    assert_eq!(one.change_count() + two.change_count(), 3);
+}

@@ -1,0 +1,123 @@
+//! A stand-in cluster with a driver, and the views and rules that Quorate derives from it.
+
+use std::{
+    collections::BTreeMap,
+    path::Path,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use quorate_domain::{
+    action::Action,
+    change::prepare,
+    cluster::{ClusterName, Kind, Thresholds},
+    health::{ClusterState, Memory, Registration, remember},
+    observation::Observation,
+    preflight::{self, Check, Level, ReasonCode},
+    view::{ClusterView, render},
+};
+use quorate_drivers::{Applied, Connection, Driver, SnapshotTarget, connect};
+use quorate_test_support::openziti::{Shape, StandIn};
+
+pub const DEADLINE: Duration = Duration::from_millis(1_500);
+
+pub struct Fixture {
+    pub cluster: StandIn,
+    pub driver: Arc<dyn Driver>,
+}
+
+impl Fixture {
+    pub async fn start(shape: Shape) -> Self {
+        Self::start_with(shape, |_| {}).await
+    }
+
+    /// Like `start`, with a connection that `change` modifies.
+    pub async fn start_with(shape: Shape, change: impl FnOnce(&mut Connection)) -> Self {
+        let cluster = StandIn::start(shape).await;
+        let mut connection = cluster.connection(&["n1"]);
+        change(&mut connection);
+        let driver = connect(connection).unwrap();
+        let fixture = Self { cluster, driver };
+        fixture.driver.observe(DEADLINE).await;
+        fixture
+    }
+
+    pub async fn poll(&self) -> Observation {
+        self.driver.observe(DEADLINE).await
+    }
+
+    /// Polls until `holds` is true.
+    pub async fn observe_until(
+        &self,
+        what: &str,
+        holds: impl Fn(&Observation) -> bool,
+    ) -> Observation {
+        let start = Instant::now();
+        loop {
+            let observation = self.poll().await;
+            if holds(&observation) {
+                return observation;
+            }
+            assert!(
+                start.elapsed() < Duration::from_secs(20),
+                "timed out: {what}: {observation:#?}"
+            );
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    /// The view after a new poll.
+    pub async fn view(&self) -> ClusterView {
+        view_of(self.poll().await)
+    }
+
+    /// The results of the rules for `action` after a new poll.
+    pub async fn checks(&self, action: &Action) -> Vec<Check> {
+        preflight::check(&self.view().await, action)
+    }
+
+    /// Sends the step for `action` after a new poll, without checking the rules.
+    pub async fn apply(&self, action: Action) -> Applied {
+        let step = prepare(&self.view().await, &action).step;
+        let place = SnapshotTarget::new(Path::new("/nonexistent/snapshot").to_owned());
+        self.driver.apply(&step, &place).await
+    }
+}
+
+pub fn view_of(observation: Observation) -> ClusterView {
+    let registration = Registration {
+        name: ClusterName::from("ziti"),
+        kind: Kind::Openziti,
+        tags: Vec::new(),
+        zones: BTreeMap::new(),
+        thresholds: Thresholds::default(),
+        read_only: false,
+    };
+    let at = observation.taken_at;
+    let memory = remember(Memory::default(), &registration, &observation, &[], at);
+    let state = ClusterState {
+        registration,
+        observation: Some(observation),
+        memory,
+        overrides: Vec::new(),
+        running_change: None,
+    };
+    render(&state, at)
+}
+
+pub fn refused_by(checks: &[Check], code: ReasonCode) -> bool {
+    checks
+        .iter()
+        .any(|check| check.level == Level::Refuse && check.code == code)
+}
+
+pub fn allowed(checks: &[Check]) -> bool {
+    preflight::worst(checks) < Level::Refuse
+}
+
+pub fn add(address: String) -> Action {
+    Action::AddLearner {
+        address,
+        member: None,
+    }
+}

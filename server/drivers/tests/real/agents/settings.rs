@@ -1,0 +1,171 @@
+//! Healthy clusters with the settings that users have.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use quorate_domain::{
+    cluster::Kind,
+    groups::{Class, with_groups},
+    health::{FindingCode, Verdict},
+    view::ClusterView,
+};
+use quorate_drivers::{Connection, Driver, connect};
+use quorate_test_support::{
+    dragonboat::Hosts, load_balancer::LoadBalancer, openraft::Cluster, raftadmin,
+};
+
+use super::{add_voter, driver, hashicorp_raft};
+use crate::watched_cluster::{WatchedCluster, soak_tests, watching_time};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setting_hashicorp_raft_by_default() {
+    let nodes = hashicorp_raft().await;
+    let driver = driver(vec![nodes.running["b"].origin()]);
+    WatchedCluster::new(driver).assert_no_findings().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setting_openraft_by_default() {
+    let cluster = Cluster::start(3, 0).await;
+    let seed = format!("http://{}", cluster.nodes[&1].address);
+    let mut watched = WatchedCluster::new(driver(vec![seed]));
+    watched.assert_no_findings().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setting_dragonboat_by_default() {
+    let hosts = Hosts::start(1);
+    let mut watched = WatchedCluster::new(driver(vec![hosts.origin("host-1")]));
+    watched.assert_no_findings().await;
+}
+
+/// The card of a program with many groups.
+async fn card(watched: &mut WatchedCluster, driver: &Arc<dyn Driver>) -> ClusterView {
+    let mut view = watched.poll().await;
+    if let Some(groups) = driver.groups() {
+        with_groups(
+            &mut view,
+            &groups.read().unwrap(),
+            quorate_drivers::clock::now(),
+        );
+    }
+    view
+}
+
+/// The card of 60 groups has no finding.
+async fn assert_sound_card(driver: Arc<dyn Driver>) {
+    let mut watched = WatchedCluster::new(Arc::clone(&driver));
+    let is_sound = |view: &ClusterView| {
+        let groups = view.groups.as_ref();
+        let sound = groups.is_some_and(|it| it.classes[&Class::Ok] == 60 && it.hosts.len() == 3);
+        sound && view.verdict == Verdict::Ok && view.findings.is_empty()
+    };
+    let start = Instant::now();
+    loop {
+        let view = card(&mut watched, &driver).await;
+        if is_sound(&view) {
+            break;
+        }
+        assert!(start.elapsed().as_secs() < 90, "{view:#?}");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    let end = Instant::now() + watching_time();
+    while Instant::now() < end {
+        let view = card(&mut watched, &driver).await;
+        assert!(is_sound(&view), "{:#?}", view.findings);
+        tokio::time::sleep(Duration::from_millis(400)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setting_dragonboat_with_many_groups() {
+    let hosts = Hosts::start(60);
+    assert_sound_card(driver(vec![hosts.origin("host-1")])).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setting_many_groups_behind_a_load_balancer() {
+    let hosts = Hosts::start(60);
+    let origins = ["host-1", "host-2", "host-3"].map(|name| hosts.origin(name));
+    let balancer = LoadBalancer::start(origins).await;
+    let driver = driver(vec![balancer.address.clone()]);
+    assert_sound_card(Arc::clone(&driver)).await;
+    // The next connection through the load balancer would lead to another host.
+    let (mut watched, start) = (WatchedCluster::new(Arc::clone(&driver)), Instant::now());
+    loop {
+        let hosts = card(&mut watched, &driver).await.groups.unwrap().hosts;
+        if hosts.iter().all(|host| host.address != balancer.address) {
+            break;
+        }
+        assert!(start.elapsed().as_secs() < 15, "{hosts:#?}");
+        tokio::time::sleep(Duration::from_millis(400)).await;
+    }
+}
+
+fn raftadmin_driver(seeds: Vec<String>) -> Arc<dyn Driver> {
+    connect(Connection::new("raftadmin", Kind::Raftadmin, seeds)).unwrap()
+}
+
+/// hashicorp/raft with raftadmin, with the voters a, b and c.
+async fn start_raftadmin() -> raftadmin::Nodes {
+    let mut nodes = raftadmin::Nodes::start(&[]);
+    let driver = raftadmin_driver(nodes.seeds());
+    for id in ["b", "c"] {
+        let address = nodes.new_member(id);
+        add_voter(&driver, id, address, nodes.dir.path()).await;
+    }
+    nodes
+}
+
+/// raftadmin authenticates nobody, which is the only finding.
+async fn assert_sound_raftadmin(seeds: Vec<String>) {
+    let mut watched = WatchedCluster::new(raftadmin_driver(seeds));
+    let is_sound = |view: &ClusterView| {
+        let codes: Vec<FindingCode> = view.findings.iter().map(|it| it.code).collect();
+        codes == [FindingCode::NoAuthentication] && view.quorum.participating == 3
+    };
+    watched
+        .until("only without authentication", 60, is_sound)
+        .await;
+    let end = Instant::now() + watching_time();
+    while Instant::now() < end {
+        let view = watched.poll().await;
+        assert!(is_sound(&view), "{:#?}", view.findings);
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setting_raftadmin_by_default() {
+    let nodes = start_raftadmin().await;
+    assert_sound_raftadmin(nodes.seeds()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setting_raftadmin_behind_a_load_balancer() {
+    let nodes = start_raftadmin().await;
+    let balancer = LoadBalancer::start(nodes.seeds()).await;
+    assert_sound_raftadmin(vec![balancer.address.clone()]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setting_agents_behind_a_load_balancer() {
+    let nodes = hashicorp_raft().await;
+    let balancer = LoadBalancer::start(nodes.origins()).await;
+    WatchedCluster::new(driver(vec![balancer.address.clone()]))
+        .assert_no_findings()
+        .await;
+}
+
+soak_tests! {
+    soak_setting_hashicorp_raft_by_default: setting_hashicorp_raft_by_default,
+    soak_setting_openraft_by_default: setting_openraft_by_default,
+    soak_setting_dragonboat_by_default: setting_dragonboat_by_default,
+    soak_setting_dragonboat_with_many_groups: setting_dragonboat_with_many_groups,
+    soak_setting_many_groups_behind_a_load_balancer: setting_many_groups_behind_a_load_balancer,
+    soak_setting_raftadmin_by_default: setting_raftadmin_by_default,
+    soak_setting_raftadmin_behind_a_load_balancer: setting_raftadmin_behind_a_load_balancer,
+    soak_setting_agents_behind_a_load_balancer: setting_agents_behind_a_load_balancer,
+}

@@ -1,0 +1,152 @@
+//! Causes in the members' stores: no space, and data that differs.
+
+use quorate_domain::{
+    action::Action,
+    cluster::{Kind, MemberId},
+    health::FindingCode,
+    next_step::NextStep,
+    preflight::ReasonCode,
+};
+use quorate_drivers::Connection;
+use quorate_test_support::etcd::{self, Cluster, Shape, Version};
+use serde_json::json;
+
+use super::{connection, operator::Operator};
+
+fn changes(steps: &[NextStep]) -> Vec<Action> {
+    let changes = steps.iter().map(|step| step.action.clone());
+    changes.collect::<Option<_>>().unwrap()
+}
+
+fn with_small_quota(version: Version) -> Shape {
+    Shape {
+        version,
+        options: vec!["--quota-backend-bytes".to_owned(), "8000000".to_owned()],
+        ..Shape::default()
+    }
+}
+
+/// Writes one key again and again until `is_enough`.
+async fn fill(cluster: &Cluster, is_enough: impl AsyncFn(&Cluster, u16) -> bool) {
+    let leader = cluster.settled_leader().await;
+    cluster
+        .until("the store is full enough", 60, async |it| {
+            let (status, _) = it.put(&leader, "same", 100_000).await;
+            is_enough(it, status).await
+        })
+        .await;
+}
+
+async fn assert_full_store_is_repaired(version: Version) {
+    let cluster = etcd::start(with_small_quota(version)).await;
+    let mut operator = Operator::new(connection(&cluster));
+    operator.until_healthy().await;
+    fill(&cluster, async |it, _| {
+        let status = it.status("n1").await.unwrap();
+        let size: u64 = status["dbSize"].as_str().unwrap().parse().unwrap();
+        size >= 6_500_000
+    })
+    .await;
+    let warned = operator.first_finding(FindingCode::StoreNearlyFull).await;
+
+    fill(&cluster, async |_, status| status != 200).await;
+    let full = operator.first_finding(FindingCode::BackendAlarm).await;
+    let steps = changes(&full.next_steps);
+    let leader = cluster.id(&cluster.settled_leader().await).into();
+    let (last, before) = steps.split_last().unwrap();
+    assert_eq!(*last, Action::Disarm);
+    assert_eq!(before, changes(&warned.next_steps));
+    assert_eq!(before[0], Action::Compact);
+    assert_eq!(before.len(), 4);
+    assert_eq!(before[3], Action::Defragment { member: leader });
+    let refusals = operator.refusals(&Action::Disarm).await;
+    assert_eq!(refusals, [ReasonCode::StoreFull]);
+
+    for step in &steps {
+        operator.change(step).await;
+    }
+    operator.until_healthy().await;
+    let leader = cluster.settled_leader().await;
+    assert_eq!(cluster.put(&leader, "same", 100_000).await.0, 200);
+}
+
+#[tokio::test]
+async fn d4_cause_full_etcd_store() {
+    assert_full_store_is_repaired(Version::V3_6).await;
+}
+
+#[tokio::test]
+async fn d4_cause_full_store_of_newer_etcd() {
+    assert_full_store_is_repaired(Version::V3_7).await;
+}
+
+#[tokio::test]
+async fn d4_cause_full_store_of_etcd_3_4() {
+    assert_full_store_is_repaired(Version::V3_4).await;
+}
+
+#[tokio::test]
+async fn d4_cause_full_store_of_etcd_3_5() {
+    assert_full_store_is_repaired(Version::V3_5).await;
+}
+
+/// It has to stop for a moment, because no other member can take over.
+#[tokio::test]
+async fn cause_full_store_of_single_etcd_member() {
+    let shape = Shape {
+        voters: 1,
+        ..with_small_quota(Version::V3_6)
+    };
+    let cluster = etcd::start(shape).await;
+    let seeds = vec![cluster.node("n1").client.clone()];
+    let mut operator = Operator::new(Connection::new("real", Kind::Etcd, seeds));
+    fill(&cluster, async |_, status| status != 200).await;
+    let full = operator.first_finding(FindingCode::BackendAlarm).await;
+    for step in changes(&full.next_steps) {
+        operator.change(&step).await;
+    }
+    assert_eq!(cluster.put("n1", "same", 100_000).await.0, 200);
+}
+
+#[tokio::test]
+async fn cause_differing_etcd_data() {
+    let mut cluster = etcd::start(Shape::default()).await;
+    let mut operator = Operator::new(connection(&cluster));
+    cluster.fill(3, 10).await;
+    operator.until_healthy().await;
+    cluster.damage_data("n3").await;
+    let damaged: MemberId = cluster.id("n3").into();
+    let differs = operator.first_finding(FindingCode::DataDiffers).await;
+    assert_eq!(differs.member.as_ref(), Some(&damaged));
+    // A leader has to hand over before it is removed.
+    if operator.cluster.poll().await.leader.member.as_ref() != Some(&damaged) {
+        let member = Some(damaged.clone());
+        operator.change(&Action::Transfer { member }).await;
+    }
+    let differs = operator.first_finding(FindingCode::DataDiffers).await;
+    let first = differs.next_steps[0].action.as_ref();
+    assert!(
+        matches!(first, Some(Action::Transfer { .. })),
+        "{differs:#?}"
+    );
+    operator.replace(&mut cluster, &differs, "n3").await;
+    operator.until_healthy().await;
+}
+
+#[tokio::test]
+async fn cause_corrupt_alarm_of_etcd() {
+    let mut cluster = etcd::start(Shape::default()).await;
+    let mut operator = Operator::new(connection(&cluster));
+    operator.until_healthy().await;
+    let id = u64::from_str_radix(&cluster.id("n3"), 16).unwrap();
+    let raise = json!({ "action": "ACTIVATE", "memberID": id.to_string(), "alarm": "CORRUPT" });
+    let (status, response) = cluster.call("n1", "maintenance/alarm", raise).await;
+    assert_eq!(status, 200, "{response}");
+    let corrupt = operator.first_finding(FindingCode::BackendAlarm).await;
+    operator.replace(&mut cluster, &corrupt, "n3").await;
+    // Only this step remains.
+    let corrupt = operator.first_finding(FindingCode::BackendAlarm).await;
+    assert_eq!(changes(&corrupt.next_steps), [Action::Disarm]);
+    operator.change(&Action::Disarm).await;
+    operator.until_healthy().await;
+}

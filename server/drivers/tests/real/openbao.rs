@@ -1,0 +1,34 @@
+//! The OpenBao driver on real clusters.
+
+mod accidents;
+mod contract;
+mod failing;
+mod settings;
+mod snapshots;
+
+use std::{sync::Arc, time::Duration};
+
+use quorate_domain::cluster::Kind;
+use quorate_drivers::{Connection, Driver, Secret, connect};
+use quorate_test_support::openbao::Cluster;
+
+fn connection(cluster: &Cluster) -> Connection {
+    Connection {
+        token: Some(Secret::new(cluster.operator.clone())),
+        change_timeout: Duration::from_secs(10),
+        ..Connection::new(
+            "real",
+            Kind::Openbao,
+            cluster
+                .nodes
+                .iter()
+                .take(2)
+                .map(|node| node.api.clone())
+                .collect(),
+        )
+    }
+}
+
+fn driver(cluster: &Cluster) -> Arc<dyn Driver> {
+    connect(connection(cluster)).unwrap()
+}

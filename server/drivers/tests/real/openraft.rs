@@ -1,0 +1,50 @@
+//! The agent driver and the conformance checks on real openraft nodes.
+
+mod contract;
+mod defects;
+mod failing;
+mod faults;
+
+use std::{sync::Arc, time::Duration};
+
+use quorate_domain::{
+    cluster::{Kind, MemberId},
+    observation::Observation,
+};
+use quorate_drivers::{Connection, Driver, Secret, connect};
+use quorate_test_support::{
+    contract::checks::{claims, observe_until},
+    openraft::{Cluster, TOKEN},
+};
+
+fn connection(seeds: Vec<String>) -> Connection {
+    Connection {
+        token: Some(Secret::new(TOKEN)),
+        change_timeout: Duration::from_secs(10),
+        ..Connection::new("agents", Kind::Agent, seeds)
+    }
+}
+
+fn address(cluster: &Cluster, id: u64) -> String {
+    format!("http://{}", cluster.nodes[&id].address)
+}
+
+fn driver(cluster: &Cluster) -> Arc<dyn Driver> {
+    connect(connection(vec![address(cluster, 1)])).unwrap()
+}
+
+fn id(member: u64) -> MemberId {
+    MemberId(format!("node-{member}"))
+}
+
+/// The leader had contact with all three other members within 300 ms.
+async fn settled(driver: &Arc<dyn Driver>) -> Observation {
+    observe_until(driver, "the leader has heard of all", 60, |observation| {
+        let fresh = |age: Option<u64>| age.is_some_and(|age| age < 300);
+        let mut others = observation.progress.values();
+        claims(observation).len() == 1
+            && observation.progress.len() == 3
+            && others.all(|other| fresh(other.last_contact_ms))
+    })
+    .await
+}

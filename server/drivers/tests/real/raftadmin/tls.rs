@@ -1,0 +1,89 @@
+//! A node with TLS and client certificates.
+
+use std::fs;
+
+use quorate_drivers::{Connection, Secret, connect};
+use quorate_test_support::{
+    contract::{
+        checks::{self, claims},
+        raftadmin::{assert_cause, assert_one_of, connection_for_busy_machine},
+    },
+    raftadmin::Nodes,
+    relay::tls_file,
+};
+
+fn pem(name: &str) -> Vec<u8> {
+    fs::read(tls_file(name)).unwrap()
+}
+
+fn path(name: &str) -> String {
+    tls_file(name).to_str().unwrap().to_owned()
+}
+
+#[tokio::test]
+async fn real_tls_node_needs_right_certificates() {
+    let (certificate, key, clients) = (path("here.pem"), path("here.key"), path("ca.pem"));
+    let nodes = Nodes::start(&[
+        "-admin",
+        "127.0.0.1:0",
+        "-certificate",
+        &certificate,
+        "-key",
+        &key,
+        "-clients",
+        &clients,
+    ]);
+    let admin = &nodes.running["a"].admin;
+    let good = || Connection {
+        ca_pem: Some(pem("ca.pem")),
+        client_pem: Some(Secret::new(
+            String::from_utf8(pem("console-identity.pem")).unwrap(),
+        )),
+        // raftadmin has its own port in this test.
+        api_address_pattern: Some(format!(
+            "https://{{host}}:{}",
+            admin.rsplit(':').next().unwrap()
+        )),
+        ..connection_for_busy_machine(vec![format!("https://{admin}")])
+    };
+    let driver = connect(good()).unwrap();
+    checks::observe_until(&driver, "a leads", 60, |observation| {
+        claims(observation) == ["a"]
+    })
+    .await;
+    let lines = driver.diagnose().await;
+    assert!(lines.iter().all(|line| line.ok), "{lines:#?}");
+    assert!(lines.iter().any(|line| line.code == "no-authentication"));
+    let table = [
+        (
+            Connection {
+                ca_pem: None,
+                ..good()
+            },
+            "certificate-not-trusted",
+        ),
+        (
+            Connection {
+                seeds: vec![format!("http://{admin}")],
+                api_address_pattern: None,
+                ..good()
+            },
+            "needs-tls",
+        ),
+    ];
+    for (connection, code) in table {
+        assert_cause(connection, code).await;
+    }
+    let at_raft_itself = Connection {
+        seeds: vec![format!("https://{}", nodes.running["a"].address)],
+        ..good()
+    };
+    let cut_off = ["tls-failed", "unreachable", "connection-broken"];
+    assert_one_of(at_raft_itself, &cut_off).await;
+    // The client reads either the TLS alert or the end of the connection first.
+    let without = Connection {
+        client_pem: None,
+        ..good()
+    };
+    assert_one_of(without, &["tls-failed", "connection-broken"]).await;
+}

@@ -1,0 +1,40 @@
+//! `[clusters.thresholds]`: limits that raise an issue.
+
+use quorate_domain::cluster::Thresholds;
+use serde::Deserialize;
+
+use super::TimeSpan;
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ThresholdsSection {
+    lag_warn: Option<u64>,
+    lag_promote: Option<u64>,
+    silent_after: Option<TimeSpan>,
+    lost_after: Option<TimeSpan>,
+    certificate_warn: Option<TimeSpan>,
+    store_warn_percent: Option<u64>,
+    clock_warn: Option<TimeSpan>,
+    leader_changes_warn: Option<u64>,
+    versions_warn: Option<TimeSpan>,
+}
+
+impl ThresholdsSection {
+    pub fn thresholds(self) -> Thresholds {
+        let usual = Thresholds::default();
+        let ms = |configured: Option<TimeSpan>, usual: u64| configured.map_or(usual, |it| it.ms);
+        Thresholds {
+            lag_warn: self.lag_warn.unwrap_or(usual.lag_warn),
+            lag_promote: self.lag_promote.unwrap_or(usual.lag_promote),
+            silent_after_ms: ms(self.silent_after, usual.silent_after_ms),
+            lost_after_ms: ms(self.lost_after, usual.lost_after_ms),
+            certificate_warn_ms: ms(self.certificate_warn, usual.certificate_warn_ms),
+            store_warn_percent: self.store_warn_percent.unwrap_or(usual.store_warn_percent),
+            clock_warn_ms: ms(self.clock_warn, usual.clock_warn_ms),
+            leader_changes_warn: self
+                .leader_changes_warn
+                .unwrap_or(usual.leader_changes_warn),
+            versions_warn_ms: ms(self.versions_warn, usual.versions_warn_ms),
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! Creates the configured destinations of audit copies and reports, and checks whether they are
+//! reachable.
+
+use std::{path::Path, sync::Arc};
+
+use anyhow::Context as _;
+use futures::future::BoxFuture;
+use quorate_audit_sinks::{
+    ObjectStorage, ObjectStorageSettings, Syslog, SyslogSettings, TlsCredentials, Webhook,
+    WebhookSettings,
+};
+use quorate_control::{
+    AuditSink, CopyKind, FileSink, ReportFile, ReportPlan, ReportRecipient, SinkSettings,
+    StorageSettings,
+};
+use quorate_drivers::Secret;
+
+use crate::configuration::{Certificates, CopyContent, Destination, Target, storage_recipient};
+
+/// Destinations of copies and of reports.
+#[derive(Default)]
+pub struct Destinations {
+    pub copies: Vec<Arc<dyn AuditSink>>,
+    pub recipients: Vec<Arc<dyn ReportRecipient>>,
+}
+
+/// A destination by its protocol.
+enum DestinationClient {
+    File(FileSink),
+    Webhook(Webhook),
+    Syslog(Syslog),
+    ObjectStorage(ObjectStorage),
+}
+
+/// Creates the configured destinations.
+///
+/// # Errors
+/// If a secret or certificate cannot be read or used.
+pub fn destinations(copies: &[Destination]) -> anyhow::Result<Destinations> {
+    let mut destinations = Destinations::default();
+    for destination in copies {
+        let client =
+            client(destination).with_context(|| format!("audit.copies: {}", destination.name))?;
+        let wants_reports = destination.what == CopyContent::Reports;
+        match client {
+            DestinationClient::File(file) => destinations.copies.push(Arc::new(file)),
+            DestinationClient::Syslog(syslog) => destinations.copies.push(Arc::new(syslog)),
+            DestinationClient::Webhook(it) if wants_reports => {
+                destinations.recipients.push(Arc::new(it))
+            }
+            DestinationClient::Webhook(it) => destinations.copies.push(Arc::new(it)),
+            DestinationClient::ObjectStorage(it) if wants_reports => {
+                destinations.recipients.push(Arc::new(it))
+            }
+            DestinationClient::ObjectStorage(it) => destinations.copies.push(Arc::new(it)),
+        }
+    }
+    Ok(destinations)
+}
+
+/// The storages that receive reports.
+#[must_use]
+pub fn report_storages(
+    storages: &[StorageSettings],
+    reports: &[ReportPlan],
+) -> Vec<Arc<dyn ReportRecipient>> {
+    let mut recipients: Vec<Arc<dyn ReportRecipient>> = Vec::new();
+    for settings in storages {
+        let name = storage_recipient(&settings.name);
+        let mut plans = reports.iter();
+        if plans.any(|plan| plan.deliver_to.contains(&name)) {
+            let settings = settings.clone();
+            recipients.push(Arc::new(ReportStorage { name, settings }));
+        }
+    }
+    recipients
+}
+
+/// A storage as a recipient of reports.
+struct ReportStorage {
+    name: String,
+    settings: StorageSettings,
+}
+
+impl ReportRecipient for ReportStorage {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn deliver<'a>(&'a self, file: &'a ReportFile) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let storage = self.settings.connect().map_err(|error| error.to_string())?;
+            let name = format!("reports/{}/{}", file.report, file.name);
+            let stored = storage.upload(&name, &file.path).await;
+            stored.map(|_| ()).map_err(|error| error.to_string())
+        })
+    }
+}
+
+/// Checks each destination without sending a copy. Returns its name, and the reason if it is
+/// unreachable.
+pub async fn diagnose(copies: &[Destination]) -> Vec<(String, Result<(), String>)> {
+    let one = async |destination: &Destination| {
+        let result = match client(destination) {
+            Ok(DestinationClient::File(_)) => writable(&destination.to),
+            Ok(DestinationClient::Webhook(webhook)) => webhook.diagnose().await,
+            Ok(DestinationClient::Syslog(syslog)) => syslog.diagnose().await,
+            Ok(DestinationClient::ObjectStorage(objects)) => objects.diagnose().await,
+            Err(error) => Err(format!("{error:#}")),
+        };
+        (
+            format!("{}: {}", destination.name, destination.to.description()),
+            result,
+        )
+    };
+    futures::future::join_all(copies.iter().map(one)).await
+}
+
+fn client(destination: &Destination) -> anyhow::Result<DestinationClient> {
+    let sink = sink_settings(destination);
+    let tls = tls(&destination.certificates)?;
+    Ok(match &destination.to {
+        Target::File(path) => DestinationClient::File(FileSink::with(path.clone(), sink)),
+        Target::Webhook {
+            url,
+            token_file,
+            secret_file,
+        } => DestinationClient::Webhook(Webhook::new(WebhookSettings {
+            sink,
+            url: url.clone(),
+            token: token_file.as_deref().map(secret).transpose()?,
+            secret: secret_file.as_deref().map(secret).transpose()?,
+            tls,
+        })?),
+        Target::Syslog {
+            transport,
+            host,
+            port,
+        } => DestinationClient::Syslog(Syslog::new(SyslogSettings {
+            sink,
+            transport: *transport,
+            host: host.clone(),
+            port: *port,
+            tls,
+        })?),
+        Target::Objects {
+            endpoint,
+            bucket,
+            prefix,
+            region,
+            access_key,
+            secret_key_file,
+            only_new,
+            lock,
+        } => DestinationClient::ObjectStorage(ObjectStorage::new(ObjectStorageSettings {
+            sink,
+            endpoint: endpoint.clone(),
+            bucket: bucket.clone(),
+            prefix: prefix.clone(),
+            region: region.clone(),
+            key_id: access_key.clone(),
+            secret: secret(secret_key_file)?,
+            only_new: *only_new,
+            lock: *lock,
+            tls,
+        })?),
+    })
+}
+
+fn sink_settings(destination: &Destination) -> SinkSettings {
+    let mut settings = SinkSettings::new(&destination.name);
+    settings.alarm_after = destination.alarm_after;
+    settings.acknowledges = !matches!(destination.to, Target::Syslog { .. });
+    let to = destination.to.description();
+    match destination.what {
+        CopyContent::Checkpoints => settings.name = format!("{}: {to}", destination.name),
+        CopyContent::Entries => {
+            settings.kind = CopyKind::Entries;
+            settings.name = format!("{}: entries to {to}", destination.name);
+        }
+        // Report plans refer to it by this name.
+        CopyContent::Reports => {}
+    }
+    settings
+}
+
+fn tls(files: &Certificates) -> anyhow::Result<TlsCredentials> {
+    let authorities = files.ca_file.as_deref().map(text).transpose()?;
+    let identity = match (&files.cert_file, &files.key_file) {
+        (Some(certificate), Some(key)) => {
+            let both = format!("{}\n{}", text(certificate)?, text(key)?);
+            Some(Secret::new(both))
+        }
+        _ => None,
+    };
+    Ok(TlsCredentials {
+        authorities,
+        identity,
+    })
+}
+
+/// The trimmed content of a file, which must not be empty.
+pub fn secret(path: &Path) -> anyhow::Result<Secret> {
+    let text = text(path)?;
+    let text = text.trim();
+    anyhow::ensure!(!text.is_empty(), "{} is empty", path.display());
+    Ok(Secret::new(text))
+}
+
+pub fn text(path: &Path) -> anyhow::Result<String> {
+    std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
+}
+
+/// Whether the file can be appended to. Does not create a missing file.
+fn writable(to: &Target) -> Result<(), String> {
+    let Target::File(path) = to else {
+        return Ok(());
+    };
+    match std::fs::OpenOptions::new().append(true).open(path) {
+        Ok(_) => Ok(()),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+            let folder = path.parent().filter(|folder| folder.as_os_str() != "");
+            let folder = std::fs::metadata(folder.unwrap_or(Path::new(".")));
+            let folder = folder.map_err(|error| format!("its folder: {error}"))?;
+            match folder.permissions().readonly() {
+                true => Err("its folder is read-only".to_owned()),
+                false => Ok(()),
+            }
+        }
+        Err(error) => Err(error.to_string()),
+    }
+}

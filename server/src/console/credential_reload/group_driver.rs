@@ -1,0 +1,84 @@
+//! The driver of one group in a multi-group program.
+
+use std::{sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use parking_lot::{Mutex, RwLock};
+use quorate_domain::{
+    change::Step,
+    cluster::{Kind, MemberId},
+    observation::Observation,
+};
+use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
+use tokio::sync::watch;
+
+/// Delegates to the group's driver, which is created again when the program's driver was replaced.
+pub struct GroupDriver {
+    current: Arc<RwLock<Arc<dyn Driver>>>,
+    group: String,
+    connected: Mutex<Connected>,
+}
+
+struct Connected {
+    /// The program's driver that `driver` belongs to.
+    program: Arc<dyn Driver>,
+    driver: Arc<dyn Driver>,
+}
+
+impl GroupDriver {
+    pub fn new(current: &Arc<RwLock<Arc<dyn Driver>>>, group: &str) -> Option<Self> {
+        let program = Arc::clone(&current.read());
+        let driver = program.group(group)?;
+        Some(Self {
+            current: Arc::clone(current),
+            group: group.to_owned(),
+            connected: Mutex::new(Connected { program, driver }),
+        })
+    }
+
+    fn driver(&self) -> Arc<dyn Driver> {
+        let program = Arc::clone(&self.current.read());
+        let mut connected = self.connected.lock();
+        if !Arc::ptr_eq(&connected.program, &program)
+            && let Some(driver) = program.group(&self.group)
+        {
+            *connected = Connected { program, driver };
+        }
+        Arc::clone(&connected.driver)
+    }
+}
+
+#[async_trait]
+impl Driver for GroupDriver {
+    fn kind(&self) -> Kind {
+        self.driver().kind()
+    }
+
+    async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
+        self.driver().poll(depth, deadline).await
+    }
+
+    async fn apply(&self, step: &Step, place: &SnapshotTarget) -> Applied {
+        self.driver().apply(step, place).await
+    }
+
+    async fn confirm_replication(
+        &self,
+        members: &[MemberId],
+        deadline: Duration,
+    ) -> Option<Vec<MemberId>> {
+        self.driver().confirm_replication(members, deadline).await
+    }
+
+    fn seeds(&self) -> Vec<String> {
+        self.driver().seeds()
+    }
+
+    fn pushes(&self) -> Option<watch::Receiver<u64>> {
+        self.driver().pushes()
+    }
+
+    async fn diagnose(&self) -> Vec<Diagnosis> {
+        self.driver().diagnose().await
+    }
+}

@@ -1,0 +1,264 @@
+//! The JSON documents that receivers are sent.
+
+use quorate_app::{
+    base::{BasePath, segment},
+    words::{self, issues, notifications},
+};
+use quorate_control::{Notification, NotifiedIssue};
+use quorate_domain::{health::Severity, timestamp::Timestamp};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+/// Issues that a chat message lists.
+const LISTED: usize = 20;
+/// How long an alert lasts without being sent again: longer than a restart of Quorate.
+const ALERT_LIFE_MS: u64 = 10 * 60 * 1_000;
+const TEST_ALERT_LIFE_MS: u64 = 60 * 1_000;
+
+/// URLs of Quorate's pages.
+pub struct Links(pub BasePath);
+
+impl Links {
+    /// The page with the issue, and the text of a link to it.
+    fn page_of(&self, issue: &NotifiedIssue) -> (String, String) {
+        let (path, name) = match &issue.cluster {
+            Some(name) => (
+                format!("/clusters/{}", segment(name.as_str())),
+                name.as_str(),
+            ),
+            None => ("/problems".to_owned(), words::ISSUES),
+        };
+        (self.0.path(&path), issues::open(name))
+    }
+}
+
+fn place(issue: &NotifiedIssue) -> &str {
+    let cluster = issue.cluster.as_ref();
+    cluster.map_or(issues::QUORATE_ITSELF, |name| name.as_str())
+}
+
+#[derive(Serialize)]
+struct WebhookIssue<'a> {
+    #[serde(flatten)]
+    issue: &'a NotifiedIssue,
+    url: String,
+}
+
+pub fn webhook(receiver: &str, notification: &Notification, links: &Links) -> Value {
+    let issues = notification.issues.iter().map(|issue| WebhookIssue {
+        issue,
+        url: links.page_of(issue).0,
+    });
+    json!({
+        "receiver": receiver,
+        "sent_at": notification.sent_at,
+        "test": false,
+        "issues": issues.collect::<Vec<_>>(),
+        "missed": notification.missed,
+    })
+}
+
+pub fn test_webhook(receiver: &str, now: Timestamp) -> Value {
+    json!({ "receiver": receiver, "sent_at": now, "test": true, "issues": [], "missed": 0 })
+}
+
+/// The format of incoming webhooks of Slack and compatible services.
+pub fn slack(notification: &Notification, links: &Links) -> Value {
+    let issues = &notification.issues;
+    let listed = issues.iter().take(LISTED);
+    let mut parts: Vec<String> = listed.map(|issue| slack_issue(issue, links)).collect();
+    if issues.len() > LISTED {
+        parts.push(notifications::more(issues.len() - LISTED));
+    }
+    if notification.missed > 0 {
+        parts.push(notifications::missed(notification.missed));
+    }
+    json!({ "text": parts.join("\n\n") })
+}
+
+pub fn test_slack() -> Value {
+    json!({ "text": notifications::TEST })
+}
+
+fn slack_issue(issue: &NotifiedIssue, links: &Links) -> String {
+    let (finding, place) = (&issue.finding, place(issue));
+    if issue.ended_at.is_some() {
+        let ended = match issue.is_resolved {
+            true => notifications::ended(place, &finding.text),
+            false => notifications::unmonitored(place, &finding.text),
+        };
+        return slack_text(&ended);
+    }
+    let title = slack_text(&notifications::started(finding.severity, place));
+    let mut lines = vec![format!("*{title}*"), slack_text(&finding.text)];
+    if let Some(step) = finding.next_steps.first() {
+        lines.push(slack_text(&notifications::next_step(&step.text)));
+        let command = step.command.iter();
+        lines.extend(command.map(|command| format!("```{}```", slack_escaped(command))));
+    }
+    let (url, label) = links.page_of(issue);
+    lines.push(format!("<{url}|{}>", slack_text(&label)));
+    lines.join("\n")
+}
+
+/// Otherwise a name that a member reports could notify a whole channel: `<!channel>` in Slack, `@channel` in
+/// Mattermost.
+fn slack_text(text: &str) -> String {
+    slack_escaped(text).replace('@', "@\u{2060}")
+}
+
+fn slack_escaped(text: &str) -> String {
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+}
+
+/// All issues that exist, as Alertmanager expects it, and those that have ended.
+pub fn alertmanager(notification: &Notification, links: &Links) -> Value {
+    let Notification { issues, open, .. } = notification;
+    let is_listed = |issue: &&NotifiedIssue| issues.iter().all(|it| it.id != issue.id);
+    let all = issues.iter().chain(open.iter().filter(is_listed));
+    all.map(|issue| alert(issue, notification.sent_at, links))
+        .collect()
+}
+
+fn alert(issue: &NotifiedIssue, sent_at: Timestamp, links: &Links) -> Value {
+    let finding = &issue.finding;
+    let mut labels = json!({
+        "alertname": finding.code,
+        "job": "quorate",
+        "severity": finding.severity.as_str(),
+    });
+    match &issue.cluster {
+        Some(cluster) => labels["cluster"] = json!(cluster),
+        // Several destinations can fail with the same code.
+        None => labels["issue"] = json!(issue.id),
+    }
+    if let Some(member) = &finding.member {
+        labels["member"] = json!(member);
+    }
+    json!({
+        "labels": labels,
+        "annotations": {
+            "summary": finding.text,
+            "description": finding.hint.as_deref().unwrap_or_default(),
+        },
+        "startsAt": finding.since,
+        // Alertmanager rejects an end before the start, which a changed clock could cause.
+        "endsAt": issue
+            .ended_at
+            .map_or(sent_at.plus_ms(ALERT_LIFE_MS), |ended_at| ended_at.max(finding.since)),
+        "generatorURL": links.page_of(issue).0,
+    })
+}
+
+pub fn test_alertmanager(severity: Severity, now: Timestamp) -> Value {
+    json!([{
+        "labels": {
+            "alertname": "quorate-test",
+            "job": "quorate",
+            "severity": severity.as_str(),
+        },
+        "annotations": { "summary": notifications::TEST },
+        "startsAt": now,
+        "endsAt": now.plus_ms(TEST_ALERT_LIFE_MS),
+    }])
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use quorate_domain::{
+        health::{Finding, FindingCode},
+        next_step::{NextStep, Statement},
+    };
+
+    use super::*;
+
+    fn notification() -> Notification {
+        let since = Timestamp::parse("2026-11-21T14:02:52.000Z").unwrap();
+        let issue = |id: &str, cluster: &str, finding| NotifiedIssue {
+            id: id.to_owned(),
+            cluster: Some(cluster.into()),
+            finding,
+            ended_at: None,
+            is_resolved: false,
+        };
+        let step = NextStep::command("Start bao-2.", "systemctl start <bao>".to_owned());
+        let unreachable = Statement::new("bao-2 does not respond & is lost.", vec![step]);
+        let finding = |code, statement| {
+            let member = Some("bao-2".into());
+            Finding::new(code, member, since, Severity::Critical, statement)
+        };
+        let leader = Statement::new("No leader. Writes fail.", Vec::new());
+        let started = finding(FindingCode::MemberUnreachable, unreachable);
+        let ended = finding(FindingCode::NoLeader, leader);
+        let known = issue("1", "keys", ended.clone());
+        Notification {
+            sent_at: since.plus_ms(4_000),
+            issues: vec![
+                issue("2", "vault-eu", started),
+                NotifiedIssue {
+                    ended_at: Some(since.plus_ms(1_000)),
+                    is_resolved: true,
+                    ..issue("3", "vault-eu", ended.clone())
+                },
+                NotifiedIssue {
+                    ended_at: Some(since.plus_ms(1_000)),
+                    ..issue("4", "removed", ended)
+                },
+            ],
+            missed: 2,
+            open: vec![known],
+        }
+    }
+
+    fn links() -> Links {
+        Links(BasePath("https://raft.example/quorate/".to_owned()))
+    }
+
+    #[test]
+    fn chat_message_has_cluster_problem_next_step_and_link() {
+        let text = slack(&notification(), &links());
+        assert_eq!(
+            text["text"].as_str().unwrap(),
+            "*Critical: vault-eu*\n\
+             bao-2 does not respond &amp; is lost.\n\
+             Next step: Start bao-2.\n\
+             ```systemctl start &lt;bao&gt;```\n\
+             <https://raft.example/quorate/clusters/vault-eu|Open vault-eu>\n\n\
+             Resolved in vault-eu: No leader\n\n\
+             No longer monitored: removed. Its last issue: No leader\n\n\
+             2 more issues started and ended while this receiver could not be reached."
+        );
+    }
+
+    #[test]
+    fn long_chat_message_lists_only_the_first_issues() {
+        let mut notification = notification();
+        notification.issues = vec![notification.issues[0].clone(); LISTED + 3];
+        let text = slack(&notification, &links())["text"].to_string();
+        assert_eq!(text.matches("*Critical").count(), LISTED);
+        assert!(text.contains("3 more issues started or ended."), "{text}");
+    }
+
+    #[test]
+    fn alerts_include_open_issues_and_end_with_them() {
+        let alerts = alertmanager(&notification(), &links());
+        let summary = |alert: &Value| {
+            let (labels, end) = (&alert["labels"], &alert["endsAt"]);
+            format!("{} {} {end}", labels["alertname"], labels["cluster"]).replace('"', "")
+        };
+        let alerts: Vec<String> = alerts.as_array().unwrap().iter().map(summary).collect();
+        assert_eq!(
+            alerts,
+            [
+                "member-unreachable vault-eu 2026-11-21T14:12:56.000Z",
+                "no-leader vault-eu 2026-11-21T14:02:53.000Z",
+                "no-leader removed 2026-11-21T14:02:53.000Z",
+                "no-leader keys 2026-11-21T14:12:56.000Z",
+            ]
+        );
+    }
+}

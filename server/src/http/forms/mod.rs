@@ -1,0 +1,7 @@
+//! Forms that work without scripts.
+
+pub mod acknowledgement;
+pub mod approval;
+pub mod erasure;
+pub mod overrides;
+pub mod schedule;

@@ -1,0 +1,131 @@
+//! Liveness, readiness and metrics. None of them reveals anything about clusters to anonymous
+//! callers.
+
+use std::sync::OnceLock;
+
+use axum::{
+    extract::State,
+    http::{HeaderMap, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use bytes::Bytes;
+use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
+
+use quorate_domain::audit::Source;
+
+use crate::http::{guards::problems::HttpError, rest::bearer, state::Console};
+
+pub async fn alive() -> &'static str {
+    "ok\n"
+}
+
+/// Checks that the store and the audit log can be written. This writes to the disk, so anonymous
+/// callers can cause it at most once a second.
+pub async fn ready(State(console): State<Console>) -> Response {
+    let control = console.control.clone();
+    let probe = async move {
+        let ready = control.ready().await;
+        if let Err(error) = &ready {
+            tracing::error!("not ready: {error}");
+        }
+        ready.is_ok()
+    };
+    match console.readiness.get(probe).await {
+        Some(true) if !console.closing.is_cancelled() => "ready\n".into_response(),
+        Some(true) => not_ready("stopping"),
+        _ => not_ready("the store or the audit log cannot be written"),
+    }
+}
+
+fn not_ready(why: &str) -> Response {
+    HttpError::new(
+        StatusCode::SERVICE_UNAVAILABLE,
+        "not-ready",
+        format!("Not ready: {why}."),
+        "Quorate's log has the cause.",
+    )
+    .into_response()
+}
+
+/// With an API token: also the metrics of the clusters that it may view.
+///
+/// # Errors
+/// `NotSignedIn` for a token that is not valid.
+pub async fn metrics(
+    State(console): State<Console>,
+    headers: HeaderMap,
+) -> Result<Response, HttpError> {
+    let kind = [(
+        header::CONTENT_TYPE,
+        "text/plain; version=0.0.4; charset=utf-8",
+    )];
+    let metrics = console.metrics.clone();
+    if headers.contains_key(header::AUTHORIZATION) {
+        let operator = bearer::operator(&console, &headers, Source::default()).await?;
+        let clusters = console.control.monitor.fleet(&operator);
+        let visible: Vec<String> = clusters
+            .iter()
+            .map(|cluster| format!("cluster=\"{}\"", cluster.name))
+            .collect();
+        let text = of_clusters(&metrics.render(), &visible) + &limits();
+        return Ok((kind, text).into_response());
+    }
+    let text = async move { Bytes::from(of_clusters(&metrics.render(), &[]) + &limits()) };
+    Ok((kind, console.figures.get(text).await.unwrap_or_default()).into_response())
+}
+
+/// The table of limits as metrics.
+fn limits() -> String {
+    let mut text = String::from("# TYPE quorate_limit gauge\n");
+    for limit in quorate_limits::ALL {
+        text += &format!(
+            "quorate_limit{{name=\"{}\",unit=\"{}\"}} {}\n",
+            limit.name, limit.unit, limit.most
+        );
+    }
+    text += "# TYPE quorate_limit_reached_total counter\n";
+    for limit in quorate_limits::ALL {
+        let times = limit.times_reached();
+        text += &format!(
+            "quorate_limit_reached_total{{name=\"{}\"}} {times}\n",
+            limit.name
+        );
+    }
+    text
+}
+
+/// Removes the metrics of all clusters except the `visible` ones, and the descriptions of metrics
+/// that are left without a sample. `visible`: their labels, like `cluster="vault-eu"`.
+fn of_clusters(text: &str, visible: &[String]) -> String {
+    let is_visible = |line: &str| {
+        !line.contains("cluster=\"") || visible.iter().any(|label| line.contains(label.as_str()))
+    };
+    let mut shown = String::new();
+    let mut description = String::new();
+    for line in text.lines() {
+        if line.starts_with('#') {
+            if line.starts_with("# HELP") || !description.starts_with("# HELP") {
+                description.clear();
+            }
+            description.extend([line, "\n"]);
+        } else if !line.is_empty() && is_visible(line) {
+            shown.push_str(&std::mem::take(&mut description));
+            shown.extend([line, "\n"]);
+        }
+    }
+    shown
+}
+
+/// The process's only metrics recorder.
+pub fn recorder() -> PrometheusHandle {
+    static HANDLE: OnceLock<PrometheusHandle> = OnceLock::new();
+    let start = || {
+        let recorder = PrometheusBuilder::new().build_recorder();
+        let handle = recorder.handle();
+        if metrics::set_global_recorder(recorder).is_err() {
+            tracing::warn!("another metrics recorder is installed; /metrics stays empty");
+        }
+        handle
+    };
+    HANDLE.get_or_init(start).clone()
+}

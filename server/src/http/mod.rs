@@ -1,0 +1,20 @@
+//! Everything that clients reach over HTTP: listeners, guards, pages, forms, live streams and REST.
+//! `quorate_control` checks the permissions.
+
+pub mod assets;
+mod audit_files;
+pub mod auth;
+mod cached_value;
+pub(crate) mod downloads;
+mod forms;
+pub mod guards;
+pub(crate) mod health;
+pub mod listening;
+pub(crate) mod live;
+mod pages;
+mod redirects;
+pub mod rest;
+pub mod router;
+mod server_functions;
+pub mod state;
+mod static_pages;

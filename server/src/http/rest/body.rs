@@ -1,0 +1,154 @@
+//! JSON bodies: with the right content type, within the size limit, and without unknown fields.
+
+use axum::{
+    body::Bytes,
+    extract::{FromRequest as _, Request},
+    http::StatusCode,
+    response::IntoResponse as _,
+};
+use quorate_domain::timestamp::Timestamp;
+use serde::{
+    Deserialize,
+    de::{Deserializer, MapAccess, Visitor},
+};
+use serde_json::{Map, Value};
+
+use super::page::{self, short};
+use crate::http::guards::problems::{self, HttpError, content_type};
+
+/// The fields of a body, removed one by one; whatever is left is unknown.
+pub struct Fields(Map<String, Value>);
+
+impl Fields {
+    /// Reads a request's body as one JSON object.
+    ///
+    /// # Errors
+    /// 415 for another type, 413 for too long a body, 400 for anything but a JSON object.
+    pub async fn of(request: Request) -> Result<Self, HttpError> {
+        if !content_type(request.headers()).eq_ignore_ascii_case("application/json") {
+            return Err(problems::wrong_type("application/json"));
+        }
+        let body = Bytes::from_request(request, &())
+            .await
+            .map_err(|rejection| match rejection.into_response().status() {
+                StatusCode::PAYLOAD_TOO_LARGE => problems::too_large(),
+                _ => HttpError::malformed("The request body is incomplete.", "Send it again."),
+            })?;
+        let object: Object = serde_json::from_slice(&body).map_err(|_| {
+            HttpError::malformed(
+                "The body is not a JSON object.",
+                "Send an object like {\"action\":\"promote\",\"member\":\"n4\"}.",
+            )
+        })?;
+        match object.twice {
+            None => Ok(Self(object.fields)),
+            Some(name) => Err(HttpError::malformed(
+                format!("`{}` is in the body twice.", short(&name)),
+                "Send each field once.",
+            )),
+        }
+    }
+
+    /// A text, if the field is present and not null.
+    ///
+    /// # Errors
+    /// If it is not a text.
+    pub fn text(&mut self, name: &str) -> Result<Option<String>, HttpError> {
+        match self.0.remove(name) {
+            None | Some(Value::Null) => Ok(None),
+            Some(Value::String(text)) => Ok(Some(text)),
+            Some(_) => Err(HttpError::malformed(
+                format!("`{name}` must be a string."),
+                "Put it in quotes.",
+            )),
+        }
+    }
+
+    /// A list of texts, if the field is present and not null.
+    ///
+    /// # Errors
+    /// If it is not a list of texts.
+    pub fn texts(&mut self, name: &str) -> Result<Option<Vec<String>>, HttpError> {
+        let value = self.0.remove(name).unwrap_or_default();
+        serde_json::from_value(value).map_err(|_| {
+            HttpError::malformed(
+                format!("`{name}` must be a list of strings."),
+                "Send a list like [\"a\", \"b\"].",
+            )
+        })
+    }
+
+    /// A whole number, if the field is present and not null.
+    ///
+    /// # Errors
+    /// If it is not a whole number.
+    pub fn number(&mut self, name: &str) -> Result<Option<u64>, HttpError> {
+        match self.0.remove(name) {
+            None | Some(Value::Null) => Ok(None),
+            Some(value) => value.as_u64().map(Some).ok_or_else(|| {
+                HttpError::malformed(
+                    format!("`{name}` must be a whole number."),
+                    "Remove the quotes.",
+                )
+            }),
+        }
+    }
+
+    /// A time, if the field is present and not null.
+    ///
+    /// # Errors
+    /// If it is not an RFC 3339 time.
+    pub fn time(&mut self, name: &str) -> Result<Option<Timestamp>, HttpError> {
+        let text = self.text(name)?;
+        text.map(|text| page::time(name, &text)).transpose()
+    }
+
+    /// # Errors
+    /// Names the first unknown field.
+    pub fn end(self, known: &[&str]) -> Result<(), HttpError> {
+        match self.0.keys().next() {
+            None => Ok(()),
+            Some(name) => Err(HttpError::malformed(
+                format!("`{}` is not a known field.", short(name)),
+                &format!("Known fields are: {}.", known.join(", ")),
+            )),
+        }
+    }
+}
+
+/// An object, and the first duplicate field name: parsers differ on which of two values counts, and
+/// a change must not depend on that.
+struct Object {
+    fields: Map<String, Value>,
+    twice: Option<String>,
+}
+
+impl<'de> Deserialize<'de> for Object {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(ObjectVisitor)
+    }
+}
+
+struct ObjectVisitor;
+
+impl<'de> Visitor<'de> for ObjectVisitor {
+    type Value = Object;
+
+    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("a JSON object")
+    }
+
+    fn visit_map<M: MapAccess<'de>>(self, mut map: M) -> Result<Object, M::Error> {
+        let mut object = Object {
+            fields: Map::new(),
+            twice: None,
+        };
+        while let Some((name, value)) = map.next_entry::<String, Value>()? {
+            if object.fields.contains_key(&name) {
+                object.twice.get_or_insert_with(|| name.clone());
+            }
+            object.fields.insert(name, value);
+        }
+        Ok(object)
+    }
+}

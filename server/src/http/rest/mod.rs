@@ -1,0 +1,112 @@
+//! REST API, version 1: bearer tokens only, one format for lists and errors, no decisions of its
+//! own.
+
+mod audit;
+pub mod bearer;
+mod body;
+mod changes;
+mod clusters;
+mod events;
+mod groups;
+mod history;
+mod openapi;
+mod overrides;
+mod page;
+mod problems;
+mod reserved;
+mod snapshots;
+
+use axum::{
+    Extension, Json, Router,
+    http::StatusCode,
+    middleware::{from_fn, from_fn_with_state},
+    response::{IntoResponse, Response},
+    routing::{get, post},
+};
+
+pub use bearer::bearer_token;
+pub use openapi::document;
+
+use crate::http::{
+    forms::approval::DecisionKind,
+    guards::problems::HttpError,
+    router::{self, Route},
+    state::Console,
+};
+
+/// All authenticated routes below `/api/v1`.
+fn authenticated_routes() -> Vec<Route> {
+    let decide = |kind: DecisionKind| post(changes::decide).layer(Extension(kind));
+    let set_paused =
+        |is_paused| post(snapshots::set_paused).layer(Extension(snapshots::Paused(is_paused)));
+    let mut routes = vec![
+        Route::get("/clusters", get(clusters::list)),
+        Route::get("/clusters/{name}", get(clusters::view)),
+        Route::get("/clusters/{name}/groups", get(groups::list)),
+        Route::get("/clusters/{name}/groups/{group}", get(groups::view)),
+        Route::get("/clusters/{name}/events", get(events::stream)),
+        Route::get("/clusters/{name}/history", get(history::list)),
+        Route::post("/clusters/{name}/preview", post(changes::preview)),
+        Route::post("/clusters/{name}/changes", post(changes::submit)),
+        Route::post("/clusters/{name}/overrides", post(overrides::set)),
+        Route::post("/clusters/{name}/overrides/lift", post(overrides::lift)),
+        Route::get("/problems", get(problems::list)),
+        Route::get("/changes", get(changes::list)),
+        Route::get("/changes/{id}", get(changes::one)),
+        Route::post("/changes/{id}/approve", decide(DecisionKind::Approve)),
+        Route::post("/changes/{id}/deny", decide(DecisionKind::Deny)),
+        Route::post("/changes/{id}/cancel", decide(DecisionKind::Cancel)),
+        Route::get("/snapshots", get(snapshots::list)),
+        Route::get("/snapshots/{id}", get(snapshots::one)),
+        Route::get("/snapshots/{id}/content", get(snapshots::content)),
+        Route::get("/schedules", get(snapshots::schedules)),
+        Route::post("/schedules/{name}/run", post(snapshots::run)),
+        Route::post("/schedules/{name}/pause", set_paused(true)),
+        Route::post("/schedules/{name}/resume", set_paused(false)),
+        Route::get("/audit", get(audit::list)),
+        Route::get("/audit/checkpoint", get(audit::checkpoint)),
+        Route::get("/audit/keys", get(audit::keys)),
+        Route::get("/audit/standing", get(audit::status)),
+        Route::get("/audit/{seq}/proof", get(audit::proof)),
+        Route::post("/audit/exports", post(audit::export)),
+        Route::post("/audit/acknowledge", post(audit::acknowledge)),
+    ];
+    routes.extend(reserved::routes());
+    routes
+}
+
+/// Method and path of everything below `/api/v1`, for the tests that compare it with the OpenAPI
+/// document and the table of permissions.
+#[must_use]
+pub fn listed() -> Vec<(&'static str, &'static str)> {
+    let described = ("GET", "/openapi.json");
+    authenticated_routes()
+        .iter()
+        .map(Route::name)
+        .chain([described])
+        .collect()
+}
+
+/// The router for `/api/v1`.
+pub fn routes(console: &Console) -> Router<Console> {
+    let guarded = router::of(authenticated_routes())
+        .fallback(not_found)
+        .layer(from_fn_with_state(console.clone(), bearer::authenticate));
+    Router::new()
+        .route("/openapi.json", get(openapi_document))
+        .merge(guarded)
+        .method_not_allowed_fallback(wrong_method)
+        .layer(from_fn(page::refuse_repeated))
+}
+
+async fn not_found() -> HttpError {
+    HttpError::not_found()
+}
+
+async fn wrong_method() -> Response {
+    StatusCode::METHOD_NOT_ALLOWED.into_response()
+}
+
+async fn openapi_document() -> Json<serde_json::Value> {
+    Json(document())
+}

@@ -1,0 +1,141 @@
+//! The shared state of all routes.
+
+use std::{ops::Deref, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use metrics_exporter_prometheus::PrometheusHandle;
+use quorate_app::{assets::Assets, base::BasePath};
+use quorate_control::Control;
+use quorate_limits::{STREAM_PAGES, STREAMS, Slots};
+use tokio_util::sync::CancellationToken;
+use url::Url;
+
+use crate::{
+    http::{
+        auth::sessions, cached_value::CachedValue, downloads::Downloads,
+        live::live_documents::LiveDocuments,
+    },
+    identity::{Identity, TrustedProxies},
+};
+
+/// Settings for the proxies between browsers and Quorate.
+pub struct ProxySettings {
+    pub proxies: Option<TrustedProxies>,
+    pub streams_renewed: Duration,
+}
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub struct Console(Arc<Shared>);
+
+pub struct Shared {
+    pub control: Control,
+    /// How users are identified.
+    pub identity: Identity,
+    /// Proxies whose information about a request's origin is trusted; `None`: no proxy.
+    pub proxies: Option<TrustedProxies>,
+    pub base: BasePath,
+    /// `https://raft.example`: scheme, host and port of the configured external URL.
+    pub origin: String,
+    /// Whether browsers connect by https.
+    pub secure: bool,
+    pub assets: Assets,
+    pub streams: Slots,
+    pub stream_pages: Slots,
+    /// What the streams send.
+    pub documents: Arc<LiveDocuments>,
+    /// Downloads in progress.
+    pub downloads: Downloads,
+    /// How long a stream stays open before it has to reconnect through the sign-on proxy.
+    pub streams_renewed: Duration,
+    /// Cancelled when Quorate stops, which ends all streams.
+    pub closing: CancellationToken,
+    pub metrics: PrometheusHandle,
+    /// The response of `/metrics`.
+    pub figures: CachedValue<Bytes>,
+    /// The response of `/readyz`.
+    pub readiness: CachedValue<bool>,
+}
+
+impl Console {
+    pub fn new(
+        control: Control,
+        identity: Identity,
+        proxy_settings: ProxySettings,
+        external: &Url,
+        assets: Assets,
+        metrics: PrometheusHandle,
+    ) -> Self {
+        let closing = CancellationToken::new();
+        Self(Arc::new(Shared {
+            control,
+            identity,
+            proxies: proxy_settings.proxies,
+            base: BasePath(external.path().trim_end_matches('/').to_owned()),
+            origin: external.origin().ascii_serialization(),
+            secure: external.scheme() == "https",
+            assets,
+            streams: Slots::new(&STREAMS),
+            stream_pages: Slots::new(&STREAM_PAGES),
+            documents: LiveDocuments::new(closing.clone()),
+            downloads: Downloads::default(),
+            streams_renewed: proxy_settings.streams_renewed,
+            closing,
+            metrics,
+            figures: CachedValue::default(),
+            readiness: CachedValue::default(),
+        }))
+    }
+
+    /// The same state for the break-glass socket: plain HTTP, and sign-in only with a one-time
+    /// link, whatever the identity mode elsewhere.
+    #[must_use]
+    pub fn for_break_glass(&self) -> Self {
+        Self(Arc::new(Shared {
+            control: self.control.clone(),
+            identity: Identity::BreakGlass,
+            proxies: None,
+            base: self.base.clone(),
+            origin: String::new(),
+            secure: false,
+            assets: self.assets.clone(),
+            streams: self.streams.clone(),
+            stream_pages: self.stream_pages.clone(),
+            documents: Arc::clone(&self.documents),
+            downloads: self.downloads.clone(),
+            streams_renewed: self.streams_renewed,
+            closing: self.closing.clone(),
+            metrics: self.metrics.clone(),
+            figures: self.figures.clone(),
+            readiness: self.readiness.clone(),
+        }))
+    }
+
+    /// Name of the session cookie. The break-glass socket has a different one.
+    #[must_use]
+    pub fn cookie_name(&self) -> &'static str {
+        match self.identity {
+            Identity::BreakGlass => sessions::BREAK_GLASS_COOKIE,
+            _ => sessions::cookie_name(self.secure),
+        }
+    }
+
+    /// The current time in seconds since 1970.
+    #[must_use]
+    pub fn unix_time(&self) -> u64 {
+        u64::try_from(self.control.now().unix_ms() / 1_000).unwrap_or(0)
+    }
+
+    /// A path below the base, for redirects.
+    pub fn path(&self, to: &str) -> String {
+        self.base.path(to)
+    }
+}
+
+impl Deref for Console {
+    type Target = Shared;
+
+    fn deref(&self) -> &Shared {
+        &self.0
+    }
+}

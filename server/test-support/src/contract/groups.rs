@@ -1,0 +1,50 @@
+//! Polls programs with many groups through one address.
+
+use std::{
+    sync::{Arc, RwLock},
+    time::{Duration, Instant},
+};
+
+use quorate_domain::{cluster::Kind, groups::Fleet, timestamp::Timestamp};
+use quorate_drivers::{Connection, Driver, Secret, connect};
+
+use crate::dragonboat::TOKEN;
+
+/// For busy machines.
+pub const TIMEOUT: Duration = Duration::from_secs(120);
+
+pub fn connect_program(seed: String) -> Arc<dyn Driver> {
+    connect(Connection {
+        token: Some(Secret::new(TOKEN)),
+        status_timeout: Duration::from_secs(20),
+        change_timeout: Duration::from_secs(20),
+        ..Connection::new("groups", Kind::Agent, vec![seed])
+    })
+    .unwrap()
+}
+
+/// Polls until `holds` is true for the groups.
+pub async fn observe_until(driver: &Arc<dyn Driver>, what: &str, holds: impl Fn(&Fleet) -> bool) {
+    let start = Instant::now();
+    loop {
+        driver.observe(TIMEOUT).await;
+        let fleet = driver.groups();
+        if fleet.as_ref().is_some_and(|it| holds(&it.read().unwrap())) {
+            return;
+        }
+        let observation = fleet.map(|it| groups_view(&it));
+        assert!(
+            start.elapsed() < TIMEOUT,
+            "timed out: {what}: {observation:#?}"
+        );
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+pub fn groups_view(fleet: &RwLock<Fleet>) -> quorate_domain::groups::GroupsView {
+    fleet.read().unwrap().view(Timestamp::default())
+}
+
+pub fn fleet(driver: &Arc<dyn Driver>) -> Arc<RwLock<Fleet>> {
+    driver.groups().unwrap()
+}

@@ -1,0 +1,343 @@
+//! Real etcd clusters on free loopback ports. Independent of the driver.
+
+mod faults;
+mod partition;
+mod queries;
+mod version;
+
+use std::{
+    net::TcpListener,
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+use serde_json::json;
+
+use crate::ports;
+pub use crate::{link::Cut, process::Process};
+pub use partition::NetworkPartition;
+use partition::PeerProxy;
+pub use queries::{Load, hex};
+pub use version::Version;
+
+/// The options of a test cluster.
+#[derive(Clone, Debug)]
+pub struct Shape {
+    pub version: Version,
+    pub voters: usize,
+    /// Adds one learner.
+    pub learner: bool,
+    /// Puts a proxy in front of every peer address, so that tests can partition members.
+    pub has_peer_proxies: bool,
+    /// More command-line options for every member. `{name}` stands for the member's name.
+    pub options: Vec<String>,
+    /// `http` or `https` for clients. `options` contains the certificates.
+    pub scheme: &'static str,
+    /// The client certificate and key of the test.
+    pub identity: Option<String>,
+    /// Starts members without `--name` and with the default ports, each on its own loopback
+    /// address.
+    pub by_default: bool,
+    /// A folder with a folder for the data of each member, instead of the cluster's own. Tests mount file
+    /// systems there.
+    pub disks: Option<PathBuf>,
+}
+
+impl Default for Shape {
+    fn default() -> Self {
+        Self {
+            version: Version::V3_6,
+            voters: 3,
+            learner: false,
+            has_peer_proxies: true,
+            options: Vec::new(),
+            scheme: "http",
+            identity: None,
+            by_default: false,
+            disks: None,
+        }
+    }
+}
+
+pub struct Node {
+    pub name: String,
+    /// The client address.
+    pub client: String,
+    /// The peer address, or that of its proxy.
+    pub peer: String,
+    /// Hexadecimal; empty until it runs.
+    pub id: String,
+    pub process: Process,
+    listens: String,
+    /// The peer address before it moved.
+    previous_address: Option<String>,
+    peer_proxy: Option<PeerProxy>,
+    data: PathBuf,
+}
+
+/// A running cluster. Its processes stop when it is dropped.
+pub struct Cluster {
+    pub nodes: Vec<Node>,
+    pub shape: Shape,
+    pub network: NetworkPartition,
+    /// The token for all calls while authentication is enabled.
+    pub token: Option<String>,
+    program: PathBuf,
+    dir: tempfile::TempDir,
+    http: reqwest::Client,
+}
+
+/// Starts a cluster and waits until it accepts changes.
+pub async fn start(shape: Shape) -> Cluster {
+    Cluster::form(shape.version.program(), shape).await
+}
+
+impl Cluster {
+    async fn form(program: PathBuf, shape: Shape) -> Self {
+        let mut http = crate::http_client()
+            .tls_danger_accept_invalid_certs(true)
+            .timeout(Duration::from_secs(10));
+        if let Some(identity) = &shape.identity {
+            http = http.identity(reqwest::Identity::from_pem(identity.as_bytes()).unwrap());
+        }
+        let http = http.build().unwrap();
+        let mut cluster = Self {
+            nodes: Vec::new(),
+            shape,
+            network: NetworkPartition::default(),
+            token: None,
+            program,
+            dir: tempfile::tempdir().unwrap(),
+            http,
+        };
+        for number in 1..=cluster.shape.voters {
+            let node = cluster.new_node(&format!("n{number}")).await;
+            cluster.nodes.push(node);
+        }
+        let all = cluster.peers();
+        for at in 0..cluster.nodes.len() {
+            let arguments = cluster.arguments(&cluster.nodes[at], &all, "new");
+            cluster.nodes[at].process.start(&arguments);
+        }
+        cluster
+            .until("all voters name a leader", 30, async |it| {
+                it.leader().await.is_some()
+            })
+            .await;
+        for at in 0..cluster.nodes.len() {
+            cluster.read_id(at).await;
+        }
+        cluster.accepts_changes().await;
+        if cluster.shape.learner {
+            let name = format!("n{}", cluster.nodes.len() + 1);
+            cluster.add_learner(&name).await;
+        }
+        cluster
+    }
+
+    async fn new_node(&self, name: &str) -> Node {
+        let (client, listens) = match self.shape.by_default {
+            true => {
+                let host = free_host();
+                (format!("{host}:2379"), format!("{host}:2380"))
+            }
+            false => (
+                format!("127.0.0.1:{}", ports::reserve()),
+                format!("127.0.0.1:{}", ports::reserve()),
+            ),
+        };
+        let peer_proxy = match self.shape.has_peer_proxies {
+            true => Some(self.network.peer_proxy(listens.clone()).await),
+            false => None,
+        };
+        let open = format!("http://{listens}");
+        Node {
+            name: name.to_owned(),
+            client: format!("{}://{client}", self.shape.scheme),
+            peer: peer_proxy
+                .as_ref()
+                .map_or(open.clone(), |peer_proxy| peer_proxy.address.clone()),
+            id: String::new(),
+            process: Process::new(&self.program, self.dir.path().join(format!("{name}.log"))),
+            listens: open,
+            previous_address: None,
+            peer_proxy,
+            data: match &self.shape.disks {
+                Some(disks) => disks.join(name).join("data"),
+                None => self.dir.path().join(name),
+            },
+        }
+    }
+
+    fn peers(&self) -> String {
+        let rows = self
+            .nodes
+            .iter()
+            .map(|node| format!("{}={}", node.name, node.peer));
+        rows.collect::<Vec<_>>().join(",")
+    }
+
+    fn arguments(&self, node: &Node, all: &str, state: &str) -> Vec<String> {
+        let pairs = [
+            ("--name", node.name.as_str()),
+            ("--data-dir", node.data.to_str().unwrap()),
+            ("--listen-client-urls", &node.client),
+            ("--advertise-client-urls", &node.client),
+            ("--listen-peer-urls", &node.listens),
+            ("--initial-advertise-peer-urls", &node.peer),
+            ("--initial-cluster", all),
+            ("--initial-cluster-state", state),
+            ("--initial-cluster-token", "quorate"),
+            ("--logger", "zap"),
+        ];
+        let named = format!("{}={}", node.name, node.peer);
+        let unnamed = all.replace(&named, &format!("default={}", node.peer));
+        let own = pairs
+            .into_iter()
+            .filter(|(name, _)| !(self.shape.by_default && *name == "--name"))
+            .map(|(name, value)| match name {
+                "--initial-cluster" if self.shape.by_default => (name, unnamed.as_str()),
+                _ => (name, value),
+            })
+            .flat_map(|(name, value)| [name.to_owned(), value.to_owned()]);
+        let options = self.shape.options.iter();
+        own.chain(options.map(|option| option.replace("{name}", &node.name)))
+            .collect()
+    }
+
+    async fn read_id(&mut self, at: usize) {
+        let node = &self.nodes[at];
+        let (status, response) = self.call(&node.name, "maintenance/status", json!({})).await;
+        assert_eq!(status, 200, "{response}");
+        let id = hex(&response["header"]["member_id"]);
+        if let Some(peer_proxy) = &self.nodes[at].peer_proxy {
+            peer_proxy.set_owner(&id);
+        }
+        self.nodes[at].id = id;
+    }
+
+    /// Waits until etcd accepts changes, which takes some seconds after a start. Adding an existing
+    /// address changes nothing and shows when it is ready.
+    pub async fn accepts_changes(&self) {
+        let taken = json!({ "peerURLs": [self.nodes[0].peer] });
+        self.until("etcd takes changes", 30, async |it| {
+            let Some(leader) = it.leader().await else {
+                return false;
+            };
+            let (_, response) = it.call(&leader, "cluster/member/add", taken.clone()).await;
+            response["message"]
+                .as_str()
+                .is_some_and(|text| text.contains("already exists"))
+        })
+        .await;
+    }
+
+    /// Adds a learner, starts it and returns its id when it responds.
+    pub async fn add_learner(&mut self, name: &str) -> String {
+        let node = self.new_member(name).await;
+        let leader = self.settled_leader().await;
+        let body = json!({ "peerURLs": [node], "isLearner": true });
+        let (status, response) = self.call(&leader, "cluster/member/add", body).await;
+        assert_eq!(status, 200, "{response}");
+        self.start_new_member(name).await
+    }
+
+    /// Creates a node that is neither a member nor running. Returns its peer address.
+    pub async fn new_member(&mut self, name: &str) -> String {
+        let node = self.new_node(name).await;
+        let peer = node.peer.clone();
+        self.nodes.push(node);
+        peer
+    }
+
+    /// Starts a node that was added to the cluster and returns its id when it responds.
+    pub async fn start_new_member(&mut self, name: &str) -> String {
+        let (all, at) = (self.peers(), self.at(name));
+        let arguments = self.arguments(&self.nodes[at], &all, "existing");
+        self.nodes[at].process.start(&arguments);
+        self.until("the new member responds", 30, async |it| {
+            it.status(name).await.is_some()
+        })
+        .await;
+        self.read_id(at).await;
+        self.nodes[at].id.clone()
+    }
+
+    /// Starts a new member with a shell command, as an operator would.
+    pub fn start_manually(&mut self, name: &str, command: &str) {
+        let rest = command.strip_prefix("etcd ").expect("a command for etcd");
+        let dir = self.dir.path().display();
+        let line = format!("cd {dir} && exec {} {rest}", self.program.display());
+        let log = self.dir.path().join(format!("{name}.log"));
+        let mut shell = Process::new(Path::new("/bin/sh"), log);
+        shell.start(&["-c".to_owned(), line]);
+        self.node_mut(name).process = shell;
+    }
+
+    /// Restarts a killed member with its data.
+    pub fn restart(&mut self, name: &str) {
+        let (all, at) = (self.peers(), self.at(name));
+        let arguments = self.arguments(&self.nodes[at], &all, "existing");
+        self.nodes[at].process.start(&arguments);
+    }
+
+    pub fn at(&self, name: &str) -> usize {
+        let found = self.nodes.iter().position(|node| node.name == name);
+        found.unwrap_or_else(|| panic!("no node {name}"))
+    }
+
+    pub fn node(&self, name: &str) -> &Node {
+        &self.nodes[self.at(name)]
+    }
+
+    pub fn node_mut(&mut self, name: &str) -> &mut Node {
+        let at = self.at(name);
+        &mut self.nodes[at]
+    }
+
+    pub fn id(&self, name: &str) -> String {
+        self.node(name).id.clone()
+    }
+
+    /// Partitions a member from the others; clients still reach it.
+    pub fn partition(&self, name: &str) {
+        self.network.cut(&self.node(name).id);
+    }
+
+    /// Polls a condition every 50 ms and fails the test after `seconds`.
+    pub async fn until(&self, what: &str, seconds: u64, holds: impl AsyncFn(&Self) -> bool) {
+        let start = Instant::now();
+        while !holds(self).await {
+            if start.elapsed() >= Duration::from_secs(seconds) {
+                let logs: Vec<String> = self
+                    .nodes
+                    .iter()
+                    .map(|node| tail(&node.process.log()))
+                    .collect();
+                panic!("timed out: {what}\n{}", logs.join("\n---\n"));
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+
+    pub fn dir(&self) -> &Path {
+        self.dir.path()
+    }
+}
+
+fn tail(text: &str) -> String {
+    let lines: Vec<&str> = text.lines().collect();
+    lines[lines.len().saturating_sub(12)..].join("\n")
+}
+
+/// A loopback address that no other test uses, for members with the default ports.
+pub fn free_host() -> String {
+    // Only the number matters: it is unique among the running tests.
+    let [high, low] = ports::reserve().to_be_bytes();
+    let host = format!("127.100.{high}.{low}");
+    for port in [2379, 2380] {
+        let is_free = TcpListener::bind((host.as_str(), port)).is_ok();
+        assert!(is_free, "{host}:{port} is in use: stop the local etcd");
+    }
+    host
+}

@@ -1,0 +1,217 @@
+//! Reads and writes on the cluster without the driver.
+
+use std::time::Duration;
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use serde_json::{Value, json};
+
+use super::Cluster;
+use crate::ports;
+
+impl Cluster {
+    /// The leader, if all responding voters name it.
+    pub async fn leader(&self) -> Option<String> {
+        let mut named = Vec::new();
+        for node in &self.nodes {
+            if let Some(response) = self.status(&node.name).await {
+                named.push(response["leader"].as_str().map(str::to_owned)?);
+            }
+        }
+        let first = named.first()?;
+        if named.iter().any(|other| other != first) {
+            return None;
+        }
+        for node in &self.nodes {
+            let response = self.status(&node.name).await;
+            if response.is_some_and(|response| response["header"]["member_id"] == first.as_str()) {
+                return Some(node.name.clone());
+            }
+        }
+        None
+    }
+
+    /// Waits until all responding members name the same leader. On a busy machine elections happen
+    /// at any time.
+    pub async fn settled_leader(&self) -> String {
+        self.until("all name one leader", 60, async |it| {
+            it.leader().await.is_some()
+        })
+        .await;
+        self.leader_of_responding_members().await
+    }
+
+    /// The member that claims leadership, independent of the others.
+    pub async fn leader_of_responding_members(&self) -> String {
+        for node in &self.nodes {
+            let response = self.status(&node.name).await;
+            if response
+                .is_some_and(|response| response["header"]["member_id"] == response["leader"])
+            {
+                return node.name.clone();
+            }
+        }
+        panic!("there is no leader");
+    }
+
+    /// The variables of a member, with its Raft status.
+    pub async fn variables(&self, name: &str) -> Value {
+        let request = self
+            .http
+            .get(format!("{}/debug/vars", self.node(name).client));
+        read(request).await.unwrap().1
+    }
+
+    /// Changes the client address of a member from its next start on.
+    pub fn move_client(&mut self, name: &str) -> String {
+        let client = format!("{}://127.0.0.1:{}", self.shape.scheme, ports::reserve());
+        self.node_mut(name).client.clone_from(&client);
+        client
+    }
+
+    pub async fn follower(&self) -> String {
+        let leader = self.settled_leader().await;
+        let mut others = self.nodes[..self.shape.voters].iter().rev();
+        others
+            .find(|node| node.name != leader)
+            .unwrap()
+            .name
+            .clone()
+    }
+
+    /// The status of a member; `None` if it does not respond.
+    pub async fn status(&self, name: &str) -> Option<Value> {
+        let node = self.node(name);
+        let request = self.request(&node.client, "maintenance/status", &json!({}));
+        let (status, response) = read(request.timeout(Duration::from_secs(1))).await?;
+        (status == 200).then_some(response)
+    }
+
+    /// Calls one member. Returns status 0 without a response.
+    pub async fn call(&self, name: &str, path: &str, body: Value) -> (u16, Value) {
+        let request = self.request(&self.node(name).client, path, &body);
+        read(request).await.unwrap_or((0, Value::Null))
+    }
+
+    fn request(&self, client: &str, path: &str, body: &Value) -> reqwest::RequestBuilder {
+        let request = self.http.post(format!("{client}/v3/{path}")).json(body);
+        match &self.token {
+            Some(token) => request.header("Authorization", token),
+            None => request,
+        }
+    }
+
+    /// (id, name, is a learner) as the member lists them.
+    pub async fn members(&self, name: &str) -> Vec<(String, String, bool)> {
+        let (_, response) = self.call(name, "cluster/member/list", json!({})).await;
+        let rows = response["members"].as_array().cloned().unwrap_or_default();
+        let row = |row: &Value| {
+            let name = row["name"].as_str().unwrap_or_default().to_owned();
+            (hex(&row["ID"]), name, row["isLearner"] == true)
+        };
+        rows.iter().map(row).collect()
+    }
+
+    /// Writes `count` values of `size` bytes.
+    pub async fn fill(&self, count: usize, size: usize) {
+        for number in 0..count {
+            self.until("a value is stored", 60, async |it| {
+                let Some(leader) = it.leader().await else {
+                    return false;
+                };
+                it.put(&leader, &format!("filled-{number}"), size).await.0 == 200
+            })
+            .await;
+        }
+    }
+
+    pub async fn put(&self, name: &str, key: &str, size: usize) -> (u16, Value) {
+        let body =
+            json!({ "key": STANDARD.encode(key), "value": STANDARD.encode(vec![120; size]) });
+        self.call(name, "kv/put", body).await
+    }
+
+    /// Writes continuously to the member until the handle is dropped.
+    pub fn load(&self, name: &str, writers: usize) -> Load {
+        let tasks = (0..writers).map(|writer| {
+            let body = json!({ "key": STANDARD.encode(format!("load-{writer}")), "value": "eA==" });
+            let request = self.request(&self.node(name).client, "kv/put", &body);
+            tokio::spawn(async move {
+                loop {
+                    let again = request.try_clone().unwrap();
+                    if again.send().await.is_err() {
+                        tokio::task::yield_now().await;
+                    }
+                }
+            })
+        });
+        Load {
+            tasks: tasks.collect(),
+        }
+    }
+
+    /// Creates the users `root` and `op` (without a role) and enables authentication.
+    pub async fn enable_authentication(&mut self, root: &str, op: &str) {
+        let steps = [
+            ("auth/user/add", json!({ "name": "root", "password": root })),
+            ("auth/user/add", json!({ "name": "op", "password": op })),
+            ("auth/role/add", json!({ "name": "root" })),
+            ("auth/user/grant", json!({ "user": "root", "role": "root" })),
+            ("auth/enable", json!({})),
+        ];
+        for (path, body) in steps {
+            let (status, response) = self.call("n1", path, body).await;
+            assert_eq!(status, 200, "{path}: {response}");
+        }
+        assert!(self.sign_in("n1", "root", root).await);
+    }
+
+    /// Signs in at a member. Its token is then used for all calls.
+    pub async fn sign_in(&mut self, name: &str, user: &str, password: &str) -> bool {
+        self.token = None;
+        let body = json!({ "name": user, "password": password });
+        let (_, response) = self.call(name, "auth/authenticate", body).await;
+        self.token = response["token"].as_str().map(str::to_owned);
+        self.token.is_some()
+    }
+
+    /// Runs `etcdctl` and returns its JSON output.
+    pub async fn etcdctl(&self, arguments: &[&str]) -> Value {
+        let program = self.shape.version.etcdctl();
+        let all: Vec<&str> = self.nodes.iter().map(|node| node.client.as_str()).collect();
+        let output = tokio::process::Command::new(program)
+            .arg(format!("--endpoints={}", all.join(",")))
+            .args(["--write-out=json", "--command-timeout=2s"])
+            .args(arguments)
+            .output()
+            .await
+            .unwrap();
+        serde_json::from_slice(&output.stdout).unwrap_or(Value::Null)
+    }
+}
+
+/// Stops its writers when dropped.
+pub struct Load {
+    tasks: Vec<tokio::task::JoinHandle<()>>,
+}
+
+impl Drop for Load {
+    fn drop(&mut self) {
+        self.tasks.iter().for_each(tokio::task::JoinHandle::abort);
+    }
+}
+
+/// Converts a decimal id of the gateway to the usual hexadecimal form.
+pub fn hex(decimal: &Value) -> String {
+    let number: u64 = decimal
+        .as_str()
+        .and_then(|text| text.parse().ok())
+        .unwrap_or(0);
+    format!("{number:x}")
+}
+
+async fn read(request: reqwest::RequestBuilder) -> Option<(u16, Value)> {
+    let answer = request.send().await.ok()?;
+    let status = answer.status().as_u16();
+    let body = answer.bytes().await.ok()?;
+    Some((status, serde_json::from_slice(&body).unwrap_or(Value::Null)))
+}

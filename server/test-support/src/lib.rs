@@ -1,0 +1,49 @@
+//! The fixtures of all Rust tests: real clusters, stand-ins, faults and a console. A fixture
+//! downloads and builds nothing, and panics if something is missing. It contains no test cases.
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+
+pub mod authenticator;
+#[cfg(feature = "console")]
+pub mod console;
+pub mod consul;
+pub mod contract;
+pub mod dns;
+pub mod dragonboat;
+pub mod etcd;
+pub mod hashicorp_raft;
+pub mod holding_proxy;
+pub mod link;
+pub mod load_balancer;
+pub mod lossy_proxy;
+#[cfg(feature = "console")]
+pub mod object_storage;
+pub mod openbao;
+pub mod openraft;
+pub mod openziti;
+pub mod pdf_text;
+pub mod ports;
+pub mod process;
+pub mod raftadmin;
+pub mod relay;
+pub mod tools;
+
+use std::{env, sync::OnceLock};
+
+/// The seed of a random test: `QUORATE_TEST_SEED`, or else a random one. Prints it, so that a
+/// failure can be repeated. All calls in a process return the same value.
+pub fn seed() -> u64 {
+    static SEED: OnceLock<u64> = OnceLock::new();
+    let seed = *SEED.get_or_init(|| match env::var("QUORATE_TEST_SEED") {
+        Ok(text) => text.parse().expect("QUORATE_TEST_SEED must be a number"),
+        Err(_) => rand::random(),
+    });
+    eprintln!("To repeat this test, set QUORATE_TEST_SEED={seed}");
+    seed
+}
+
+/// The start of every HTTP client in tests. It ignores the machine's proxy.
+pub fn http_client() -> reqwest::ClientBuilder {
+    // Fails only if the provider is installed already.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    reqwest::Client::builder().no_proxy()
+}

@@ -1,0 +1,343 @@
+//! Real OpenBao clusters on free loopback ports. Also runs other programs with the same
+//! configuration format. Independent of the driver.
+
+mod calls;
+mod node;
+mod partition;
+
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+use serde_json::json;
+
+pub use crate::link::Cut;
+use crate::tools;
+pub use calls::Load;
+pub use node::{Node, Seal};
+pub use partition::NetworkPartition;
+
+/// The minimal policy for Quorate.
+pub const POLICY: &str = r#"
+path "sys/storage/raft/configuration"           { capabilities = ["read"] }
+path "sys/storage/raft/autopilot/state"         { capabilities = ["read"] }
+path "sys/storage/raft/autopilot/configuration" { capabilities = ["read"] }
+path "sys/storage/raft/snapshot"                { capabilities = ["read"] }
+path "sys/ha-status"                            { capabilities = ["read"] }
+path "sys/metrics"                              { capabilities = ["read"] }
+path "sys/storage/raft/promote"                 { capabilities = ["update"] }
+path "sys/storage/raft/demote"                  { capabilities = ["update"] }
+path "sys/storage/raft/remove-peer"             { capabilities = ["update"] }
+path "sys/step-down"                            { capabilities = ["update", "sudo"] }
+"#;
+
+/// The options of a test cluster.
+#[derive(Clone, Debug)]
+pub struct Shape {
+    /// Another program instead of OpenBao.
+    pub program: Option<PathBuf>,
+    pub voters: usize,
+    pub learners: usize,
+    pub seal: Seal,
+    /// If false, elections and autopilot are several times faster than by default.
+    pub default_timing: bool,
+    /// Members send their id in every response. OpenBao disables this by default.
+    pub node_id_header: bool,
+    /// More lines of the configuration file.
+    pub options: String,
+    /// For an API with TLS.
+    pub certificate: Option<Certificate>,
+    /// A folder with a folder for the data of each node, instead of the cluster's own. Tests mount file
+    /// systems there.
+    pub disks: Option<PathBuf>,
+}
+
+/// PEM files: the server certificate, its key, and the authority that signed it. In their paths, `{id}`
+/// stands for the node's id.
+#[derive(Clone, Debug)]
+pub struct Certificate {
+    pub certificate: PathBuf,
+    pub key: PathBuf,
+    pub authority: PathBuf,
+}
+
+impl Default for Shape {
+    fn default() -> Self {
+        Self {
+            program: None,
+            voters: 3,
+            learners: 1,
+            seal: Seal::Static,
+            default_timing: false,
+            node_id_header: false,
+            options: String::new(),
+            certificate: None,
+            disks: None,
+        }
+    }
+}
+
+/// A running cluster. Its processes stop when it is dropped.
+pub struct Cluster {
+    pub nodes: Vec<Node>,
+    pub root: String,
+    /// A token with [`POLICY`] and the default policy.
+    pub operator: String,
+    pub shape: Shape,
+    /// Present if the cluster was started with `start_partitionable`.
+    pub network: Option<NetworkPartition>,
+    /// For clusters with a Shamir seal.
+    pub unseal_key: Option<String>,
+    dir: PathBuf,
+    http: reqwest::Client,
+    _own_dir: Option<tempfile::TempDir>,
+}
+
+impl Cluster {
+    /// Starts a cluster in a temporary directory.
+    pub async fn start(shape: Shape) -> Self {
+        Self::start_within(shape, None).await
+    }
+
+    /// Like `start`, with proxies between the nodes, so that tests can partition them.
+    pub async fn start_partitionable(shape: Shape) -> Self {
+        Self::start_within(shape, Some(NetworkPartition::default())).await
+    }
+
+    async fn start_within(shape: Shape, network: Option<NetworkPartition>) -> Self {
+        let own = tempfile::tempdir().unwrap();
+        let mut cluster = Self::create(own.path(), shape, network).await;
+        cluster._own_dir = Some(own);
+        cluster
+    }
+
+    /// Starts a cluster with its data in `dir`.
+    pub async fn start_in(dir: &Path, shape: Shape) -> Self {
+        Self::create(dir, shape, None).await
+    }
+
+    async fn create(dir: &Path, shape: Shape, network: Option<NetworkPartition>) -> Self {
+        let program = shape.program.clone().unwrap_or_else(|| tools::path("bao"));
+        let mut cluster = Self {
+            nodes: Vec::new(),
+            root: String::new(),
+            operator: String::new(),
+            shape,
+            network,
+            unseal_key: None,
+            dir: dir.to_owned(),
+            // Initialization cannot be repeated and may take long on a busy machine. All later
+            // calls use a short timeout, because tests repeat them or expect them to fail.
+            http: client(Duration::from_secs(120)),
+            _own_dir: None,
+        };
+        cluster.form(&program).await;
+        cluster.http = client(Duration::from_secs(10));
+        cluster
+    }
+
+    async fn form(&mut self, program: &Path) {
+        let shape = self.shape.clone();
+        let Shape {
+            voters,
+            learners,
+            seal,
+            ..
+        } = shape;
+        for number in 1..=voters + learners {
+            let id = format!("n{number}");
+            let first = self.nodes.first().map(|node| node.api.clone());
+            let join = first.filter(|_| seal == Seal::Static);
+            let learner = number > voters;
+            let node = Node::new(program, &self.dir, &id, &shape).joins(join, learner);
+            let node = self.with_partition_proxy(node).await;
+            self.nodes.push(node);
+        }
+        self.initialize().await;
+    }
+
+    /// Replaces the cluster by a new one at the same addresses.
+    pub async fn rebuild(&mut self) {
+        for node in &mut self.nodes {
+            node.stop().await;
+            node.delete_data();
+        }
+        self.initialize().await;
+    }
+
+    /// Restarts the members one by one, so that all of them announce `address` as their API address.
+    pub async fn advertise(&mut self, address: &str) {
+        let ids: Vec<String> = self.nodes.iter().map(|node| node.id.clone()).collect();
+        for id in &ids {
+            let node = self.node_mut(id);
+            node.stop().await;
+            node.advertise(address);
+            node.start();
+            self.until("it answers and a leader is known", 60, async |it| {
+                matches!(it.health(id).await, Some(200 | 429)) && it.leader().await.is_some()
+            })
+            .await;
+        }
+    }
+
+    async fn initialize(&mut self) {
+        let Shape {
+            voters,
+            learners,
+            seal,
+            default_timing,
+            ..
+        } = self.shape;
+        for node in &mut self.nodes {
+            node.start();
+        }
+        let shares = match seal {
+            Seal::Static => json!({ "recovery_shares": 1, "recovery_threshold": 1 }),
+            Seal::Shamir => json!({ "secret_shares": 1, "secret_threshold": 1 }),
+        };
+        self.until("the first node answers", 60, async |it| {
+            it.health("n1").await == Some(501)
+        })
+        .await;
+        let (status, response) = self.put("n1", "sys/init", shares).await;
+        assert_eq!(status, 200, "init: {response}");
+        self.root = response["root_token"].as_str().unwrap().to_owned();
+        if seal == Seal::Shamir {
+            self.unseal_key = Some(response["keys"][0].as_str().unwrap().to_owned());
+            self.unseal("n1").await;
+        }
+        self.until("n1 leads", 90, async |it| {
+            it.health("n1").await == Some(200)
+        })
+        .await;
+        if seal == Seal::Shamir {
+            self.join_manually(voters).await;
+        }
+        if !default_timing {
+            let quick = json!({ "server_stabilization_time": "1s" });
+            let (status, text) = self
+                .put("n1", "sys/storage/raft/autopilot/configuration", quick)
+                .await;
+            assert_eq!(status, 204, "{text}");
+        }
+        self.until("all voters vote", 60, async |it| {
+            let members = it.members("n1").await;
+            members.len() == voters + learners
+                && members.iter().filter(|(_, voter)| *voter).count() == voters
+        })
+        .await;
+        self.make_operator().await;
+        self.until("autopilot is content", 90, async |it| {
+            it.get("n1", "sys/storage/raft/autopilot/state").await.1["data"]["healthy"] == true
+        })
+        .await;
+    }
+
+    async fn with_partition_proxy(&self, node: Node) -> Node {
+        match &self.network {
+            Some(network) => node.behind_proxy(network).await,
+            None => node,
+        }
+    }
+
+    async fn join_manually(&self, voters: usize) {
+        let leader = self.node("n1").api.clone();
+        for (at, node) in self.nodes.iter().enumerate().skip(1) {
+            self.join(&node.id, &leader, at >= voters).await;
+        }
+    }
+
+    /// Joins a node with a Shamir seal to the cluster and unseals it.
+    pub async fn join(&self, id: &str, leader: &str, learner: bool) {
+        let join = json!({ "leader_api_addr": leader, "retry": true, "non_voter": learner });
+        let (status, text) = self.put(id, "sys/storage/raft/join", join).await;
+        assert_eq!(status, 200, "{text}");
+        self.unseal(id).await;
+    }
+
+    async fn make_operator(&mut self) {
+        let (status, text) = self
+            .put(
+                "n1",
+                "sys/policies/acl/quorate",
+                json!({ "policy": POLICY }),
+            )
+            .await;
+        assert_eq!(status, 204, "{text}");
+        self.operator = self.token(&["quorate"]).await;
+    }
+
+    /// Sends the key until the node reports that it is unsealed.
+    pub async fn unseal(&self, id: &str) {
+        let key = self
+            .unseal_key
+            .clone()
+            .expect("only clusters with a Shamir seal are unsealed");
+        self.until("unsealing", 60, async |it| {
+            it.put(id, "sys/unseal", json!({ "key": key })).await;
+            matches!(it.health(id).await, Some(200 | 429))
+        })
+        .await;
+    }
+
+    /// Starts a node that belongs to no cluster and returns its API address.
+    pub async fn fresh(&mut self, id: &str) -> String {
+        let seal = self.shape.seal;
+        self.fresh_with(id, seal).await
+    }
+
+    /// Like `fresh`, with another seal.
+    pub async fn fresh_with(&mut self, id: &str, seal: Seal) -> String {
+        let program = self.nodes[0].program.clone();
+        let shape = Shape {
+            seal,
+            ..self.shape.clone()
+        };
+        let node = Node::new(&program, &self.dir, id, &shape);
+        let mut node = self.with_partition_proxy(node).await;
+        node.start();
+        let api = node.api.clone();
+        self.nodes.push(node);
+        self.until("the fresh node answers", 60, async |it| {
+            it.health(id).await == Some(501)
+        })
+        .await;
+        api
+    }
+
+    #[must_use]
+    pub fn node(&self, id: &str) -> &Node {
+        self.nodes
+            .iter()
+            .find(|node| node.id == id)
+            .expect("no such node")
+    }
+
+    pub fn node_mut(&mut self, id: &str) -> &mut Node {
+        self.nodes
+            .iter_mut()
+            .find(|node| node.id == id)
+            .expect("no such node")
+    }
+
+    /// Polls a condition every 50 ms and fails the test after `seconds`.
+    pub async fn until(&self, what: &str, seconds: u64, holds: impl AsyncFn(&Self) -> bool) {
+        let start = Instant::now();
+        while !holds(self).await {
+            assert!(
+                start.elapsed() < Duration::from_secs(seconds),
+                "timed out: {what}"
+            );
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+}
+
+fn client(timeout: Duration) -> reqwest::Client {
+    let client = crate::http_client()
+        .tls_danger_accept_invalid_certs(true)
+        .redirect(reqwest::redirect::Policy::none())
+        .timeout(timeout);
+    client.build().unwrap()
+}

@@ -1,0 +1,59 @@
+//! etcd's NOSPACE alarm.
+
+use quorate_test_support::etcd::{self, Shape};
+use serde_json::{Value, json};
+
+use super::{finding, next_steps, offered, run_printed_command, wait_until_resolved};
+use crate::etcd::{console, leader};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn full_etcd_store_accepts_writes_after_repair() {
+    let shape = Shape {
+        options: vec!["--quota-backend-bytes".to_owned(), "3000000".to_owned()],
+        ..Shape::default()
+    };
+    let cluster = etcd::start(shape).await;
+    let console = console(&cluster).await;
+    let leader = leader(&cluster).await;
+    // Many revisions of one key fill the store.
+    cluster
+        .until("the store is full", 30, async |it| {
+            it.put(&leader, "same", 200_000).await.0 != 200
+        })
+        .await;
+    // A member may apply the last writes later than the others.
+    let names_all = |view: &Value| {
+        let steps = finding(view, "backend-alarm", None).map(|it| &it["next_steps"]);
+        steps
+            .and_then(Value::as_array)
+            .is_some_and(|steps| steps.len() == 5)
+    };
+    console
+        .wait_for_view("all stores are full", 60, names_all)
+        .await;
+    let steps = next_steps(&console, "backend-alarm", None, "Disarm the alarm").await;
+    let changes: Vec<Value> = steps
+        .iter()
+        .filter_map(|step| offered(step, String::new))
+        .collect();
+    let verbs: Vec<&Value> = changes.iter().map(|change| &change["action"]).collect();
+    assert_eq!(
+        verbs,
+        [
+            "compact",
+            "defragment",
+            "defragment",
+            "defragment",
+            "disarm"
+        ]
+    );
+    assert_eq!(changes[3]["member"], json!(cluster.id(&leader)));
+    let refused = console.refused(&json!({ "action": "disarm" })).await;
+    assert!(refused.contains(&"store-full".to_owned()), "{refused:?}");
+    for change in &changes {
+        run_printed_command(&console, change).await;
+    }
+    wait_until_resolved(&console, "backend-alarm", None).await;
+    assert_eq!(cluster.put(&leader, "same", 10).await.0, 200);
+    console.running.stop().await;
+}

@@ -1,0 +1,16 @@
+//! Quorate with real clusters: known failure modes of each backend, its advice, snapshots, and random faults.
+//! Assertions read the state from the backends themselves, not from Quorate. The numbers in test names are
+//! those of the lists of accidents in docs/backends/.
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+
+mod advice;
+mod etcd;
+mod hashicorp_raft;
+mod moved_voter;
+mod openbao;
+mod openraft;
+mod polling_cost;
+mod program;
+mod raftadmin;
+mod snapshots;
+mod truth;

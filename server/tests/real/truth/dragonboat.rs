@@ -1,0 +1,239 @@
+//! The example of the Dragonboat agent with one group, one process per host.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use quorate_domain::cluster::Kind;
+use quorate_drivers::Driver;
+use quorate_test_support::{
+    console::{self, watching},
+    etcd::free_host,
+    process::Process,
+    tools,
+};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::{
+    disks::Disks,
+    options::Options,
+    subject::{Effect, Fault, Subject, tail},
+};
+
+/// In the order of their replica IDs, which begin with 1.
+const HOSTS: [&str; 3] = ["host-1", "host-2", "host-3"];
+const TOKEN: &str = "a-token-for-tests";
+
+struct Host {
+    process: Process,
+    /// Both are `host:port`.
+    raft: String,
+    agent: String,
+}
+
+pub struct Dragonboat {
+    hosts: BTreeMap<&'static str, Host>,
+    http: reqwest::Client,
+    disks: Disks,
+    _logs: TempDir,
+}
+
+pub async fn start(options: &Options) -> Dragonboat {
+    let program = tools::path("dragonboat-node");
+    let logs = tempfile::tempdir().unwrap();
+    let host = |name| {
+        let address = free_host();
+        let host = Host {
+            process: Process::new(&program, logs.path().join(name)),
+            raft: format!("{address}:2380"),
+            agent: format!("{address}:2379"),
+        };
+        (name, host)
+    };
+    let mut cluster = Dragonboat {
+        hosts: HOSTS.map(host).into(),
+        http: console::client(),
+        disks: Disks::new(&HOSTS, options.faults),
+        _logs: logs,
+    };
+    for name in HOSTS {
+        cluster.restart(name);
+    }
+    for name in HOSTS {
+        cluster.wait_until_it_responds(name).await;
+    }
+    cluster
+}
+
+impl Dragonboat {
+    fn process(&mut self, name: &str) -> &mut Process {
+        &mut self.hosts.get_mut(name).unwrap().process
+    }
+
+    fn data(&self, name: &str) -> PathBuf {
+        self.disks.path().join(name).join("data")
+    }
+
+    fn restart(&mut self, name: &str) {
+        let known =
+            |(name, host): (&&str, &Host)| format!("{name}={}@http://{}", host.raft, host.agent);
+        let known: Vec<String> = self.hosts.iter().map(known).collect();
+        let initial: Vec<&str> = self.hosts.values().map(|it| it.raft.as_str()).collect();
+        let arguments = [
+            "host".to_owned(),
+            "--switches".to_owned(),
+            // Dragonboat has no default. Elections take 1 to 2 s, as with the other libraries.
+            "--rtt=100".to_owned(),
+            format!("--name={name}"),
+            format!("--dir={}", self.data(name).display()),
+            format!("--raft={}", self.hosts[name].raft),
+            format!("--listen={}", self.hosts[name].agent),
+            format!("--hosts={}", known.join(",")),
+            format!("--initial={}", initial.join(",")),
+        ];
+        self.process(name).kill();
+        self.process(name).start(&arguments);
+    }
+
+    async fn wait_until_it_responds(&self, member: &str) {
+        let start = Instant::now();
+        while self.last_index(member).await.is_none() {
+            assert!(start.elapsed().as_secs() < 30, "{}", self.logs());
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    /// Waits until a host without data has got the log again, or has crashed.
+    async fn catches_up(&mut self, name: &str) -> bool {
+        let start = Instant::now();
+        while self.process(name).runs() {
+            let state = self.switch(name, "truth?shard=1").await.unwrap_or_default();
+            if state["Readable"] == "" && !state["Membership"].is_null() {
+                return true;
+            }
+            assert!(start.elapsed().as_secs() < 30, "{state}\n{}", self.logs());
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        false
+    }
+
+    /// Calls a test hook, which bypasses the agent. `None` if it fails.
+    async fn switch(&self, name: &str, switch: &str) -> Option<Value> {
+        let url = format!("http://{}/switches/{switch}", self.hosts[name].agent);
+        let response = self.http.get(url).timeout(Duration::from_secs(2)).send();
+        response.await.ok()?.json().await.ok()
+    }
+}
+
+impl Subject for Dragonboat {
+    const NAME: &'static str = "dragonboat";
+    const KIND: Kind = Kind::Agent;
+
+    fn seeds(&self) -> Vec<String> {
+        let hosts = self.hosts.values();
+        hosts.map(|host| format!("http://{}", host.agent)).collect()
+    }
+
+    fn driver(&self, seeds: Vec<String>) -> Arc<dyn Driver> {
+        watching::driver(Kind::Agent, seeds, TOKEN)
+    }
+
+    fn voters(&self) -> Vec<String> {
+        HOSTS.map(str::to_owned).to_vec()
+    }
+
+    fn effect(&self, fault: Fault, _is_leader: bool) -> Option<Effect> {
+        match fault {
+            Fault::Kill | Fault::Freeze | Fault::CutOff => Some(Effect::Absent),
+            // It gets the log again, or crashes if a heartbeat refers to a lost entry first.
+            Fault::LoseDisk => Some(Effect::Uncertain),
+            Fault::Restart => Some(Effect::Returns),
+            Fault::FullDisk => Some(Effect::Absent),
+            Fault::SlowDisk => Some(Effect::Uncertain),
+            // Dragonboat partitions only in both directions, and does not start at another address.
+            Fault::CannotSend | Fault::CannotReceive | Fault::Move => None,
+            Fault::FullAuditDisk | Fault::CertificateEnds => None,
+        }
+    }
+
+    async fn inject(&mut self, member: &str, fault: Fault) {
+        match fault {
+            Fault::Kill => self.process(member).kill(),
+            Fault::Freeze => self.process(member).freeze(),
+            Fault::CutOff => assert!(self.switch(member, "partition?cut=1").await.is_some()),
+            Fault::LoseDisk => {
+                self.process(member).kill();
+                let data = self.data(member);
+                let _ = fs::remove_dir_all(data.with_extension("kept"));
+                fs::rename(&data, data.with_extension("kept")).unwrap();
+                self.restart(member);
+            }
+            Fault::FullDisk => self.disks.fill(member),
+            Fault::SlowDisk => {
+                let process = self.process(member).pid().unwrap();
+                self.disks.slow_down(process, "fsync,fdatasync");
+            }
+            Fault::Restart => self.restart(member),
+            _ => unreachable!(),
+        }
+    }
+
+    async fn recover(&mut self, member: &str, fault: Fault) {
+        match fault {
+            Fault::Kill => self.restart(member),
+            Fault::Freeze => self.process(member).thaw(),
+            Fault::CutOff => assert!(self.switch(member, "partition?cut=0").await.is_some()),
+            // Its former data would lack entries that it has acknowledged since.
+            Fault::LoseDisk if self.catches_up(member).await => {}
+            Fault::LoseDisk => {
+                self.process(member).kill();
+                let data = self.data(member);
+                let _ = fs::remove_dir_all(&data);
+                fs::rename(data.with_extension("kept"), data).unwrap();
+                self.restart(member);
+            }
+            Fault::FullDisk => {
+                self.disks.free(member);
+                self.restart(member);
+            }
+            Fault::SlowDisk => self.disks.speed_up(),
+            _ => {}
+        }
+        self.wait_until_it_responds(member).await;
+    }
+
+    async fn write(&mut self, size: usize) -> bool {
+        let write = format!("write?shard=1&size={size}");
+        for name in HOSTS {
+            if self.switch(name, &write).await.is_some() {
+                return true;
+            }
+        }
+        false
+    }
+
+    async fn last_index(&self, member: &str) -> Option<u64> {
+        self.switch(member, "truth?shard=1").await?["Last"].as_u64()
+    }
+
+    fn logs(&self) -> String {
+        let hosts = self.hosts.values();
+        hosts.map(|host| tail(&host.process.log())).collect()
+    }
+
+    async fn configured(&self, working: &str) -> Vec<String> {
+        let state = self
+            .switch(working, "truth?shard=1")
+            .await
+            .unwrap_or_default();
+        let replicas = &state["Info"]["Replicas"];
+        let hosts = (1..).zip(HOSTS);
+        let voters = hosts.filter(|(id, _): &(u8, _)| replicas[id.to_string()].is_string());
+        voters.map(|(_, name)| name.to_owned()).collect()
+    }
+}

@@ -1,0 +1,263 @@
+//! OpenBao with the settings of docs/settings.md.
+
+use std::{os::unix::fs::symlink, sync::Arc, time::Duration};
+
+use quorate_domain::cluster::Kind;
+use quorate_drivers::{Connection, Driver, Secret};
+use quorate_test_support::{
+    console::watching,
+    link::Cut,
+    load_balancer::LoadBalancer,
+    openbao::{Certificate, Cluster, Shape},
+};
+use serde_json::json;
+
+use super::{
+    certificates::{Certificates, SOON},
+    disks::Disks,
+    options::Options,
+    subject::{Effect, Fault, Subject, Times, tail},
+};
+
+/// All members need the same path, or none of them can follow the leader. It is relative to the data.
+const AUDIT_LOG: &str =
+    "audit \"file\" \"truth\" {\n  options {\n    file_path = \"../audit/log\"\n  }\n}\n";
+
+pub struct Openbao {
+    cluster: Cluster,
+    disks: Disks,
+    has_audit_log: bool,
+    certificates: Option<Certificates>,
+    /// The path of the namespace that the test writes to; empty for the root.
+    namespace: &'static str,
+    /// The address that all members announce, if they do.
+    balancer: Option<LoadBalancer>,
+}
+
+pub async fn start(options: &Options) -> Openbao {
+    let setting = options.setting.as_str();
+    let has_audit_log = setting == "audit";
+    let disks = Disks::new(
+        &["n1", "n2", "n3", "n1-audit", "n2-audit", "n3-audit"],
+        options.faults,
+    );
+    let options = match setting {
+        "disable-standby-reads" => "disable_standby_reads = true\n".to_owned(),
+        "audit" => {
+            link_audit_disks(&disks);
+            AUDIT_LOG.to_owned()
+        }
+        _ => String::new(),
+    };
+    let certificates = (setting == "tls").then(|| Certificates::new(&["n1", "n2", "n3"]));
+    let certificate = certificates.as_ref().map(|it| Certificate {
+        certificate: it.path().join("{id}.pem"),
+        key: it.path().join("{id}.key"),
+        authority: it.path().join("authority.pem"),
+    });
+    let shape = Shape {
+        certificate,
+        voters: 3,
+        learners: 0,
+        default_timing: true,
+        options,
+        disks: Some(disks.path().to_owned()),
+        ..Shape::default()
+    };
+    let mut cluster = Cluster::start_partitionable(shape).await;
+    let namespace = if setting == "namespaces" { "team/" } else { "" };
+    mount_store(&cluster, namespace).await;
+    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
+    let balancer = (setting == "shared-address").then_some(balancer);
+    if let Some(balancer) = &balancer {
+        cluster.advertise(&balancer.address).await;
+    }
+    Openbao {
+        cluster,
+        disks,
+        has_audit_log,
+        certificates,
+        namespace,
+        balancer,
+    }
+}
+
+/// Creates the namespace, and the store that the test writes to.
+async fn mount_store(cluster: &Cluster, namespace: &str) {
+    let leader = cluster.leader().await.unwrap();
+    if let Some(name) = namespace.strip_suffix('/') {
+        let (status, text) = cluster
+            .put(&leader, &format!("sys/namespaces/{name}"), json!({}))
+            .await;
+        assert_eq!(status, 200, "{text}");
+    }
+    let path = format!("{namespace}sys/mounts/truth");
+    let (status, text) = cluster.put(&leader, &path, json!({ "type": "kv" })).await;
+    assert_eq!(status, 204, "{text}");
+}
+
+/// The path of the audit log leads each member to its own disk.
+fn link_audit_disks(disks: &Disks) {
+    for id in ["n1", "n2", "n3"] {
+        let link = disks.path().join(id).join("audit");
+        symlink(format!("../{id}-audit"), link).unwrap();
+    }
+}
+
+impl Subject for Openbao {
+    const NAME: &'static str = "openbao";
+    const KIND: Kind = Kind::Openbao;
+
+    /// A follower notices a lost leader after up to three heartbeat timeouts of 5 s.
+    fn times(&self) -> Times {
+        Times {
+            detection: Duration::from_secs(17),
+            recovery: Duration::from_secs(30),
+        }
+    }
+
+    fn seeds(&self) -> Vec<String> {
+        match &self.balancer {
+            Some(balancer) => vec![balancer.address.clone()],
+            None => self.cluster.nodes.iter().map(|it| it.api.clone()).collect(),
+        }
+    }
+
+    fn driver(&self, seeds: Vec<String>) -> Arc<dyn Driver> {
+        let authority = self.certificates.as_ref().map(Certificates::authority);
+        let connection = Connection {
+            token: Some(Secret::new(&self.cluster.operator)),
+            ca_pem: authority.map(String::into_bytes),
+            ..watching::connection(Kind::Openbao, seeds)
+        };
+        quorate_drivers::connect(connection).unwrap()
+    }
+
+    fn voters(&self) -> Vec<String> {
+        self.cluster
+            .nodes
+            .iter()
+            .map(|node| node.id.clone())
+            .collect()
+    }
+
+    fn effect(&self, fault: Fault, _is_leader: bool) -> Option<Effect> {
+        match fault {
+            Fault::Kill
+            | Fault::Freeze
+            | Fault::CutOff
+            | Fault::CannotSend
+            | Fault::CannotReceive
+            | Fault::Move => Some(Effect::Absent),
+            // It rejoins by itself if its configuration names the leader.
+            Fault::LoseDisk => Some(Effect::Uncertain),
+            Fault::Restart => Some(Effect::Returns),
+            Fault::FullAuditDisk if !self.has_audit_log => None,
+            Fault::FullDisk => Some(Effect::Absent),
+            Fault::SlowDisk | Fault::FullAuditDisk => Some(Effect::Uncertain),
+            // Raft has certificates of its own, but Quorate may not reach this member.
+            Fault::CertificateEnds => self.certificates.as_ref().map(|_| Effect::Uncertain),
+        }
+    }
+
+    async fn inject(&mut self, member: &str, fault: Fault) {
+        let network = self.cluster.network.clone().unwrap();
+        let node = self.cluster.node_mut(member);
+        match fault {
+            Fault::Kill => node.kill(),
+            Fault::LoseDisk => {
+                node.kill();
+                node.lose_disk();
+                node.start();
+            }
+            Fault::Freeze => node.freeze(),
+            Fault::CutOff => network.cut(member),
+            Fault::CannotSend => network.cut_traffic(member, Cut::Sent),
+            Fault::CannotReceive => network.cut_traffic(member, Cut::Received),
+            Fault::Move => {
+                node.stop().await;
+                node.relocate().await;
+                node.start();
+            }
+            Fault::FullDisk => self.disks.fill(member),
+            Fault::FullAuditDisk => self.disks.fill(&format!("{member}-audit")),
+            Fault::SlowDisk => self.disks.slow_down(node.pid().unwrap(), "fsync,fdatasync"),
+            Fault::Restart => {
+                node.stop().await;
+                node.start();
+            }
+            Fault::CertificateEnds => {
+                node.stop().await;
+                let certificates = self.certificates.as_ref().unwrap();
+                certificates.issue(member, Some(SOON));
+                node.start();
+            }
+        }
+    }
+
+    async fn recover(&mut self, member: &str, fault: Fault) {
+        let has_joined = fault == Fault::LoseDisk
+            && matches!(self.cluster.health(member).await, Some(200 | 429));
+        let network = self.cluster.network.clone().unwrap();
+        let node = self.cluster.node_mut(member);
+        match fault {
+            Fault::Kill => node.start(),
+            Fault::LoseDisk if has_joined => {}
+            Fault::LoseDisk => {
+                node.kill();
+                node.restore_disk();
+                node.start();
+            }
+            Fault::Freeze => node.thaw(),
+            Fault::CutOff | Fault::CannotSend | Fault::CannotReceive => network.repair(),
+            Fault::Move => {
+                node.stop().await;
+                node.move_back();
+                node.start();
+            }
+            Fault::FullDisk => {
+                self.disks.free(member);
+                node.kill();
+                node.start();
+            }
+            Fault::FullAuditDisk => self.disks.free(&format!("{member}-audit")),
+            Fault::SlowDisk => self.disks.speed_up(),
+            Fault::CertificateEnds => {
+                node.stop().await;
+                self.certificates.as_ref().unwrap().issue(member, None);
+                node.start();
+            }
+            Fault::Restart => {}
+        }
+    }
+
+    async fn write(&mut self, size: usize) -> bool {
+        let Some(leader) = self.cluster.leader().await else {
+            return false;
+        };
+        let body = json!({ "value": "x".repeat(size) });
+        let path = format!("{}truth/value", self.namespace);
+        self.cluster.put(&leader, &path, body).await.0 == 204
+    }
+
+    async fn last_index(&self, member: &str) -> Option<u64> {
+        let (_, status) = self.cluster.get(member, "sys/leader").await;
+        status["raft_committed_index"].as_u64()
+    }
+
+    fn logs(&self) -> String {
+        self.cluster
+            .nodes
+            .iter()
+            .map(|node| tail(&node.log()))
+            .collect()
+    }
+
+    async fn configured(&self, working: &str) -> Vec<String> {
+        let members = self.cluster.members(working).await.into_iter();
+        members
+            .filter(|(_, votes)| *votes)
+            .map(|(id, _)| id)
+            .collect()
+    }
+}

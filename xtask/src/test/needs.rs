@@ -1,0 +1,39 @@
+//! What some tests need and an ordinary user may lack. Such tests are in a module named after the need.
+
+use std::env;
+
+use crate::step;
+
+/// The name of the module, and the need in words.
+pub type Need = (&'static str, &'static str);
+
+/// The variable with the path of the description of OpenZiti's fabric API.
+const OPENZITI_DESCRIPTION: &str = "QUORATE_OPENZITI_DESCRIPTION";
+
+/// The needs that this machine and user do not meet.
+pub fn unmet() -> Vec<Need> {
+    // In a container, root may lack these rights. So they are tried, in namespaces of their own.
+    let can_unshare = |options: &[&str]| {
+        let script = ["sh", "-c", "ip link set lo up && mount -t tmpfs none /tmp"];
+        step::succeeds(
+            "unshare",
+            &[options, &["--net", "--mount"], &script].concat(),
+        )
+    };
+    let needs = [
+        (("needs_root", "root"), can_unshare(&[])),
+        (
+            ("needs_namespaces", "user namespaces"),
+            can_unshare(&["--user", "--map-root-user"]),
+        ),
+        (
+            (
+                "needs_openziti_description",
+                "OpenZiti's API description (see CONTRIBUTING.md)",
+            ),
+            env::var_os(OPENZITI_DESCRIPTION).is_some(),
+        ),
+    ];
+    let unmet = needs.into_iter().filter(|(_, is_met)| !is_met);
+    unmet.map(|(need, _)| need).collect()
+}
