@@ -1,5 +1,5 @@
-// Ports that are chosen before another program binds them. Each worker has its own range between 20000 and 29999:
-// above the ports of the Rust tests, and below those that the kernel assigns.
+// Ports that are chosen before another program binds them. Each worker has its own range between 20000 and 29999,
+// below those that the kernel assigns.
 
 import { createServer } from "node:net";
 

@@ -190,17 +190,13 @@ fn agents(workspace: &Workspace) -> anyhow::Result<()> {
     let all = [
         ("agents/go", "./protocol", "BulkState|Delta"),
         ("agents/dragonboat", ".", "."),
-        ("agents/hashicorp-raft", ".", "WhatTheAgentCosts"),
-        ("agents/dragonboat", "./integration", "WhatTheAgentCosts"),
-        ("agents/go", "./cost", "WhatTheAgentOfOpenraftCosts"),
+        ("agents/hashicorp-raft", ".", "AgentCost"),
+        ("agents/dragonboat", "./integration", "AgentCost"),
+        ("agents/go", "./cost", "AgentCost"),
     ];
     for (module, package, measured) in all {
         let mut command = golang::go(workspace, module);
-        let times = if measured.starts_with("WhatTheAgent") {
-            "1x"
-        } else {
-            "1s"
-        };
+        let times = if measured == "AgentCost" { "1x" } else { "1s" };
         command
             .env("QUORATE_TEST_OPENRAFT_NODES", &nodes)
             .args(["test", package, "-run", "^$", "-timeout", "20m"])

@@ -2,7 +2,7 @@
 
 mod go;
 pub mod journeys;
-mod needs;
+pub mod needs;
 mod rust;
 pub mod summary;
 mod truth_table;
@@ -12,7 +12,7 @@ use std::{process::ExitCode, thread};
 use anyhow::{anyhow, bail};
 
 use crate::{
-    bundle::BuildProfile, check, compile, golang, package, site, system, tools, vocabulary,
+    bundle::BuildProfile, check, compile, golang, package, site, tools, vocabulary,
     workspace::Workspace,
 };
 use summary::{Outcome, Summary, TestResult};
@@ -130,7 +130,7 @@ fn check_release(workspace: &Workspace, summary: &mut Summary) -> anyhow::Result
     let packages = package::build(workspace)?;
     let contents = package::check_contents(workspace, &packages);
     summary.check("contents of the packages", contents);
-    if system::is_root() {
+    if needs::has_rights_of_root() {
         summary.check(
             INSTALLATION,
             package::test_installation(workspace, &packages),

@@ -4,9 +4,9 @@
 mod install;
 
 use crate::{
-    golang, node,
+    golang, node, package,
     system::{self, Program},
-    test::Tier,
+    test::{Tier, needs},
     workspace::Workspace,
 };
 pub use install::{Source, link};
@@ -153,6 +153,9 @@ fn system_programs(tier: Tier) -> Vec<Program> {
             ("dpkg-shlibdeps", "dpkg-dev"),
             ("systemd-analyze", "systemd"),
         ]);
+    }
+    if tier == Tier::Full && needs::has_rights_of_root() {
+        programs.extend(package::INSTALLATION_PROGRAMS);
     }
     programs
 }

@@ -17,6 +17,16 @@ const SYSTEM: &str = "systemd-sysv,ca-certificates,curl,etcd-server";
 /// How long the script in the system may take, in seconds.
 const TIMEOUT: &str = "600";
 
+/// What the test needs on the machine.
+pub const PROGRAMS: [system::Program; 6] = [
+    ("mmdebstrap", "mmdebstrap"),
+    ("systemd-nspawn", "systemd-container"),
+    ("podman", "podman"),
+    ("runc", "runc"),
+    ("iptables", "iptables"),
+    ("curl", "curl"),
+];
+
 /// # Errors
 /// The first problem, with the log.
 pub fn run(workspace: &Workspace, packages: &Packages) -> anyhow::Result<()> {
@@ -24,14 +34,7 @@ pub fn run(workspace: &Workspace, packages: &Packages) -> anyhow::Result<()> {
         system::is_root(),
         "the installation test needs root: it boots a Debian system in a container"
     );
-    system::require(&[
-        ("mmdebstrap", "mmdebstrap"),
-        ("systemd-nspawn", "systemd-container"),
-        ("podman", "podman"),
-        ("runc", "runc"),
-        ("iptables", "iptables"),
-        ("curl", "curl"),
-    ])?;
+    system::require(&PROGRAMS)?;
     debian_package(workspace, &packages.debian)?;
     container_image(workspace, &packages.image)
 }

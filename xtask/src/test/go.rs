@@ -29,7 +29,8 @@ pub fn run(
             .arg("./...");
         let output = go.stderr(Stdio::inherit()).output();
         let output = output.context("could not start go")?;
-        let (results, failures) = read_events(&String::from_utf8_lossy(&output.stdout));
+        let (results, failures) =
+            read_events(&String::from_utf8_lossy(&output.stdout), selection.tier);
         results.into_iter().for_each(|result| summary.add(result));
         if !output.status.success() {
             eprintln!("{failures}");
@@ -41,7 +42,7 @@ pub fn run(
 }
 
 /// The results of all tests, and the output of everything that did not pass.
-fn read_events(lines: &str) -> (Vec<TestResult>, String) {
+fn read_events(lines: &str, tier: Tier) -> (Vec<TestResult>, String) {
     let mut results = Vec::new();
     let mut outputs = BTreeMap::<String, String>::new();
     let events = lines.lines().map(serde_json::from_str::<Value>);
@@ -50,8 +51,9 @@ fn read_events(lines: &str) -> (Vec<TestResult>, String) {
         let name = format!("{} {}", text("Package"), text("Test"));
         let outcome = match text("Action") {
             "pass" => Outcome::Passed,
-            "fail" => Outcome::Failed,
-            "skip" => Outcome::NotSelected,
+            // Only the default tier has a reason to skip a test.
+            "skip" if tier == Tier::Default => Outcome::NotSelected,
+            "fail" | "skip" => Outcome::Failed,
             _ => {
                 outputs.entry(name).or_default().push_str(text("Output"));
                 continue;
@@ -69,7 +71,7 @@ fn read_events(lines: &str) -> (Vec<TestResult>, String) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Outcome, read_events};
+    use super::{Outcome, Tier, read_events};
 
     #[test]
     fn counts_tests_and_keeps_output_of_failures() {
@@ -80,6 +82,7 @@ mod tests {
             {"Action":"output","Package":"p","Test":"TestC","Output":"wrong\n"}
             {"Action":"fail","Package":"p","Test":"TestC"}
             {"Action":"fail","Package":"p"}"#,
+            Tier::Default,
         );
         let outcomes: Vec<Outcome> = results.iter().map(|result| result.outcome).collect();
         assert_eq!(

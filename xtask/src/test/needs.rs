@@ -10,18 +10,23 @@ pub type Need = (&'static str, &'static str);
 /// The variable with the path of the description of OpenZiti's fabric API.
 const OPENZITI_DESCRIPTION: &str = "QUORATE_OPENZITI_DESCRIPTION";
 
+/// In a container, root may lack these rights. So they are tried, in namespaces of their own.
+pub fn has_rights_of_root() -> bool {
+    can_unshare(&[])
+}
+
+fn can_unshare(options: &[&str]) -> bool {
+    let script = ["sh", "-c", "ip link set lo up && mount -t tmpfs none /tmp"];
+    step::succeeds(
+        "unshare",
+        &[options, &["--net", "--mount"], &script].concat(),
+    )
+}
+
 /// The needs that this machine and user do not meet.
 pub fn unmet() -> Vec<Need> {
-    // In a container, root may lack these rights. So they are tried, in namespaces of their own.
-    let can_unshare = |options: &[&str]| {
-        let script = ["sh", "-c", "ip link set lo up && mount -t tmpfs none /tmp"];
-        step::succeeds(
-            "unshare",
-            &[options, &["--net", "--mount"], &script].concat(),
-        )
-    };
     let needs = [
-        (("needs_root", "root"), can_unshare(&[])),
+        (("needs_root", "root"), has_rights_of_root()),
         (
             ("needs_namespaces", "user namespaces"),
             can_unshare(&["--user", "--map-root-user"]),

@@ -36,6 +36,7 @@ pub async fn run_verbs_with_failing_member<S: TestCluster>(
     for _ in 0..5 {
         let mut cluster = make().await;
         if !fail_leader(&mut cluster, fault).await {
+            eprintln!("leadership moved before the fault: staging it again on a new cluster");
             continue;
         }
         let member = follower(&cluster).await;
