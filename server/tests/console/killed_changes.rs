@@ -520,7 +520,7 @@ async fn kill_during_changes(kills: u32) {
         if kill % KILLS_PER_CHECK == 0 {
             kill_test.finish_open_changes().await;
             let output = quorate(&["audit", "verify", &kill_test.data().display().to_string()]);
-            assert!(output.contains("verified "), "{output}");
+            assert!(output.contains("complete, in order, unchanged"), "{output}");
             tally = tally_outcomes(&kill_test, &entries(&kill_test.data()).await);
         }
     }

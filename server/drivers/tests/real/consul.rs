@@ -71,7 +71,7 @@ async fn follows_real_consul_and_survives_its_loss() {
         .await;
     consul.deregister("raft-1").await;
     let lines = followed.diagnose().await;
-    let address = format!("leads to http://127.0.0.1:{second} ");
+    let address = format!("returns http://127.0.0.1:{second} ");
     assert!(lines[0].ok && lines[0].text.contains(&address), "{lines:?}");
     cluster.stop(1).await;
     let rest = ["node-2", "node-3"];
