@@ -172,9 +172,7 @@ impl Backend for Etcd {
         report::complete(poll, observation);
         shared_address::mark_shared(poll, observation);
         observation.capabilities = self.session.capabilities();
-        let note = self.session.notes();
-        report::explain_denied_access(observation, &self.session.status(), note.as_ref());
-        observation.notes.extend(note);
+        report::explain_denied_access(observation, &self.session.status(), self.session.notes());
     }
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {

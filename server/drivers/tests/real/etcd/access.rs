@@ -141,13 +141,17 @@ async fn assert_session_survives_restarts(cluster: &mut Cluster) {
         },
     )
     .await;
+    // etcd adds no member until the others have been connected for five seconds.
+    assert!(cluster.sign_in("n1", "root", ROOT).await);
+    cluster.accepts_changes().await;
     let address = cluster.new_member("n4").await;
     let add = Action::AddLearner {
         address,
         member: None,
     };
-    let Applied::Accepted(receipt) = apply(&driver, add, dir.path()).await else {
-        panic!("not added")
+    let added = apply(&driver, add, dir.path()).await;
+    let Applied::Accepted(receipt) = added else {
+        panic!("{added:?}")
     };
     let n4 = receipt.member.unwrap();
     let removed = apply(&driver, remove(n4.as_str()), dir.path()).await;

@@ -79,19 +79,38 @@ async fn cause_unfinished_etcd_upgrade() {
     watched.until("no finding", 60, is_healthy).await;
 }
 
-#[tokio::test]
-async fn cause_wrong_etcd_password() {
-    let mut cluster = etcd::start(Shape::default()).await;
+async fn assert_wrong_password_is_one_finding(version: Version, code: FindingCode) {
+    let shape = Shape {
+        version,
+        ..Shape::default()
+    };
+    let mut cluster = etcd::start(shape).await;
     cluster.enable_authentication(PASSWORD, PASSWORD).await;
     let mut wrong = Operator::new(with_password(connection(&cluster), "root", "x"));
-    let finding = wrong.first_finding(FindingCode::MissingPermission).await;
-    let text = finding.text;
-    assert!(text.contains("wrong name or password"), "{text}");
+    let names_cause = |view: &ClusterView| {
+        let first = view.findings.first();
+        first.is_some_and(|finding| finding.text.contains("wrong name or password"))
+    };
+    let what = "the first finding names the password";
+    let view = wrong.cluster.until(what, 60, names_cause).await;
+    let codes: Vec<FindingCode> = view.findings.iter().map(|finding| finding.code).collect();
+    assert_eq!(codes, [code]);
     let correct = with_password(connection(&cluster), "root", PASSWORD);
     Operator::new(correct).until_healthy().await;
 }
 
-/// From etcd 3.5 on, members without a valid token report only their Raft status.
+#[tokio::test]
+async fn cause_wrong_etcd_password() {
+    assert_wrong_password_is_one_finding(Version::V3_6, FindingCode::MemberDenied).await;
+}
+
+/// This version reports its status to everyone, so only changes are impossible.
+#[tokio::test]
+async fn cause_wrong_password_of_etcd_3_4() {
+    assert_wrong_password_is_one_finding(Version::V3_4, FindingCode::MissingPermission).await;
+}
+
+/// Since patch releases of etcd 3.5 and 3.6, members without a valid token report only their Raft status.
 async fn assert_changed_password_is_reported(version: Version) {
     let shape = Shape {
         version,
