@@ -186,7 +186,7 @@ fn agents(workspace: &Workspace) -> anyhow::Result<()> {
             "cluster",
         ]),
     )?;
-    let nodes = workspace.root().join("target/release/examples/cluster");
+    let nodes = workspace.target().join("release/examples/cluster");
     let all = [
         ("agents/go", "./protocol", "BulkState|Delta"),
         ("agents/dragonboat", ".", "."),
