@@ -4,7 +4,7 @@ info:
   version: "1"
   license: {name: Apache-2.0, identifier: Apache-2.0}
   description: >-
-    What a program that carries its own Raft tells and does. PROTOCOL.md says what the fields mean.
+    What a program that carries its own Raft reports and does. PROTOCOL.md says what the fields mean.
 servers:
   - url: http://127.0.0.1:7000/quorate/agent/v1
 security:

@@ -30,7 +30,7 @@ func BenchmarkProposal(b *testing.B) {
 		propose(b, c)
 	})
 	b.Run("watched", func(b *testing.B) { propose(b, newCluster(b, 3)) })
-	b.Run("watched-and-looked-at", func(b *testing.B) {
+	b.Run("watched-and-polled", func(b *testing.B) {
 		c := newCluster(b, 3)
 		end := pollRepeatedly(b, c)
 		defer end()

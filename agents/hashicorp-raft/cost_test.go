@@ -35,7 +35,7 @@ func BenchmarkAgentCost(b *testing.B) {
 		end := polledNodes.polled()
 		variants := []cost.Variant{
 			newMeasuredNodes(b, false).variant("without the agent"), newMeasuredNodes(b, false).variant("without it, once more"),
-			newMeasuredNodes(b, true).variant("with the agent"), polledNodes.variant("with it, and a console that looks twice a second"),
+			newMeasuredNodes(b, true).variant("with the agent"), polledNodes.variant("with it, and a console that polls twice a second"),
 		}
 		variants[1].Duplicate = true
 		plan := cost.Plan{Settle: 5 * time.Second, IdleTime: 20 * time.Second, Rounds: 24, Proposals: 400, Limit: 5 * time.Minute}

@@ -55,7 +55,7 @@ export class OpenZiti {
   /** The current state of the simulated Raft. */
   async raftState(): Promise<RaftState> {
     const before = this.program.lines.length;
-    this.program.writeLine("tell");
+    this.program.writeLine("state");
     return this.program.until("its state", (lines) => {
       const line = lines.slice(before).find((line) => line.startsWith('{"leader"'));
       return line === undefined ? undefined : (JSON.parse(line) as RaftState);

@@ -1,4 +1,4 @@
-// The mode `oidc`: without a proxy, the console itself signs users in at a real OpenID provider.
+// The mode `oidc`: without a proxy, Quorate signs users in at a real OpenID provider.
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";

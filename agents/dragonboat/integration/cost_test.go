@@ -27,7 +27,7 @@ func BenchmarkAgentCost(b *testing.B) {
 		polledCluster := startThreeHosts(b, false)
 		leader := polledCluster.ownLeader()
 		go polledCluster.pollLikeConsole(ctx, leader)
-		variants = append(variants, polledCluster.variant("with it, and a console that looks twice a second", leader))
+		variants = append(variants, polledCluster.variant("with it, and a console that polls twice a second", leader))
 		// The wait is for idle groups to become quiescent.
 		plan := cost.Plan{Settle: 20 * time.Second, IdleTime: 20 * time.Second, Rounds: 24, Proposals: 200, Limit: 8 * time.Minute}
 		err := cost.Measure(os.Stdout, "Dragonboat, a host of 200 groups", variants, plan)

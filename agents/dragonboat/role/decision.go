@@ -328,7 +328,7 @@ func decideFirstStart(f Facts, k joinKind) Decision {
 func decideInitial(f Facts, k joinKind) Decision {
 	members := f.Static.InitialMembers
 	if len(members) == 0 {
-		return wait("the replica is an initial member, and the host's configuration does not tell the others")
+		return wait("the replica is an initial member, and the host's configuration does not list the others")
 	}
 	if _, ok := members[f.Replica]; !ok {
 		return refuse("%s says that the replica is an initial member, but the host's configuration does not list it as one", k.source)

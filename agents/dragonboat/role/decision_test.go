@@ -100,7 +100,7 @@ func TestDecidesHowReplicaStarts(t *testing.T) {
 		{"cold start of an initial member, the registry away", facts(registryUnavailable, initial), Wait, start{}, "whether the replica has run before"},
 		{"cold start of an initial member after a crash between record and start, the registry away", facts(localNew(Initial), registryUnavailable, initial), Start, start{members: true}, ""},
 		{"an initial member that the shard runs without", facts(initial, peer(Unknown, &Membership{Index: 9, Voters: map[uint64]string{2: initialMembers[2]}})), Refuse, start{}, "runs without replica 1"},
-		{"an initial member without the map of the others", facts(registry(Initial, Added)), Wait, start{}, "does not tell the others"},
+		{"an initial member without the map of the others", facts(registry(Initial, Added)), Wait, start{}, "does not list the others"},
 		{"added as non-voting, the registry says so", facts(registry(JoinedNonVoting, Added)), Start, start{join: true, nonVoting: true}, ""},
 		{"planned and committed, the registry not updated yet", facts(registry(JoinedNonVoting, Planned), peer(Unknown, nonVotingMember())), Start, start{join: true, nonVoting: true}, ""},
 		{"planned only", facts(registry(JoinedNonVoting, Planned)), Wait, start{}, "planned"},

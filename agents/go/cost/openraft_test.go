@@ -40,7 +40,7 @@ func BenchmarkOpenraftAgentCost(b *testing.B) {
 			newNodes(b, program, "--without-agent").variant("without the agent"),
 			newNodes(b, program, "--without-agent").variant("without it, once more"),
 			newNodes(b, program).variant("with the agent"),
-			polled.variant("with it, and a console that looks twice a second"),
+			polled.variant("with it, and a console that polls twice a second"),
 		}
 		variants[1].Duplicate = true
 		plan := Plan{Settle: 5 * time.Second, IdleTime: 20 * time.Second, Rounds: 24, Proposals: 400, Limit: 5 * time.Minute}

@@ -286,7 +286,7 @@ async fn group_stream_is_live_and_continues_its_timeline() {
         let call = groups_setup.console.get(path).header("cookie", &session);
         call.send().await.unwrap().text().await.unwrap()
     };
-    until("its page tells of the election", async || {
+    until("its page shows the election", async || {
         let page = page("/clusters/many/groups/group-00007").await;
         page.matches("class=\"history-line\"").count() >= 2
     })

@@ -175,7 +175,7 @@ impl Program {
         builder.pool_max_idle_per_host(0).build().unwrap()
     }
 
-    /// Requests a change of the cluster; the response tells if it has started.
+    /// Requests a change of the cluster; the response shows whether it has started.
     pub async fn change(&self, http: &Client, token: &str, action: &Value) -> Response {
         let url = format!("{}/api/v1/clusters/{CLUSTER}", self.address);
         let preview = http.post(format!("{url}/preview")).bearer_auth(token);

@@ -68,7 +68,7 @@ async fn partial_bundle_has_only_hashes_of_other_entries() {
     assert_eq!((report.shown, report.hidden), (2, 21));
     assert!(
         !bytes.windows(7).any(|it| it == b"refused"),
-        "others' entries are not told"
+        "others' entries are not included"
     );
     let lines = export(&fixture, Format::Jsonl, &filter, None).await;
     assert_eq!(lines.iter().filter(|byte| **byte == b'\n').count(), 2);

@@ -281,7 +281,7 @@ async fn external_copy_is_complete_and_reveals_truncation() {
     attack(directory.path(), cut).await;
     assert!(
         verified(directory.path(), &keys, &[]).await.holds(),
-        "nothing in here can tell"
+        "the log alone cannot reveal it"
     );
     let report = verified(directory.path(), &keys, &kept).await;
     assert!(report.to_string().contains("are missing"), "{report}");

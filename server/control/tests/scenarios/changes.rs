@@ -75,7 +75,7 @@ async fn promotes_learner_and_confirms_by_polling() {
     assert!(!outcome.received.is_null());
     assert_eq!(change.outcome_seq, Some(outcome.seq));
 
-    until("all of it is told", || async {
+    until("all of it is reported", || async {
         let events = fixture
             .control
             .monitor

@@ -30,7 +30,7 @@ async fn reports_leader_loss_and_following_election() {
         })
         .await;
     let winner = view.leader.member.unwrap();
-    let events = until("it is told", || async {
+    let events = until("it is reported", || async {
         let events = fixture
             .control
             .monitor
@@ -104,7 +104,7 @@ const TRIES: usize = 6;
 async fn time_polls(fixture: &Fixture, count: u64) -> Duration {
     let before = fixture.cluster.poll_count();
     let began = std::time::Instant::now();
-    until("there were some looks", || async {
+    until("there were some polls", || async {
         (fixture.cluster.poll_count() >= before + count).then_some(())
     })
     .await;

@@ -161,7 +161,7 @@ async fn password_guessing_is_throttled_and_audited() {
     let fixture = AccountFixture::open().await;
     fixture.create_account("ada", AccessRole::Admin).await;
     let peer = source("10.66.0.1");
-    crate::fixture::until("whoever guesses has to wait for long", || async {
+    crate::fixture::until("the guessing client has to wait long", || async {
         let guess = fixture.sign_in("ada", "guess", &peer).await;
         match guess.unwrap_err() {
             ControlError::Throttled { seconds: 2.. } => Some(()),

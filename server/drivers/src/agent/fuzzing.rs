@@ -36,7 +36,7 @@ pub fn evaluate(identity: &[u8], view: &[u8]) -> bool {
         .map(|node| node.id.clone())
         .collect();
     let registration = Registration {
-        name: ClusterName::from("rehearsed"),
+        name: ClusterName::from("fuzzed"),
         kind: Kind::Agent,
         tags: Vec::new(),
         zones: BTreeMap::new(),

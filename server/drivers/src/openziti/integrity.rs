@@ -208,7 +208,7 @@ mod tests {
     fn reports_aborted_integrity_check_as_refused() {
         let broke = result(Some("10:01"), &json!({ "error": "no space left" }));
         let Applied::Refused { code, text, .. } = to_applied(Exchange::default(), Ok(broke)) else {
-            panic!("it is told as done")
+            panic!("it is reported as done")
         };
         assert_eq!(code, "check-failed");
         assert!(text.contains("no space left"), "{text}");

@@ -17,7 +17,7 @@ fn read<T: DeserializeOwned>(description: &Description, name: &str) -> T {
 #[test]
 fn fields_match_the_api_description() {
     let description = Description::read();
-    let text = || "told".to_owned();
+    let text = || "sample".to_owned();
     let row: Row = read(&description, "clusterMemberListValue");
     let reported = Row {
         id: text(),
@@ -33,7 +33,7 @@ fn fields_match_the_api_description() {
     let value: InspectedValue = read(&description, "inspectResponseValue");
     assert_eq!((value.app_id, value.name), (text(), text()));
     let made: SnapshotMade = read(&description, "databaseSnapshotCreateDetails");
-    assert_eq!(made.path, "told");
+    assert_eq!(made.path, "sample");
     let integrity: Integrity = read(&description, "dataIntegrityCheckDetails");
     let reported = Integrity {
         in_progress: true,
@@ -61,10 +61,10 @@ fn errors_match_the_api_description() {
         let fields = &description.definition(definition)["properties"];
         assert_eq!(fields[field]["type"], "string", "{definition}.{field}");
     }
-    let body = br#"{"error":{"code":"told","message":"m","cause":{"reason":"the reason"}}}"#;
+    let body = br#"{"error":{"code":"sample","message":"m","cause":{"reason":"the reason"}}}"#;
     let problem = Problem::of(body).unwrap();
     assert_eq!(
         (problem.code.as_str(), problem.text().as_str()),
-        ("told", "the reason")
+        ("sample", "the reason")
     );
 }

@@ -134,7 +134,7 @@ async fn assert_reports_silent_members(cluster: &Cluster, driver: &Arc<dyn Drive
 }
 
 async fn assert_reports_last_member(driver: &Arc<dyn Driver>, last: &str) {
-    let observation = observe_until(driver, "one is left, and nobody leads", 60, |observation| {
+    let observation = observe_until(driver, "one is left, without a leader", 60, |observation| {
         let silent = |node: &&NodeReport| matches!(node.answer, Answer::Silent(_));
         report(observation, last).answered()
             && claims(observation).is_empty()

@@ -28,7 +28,7 @@ func run(arguments []string) error {
 	flags.StringVar(&options.id, "id", "", "the member's id")
 	flags.StringVar(&options.dir, "dir", "", "where the node keeps its data")
 	flags.StringVar(&options.listen, "listen", "127.0.0.1:0", "where Raft and raftadmin answer, both")
-	flags.StringVar(&options.admin, "admin", "", "where raftadmin answers, if not beside Raft")
+	flags.StringVar(&options.admin, "admin", "", "where raftadmin answers, if not at the Raft address")
 	flags.StringVar(&options.control, "control", "127.0.0.1:0", "where the switches for tests are")
 	flags.StringVar(&options.certificate, "certificate", "", "certificate of raftadmin (PEM); without it no TLS")
 	flags.StringVar(&options.key, "key", "", "its key (PEM)")

@@ -282,7 +282,7 @@ func (r *recording) finish() error {
 One file per situation: the call, what was asked, gRPC's status, the message as it came (hex) and
 its fields. Of a change the file holds what waiting for it brought. All of it is made again by
 ` + "`go run . -record ../../../drivers/tests/recorded/raftadmin-1.2.1` in `server/test-support/programs/raftadmin-node`" + `;
-` + "`members.json`" + ` tells each member's address.
+` + "`members.json`" + ` lists each member's address.
 
 | file | call | status | situation |
 | --- | --- | --- | --- |

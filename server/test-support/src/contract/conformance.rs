@@ -205,7 +205,7 @@ impl AgentUnderTest {
         let rights = identity["rights"].as_array().ok_or("`rights` is no list")?;
         ensure(
             rights.contains(&json!("read")),
-            "whoever reads has no right to read",
+            "a caller that can read lacks the right `read`",
         )?;
         let reported = identity["capabilities"]
             .as_array()
@@ -216,7 +216,7 @@ impl AgentUnderTest {
                 .filter(|can| can["action"] == action)
                 .collect();
             let [can] = of.as_slice() else {
-                return Err(format!("{action} is told {} times", of.len()));
+                return Err(format!("{action} is reported {} times", of.len()));
             };
             ensure(
                 can["supported"].is_boolean(),
@@ -236,7 +236,10 @@ impl AgentUnderTest {
         // are stable.
         loop {
             let all = self.get("groups").await?;
-            ensure(all["complete"] == true, "without `since` not all is told")?;
+            ensure(
+                all["complete"] == true,
+                "without `since` not all is reported",
+            )?;
             let revision = text(&all, "revision")?;
             let groups = all["groups"].as_array().ok_or("`groups` is no list")?;
             let names: Result<Vec<String>, String> = groups
@@ -254,7 +257,7 @@ impl AgentUnderTest {
             }
             ensure(
                 start.elapsed() < self.retry_timeout,
-                "nothing moved, and `since` tells of something",
+                "nothing moved, and `since` reports a change",
             )?;
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
@@ -293,7 +296,7 @@ impl AgentUnderTest {
         let moved = self.expect_refusal(group, change, otherwise(409)).await?;
         if leads {
             if moved["code"] != "revision-moved" {
-                return Err("a stale revision is not told as such".into());
+                return Err("a stale revision is not reported as such".into());
             }
             if moved["revision"] != *revision {
                 let why = "nor what the revision is now".to_owned();

@@ -166,7 +166,7 @@ impl Description {
         };
         match kind.as_str() {
             Some("array") => Value::Array(vec![self.sample(&shape["items"])]),
-            Some("string") => Value::from("told"),
+            Some("string") => Value::from("sample"),
             Some("boolean") => Value::from(true),
             Some("number" | "integer") => Value::from(7),
             _ => {

@@ -293,11 +293,11 @@ fn member(seed: String) -> ClusterSetup {
     let connection = Connection {
         token: Some(Secret::new("the-consoles-own-token")),
         change_timeout: Duration::from_secs(10),
-        ..Connection::new("told", Kind::Openbao, vec![seed])
+        ..Connection::new("watched", Kind::Openbao, vec![seed])
     };
     ClusterSetup {
         registration: Registration {
-            name: ClusterName::from("told"),
+            name: ClusterName::from("watched"),
             kind: Kind::Openbao,
             tags: Vec::new(),
             zones: BTreeMap::new(),
@@ -331,9 +331,12 @@ async fn browser_headers_are_not_forwarded_to_members() {
             .header("x-forwarded-for", "203.0.113.7")
     };
     let before = sent.lock().unwrap().len();
-    let page = brought(console.get("/clusters/told")).send().await.unwrap();
+    let page = brought(console.get("/clusters/watched"))
+        .send()
+        .await
+        .unwrap();
     assert_eq!(page.status(), 200);
-    let change_body = json!({ "cluster": "told", "action": { "action": "snapshot" } });
+    let change_body = json!({ "cluster": "watched", "action": { "action": "snapshot" } });
     let preview = brought(console.post("/api/ui/preview")).json(&change_body);
     let preview = preview.send().await.unwrap();
     assert_eq!(preview.status(), 200, "{}", body_of(preview).await);

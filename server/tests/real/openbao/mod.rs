@@ -365,7 +365,7 @@ async fn accident_39_change_with_lost_response_is_sent_once() {
     assert_eq!(votes(&cluster, "n4").await, Some(true));
     assert_eq!(request_count(), 1);
 
-    // The request never arrives. Only the next poll can tell the difference.
+    // The request never arrives. Only the next poll shows the difference.
     drop_next("POST /v1/sys/storage/raft/demote ", Dropped::Request);
     console
         .running

@@ -147,7 +147,7 @@ fn silence_finding_has_duration_zone_and_next_step() {
     assert_eq!(
         finding.since,
         FIRST_POLL.plus_ms(41_000),
-        "the first look that failed"
+        "the first poll that failed"
     );
     assert_eq!(
         finding.hint.as_deref(),
@@ -252,7 +252,7 @@ fn members_do_not_count_as_silent_between_polls() {
         old.sentence,
         "Last update 7 s ago. The current state is unknown."
     );
-    assert_eq!(found(&old), [], "not having looked is nobody's fault");
+    assert_eq!(found(&old), [], "a missed poll is no member's fault");
 }
 
 #[test]
@@ -633,7 +633,7 @@ fn override_finding_starts_at_first_poll() {
     assert_eq!(
         n5.findings,
         ["n5 is unreachable. No response for 1 min 5 s: refused."],
-        "it is told as `manual`, not as something wrong"
+        "it is reported as `manual`, not as something wrong"
     );
 }
 
@@ -699,7 +699,7 @@ fn cached_membership_finding_has_its_time() {
     let reported_at = cluster.memory.membership_reported_at;
     assert_eq!(reported_at, Some(FIRST_POLL.plus_ms(60_000)));
     let mut state = cluster.later(60_000).state();
-    let observation = state.observation.as_mut().expect("it looked");
+    let observation = state.observation.as_mut().expect("polled");
     observation.membership_remembered = true;
     let now = observation.taken_at;
     state.memory = remember(state.memory, &state.registration, observation, &[], now);

@@ -85,18 +85,18 @@ mod tests {
                 Some((0, LagSource::Own)),
             ),
             (
-                "only applied told",
+                "only applied reported",
                 base().applied_only("n2", 60),
                 Some((40, LagSource::Own)),
             ),
             (
-                "silent, leader tells",
+                "silent, leader reports",
                 base().silent("n2").progress("n2", 70),
                 Some((30, LagSource::Leader)),
             ),
-            ("silent, nobody tells", base().silent("n2"), None),
+            ("silent, no report", base().silent("n2"), None),
             (
-                "nobody leads",
+                "no leader",
                 base().silent("n1").indexes("n2", 100, 100),
                 None,
             ),

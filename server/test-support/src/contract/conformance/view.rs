@@ -62,7 +62,7 @@ pub fn check_view(view: &Value, identity: &Value, group: &str) -> Check {
             || view["progress"]
                 .as_object()
                 .is_none_or(|p| p.is_empty() || view["state"] == "leader"),
-        "progress told by one that does not lead",
+        "a member that does not lead reports progress",
     )?;
     check_ages(view)?;
     check_membership(view)
@@ -115,7 +115,7 @@ fn check_membership(view: &Value) -> Check {
         .collect();
     ensure(
         named == voters,
-        "`configs` and `role` tell different voters",
+        "`configs` and `role` name different voters",
     )?;
     let own = view["member"].as_str().unwrap_or_default();
     ensure(

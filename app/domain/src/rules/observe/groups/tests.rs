@@ -392,7 +392,7 @@ fn row_age_is_that_of_oldest_report() {
     fleet.hear("b", "1", at(18), News::default());
     fleet.miss("c", "1", at(19), Answer::Silent("refused".to_owned()));
     fleet.settle(false, at(19));
-    assert_eq!(age(&fleet), Some(2_000), "who is silent has no say");
+    assert_eq!(age(&fleet), Some(2_000), "a silent host does not count");
     for (host, second) in [("a", 19), ("b", 19)] {
         fleet.miss(host, "1", at(second), Answer::Silent("refused".to_owned()));
     }
@@ -400,7 +400,7 @@ fn row_age_is_that_of_oldest_report() {
     assert_eq!(
         age(&fleet),
         Some(1_000),
-        "from memory: when it was last told"
+        "from memory: when it was last reported"
     );
 }
 

@@ -90,7 +90,7 @@ fn leader_status_follows_from_reports() {
             nobody.clone(),
         ),
         (
-            "terms are not told",
+            "terms are not reported",
             three()
                 .says("n1", |s| s.term = None)
                 .says("n2", |s| s.term = None),
@@ -103,7 +103,7 @@ fn leader_status_follows_from_reports() {
             nobody.clone(),
         ),
         (
-            "old evidence, timeout not told",
+            "old evidence, timeout not reported",
             evidence(2_500, None),
             nobody.clone(),
         ),
@@ -201,7 +201,7 @@ fn votes_list_who_names_whom() {
 #[test]
 fn no_leader_is_agreed_without_membership() {
     let state = TestCluster::voters(3).without_membership();
-    let observation = state.observation.expect("looked");
+    let observation = state.observation.expect("polled");
     assert_eq!(
         leader(&observation, observation.taken_at).status,
         LeaderStatus::Unknown
