@@ -1,6 +1,10 @@
 //! Manipulated bundles, as an attacker would create them.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+mod external_copies;
+mod flipped_bits;
+mod personal_data;
+
 use std::io::Cursor;
 
 use crate::{
@@ -216,86 +220,6 @@ fn partial_bundle_proves_positions_but_not_completeness() {
     }
 }
 
-/// brandonrc/mobula#59.
-#[test]
-fn external_copy_reveals_truncated_log() {
-    let whole = entries(100);
-    let outside = [signed(&whole, &key(1))];
-    let cut = bundle(&whole[..90]);
-    assert!(holds(&cut), "nothing else can find it");
-    fails(&cut, &outside, "the newest 10 are missing");
-    let report = verify(&bundle(&whole), &[public(1)], &outside).unwrap();
-    assert!(report.holds());
-    assert!(
-        report
-            .to_string()
-            .contains("match, the newest at entry 100")
-    );
-}
-
-/// Entries changed, moved, omitted or duplicated, and signed again with the right key: RFC 6962, section 3.
-#[test]
-fn external_copy_reveals_rewritten_log() {
-    let whole = entries(100);
-    let outside = [signed(&whole[..60], &key(1))];
-    let mut replaced = whole.clone();
-    replaced[41] = String::from_utf8(entry(42))
-        .unwrap()
-        .replace("Promote", "Retired")
-        .into();
-    // Signed with the right key by an attacker who has it.
-    fails(
-        &bundle(&replaced),
-        &outside,
-        "the external copy for entry 60",
-    );
-    let mut moved = whole.clone();
-    moved.swap(10, 11);
-    fails(
-        &bundle(&moved),
-        &outside,
-        "entry 12 is in the place of entry 11",
-    );
-    let mut without = whole.clone();
-    without.remove(20);
-    fails(
-        &bundle(&without),
-        &outside,
-        "entry 22 is in the place of entry 21",
-    );
-    let mut twice = whole;
-    twice.insert(20, entry(20));
-    fails(&bundle(&twice), &outside, "is in the place of");
-}
-
-/// c2sp.org/tlog-checkpoint: a log's name and its key are one.
-#[test]
-fn ignores_external_copy_of_other_log_with_same_name() {
-    let whole = entries(50);
-    let bytes = bundle(&whole);
-    // The same name, another key.
-    let second = [signed(&whole[..30], &key(9))];
-    fails(&bytes, &second, "is not trusted");
-    // The same name and the same key, other entries.
-    let mut others = entries(30);
-    others[0] = String::from_utf8(entry(1))
-        .unwrap()
-        .replace("node", "host")
-        .into();
-    fails(
-        &bytes,
-        &[signed(&others, &key(1))],
-        "the external copy for entry 30",
-    );
-    // Another name with the same key.
-    let elsewhere = Checkpoint {
-        origin: "quorate-audit/other".to_owned(),
-        ..checkpoint(&whole)
-    };
-    let elsewhere = Signed::parse(&elsewhere.sign(&[key(1)]).unwrap()).unwrap();
-    fails(&bytes, &[elsewhere], "to another log");
-}
-
 #[test]
 fn finds_and_locates_changed_bundle_entries() {
     let bytes = bundle(&entries(1_000));
@@ -359,70 +283,6 @@ fn rejects_invalid_bundles_without_panic() {
     }
     assert!(!holds(b""));
     assert!(!holds(&[0; 4_096]));
-}
-
-/// A random number generator with a fixed seed: the positions are the same in every run.
-struct RandomPositions(u64);
-
-impl RandomPositions {
-    fn next(&mut self, below: usize) -> usize {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        usize::try_from(self.0 % u64::try_from(below).unwrap()).unwrap()
-    }
-}
-
-/// Flips every `step`th bit of a small bundle.
-fn assert_detects_flipped_bits(step: usize) {
-    let bytes = bundle_with(&entries(3), |seq| seq != 2, &[], &[public(1)], &[key(1)]);
-    let mut changed = bytes.clone();
-    for bit in (0..bytes.len() * 8).step_by(step) {
-        changed[bit / 8] ^= 1 << (bit % 8);
-        assert!(!holds(&changed), "bit {bit}");
-        changed[bit / 8] ^= 1 << (bit % 8);
-    }
-    assert!(holds(&changed));
-}
-
-#[test]
-fn detects_flipped_bits_of_small_bundle() {
-    assert_detects_flipped_bits(61);
-}
-
-#[test]
-#[ignore = "soak"]
-fn soak_detects_every_flipped_bit_of_small_bundle() {
-    assert_detects_flipped_bits(1);
-}
-
-#[test]
-fn detects_random_bit_flips_in_large_bundle() {
-    assert_detects_random_bit_flips(300);
-}
-
-#[test]
-#[ignore = "soak"]
-fn soak_detects_random_bit_flips_in_large_bundle() {
-    assert_detects_random_bit_flips(10_000);
-}
-
-fn assert_detects_random_bit_flips(tries: usize) {
-    let own = [public(1), public(2)];
-    // With every member: sealed parts and their keys, removed entries and their hashes.
-    let mut whole = sealed_entries(1_000);
-    whole[999] = removal(1_000, 256, &whole[..256]);
-    let bytes = bundle_of(&whole, |_| true, 256, &[], &own, &[key(1), key(2)]);
-    let mut changed = bytes.clone();
-    let mut positions = RandomPositions(0x9e37_79b9_7f4a_7c15);
-    for _ in 0..tries {
-        let (at, bit) = (positions.next(bytes.len()), positions.next(8));
-        changed[at] ^= 1 << bit;
-        assert!(!holds(&changed), "byte {at}, bit {bit}");
-        changed[at] ^= 1 << bit;
-    }
-    assert!(holds(&changed));
-    assert_eq!(bundle::MEMBERS.len(), 8);
 }
 
 /// The entry that records the removal of the first `upto` entries.
@@ -494,74 +354,6 @@ fn partial_bundle_verifies_after_key_replacement() {
         let report = verify(&bytes, &[public(1)], &[]).unwrap();
         assert!(report.holds(), "{report}");
     }
-}
-
-#[test]
-fn names_are_shown_only_with_their_key() {
-    let bytes = bundle(&sealed_entries(30));
-    let report = verify(&bytes, &[public(1)], &[]).unwrap();
-    assert!(report.holds(), "{report}");
-    assert_eq!(report.erased, 10, "one of three has no key");
-    let mut opened = Vec::new();
-    verify::read(Cursor::new(&bytes), &People::default(), &mut opened).unwrap();
-    let opened = String::from_utf8(opened).unwrap();
-    assert_eq!(opened.matches("\"name\":\"person 0\"").count(), 10);
-    assert_eq!(opened.matches("\"name\":\"(erased)\"").count(), 10);
-    assert!(!opened.contains("person 2"));
-
-    let mut missing = People::default();
-    missing.add(person(3));
-    let mut all = Vec::new();
-    verify::read(Cursor::new(&bytes), &missing, &mut all).unwrap();
-    assert!(String::from_utf8(all).unwrap().contains("person 2"));
-
-    // A bundle of one person's entries does not contain another person's key.
-    let part = bundle_with(
-        &sealed_entries(30),
-        |seq| seq % 3 == 0,
-        &[],
-        &[public(1)],
-        &[key(1)],
-    );
-    let has = |id: &str| part.windows(id.len()).any(|it| it == id.as_bytes());
-    assert!(has(person(1).id()) && !has(&people().text(|id| id == person(2).id())));
-}
-
-#[test]
-fn finds_personal_data_that_fails_to_decrypt() {
-    let mut whole = sealed_entries(9);
-    let other = String::from_utf8(whole[1].clone()).unwrap();
-    // The right key id with data that another key sealed.
-    whole[1] = other.replace(person(3).id(), person(2).id()).into();
-    fails(&bundle(&whole), &[], "cannot be decrypted with its key");
-    whole[1] = other.replace(person(3).id(), "x").into();
-    fails(&bundle(&whole), &[], "encryption of entry 2 is unknown");
-}
-
-/// The right key, with the sealed data of another entry of the same person.
-#[test]
-fn finds_sealed_data_copied_from_other_entry() {
-    let key = person(1);
-    let bound = |seq: u64, box_of: u64| {
-        let personal = Personal {
-            name: Some("person 1".to_owned()),
-            ..Personal::default()
-        };
-        let binding = Binding::new(box_of, &format!("id-{box_of}"));
-        let part = key.seal(&personal, &binding).unwrap();
-        let mut bytes = entry(seq);
-        bytes.pop();
-        let more = format!(",\"id\":\"id-{seq}\",\"sealed\":[\"{part}\"]}}");
-        bytes.extend_from_slice(more.as_bytes());
-        bytes
-    };
-    let sound: Vec<Vec<u8>> = (1..=6).map(|seq| bound(seq, seq)).collect();
-    let report = verify(&bundle(&sound), &[public(1)], &[]).unwrap();
-    assert!(report.holds(), "{report}");
-    let mut swapped = sound;
-    (swapped[2], swapped[5]) = (bound(3, 6), bound(6, 3));
-    fails(&bundle(&swapped), &[], "the personal data of entry 3");
-    fails(&bundle(&swapped), &[], "the personal data of entry 6");
 }
 
 /// A change of the format would make existing exports unverifiable.

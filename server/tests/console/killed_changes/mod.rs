@@ -1,34 +1,32 @@
 //! Kills the server during changes, at any step between intent and outcome. The simulated clusters count what
 //! happened; Quorate's own reports are never trusted.
 
+mod simulated_cluster;
+mod tally;
+
 use std::{
-    collections::BTreeMap,
     path::Path,
     process::{Child, Command, Stdio},
-    sync::{Arc, Mutex},
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    sync::Arc,
+    time::{Duration, Instant},
 };
 
-use axum::{
-    Json, Router,
-    body::Bytes,
-    extract::State,
-    routing::{get, post},
-};
 use quorate_control::Control;
-use quorate_domain::audit::{Entry, EntryKind, Filter, Outcome};
+use quorate_domain::audit::{Entry, EntryKind, Filter};
 use quorate_test_support::{console::client, seed};
 use serde_json::{Value, json};
-use tokio::{net::TcpListener, sync::Notify};
+use tokio::sync::Notify;
+
+use self::{
+    simulated_cluster::SimulatedCluster,
+    tally::{Tally, tally_outcomes},
+};
 
 const CLUSTERS: usize = 6;
 /// Kills between two waits for all open changes to finish.
 const KILLS_PER_CHECK: u32 = 8;
 /// Generous, for slow and busy machines.
 const TIMEOUT: Duration = Duration::from_secs(120);
-
-/// The largest difference between the two clocks on one machine, in milliseconds.
-const CLOCKS_DIFFER: i64 = 200;
 
 /// The point in a request at which the server is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,145 +60,6 @@ impl PseudoRandom {
             _ => KillPoint::After(self.below(1_000)),
         }
     }
-}
-
-/// A request that arrived: its time, the transfer's target, and whether it was carried out.
-#[derive(Clone, Debug)]
-struct Call {
-    /// In milliseconds since 1970.
-    at: i64,
-    to: String,
-    carried_out: bool,
-}
-
-/// State of one simulated cluster.
-struct SimulatedCluster {
-    name: String,
-    addresses: Vec<String>,
-    state: Mutex<Cluster>,
-    /// Where to kill the server, and the signal to do it.
-    kill_point: Mutex<Option<KillPoint>>,
-    die: Arc<Notify>,
-}
-
-struct Cluster {
-    leader: String,
-    term: u64,
-    calls: Vec<Call>,
-}
-
-/// Three voters, each on its own port.
-impl SimulatedCluster {
-    async fn start(name: String, die: Arc<Notify>) -> Arc<Self> {
-        let mut listeners = Vec::new();
-        for _ in 0..3 {
-            listeners.push(TcpListener::bind("127.0.0.1:0").await.unwrap());
-        }
-        let address = |listener: &TcpListener| format!("http://{}", listener.local_addr().unwrap());
-        let simulated = Arc::new(Self {
-            name,
-            addresses: listeners.iter().map(address).collect(),
-            state: Mutex::new(Cluster {
-                leader: "n1".to_owned(),
-                term: 3,
-                calls: Vec::new(),
-            }),
-            kill_point: Mutex::default(),
-            die,
-        });
-        for (number, listener) in listeners.into_iter().enumerate() {
-            let group = "/quorate/agent/v1/groups/default";
-            let router = Router::new()
-                .route("/quorate/agent/v1/identity", get(identity))
-                .route(group, get(view))
-                .route(&format!("{group}/changes"), post(change))
-                .with_state((Arc::clone(&simulated), number + 1));
-            tokio::spawn(async move { axum::serve(listener, router).await });
-        }
-        simulated
-    }
-
-    fn calls(&self) -> Vec<Call> {
-        self.state.lock().unwrap().calls.clone()
-    }
-
-    fn is_now(&self, matches: impl Fn(KillPoint) -> bool) -> bool {
-        self.kill_point.lock().unwrap().is_some_and(matches)
-    }
-}
-
-type Node = State<(Arc<SimulatedCluster>, usize)>;
-
-async fn identity(State((simulated, number)): Node) -> Json<Value> {
-    let can = |action: &str| json!({ "action": action, "supported": true });
-    let capabilities = [can("transfer")];
-    Json(json!({
-        "protocol": 1,
-        "implementation": "stand-in",
-        "cluster_id": simulated.name,
-        "member": format!("n{number}"),
-        "rights": ["read", "change"],
-        "capabilities": capabilities,
-    }))
-}
-
-async fn view(State((simulated, number)): Node) -> Json<Value> {
-    let cluster = simulated.state.lock().unwrap();
-    let name = format!("n{number}");
-    let leads = name == cluster.leader;
-    let names: Vec<String> = (1..=3).map(|id| format!("n{id}")).collect();
-    let members: Vec<Value> = names
-        .iter()
-        .zip(&simulated.addresses)
-        .map(|(id, address)| {
-            json!({ "id": id, "address": address, "agent_address": address, "role": "voter" })
-        })
-        .collect();
-    let heard = json!({ "matched_index": 9, "last_contact_ms": 5 });
-    let others = names.iter().filter(|id| leads && **id != name);
-    let progress: BTreeMap<&String, &Value> = others.map(|id| (id, &heard)).collect();
-    Json(json!({
-        "member": name,
-        "state": if leads { "leader" } else { "follower" },
-        "term": cluster.term,
-        "leader": cluster.leader,
-        "claims_leadership": leads,
-        "quorum_evidence_ms": leads.then_some(5),
-        "election_timeout_ms": 1_000,
-        "last_index": 9, "commit_index": 9, "applied_index": 9,
-        "voter": true,
-        "membership": { "revision": "r1", "members": members, "configs": [names] },
-        "progress": progress,
-    }))
-}
-
-async fn change(State((simulated, _)): Node, body: Bytes) -> Json<Value> {
-    let body: Value = serde_json::from_slice(&body).unwrap();
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-    let mut call = Call {
-        at: i64::try_from(now.as_millis()).unwrap(),
-        to: body["member"].as_str().unwrap().to_owned(),
-        carried_out: false,
-    };
-    let dies_first = simulated.is_now(|kill_point| kill_point == KillPoint::Arrived);
-    {
-        let mut cluster = simulated.state.lock().unwrap();
-        if !dies_first {
-            cluster.leader.clone_from(&call.to);
-            cluster.term += 1;
-            call.carried_out = true;
-        }
-        cluster.calls.push(call);
-    }
-    if dies_first || simulated.is_now(|kill_point| kill_point == KillPoint::CarriedOut) {
-        simulated.die.notify_one();
-        // The client is dead, so never answer.
-        std::future::pending::<()>().await;
-    }
-    if simulated.is_now(|kill_point| matches!(kill_point, KillPoint::Answered(_))) {
-        simulated.die.notify_one();
-    }
-    Json(json!({ "outcome": "done" }))
 }
 
 struct ServerProcess(Child);
@@ -420,85 +279,6 @@ fn open(entries: &[Entry]) -> Vec<u64> {
         .filter(|entry| entry.kind == EntryKind::Intent && !answered(entry.seq))
         .map(|entry| entry.seq)
         .collect()
-}
-
-/// Totals over all kills.
-#[derive(Debug, Default)]
-struct Tally {
-    intents: usize,
-    requests: usize,
-    carried_out: usize,
-    succeeded: usize,
-    unknown: usize,
-    failed: usize,
-}
-
-/// Compares the log with what the clusters recorded.
-fn tally_outcomes(kill_test: &KillTest, entries: &[Entry]) -> Tally {
-    let mut tally = Tally::default();
-    for simulated in &kill_test.simulated_clusters {
-        let calls = simulated.calls();
-        let intents: Vec<&Entry> = entries
-            .iter()
-            .filter(|entry| entry.kind == EntryKind::Intent)
-            .filter(|entry| {
-                entry.cluster.as_ref().map(|name| name.as_str()) == Some(&simulated.name)
-            })
-            .collect();
-        tally.intents += intents.len();
-        tally.requests += calls.len();
-        // A request belongs to the newest intent before it.
-        let mut sent: BTreeMap<u64, &Call> = BTreeMap::new();
-        for call in &calls {
-            let before = |intent: &&&Entry| intent.time.unix_ms() <= call.at + CLOCKS_DIFFER;
-            let intent = intents.iter().rfind(before);
-            let intent =
-                intent.unwrap_or_else(|| panic!("{}: {call:?} without a record", simulated.name));
-            let member = intent.member.as_ref().map(|id| id.as_str());
-            assert_eq!(member, Some(call.to.as_str()), "{intent:?} {call:?}");
-            let twice = sent.insert(intent.seq, call);
-            assert!(twice.is_none(), "sent twice: {intent:?}");
-        }
-        for intent in &intents {
-            let outcomes: Vec<&Entry> = entries
-                .iter()
-                .filter(|entry| entry.intent_seq == Some(intent.seq))
-                .collect();
-            let [outcome] = outcomes.as_slice() else {
-                panic!("one outcome of {intent:?}: {outcomes:?}");
-            };
-            let done = sent.get(&intent.seq).is_some_and(|call| call.carried_out);
-            tally.carried_out += usize::from(done);
-            match outcome.outcome {
-                Some(Outcome::Succeeded) => {
-                    assert!(
-                        done,
-                        "{}: reported done, but was not: {outcome:?}",
-                        simulated.name
-                    );
-                    tally.succeeded += 1;
-                }
-                other => {
-                    assert!(
-                        !done,
-                        "{}: done, but reported {other:?}: {outcome:?}",
-                        simulated.name
-                    );
-                    match other {
-                        Some(Outcome::Unknown) => tally.unknown += 1,
-                        _ => tally.failed += 1,
-                    }
-                }
-            }
-        }
-    }
-    for id in &kill_test.acknowledged {
-        let recorded = entries.iter().any(|entry| {
-            entry.kind == EntryKind::Intent && entry.change.as_ref().is_some_and(|it| it.0 == *id)
-        });
-        assert!(recorded, "{id} was acknowledged and is not on record");
-    }
-    tally
 }
 
 /// `kills` is a multiple of [`KILLS_PER_CHECK`].

@@ -1,0 +1,250 @@
+//! The verdict, and findings about the quorum, the leader and the notes of a driver.
+
+use super::*;
+
+#[test]
+fn lost_quorum_names_the_cause_first() {
+    let sealed = |cluster: TestCluster, id| cluster.answer(id, Answer::Sealed);
+    let cluster = ["n2", "n3"]
+        .into_iter()
+        .fold(TestCluster::voters(3), sealed);
+    let finding = cluster.view().findings.into_iter().next().expect("found");
+    assert_eq!(
+        finding.text,
+        "No quorum: n2 and n3 are sealed. Writes fail until 2 of 3 voters are replicating."
+    );
+}
+
+#[test]
+fn verdict_depends_on_answering_members() {
+    let silent = |voters: u32, ids: &str| {
+        ids.split_whitespace()
+            .fold(TestCluster::voters(voters), TestCluster::silent)
+    };
+    let plain = Note::PlainHttp {
+        address: "http://n1".to_owned(),
+    };
+    let table = [
+        (silent(3, ""), Verdict::Ok),
+        (silent(3, "n3"), Verdict::AtRisk),
+        (silent(5, "n5"), Verdict::AtRisk),
+        (silent(3, "n2 n3"), Verdict::NoQuorum),
+        (silent(3, "n1 n2 n3"), Verdict::Unknown),
+        (silent(3, "n1 n2 n3").learner("n4"), Verdict::Unknown),
+        (silent(1, ""), Verdict::AtRisk),
+        (silent(2, ""), Verdict::AtRisk),
+        (silent(4, ""), Verdict::Ok),
+        (silent(3, "").learner("n4").silent("n4"), Verdict::Ok),
+        (silent(3, "").claims("n2", 4), Verdict::AtRisk),
+        (silent(3, "").note(plain), Verdict::Ok),
+        (
+            silent(3, "").with_pending_role("n1", Role::Learner),
+            Verdict::AtRisk,
+        ),
+    ];
+    for (number, (cluster, verdict)) in table.into_iter().enumerate() {
+        assert_eq!(cluster.view().verdict, verdict, "row {number}");
+    }
+}
+
+#[test]
+fn notes_become_findings() {
+    use FindingCode::{
+        BackendAlarm, CredentialExpires, MemberMisread, MissingPermission, NoAuthentication,
+        PlainHttp, RemovedStillRunning, SourceFailed, TwoClusters,
+    };
+    let text = || "x".to_owned();
+    let table = [
+        (
+            Note::Alarm {
+                member: "n2".into(),
+                alarm: "NOSPACE".to_owned(),
+            },
+            BackendAlarm,
+            Severity::Critical,
+        ),
+        (
+            Note::PlainHttp { address: text() },
+            PlainHttp,
+            Severity::Warning,
+        ),
+        (Note::NoAuthentication, NoAuthentication, Severity::Warning),
+        (
+            Note::MissingPermission { what: text() },
+            MissingPermission,
+            Severity::Warning,
+        ),
+        (
+            Note::TwoClusters {
+                addresses: vec![text()],
+            },
+            TwoClusters,
+            Severity::Critical,
+        ),
+        (
+            Note::SourceFailed {
+                source: text(),
+                why: text(),
+                hint: text(),
+                kept: 3,
+            },
+            SourceFailed,
+            Severity::Warning,
+        ),
+        (
+            Note::InvalidResponse {
+                address: text(),
+                why: text(),
+            },
+            MemberMisread,
+            Severity::Warning,
+        ),
+        (
+            Note::CredentialExpires {
+                at: FIRST_POLL.plus_ms(3_600_000),
+            },
+            CredentialExpires,
+            Severity::Warning,
+        ),
+        (
+            Note::CredentialExpires {
+                at: FIRST_POLL.plus_ms(48 * 3_600_000),
+            },
+            CredentialExpires,
+            Severity::Info,
+        ),
+        (
+            Note::RemovedStillRunning {
+                member: "n9".into(),
+                address: text(),
+            },
+            RemovedStillRunning,
+            Severity::Warning,
+        ),
+    ];
+    for (note, code, severity) in table {
+        let view = TestCluster::voters(3).note(note).view();
+        let codes: Vec<_> = view.findings.iter().map(|f| (f.code, f.severity)).collect();
+        assert_eq!(codes, [(code, severity)]);
+    }
+}
+
+#[test]
+fn backend_health_is_ignored_after_leader_change() {
+    let note = || Note::BackendUnhealthy {
+        text: "unwell".to_owned(),
+    };
+    assert_eq!(found(&TestCluster::voters(3).note(note()).view()), []);
+    let settled = TestCluster::voters(3)
+        .poll()
+        .later(6_000)
+        .note(note())
+        .view();
+    assert_eq!(
+        found(&settled),
+        [(FindingCode::BackendUnhealthy, None, Severity::Info)]
+    );
+}
+
+#[test]
+fn without_membership_node_answers_become_findings() {
+    let state = TestCluster::voters(3)
+        .answer("n1", Answer::Denied("permission denied".to_owned()))
+        .silent("n2")
+        .answer("n3", Answer::Sealed)
+        .without_membership();
+    let view = render(&state, FIRST_POLL);
+    let codes: Vec<_> = view.findings.iter().map(|finding| finding.code).collect();
+    for code in [
+        FindingCode::NobodyAnswers,
+        FindingCode::MemberDenied,
+        FindingCode::MemberUnreachable,
+        FindingCode::MemberSealed,
+    ] {
+        assert!(codes.contains(&code), "{code:?} in {codes:?}");
+    }
+    assert_eq!(view.verdict, Verdict::Unknown);
+    assert_eq!(view.quorum.tolerates, None);
+}
+
+#[test]
+fn nodes_that_answer_without_membership_lack_a_leader() {
+    let view = render(&TestCluster::voters(3).without_membership(), FIRST_POLL);
+    assert_eq!(
+        found(&view),
+        [(FindingCode::NoLeader, None, Severity::Critical)]
+    );
+}
+
+#[test]
+fn replaced_cluster_is_one_finding() {
+    let note = Note::ClusterReplaced {
+        cluster_id: "new".to_owned(),
+        addresses: Vec::new(),
+    };
+    let cluster = TestCluster::voters(3)
+        .silent("n1")
+        .silent("n2")
+        .silent("n3");
+    let view = cluster.note(note).view();
+    assert_eq!(
+        found(&view),
+        [(FindingCode::ClusterReplaced, None, Severity::Critical)]
+    );
+}
+
+#[test]
+fn no_leader_text_needs_no_named_member() {
+    let said = |cluster: TestCluster| {
+        let view = cluster.view();
+        let found = view
+            .findings
+            .into_iter()
+            .find(|finding| finding.code == FindingCode::NoLeader);
+        found.expect("no leader").text
+    };
+    let three = || TestCluster::voters(3);
+    let all = |id: &str| {
+        three()
+            .names("n1", Some(id))
+            .names("n2", Some(id))
+            .names("n3", Some(id))
+    };
+    let unproven = three().says("n1", |says| {
+        says.quorum_evidence_ms = Some(1_000);
+        says.election_timeout_ms = Some(1_000);
+    });
+    let table = [
+        (
+            unproven.clone(),
+            "No confirmed leader. All responding voters report n1, which has not confirmed its majority within an election timeout.",
+        ),
+        (
+            unproven.names("n3", None),
+            "No confirmed leader. n1 and n2 report n1, which has not confirmed its majority within an election timeout.",
+        ),
+        (
+            three().silent("n1"),
+            "No confirmed leader. All responding voters still report n1, which does not respond. Writes fail until a leader is elected.",
+        ),
+        (
+            three().says("n3", |says| says.term = Some(Term(9))),
+            "No confirmed leader. All responding voters still report n1, but there is a newer term. Writes fail until a leader is elected.",
+        ),
+        (
+            all("n2").says("n1", |says| says.claims_leadership = false),
+            "No confirmed leader. All responding voters report n2, which does not claim to be the leader.",
+        ),
+        (
+            three().names("n2", None).names("n3", None),
+            "No confirmed leader. n1 claims to be the leader, but only n1 reports it.",
+        ),
+        (
+            three().silent("n1").names("n2", None).names("n3", None),
+            "No leader. Writes fail until the members elect one.",
+        ),
+    ];
+    for (cluster, expected) in table {
+        assert_eq!(said(cluster), expected);
+    }
+}

@@ -1,0 +1,127 @@
+//! The event stream and the history of one group.
+
+use super::*;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn group_stream_is_live_and_continues_its_timeline() {
+    let hosts = FakeHosts::start(9).await;
+    let groups_setup = GroupsSetup::with(&hosts).await;
+    groups_setup.counts("ok", 9).await;
+    for (query, status) in [("group=group-00099", 404), ("groups=group-00007", 400)] {
+        let (found, _) = groups_setup.ask(&format!("many/events?{query}")).await;
+        assert_eq!(found, status, "{query}");
+    }
+    let path = "/api/v1/clusters/many/events?group=group-00007";
+    let stream = groups_setup
+        .console
+        .get(path)
+        .bearer_auth(&groups_setup.token)
+        .send()
+        .await;
+    let mut events = Events::of(stream.unwrap());
+    let first = events.next().await.unwrap();
+    assert_eq!(
+        (first.name.as_str(), &first.data["group"]),
+        ("snapshot", &json!("group-00007"))
+    );
+    led_by(&mut events, &first.data, "host-2").await;
+    hosts.set_leader(7, Some(2));
+    led_by(&mut events, &Value::Null, "host-3").await;
+
+    let session = groups_setup.console.session(AccessRole::Viewer).await;
+    let page = async |path: &str| {
+        let call = groups_setup.console.get(path).header("cookie", &session);
+        call.send().await.unwrap().text().await.unwrap()
+    };
+    until("its page shows the election", async || {
+        let page = page("/clusters/many/groups/group-00007").await;
+        page.matches("class=\"history-line\"").count() >= 2
+    })
+    .await;
+    let history = groups_setup.get("many/history?group=group-00007").await;
+    assert!(history["items"].is_array(), "{history}");
+    let (unknown, _) = groups_setup.ask("many/history?group=group-00099").await;
+    assert_eq!(unknown, 404);
+    let page = page("/clusters/many/groups/group-00007").await;
+    for way_back in ["/clusters/many", "/clusters/many/groups"] {
+        assert!(page.contains(&format!("href=\"{way_back}\"")), "{page}");
+    }
+    groups_setup.console.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn events_of_unwatched_group_appear_once_later() {
+    let hosts = FakeHosts::start(9).await;
+    let groups_setup = GroupsSetup::with(&hosts).await;
+    groups_setup.counts("ok", 9).await;
+    let events = async |group: &str| {
+        let history = groups_setup
+            .get(&format!("many/history?group={group}"))
+            .await;
+        history["items"].as_array().unwrap().clone()
+    };
+    let agreed =
+        |event: &Value, host: &str| event["event"] == "leader_agreed" && event["member"] == host;
+    hosts.set_leader(4, Some(0));
+    until("the election is reported", async || {
+        let events = events("group-00004").await;
+        events.iter().any(|event| agreed(event, "host-1"))
+    })
+    .await;
+    hosts.set_learners(4, 1);
+    until("the new learner is reported", async || {
+        let text = "3 voters and 1 learner. Before: 3 voters.";
+        let events = events("group-00004").await;
+        events.iter().any(|event| event["text"] == text)
+    })
+    .await;
+    assert!(
+        events("group-00007").await.is_empty(),
+        "nothing has happened"
+    );
+
+    // From here on the group is watched, and its timeline continues the one of its hosts.
+    let session = groups_setup.console.session(AccessRole::Viewer).await;
+    let path = "/clusters/many/groups/group-00004";
+    let page = groups_setup.console.get(path).header("cookie", &session);
+    let page = page.send().await.unwrap().text().await.unwrap();
+    assert!(page.contains("host-1"), "{page}");
+    until("the group's own view is led", async || {
+        let view = groups_setup.get("many/groups/group-00004").await;
+        view["leader"]["member"] == "host-1"
+    })
+    .await;
+    hosts.set_leader(4, Some(2));
+    until("the next election is reported", async || {
+        groups_setup.get("many/groups/group-00004").await;
+        let events = events("group-00004").await;
+        events.iter().any(|event| agreed(event, "host-3"))
+    })
+    .await;
+    let events = events("group-00004").await;
+    let leaders: Vec<&Value> = events
+        .iter()
+        .filter(|event| {
+            ["leader_agreed", "leader_lost"].contains(&event["event"].as_str().unwrap())
+        })
+        .collect();
+    let of = |event: &Value| (event["event"].clone(), event["member"].clone());
+    assert!(agreed(leaders[0], "host-1"), "{events:#?}");
+    let twice = leaders.windows(2).find(|two| of(two[0]) == of(two[1]));
+    assert_eq!(twice, None, "{events:#?}");
+    groups_setup.console.stop().await;
+}
+
+/// Reads events until this host leads the group.
+async fn led_by(events: &mut Events, first: &Value, host: &str) {
+    let leads = |data: &Value| data["leader"]["member"] == host;
+    let reading = async {
+        let mut led = leads(first);
+        while !led {
+            led = leads(&events.next().await.unwrap().data);
+        }
+    };
+    let most = Duration::from_secs(60);
+    let read = tokio::time::timeout(most, reading).await;
+    read.unwrap_or_else(|_| panic!("never led by {host}"));
+}
