@@ -7,7 +7,7 @@
 use toml::{Table, Value};
 
 use super::{
-    Problems,
+    Problems, TimeSpan,
     schema::{expected, inner_keys, is_duration, is_reserved, keys, nearest},
 };
 
@@ -64,6 +64,9 @@ fn set(table: &mut Table, keys: &Table, path: &[&str], text: &str) -> Result<(),
         }
         (_, None) if !rest.is_empty() => Err(format!("\"{name}\" is not a table")),
         (_, None) => {
+            if is_duration(example) {
+                text.parse::<TimeSpan>()?;
+            }
             let value = value_of(example, text);
             let value = value.ok_or_else(|| format!("expected {}", expected(example)))?;
             table.insert((*name).to_owned(), value);
@@ -90,7 +93,6 @@ fn nth_table<'a>(value: &'a mut Value, index: Option<&str>) -> Result<&'a mut Ta
 /// Texts need no quotes, and a list can be separated by commas. Anything else is TOML.
 fn value_of(example: &Value, text: &str) -> Option<Value> {
     match example {
-        _ if is_duration(example) => Some(Value::from(text)).filter(is_duration),
         Value::String(_) => Some(Value::from(text)),
         Value::Array(_) if !text.trim_start().starts_with('[') => {
             let parts = text.split(',').map(str::trim);

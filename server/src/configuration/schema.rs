@@ -95,8 +95,11 @@ fn check_value(value: &Value, example: &Value, path: &str, problems: &mut Proble
             _ => list.iter().all(Value::is_str),
         },
         (Value::Integer(number), Value::Integer(_)) => *number >= 0,
-        (Value::String(_), _) if is_duration(example) && !is_duration(value) => {
-            return problems.add(path, format!("expected {}", time_span::EXPECTED));
+        (Value::String(text), _) if is_duration(example) => {
+            if let Err(problem) = text.parse::<TimeSpan>() {
+                problems.add(path, problem);
+            }
+            return;
         }
         _ => value.same_type(example),
     };

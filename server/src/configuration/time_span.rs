@@ -7,6 +7,8 @@ use serde::Deserialize;
 pub const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Describes the format in error messages.
 pub const EXPECTED: &str = "a duration with a unit, like \"500ms\", \"30s\", \"8h\" or \"30d\"";
+const AMBIGUOUS_UNIT: &str =
+    "the unit \"M\" is ambiguous; write \"m\" for minutes, or days for months, like \"30d\"";
 
 /// A duration in whole milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -32,6 +34,11 @@ impl FromStr for TimeSpan {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        // humantime reads "5M" as five months, which is easy to mistake for five minutes.
+        let mut units = text.split(|character: char| !character.is_alphabetic());
+        if units.any(|unit| unit == "M") {
+            return Err(AMBIGUOUS_UNIT.to_owned());
+        }
         let duration = humantime::parse_duration(text).ok();
         let ms = duration.and_then(|duration| u64::try_from(duration.as_millis()).ok());
         ms.map(|ms| Self { ms })
@@ -75,6 +82,14 @@ mod tests {
         ] {
             assert_eq!(text.parse(), Ok(TimeSpan { ms }));
             assert_eq!(TimeSpan { ms }.to_string(), text);
+        }
+    }
+
+    #[test]
+    fn rejects_unit_that_means_months_or_minutes() {
+        for text in ["5M", "5 M", "1h5M", "5M30s"] {
+            let expected = Err(AMBIGUOUS_UNIT.to_owned());
+            assert_eq!(text.parse::<TimeSpan>(), expected, "{text}");
         }
     }
 

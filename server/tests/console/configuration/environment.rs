@@ -61,6 +61,11 @@ fn error_names_the_invalid_environment_variable() {
             "15000",
             "QUORATE_POLLING__INTERVAL: expected a duration with a unit",
         ),
+        (
+            "QUORATE_POLLING__INTERVAL",
+            "5M",
+            "QUORATE_POLLING__INTERVAL: the unit \"M\" is ambiguous",
+        ),
         ("QUORATE_SERVER", "x", "QUORATE_SERVER: is a table"),
         (
             "QUORATE_CLUSTERS__X__NAME",

@@ -134,6 +134,10 @@ fn every_error_names_key_and_expected_value() {
             "polling.interval: expected a duration with a unit",
         ),
         (
+            "[polling]\ninterval = \"5M\"",
+            "polling.interval: the unit \"M\" is ambiguous; write \"m\" for minutes",
+        ),
+        (
             "[polling]\ninterval_ms = 15000",
             "polling.interval_ms: unknown key; did you mean \"interval\"?",
         ),
