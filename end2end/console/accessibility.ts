@@ -45,7 +45,8 @@ export async function tabTo(page: Page, target: Locator, back = false) {
   throw new Error("cannot be reached with the Tab key");
 }
 
-async function screenshot(page: Page, name: string) {
+/** Saves `<name>.png` if `QUORATE_TEST_PICTURES` names a folder. */
+export async function screenshot(page: Page, name: string) {
   const folder = process.env.QUORATE_TEST_PICTURES;
   if (folder === undefined) return;
   const fullPage = (await page.locator("dialog[open]").count()) === 0;

@@ -1,12 +1,17 @@
 // Accessibility: WCAG checks by axe in both themes, a small screen, keyboard only.
 
 import { expect, test } from "../console/fixtures.ts";
-import { tabTo, violations } from "../console/accessibility.ts";
+import { screenshot, tabTo, violations } from "../console/accessibility.ts";
 import { FORMS, PAGES } from "../pages/all.ts";
 import { ClusterPage } from "../pages/cluster.ts";
 import { liveStatus } from "../pages/frame.ts";
 
+/** `/access?section=people` becomes `page-access-section-people`. */
+const pictureName = (path: string) => (path === "/" ? "page-fleet" : `page${path.replace(/\W+/g, "-")}`);
+
 for (const colorScheme of ["light", "dark"] as const) {
+  const suffix = colorScheme === "dark" ? "-dark" : "";
+
   test.describe(`${colorScheme} theme`, () => {
     test("pages pass axe", { tag: colorScheme === "light" ? [] : "@full" }, async ({ demo, signedIn }) => {
       const page = await signedIn(demo, { colorScheme, reducedMotion: "reduce" });
@@ -14,10 +19,12 @@ for (const colorScheme of ["light", "dark"] as const) {
         await page.goto(`${demo.address}${path}`);
         await expect(liveStatus(page)).toBeVisible();
         expect(await violations(page), path).toEqual([]);
+        await screenshot(page, `${pictureName(path)}${suffix}`);
       }
       for (const path of FORMS) {
         await page.goto(`${demo.address}${path}`);
         expect(await violations(page), path).toEqual([]);
+        await screenshot(page, `${pictureName(path)}${suffix}`);
       }
     });
 
@@ -27,12 +34,14 @@ for (const colorScheme of ["light", "dark"] as const) {
       const dialog = await cluster.openDialog("Promote", "node-4");
       await expect(dialog.getByRole("list", { name: "Checks" })).toBeVisible();
       expect(await violations(page)).toEqual([]);
+      await screenshot(page, `change-dialog${suffix}`);
 
       const signedOut = await browser.newContext({ colorScheme, reducedMotion: "reduce" });
       browserErrors.listen(signedOut);
       const signIn = await signedOut.newPage();
       await signIn.goto(`${demo.address}/sign-in`);
       expect(await violations(signIn)).toEqual([]);
+      await screenshot(signIn, `page-sign-in${suffix}`);
       await signedOut.close();
     });
   });
@@ -45,6 +54,7 @@ test("pages fit a 390 px wide screen", async ({ demo, signedIn }) => {
     await expect(liveStatus(page)).toBeVisible();
     const overflow = await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
     expect(overflow, `${path} is wider than the screen`).toBeLessThanOrEqual(0);
+    await screenshot(page, `${pictureName(path)}-390`);
   }
   const rail = page.getByRole("navigation", { name: "Main" });
   for (const name of ["Fleet", "Issues", "Changes", "Snapshots", "Audit", "Access"]) {
@@ -57,6 +67,7 @@ test("pages fit a 390 px wide screen", async ({ demo, signedIn }) => {
   await expect(dialog.getByLabel(/^Reason/)).toBeVisible();
   const wide = await dialog.evaluate((element) => element.scrollWidth - element.clientWidth);
   expect(wide, "the dialog is wider than the screen").toBeLessThanOrEqual(0);
+  await screenshot(page, "change-dialog-390");
   await dialog.getByRole("button", { name: "Cancel" }).click();
   await expect(dialog).toBeHidden();
 });
