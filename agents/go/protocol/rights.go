@@ -98,7 +98,7 @@ func notSignedIn() *Refusal {
 }
 
 func notAllowed() *Refusal {
-	return refusal(http.StatusForbidden, "not-allowed", "This credential may look, not change.")
+	return refusal(http.StatusForbidden, "not-allowed", "This credential may read, not change.")
 }
 
 // HasToken reports whether a request carries one of the tokens. Hosts can use it for their own

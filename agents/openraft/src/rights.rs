@@ -63,7 +63,7 @@ pub(crate) fn require_change(rights: Rights) -> Result<(), Refusal> {
     if rights >= Rights::Change {
         return Ok(());
     }
-    let mut refusal = Refusal::malformed("This credential may look, not change.");
+    let mut refusal = Refusal::malformed("This credential may read, not change.");
     (refusal.status, refusal.code) = (403, "not-allowed");
     Err(refusal)
 }

@@ -29,7 +29,7 @@ pub struct SubmitRequest {
 /// 403 without permission, 409 `cluster-moved` with the differences, 422 `refused` with the checks,
 /// 503 `audit-unavailable`. In each case nothing was changed.
 #[server(name = SubmitChange, prefix = "/api/ui", endpoint = "submit", input = Json)]
-pub async fn submit(#[server(rename = "wish")] change: SubmitRequest) -> Result<Change, Failure> {
+pub async fn submit(change: SubmitRequest) -> Result<Change, Failure> {
     let Caller { control, operator } = Caller::from_context()?;
     let (cluster, group) = crate::live::split_group_name(&change.cluster);
     let request = quorate_control::ChangeParameters {

@@ -121,7 +121,7 @@ pub async fn fresh(console: &Running, path: &str, unique: &str) -> serde_json::V
             "reason": "test",
         });
     }
-    serde_json::json!({ "wish": {
+    serde_json::json!({ "change": {
         "cluster": CLUSTER, "action": { "action": "transfer", "member": to },
         "fingerprint": preview.fingerprint, "reason": "test", "ticket": null,
         "key": format!("key-{unique}"),

@@ -143,7 +143,7 @@ pub async fn of(
         ("POST", "/audit/exports") => return form(path, "format=csv&range=week"),
         ("POST", route) if route.starts_with("/api/v1/") => Some(json!({})),
         ("POST", "/api/ui/preview") => Some(json!({ "cluster": CLUSTER, "action": promote })),
-        ("POST", "/api/ui/submit") => Some(json!({ "wish": {
+        ("POST", "/api/ui/submit") => Some(json!({ "change": {
             "cluster": CLUSTER, "action": promote, "fingerprint": stale, "reason": "test",
             "ticket": null, "key": format!("key-{unique}"),
         } })),

@@ -43,7 +43,7 @@ pub async fn change_body(console: &Running, action: &Action, key: &str) -> Value
         .changes
         .preview(&actor, CLUSTER, action)
         .await;
-    json!({ "wish": {
+    json!({ "change": {
         "cluster": CLUSTER, "action": action, "fingerprint": preview.unwrap().fingerprint,
         "reason": "disk is broken", "ticket": null, "key": key,
     } })

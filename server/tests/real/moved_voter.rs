@@ -57,7 +57,7 @@ pub async fn assert_removal_rejected(console: &Console, healthy: &str) {
 pub async fn assert_page_rejects_removal(console: &Console, healthy: &str) {
     let cookie = console.running.session(AccessRole::Admin).await;
     let preview = console.preview(&act("remove", healthy)).await;
-    let request = json!({ "wish": {
+    let request = json!({ "change": {
         "cluster": "real", "action": act("remove", healthy), "reason": "x", "ticket": null,
         "fingerprint": preview["fingerprint"], "key": "page-1",
     }});

@@ -65,7 +65,7 @@ func read(arguments []string) (node.Options, bool, error) {
 	flags.StringVar(&options.Certificate, "cert", "", "certificate of the agent (PEM), which then uses TLS")
 	flags.StringVar(&options.Key, "key", "", "its key (PEM)")
 	tokens := flags.String("token-file", "", "the token that may change")
-	reading := flags.String("read-token-file", "", "the token that may look")
+	reading := flags.String("read-token-file", "", "the token that may read")
 	withParent := flags.Bool("with-parent", false, "end when standard input does")
 	verbose := flags.Bool("verbose", false, "Raft's log to standard error")
 	if err := flags.Parse(arguments); err != nil {

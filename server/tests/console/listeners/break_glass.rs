@@ -130,7 +130,7 @@ async fn emergency_sign_in_by_socket_is_announced() {
     let html = page.send().await.unwrap().text().await.unwrap();
     assert!(html.contains("Emergency access (local socket)") && html.contains("admin"));
     // Permitted, but too late.
-    let change_body = json!({ "wish": {
+    let change_body = json!({ "change": {
         "cluster": "sim", "action": { "action": "remove", "member": "n3" },
         "fingerprint": "stale", "reason": "test", "ticket": null, "key": "k",
     } });

@@ -90,7 +90,7 @@ async fn denied_users_lose_tokens_changes_and_approvals() {
     let request_change = async |console: &Running, person: (&str, &str)| {
         let body = json!({ "cluster": "sim", "action": promote });
         let preview = call(console, person, "preview", body).await;
-        let change_body = json!({ "wish": {
+        let change_body = json!({ "change": {
             "cluster": "sim", "action": promote, "fingerprint": preview["fingerprint"],
             "reason": "capacity", "ticket": null, "key": person.0,
         } });

@@ -154,7 +154,7 @@ async fn roles_follow_groups_of_each_request() {
         if let Some(groups) = groups {
             request = request.header("remote-groups", groups);
         }
-        let change_body = json!({ "wish": {
+        let change_body = json!({ "change": {
             "cluster": "sim", "action": { "action": "promote", "member": "n4" },
             "fingerprint": "stale", "reason": "test", "ticket": null, "key": "k",
         } });

@@ -36,7 +36,7 @@ async fn queued_changes_stop_when_the_account_is_disabled() {
     let preview = body_of(preview).await;
 
     let asking = (0..80).map(|number| {
-        let change_body = json!({ "wish": {
+        let change_body = json!({ "change": {
             "cluster": "sim", "action": { "action": "snapshot" },
             "fingerprint": preview["fingerprint"], "reason": "backup", "ticket": null,
             "key": format!("key-{number}"),
@@ -82,7 +82,7 @@ async fn change_is_not_sent_after_credential_ends() {
         let id = if *ended == "session" {
             let body = json!({ "cluster": "sim", "action": demote });
             let preview = body_of(call(&console, &session, "preview", &body).await).await;
-            let change_body = json!({ "wish": {
+            let change_body = json!({ "change": {
                 "cluster": "sim", "action": demote, "fingerprint": preview["fingerprint"],
                 "reason": "test", "ticket": null, "key": "once",
             } });

@@ -68,7 +68,7 @@ async fn download_ends_when_its_token_is_revoked() {
     let token = make_token(&console, &admin, "backup", "admin").await;
     let snapshot = json!({ "cluster": "sim", "action": { "action": "snapshot" } });
     let preview = body_of(call(&console, &admin, "preview", &snapshot).await).await;
-    let change_body = json!({ "wish": {
+    let change_body = json!({ "change": {
         "cluster": "sim", "action": { "action": "snapshot" }, "reason": "backup",
         "fingerprint": preview["fingerprint"], "ticket": null, "key": "once",
     } });

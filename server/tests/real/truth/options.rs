@@ -43,7 +43,7 @@ impl Options {
         }
     }
 
-    /// The setting in the report, which tells all rounds of a backend apart.
+    /// The setting in the report, which distinguishes the rounds of a backend.
     pub fn label(&self) -> String {
         match self.faults {
             Faults::Ordinary => self.setting.clone(),
