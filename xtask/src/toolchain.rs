@@ -1,6 +1,6 @@
 //! The Rust tools: cargo and the browser's target.
 
-use std::{path::Path, process::Command};
+use std::{env, ffi::OsStr, path::Path, process::Command};
 
 use anyhow::bail;
 
@@ -10,7 +10,20 @@ pub const BROWSER: &str = "wasm32-unknown-unknown";
 
 /// The cargo that runs this program, otherwise the one in `PATH`.
 pub fn cargo() -> Command {
-    Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+    builder(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+}
+
+/// A program that builds with cargo, without the variables in which `cargo run` describes xtask. Build
+/// scripts watch them, so cargo would compile again whatever a developer has compiled directly.
+pub fn builder(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    for (name, _) in env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            command.env_remove(name);
+        }
+    }
+    command
 }
 
 /// Makes cargo lint the crates of this repository while it compiles them. A separate lint
@@ -44,7 +57,7 @@ pub fn ensure_browser_target() -> anyhow::Result<()> {
 }
 
 fn has_browser_target() -> bool {
-    let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
+    let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     step::output_of(rustc, &["--print", "sysroot"]).is_some_and(|sysroot| {
         Path::new(&sysroot)
             .join("lib/rustlib")

@@ -239,6 +239,10 @@ impl Driver for Agent {
         let until = Instant::now() + deadline;
         let wait = self.connection.status_timeout * 2;
         let mut observation = self.observe(wait).await;
+        // Without a leader, nothing is proven. That differs from an agent that cannot give a proof.
+        if replication::leader_report(&observation).is_none() {
+            return Some(Vec::new());
+        }
         let committed = replication::committed(&observation)?;
         loop {
             let storing = replication::storing(&observation, committed);

@@ -137,6 +137,9 @@ impl Backend for Openbao {
         loop {
             let node = self.node(&url, wait);
             let response = probe::probe_node(node, expected.clone(), only_itself).await;
+            if only_itself && response.own_servers().is_some() && !response.claims_leadership() {
+                self.cluster.state().memory.forwarding.forget(&url);
+            }
             if attempt == attempts || !matches!(response.answer, Answer::Silent(_)) {
                 return response;
             }

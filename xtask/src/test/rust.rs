@@ -79,7 +79,7 @@ fn nextest(
     packages: &[&str],
     action: &str,
 ) -> Command {
-    let mut command = Command::new(workspace.tools().join("cargo-nextest"));
+    let mut command = toolchain::builder(workspace.tools().join("cargo-nextest"));
     command.args(["nextest", action, "--profile", profile(selection.tier)]);
     select_targets(workspace, selection.tier, &mut command)
         .arg("--cargo-quiet")

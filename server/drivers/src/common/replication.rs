@@ -3,7 +3,10 @@
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use quorate_domain::{cluster::MemberId, observation::Observation};
+use quorate_domain::{
+    cluster::MemberId,
+    observation::{Observation, SelfReport},
+};
 use url::Url;
 
 const NEXT_TRY: Duration = Duration::from_millis(50);
@@ -29,16 +32,20 @@ pub(crate) async fn applied_after<F: Future<Output = Option<u64>>>(
     proven
 }
 
+/// The report of the leader. A former leader that is cut off has a lower term.
+#[must_use]
+pub fn leader_report(observation: &Observation) -> Option<&SelfReport> {
+    let reports = observation.nodes.iter();
+    reports
+        .filter_map(|node| node.says.as_ref())
+        .filter(|status| status.claims_leadership)
+        .max_by_key(|status| status.term)
+}
+
 /// The index that the leader has committed, as it reports itself.
 #[must_use]
 pub fn committed(observation: &Observation) -> Option<u64> {
-    let mut reports = observation
-        .nodes
-        .iter()
-        .filter_map(|node| node.says.as_ref());
-    reports
-        .find(|status| status.claims_leadership)?
-        .commit_index
+    leader_report(observation)?.commit_index
 }
 
 /// The members that have stored all entries up to `index`, or that do not report what they store.

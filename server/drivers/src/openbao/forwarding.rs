@@ -49,6 +49,11 @@ impl Forwarding {
             self.set(url, true);
         }
     }
+
+    /// A standby answered itself. Every standby forwards for a moment after it has led or started.
+    pub fn forget(&mut self, url: &Url) {
+        self.0.retain(|known, _| known != url);
+    }
 }
 
 impl Openbao {

@@ -1,6 +1,6 @@
 //! The contract on recorded responses, and the outcome of each recorded response to a change.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use prost::Message;
 use quorate_domain::{
@@ -102,6 +102,27 @@ async fn reports_unknown_applied_index_of_lagging_node() {
             .applied_index,
         None
     );
+}
+
+#[tokio::test]
+async fn voter_that_lacks_committed_entries_is_not_proven() {
+    let recorded = RecordedCluster::start().await;
+    // Both hear from the leader, which has committed entry 8.
+    for (member, last_index) in [("b", "8"), ("c", "7")] {
+        let mut stats = Stats::decode(&message("stats-b")[..]).unwrap();
+        for (key, value) in [("last_contact", "1ms"), ("last_log_index", last_index)] {
+            stats.stats.insert(key.to_owned(), value.to_owned());
+        }
+        recorded.nodes[member].answer("Stats", Answer::Message(stats.encode_to_vec()));
+    }
+    let driver = driver(recorded.seeds(&["a"]));
+    let (voters, deadline) = ([id("b"), id("c")], Duration::from_secs(3));
+    let proven = driver.confirm_replication(&voters, deadline).await;
+    assert_eq!(proven, Some(vec![id("b")]));
+
+    recorded.nodes["a"].answer("Stats", Answer::Message(message("stats-no-quorum")));
+    let proven = driver.confirm_replication(&voters, deadline).await;
+    assert_eq!(proven, Some(Vec::new()), "there is no leader");
 }
 
 async fn outcome(recorded: &RecordedCluster, driver: &Arc<dyn Driver>, action: Action) -> Applied {
