@@ -172,7 +172,9 @@ impl Backend for Etcd {
         report::complete(poll, observation);
         shared_address::mark_shared(poll, observation);
         observation.capabilities = self.session.capabilities();
-        report::explain_denied_access(observation, &self.session.status(), self.session.notes());
+        let note = self.session.notes();
+        report::explain_denied_access(observation, &self.session.status(), note.as_ref());
+        observation.notes.extend(note);
     }
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {

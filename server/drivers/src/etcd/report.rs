@@ -7,9 +7,7 @@ use std::{
 
 use quorate_domain::{
     cluster::{MemberId, Term},
-    observation::{
-        Answer, NodeReport, Note, Observation, Progress, ResponseStatus, SelfReport, StoreSize,
-    },
+    observation::{Answer, Note, Observation, Progress, ResponseStatus, SelfReport, StoreSize},
 };
 
 use super::{
@@ -85,12 +83,11 @@ pub(super) fn complete(poll: &Poll<'_, Etcd>, observation: &mut Observation) {
     }
 }
 
-/// Says why members deny access, or else adds the session's `note`. They still take part, as far as
-/// their Raft status shows that.
+/// Says why members deny access. They still take part, as far as their Raft status shows that.
 pub(super) fn explain_denied_access(
     observation: &mut Observation,
     session: &AuthStatus,
-    note: Option<Note>,
+    note: Option<&Note>,
 ) {
     let has_ended = matches!(note, Some(Note::CredentialEnded { .. }));
     for node in &mut observation.nodes {
@@ -107,14 +104,6 @@ pub(super) fn explain_denied_access(
             node.response.restriction = Some(why.clone());
             node.answer = Answer::Answered;
         }
-    }
-    // One cause is one finding: a denial already says that Quorate cannot sign in.
-    let is_denied = |node: &NodeReport| matches!(node.answer, Answer::Denied(_));
-    let is_reported = !has_ended
-        && matches!(session, AuthStatus::Needed | AuthStatus::Refused(_))
-        && observation.nodes.iter().any(is_denied);
-    if !is_reported {
-        observation.notes.extend(note);
     }
 }
 

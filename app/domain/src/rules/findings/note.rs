@@ -1,7 +1,7 @@
 //! Findings derived from the notes of a driver.
 
 use super::{
-    access::{cause, is_certificate_ending},
+    access::{cause, causes_of_silence, is_certificate_ending},
     advice, finding, finding_key,
     warning::expiry_severity,
 };
@@ -77,6 +77,12 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
                 Severity::Info,
                 text::backend_unhealthy(text, advice::repair_backend_health(status)),
             )
+        }
+        // If every member denies access, that is the finding.
+        Note::MissingPermission { .. }
+            if causes_of_silence(status).contains(&FindingCode::MemberDenied) =>
+        {
+            return;
         }
         Note::MissingPermission { what } => cluster_finding(
             FindingCode::MissingPermission,
