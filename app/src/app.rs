@@ -1,6 +1,6 @@
 //! The app: the frame of every page, and the routes.
 
-use leptos::{prelude::*, stock, tachys::view::iterators::StaticVec};
+use leptos::{prelude::*, tachys::view::iterators::StaticVec};
 use leptos_router::{
     ParamSegment, PossibleRouteMatch, SsrMode, StaticSegment,
     any_nested_route::AnyNestedRoute,
@@ -41,7 +41,7 @@ fn pages() -> impl IntoView {
     FlatRoutes(
         FlatRoutesProps::builder()
             .fallback(|| view! { <NotFoundPage/> })
-            .children(stock::ToChildren::to_children(|| {
+            .children(ToChildren::to_children(|| {
                 StaticVec::from(vec![
                     route(StaticSegment(""), Page::Fleet),
                     route(one_of("clusters", "name"), Page::Cluster),

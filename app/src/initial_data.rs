@@ -4,6 +4,7 @@
 use leptos::prelude::SharedValue;
 use quorate_domain::{problem::Problem, timestamp::Timestamp};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::{live::PageState, session::UserSession, theme::Theme};
 
@@ -30,7 +31,11 @@ impl InitialData {
     #[must_use]
     pub fn from_page() -> Self {
         let text = SharedValue::new_str(serialized).into_inner();
-        serde_json::from_str(&text).unwrap_or_default()
+        // Through a `Value`, like live updates. Each kind of input adds a copy of all `Deserialize`
+        // code to the browser's program.
+        let value = serde_json::from_str::<Value>(&text);
+        let initial = value.and_then(|value| Self::deserialize(&value));
+        initial.unwrap_or_default()
     }
 }
 

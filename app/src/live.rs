@@ -15,7 +15,7 @@ use serde::{
 };
 use serde_json::Value;
 
-use crate::{base::segment, title};
+use crate::{base::segment, reactive::memo, title};
 
 #[cfg(feature = "ssr")]
 mod content;

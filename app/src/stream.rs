@@ -19,6 +19,7 @@ use crate::{
     base::BasePath,
     live::{Connection, Live, Topic, use_live},
     pages::fleet::rows_on_screen,
+    reactive::memo,
     session::use_session,
 };
 

@@ -2,6 +2,8 @@
 
 use leptos::prelude::*;
 
+use crate::reactive::reactive_view;
+
 #[component]
 pub fn Chip(
     #[prop(into)] href: Signal<String>,

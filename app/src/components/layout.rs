@@ -9,6 +9,7 @@ use super::{
 use crate::{
     base::BasePath,
     live::{emergency_notice, use_live},
+    reactive::{memo, reactive_view},
     session::use_session,
     title, words,
 };

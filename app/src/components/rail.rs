@@ -13,6 +13,7 @@ use super::{
 use crate::{
     base::{BasePath, path},
     live::use_live,
+    reactive::{memo, reactive_view},
     session::{UserSession, use_session},
     words,
 };

@@ -7,6 +7,7 @@ use crate::{
     base::BasePath,
     components::states::current_url,
     live::{Connection, use_live},
+    reactive::{memo, reactive_view},
     title,
     words::{self, figures},
 };

@@ -19,6 +19,7 @@ use crate::{
         timestamp::moment_utc,
     },
     pages::audit::rows::{means, name, outcome},
+    reactive::memo,
     words::{self as common, audit as words, audit_fields, figures},
 };
 

@@ -24,6 +24,7 @@ use crate::{
         timestamp::moment_utc,
     },
     live::use_live,
+    reactive::memo,
     session::use_session,
     words::{self as common, actions, changes as words, figures},
 };

@@ -17,6 +17,7 @@ use crate::{
         unbroken::unbroken,
     },
     live::use_live,
+    reactive::memo,
     words::{self as common, changes as words, figures},
 };
 

@@ -21,6 +21,7 @@ use crate::{
         tags::{Tag, Tone},
     },
     live::{Connection, use_live},
+    reactive::memo,
     words::{figures::number, groups as words},
 };
 

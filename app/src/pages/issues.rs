@@ -23,6 +23,7 @@ use crate::{
     },
     live::{PageState, emergency_notice, use_live},
     pages::fleet::no_cluster,
+    reactive::{memo, reactive_view},
     session::use_session,
     words::{self as common, fleet::tolerance, issues as words},
 };
@@ -87,7 +88,7 @@ fn issues(fleet: &[ClusterSummary], console: &[Finding]) -> Vec<Issue> {
     .collect()
 }
 
-/// How many there are and where, and how many of them are urgent.
+/// How many there are and where, and how many of them are critical.
 fn summary(issues: &[Issue]) -> (String, String) {
     let mut affected: Vec<&str> = issues
         .iter()
@@ -97,10 +98,10 @@ fn summary(issues: &[Issue]) -> (String, String) {
     affected.dedup();
     let in_quorate = issues.iter().any(|issue| issue.cluster.is_none());
     let severities = issues.iter().map(|issue| issue.finding.severity);
-    let urgent = severities.filter(|it| *it == Severity::Critical).count();
+    let critical = severities.filter(|it| *it == Severity::Critical).count();
     (
         words::sentence(issues.len(), affected.len(), in_quorate),
-        words::urgent(urgent),
+        words::critical(critical),
     )
 }
 
@@ -271,9 +272,9 @@ mod tests {
         let all = issues(&fleet, &[own()]);
         assert_eq!(all.len(), 2);
         assert!(all[0].cluster.is_none(), "the more urgent one first");
-        let (text, urgent) = summary(&all);
+        let (text, critical) = summary(&all);
         assert_eq!(text, "2 issues in 1 cluster and in Quorate itself.");
-        assert_eq!(urgent, "1 is urgent.");
+        assert_eq!(critical, "1 is critical.");
         assert_eq!(summary(&all[..1]).0, "1 issue in Quorate itself.");
     }
 }

@@ -29,6 +29,7 @@ use crate::{
     },
     live::{PageState, use_live},
     pages::fleet::no_cluster,
+    reactive::memo,
     session::use_session,
     words::{self as common, cluster as cluster_words, figures, snapshots as words},
 };

@@ -22,13 +22,13 @@ pub fn sentence(issues: usize, clusters: usize, quorate: bool) -> String {
     }
 }
 
-/// "1 is urgent."
+/// "1 is critical."
 #[must_use]
-pub fn urgent(count: usize) -> String {
+pub fn critical(count: usize) -> String {
     match count {
         0 => String::new(),
-        1 => "1 is urgent.".to_owned(),
-        more => format!("{more} are urgent."),
+        1 => "1 is critical.".to_owned(),
+        more => format!("{more} are critical."),
     }
 }
 

@@ -8,6 +8,7 @@ use leptos_router::hooks::use_location;
 use crate::{
     components::{DialogTarget, RequestedChange, states::OutOfDate},
     lazy_part::{PartNotLoaded, part},
+    reactive::{memo, reactive_view},
     words::{self as common, actions as words},
 };
 

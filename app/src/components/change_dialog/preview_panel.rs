@@ -19,6 +19,7 @@ use crate::{
     api::Failure,
     components::notice::problem_notice,
     live::use_live,
+    reactive::memo,
     words::{actions as words, figures},
 };
 

@@ -10,6 +10,7 @@ use super::command::Command;
 use crate::{
     base::change_path,
     components::{links::entry_link, tags::ChangeTag},
+    reactive::memo,
     words::{actions as words, figures},
 };
 

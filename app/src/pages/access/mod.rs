@@ -26,6 +26,7 @@ use crate::{
         panel::{Panel, text_panel},
         states::{EmptyState, ErrorState, LoadingState},
     },
+    reactive::memo,
     words::{self as common, access as words},
 };
 

@@ -28,6 +28,7 @@ use crate::{
         page_head::PageHead,
         states::{EmptyState, ErrorState, LoadingState},
     },
+    reactive::memo,
     words::audit as words,
 };
 

@@ -12,6 +12,7 @@ use quorate_domain::{
 use super::live_cluster::LiveCluster;
 use crate::{
     components::DialogTarget,
+    reactive::{memo, reactive_view},
     session::{UserSession, use_session},
     words::cluster as words,
 };

@@ -5,7 +5,13 @@ use leptos::prelude::*;
 use quorate_domain::view::ClusterView;
 
 use super::live_cluster::LiveCluster;
-use crate::{base::cluster_path, lazy_part::part, pages::groups, words::groups as words};
+use crate::{
+    base::cluster_path,
+    lazy_part::part,
+    pages::groups,
+    reactive::{memo, reactive_view},
+    words::groups as words,
+};
 
 part! {
     /// Few clusters have groups, so this is not part of the first load.

@@ -11,6 +11,7 @@ use crate::{
     base::cluster_path,
     components::ring::{RingSize, ring, ring_members},
     live::use_live,
+    reactive::{memo, reactive_view},
     words::{cluster as words, groups},
 };
 

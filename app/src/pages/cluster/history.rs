@@ -12,6 +12,7 @@ use crate::{
     base::change_path,
     components::{panel::Panel, tags::Tone, unbroken::unbroken},
     live::{PageState, use_live},
+    reactive::{keyed_list, memo, reactive_view},
     words::activity as words,
 };
 

@@ -15,6 +15,7 @@ use crate::{
     base::segment,
     components::tags::{RoleTag, StateTag},
     lazy_part::part,
+    reactive::{memo, reactive_view},
     words::{self as common, cluster as words, figures},
 };
 

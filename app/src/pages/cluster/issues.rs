@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     components::{next_steps::next_steps, tags::Tone},
+    reactive::{keyed_list, memo, reactive_view},
     words::cluster as words,
 };
 

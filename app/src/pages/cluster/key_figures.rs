@@ -13,6 +13,7 @@ use crate::{
         tags::Tone,
     },
     live::use_live,
+    reactive::reactive_view,
     words::{cluster as words, figures},
 };
 

@@ -19,6 +19,7 @@ use crate::{
         age::age_now,
         tags::{RoleTag, StateTag},
     },
+    reactive::{keyed_list, memo, reactive_view},
     words::{cluster as words, figures},
 };
 

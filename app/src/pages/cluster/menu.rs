@@ -9,6 +9,7 @@ use super::{
 };
 use crate::{
     components::open_menu::{Focus, close},
+    reactive::{memo, reactive_view},
     session::use_session,
     words::cluster as words,
 };

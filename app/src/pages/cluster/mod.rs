@@ -11,6 +11,7 @@ use crate::{
     },
     live::use_live,
     pages::lazy_pages::or_out_of_date,
+    reactive::{memo, reactive_view},
 };
 
 pub mod action_button;

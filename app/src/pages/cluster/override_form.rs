@@ -6,6 +6,7 @@ use quorate_domain::permission::Permission;
 use super::live_cluster::LiveMember;
 use crate::{
     base::{path, segment},
+    reactive::{memo, reactive_view},
     session::use_session,
     words::cluster as words,
 };

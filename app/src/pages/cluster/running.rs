@@ -4,7 +4,12 @@ use leptos::prelude::*;
 use quorate_domain::job::ChangeId;
 
 use super::live_cluster::LiveCluster;
-use crate::{base::change_path, live::use_live, words::cluster as words};
+use crate::{
+    base::change_path,
+    live::use_live,
+    reactive::{memo, reactive_view},
+    words::cluster as words,
+};
 
 #[component]
 pub fn Running(cluster: LiveCluster) -> impl IntoView {

@@ -8,6 +8,7 @@ use crate::{
     base::path,
     components::panel::Panel,
     live::use_live,
+    reactive::{memo, reactive_view},
     words::{figures, snapshots as words},
 };
 

@@ -14,7 +14,7 @@ use super::{
     head, inspector, issues, key_figures, live_cluster::LiveCluster, members, running, topology,
     topology::Drawing,
 };
-use crate::{live::Live, live::PageState, rendered, sample, session::UserSession};
+use crate::{live::Live, live::PageState, reactive::memo, rendered, sample, session::UserSession};
 
 const HOSTILE: &str = "<img src=x onerror=alert(1)>\"'&";
 

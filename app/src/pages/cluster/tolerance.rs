@@ -7,6 +7,7 @@ use super::live_cluster::LiveCluster;
 use crate::{
     components::{decimal::decimal, panel::Panel},
     live::use_live,
+    reactive::{memo, reactive_view},
     words::{activity::minute, cluster as words},
 };
 

@@ -23,6 +23,7 @@ use crate::{
         spark::spark,
         tags::{RoleTag, Tone, slug},
     },
+    reactive::{memo, reactive_view},
     words::cluster as words,
 };
 

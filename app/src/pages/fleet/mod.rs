@@ -15,6 +15,7 @@ use crate::{
     },
     live::{PageState, use_live},
     pages::cluster::history::History,
+    reactive::{memo, reactive_view},
     session::use_session,
     words::{self as common, fleet as words},
 };

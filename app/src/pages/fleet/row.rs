@@ -15,6 +15,7 @@ use crate::{
         unbroken::unbroken,
     },
     live::use_live,
+    reactive::memo,
     words::{cluster::first_sentence, figures, fleet as words},
 };
 

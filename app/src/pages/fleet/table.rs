@@ -4,7 +4,11 @@
 use leptos::{ev, prelude::*};
 
 use super::{query::FleetQuery, row::ClusterRow};
-use crate::{base::path, words::fleet as words};
+use crate::{
+    base::path,
+    reactive::{keyed_list, memo, reactive_view},
+    words::fleet as words,
+};
 
 /// The number of rows at first: more than a screen shows.
 const ROWS: usize = 40;

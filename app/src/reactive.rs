@@ -1,43 +1,9 @@
-//! Leptos with smaller boxes for views. The app depends on this crate under the name `leptos`, so
-//! that the output of Leptos' macros uses it too. Everything not defined below is Leptos' own.
-//!
-//! With `--cfg erase_components` the children of every element are boxed in Leptos' `AnyView`. Each
-//! type in such a box adds ten functions to the browser's program. One of them is a second way of
-//! hydrating (waiting for parts of the page) that Quorate never uses: it loads what a page needs
-//! first and hydrates then. In the browser, views are therefore wrapped in a [`Piece`], which needs
-//! three functions per type, and only pieces are put into `AnyView`. The server, where size does
-//! not matter, uses Leptos' own boxes. Both produce the same document.
+//! Leptos' reactive building blocks with boxed closures. Each closure has a type of its own, so without
+//! the box the browser's program would have a copy of Leptos' code for each use.
 
 use std::sync::{Arc, Mutex};
 
-pub use leptos::*;
-
-use prelude::{AnyView, For, ForProps, IntoAny, Memo};
-
-#[cfg(feature = "hydrate")]
-pub mod children;
-#[cfg(feature = "hydrate")]
-mod piece;
-
-pub mod prelude {
-    //! Leptos' prelude with smaller boxes.
-
-    pub use leptos::prelude::*;
-
-    #[cfg(feature = "hydrate")]
-    pub use crate::{
-        children::ToChildren,
-        piece::{ElementChild, IntoAny, IntoMaybeErased},
-    };
-
-    pub use crate::{keyed_list, memo, reactive_view};
-}
-
-pub mod stock {
-    //! Leptos' own versions of what is replaced in the browser.
-
-    pub use leptos::children::ToChildren;
-}
+use leptos::prelude::*;
 
 /// A part of a page that is rebuilt whenever a signal that it reads changes. Like `{move || …}` in
 /// a view, but all uses share the same code. For elements: text does not need it.
