@@ -41,7 +41,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }} has urgent issues"
+          summary: "{{ $labels.cluster }} has critical issues"
           description: "They do not reduce its availability yet. The Issues page of Quorate lists them."
 
       - alert: QuorateIssue

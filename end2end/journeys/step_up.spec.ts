@@ -81,14 +81,16 @@ token_file = ${JSON.stringify(demo.tokenFile)}`,
       await cluster.dialog.getByLabel(/^Reason/).fill("Journey: step-up");
       const confirm = cluster.dialog.getByRole("button", { name: "Remove", exact: true });
       const again = cluster.dialog.getByRole("button", { name: "Review again" });
-      // On a busy machine the leader may change: then review again.
-      await expect(async () => {
+      const request = page.getByText(`remove ${member} in demo`);
+      // On a busy machine the leader may change. Only then does the dialog ask for another review.
+      do {
         if (await again.isVisible()) await again.click();
-        await expect(confirm).not.toHaveAttribute("aria-disabled", "true", { timeout: 10_000 });
+        await expect(confirm).not.toHaveAttribute("aria-disabled", "true");
         await confirm.click();
-        await expect(page).toHaveURL(/\/step-up\//, { timeout: 10_000 });
-      }).toPass({ timeout: 60_000 });
-      await expect(page.getByText(`remove ${member} in demo`)).toBeVisible();
+        await expect(request.or(again)).toBeVisible();
+      } while (await again.isVisible());
+      await expect(page).toHaveURL(/\/step-up\//);
+      await expect(request).toBeVisible();
       await checkAccessibility(page, "step-up");
     });
 

@@ -50,7 +50,7 @@ tests:
         exp_alerts:
           - exp_labels: { job: quorate, instance: a, cluster: healthy, severity: warning }
             exp_annotations:
-              summary: "healthy has urgent issues"
+              summary: "healthy has critical issues"
               description: "They do not reduce its availability yet. The Issues page of Quorate lists them."
       - alertname: QuorateIssue
         eval_time: 6m

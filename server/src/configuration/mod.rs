@@ -24,6 +24,7 @@ mod thresholds;
 mod time_span;
 
 use std::{
+    ffi::OsString,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -152,7 +153,10 @@ impl Configuration {
         let text = std::fs::read_to_string(file).map_err(|error| {
             ConfigurationError::one(format!("cannot read {}: {error}", file.display()))
         })?;
-        Self::parse(&text, std::env::vars())
+        // `env::vars` panics on any variable that is not UTF-8, also on those of other programs.
+        let text_of = |text: OsString| text.to_string_lossy().into_owned();
+        let environment = std::env::vars_os().map(|(name, value)| (text_of(name), text_of(value)));
+        Self::parse(&text, environment)
     }
 
     /// Parses `text`, with `environment` on top of it.

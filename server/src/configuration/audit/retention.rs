@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use quorate_control::Retention;
 use serde::Deserialize;
 
-use crate::configuration::{Problems, TimeSpan};
+use crate::configuration::{DAY_MS, Problems, TimeSpan};
 
 /// The minimum number of days that regulations for such logs require.
 const MIN_DAYS: u64 = 365;
@@ -21,11 +21,14 @@ pub struct RetentionSection {
 impl RetentionSection {
     pub fn retention(self, problems: &mut Problems) -> Option<Retention> {
         let key = "audit.retention.keep";
-        let Some(keep_days) = self.keep.map(TimeSpan::days) else {
+        let Some(keep) = self.keep else {
             problems.add(key, "missing; expected a duration like \"400d\"");
             return None;
         };
-        if keep_days == 0 || (keep_days < MIN_DAYS && !self.allow_short) {
+        let keep_days = keep.days();
+        if keep.ms < DAY_MS {
+            problems.add(key, "expected 1d or more; m means minutes, not months");
+        } else if keep_days < MIN_DAYS && !self.allow_short {
             let problem = format!(
                 "expected {MIN_DAYS}d or more; to allow fewer days, set allow_short = true"
             );

@@ -176,7 +176,7 @@ async fn check_only_failed_is_silent(driver: &Arc<dyn Driver>, failed: &str) -> 
 
 /// Refusals that late heartbeats and elections on a busy machine can cause. After these codes it is safe to
 /// retry, because nothing was changed.
-const TRANSIENT_REFUSALS: [&str; 9] = [
+pub const TRANSIENT_REFUSALS: [&str; 9] = [
     "no-quorum",
     "no-leader",
     "not-leader",

@@ -150,6 +150,10 @@ fn every_error_names_key_and_expected_value() {
             "audit.retention.keep: expected 365d or more",
         ),
         (
+            "[audit.retention]\nkeep = \"18m\"\nallow_short = true",
+            "audit.retention.keep: expected 1d or more; m means minutes",
+        ),
+        (
             &cluster("active_interval = \"1m\""),
             "clusters[0].active_interval: expected 200ms to 1s, found 1m",
         ),

@@ -7,7 +7,7 @@ use quorate_domain::{
     capability,
     cluster::Role,
 };
-use quorate_drivers::Driver;
+use quorate_drivers::{Applied, Driver};
 use quorate_test_support::{
     contract::{
         checks::{
@@ -30,6 +30,12 @@ async fn transfer(driver: &Arc<dyn Driver>, hosts: &Hosts, to: &str) {
             member: Some(id(to)),
         };
         let applied = apply(driver, action, hosts.dir.path()).await;
+        if let Applied::Refused { code, .. } = &applied {
+            let is_transient = checks::TRANSIENT_REFUSALS.contains(&code.as_str())
+                || ["already-leader", "majority-at-risk", "transfer-not-taken"]
+                    .contains(&code.as_str());
+            assert!(is_transient, "{applied:?}");
+        }
         if leader(&settled(driver).await) == to {
             return;
         }
