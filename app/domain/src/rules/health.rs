@@ -7,7 +7,7 @@ use crate::rules::{
         lag::lag,
         leader::{self, active_report},
         participation,
-        status::ClusterStatus,
+        status::{ClusterStatus, TRANSFER_MS},
     },
 };
 use crate::types::{
@@ -22,9 +22,6 @@ pub use crate::types::{
 
 /// Time between two lag samples, in milliseconds.
 const LAG_SAMPLE_EVERY_MS: u64 = 10_000;
-
-/// More than the observed part of the time between two polls, in milliseconds.
-const LONG_ELECTION_MS: u64 = 6_000;
 
 /// The part of a longer time between two polls that counts as observed, in milliseconds. A leader that
 /// is missing in a poll may have been lost just before it.
@@ -52,8 +49,9 @@ pub fn remember(
     }
     next.prune_removed_members(observation);
     next.update_lag(&registration.thresholds, observation);
+    let lacked_leader = next.leader_agreed_at != next.polled_at;
     next.skip_unobserved_time(now);
-    next.update_divergence(observation, now);
+    next.update_divergence(observation, lacked_leader, now);
     next.trends.update(observation, now);
     next.update_removals(observation);
     let status = ClusterStatus::new(registration, observation, &next, overrides, now);
@@ -156,8 +154,14 @@ impl Memory {
         *agreed = agreed.map(|at| at.plus_ms(unobserved));
     }
 
-    /// Without an agreed leader it is unknown which members follow.
-    fn update_divergence(&mut self, observation: &Observation, now: Timestamp) {
+    /// Without an agreed leader it is unknown which members follow. `lacked_leader`: the previous poll had
+    /// none.
+    fn update_divergence(
+        &mut self,
+        observation: &Observation,
+        lacked_leader: bool,
+        now: Timestamp,
+    ) {
         let leader = leader::leader(observation, now);
         if leader.status != LeaderStatus::Agreed {
             self.leader_agreed_at.get_or_insert(now);
@@ -165,10 +169,11 @@ impl Memory {
             return;
         }
         let last = self.leader_agreed_at.replace(now);
-        // After a long time without a leader, no grace period for the election applies.
-        let was_leaderless = last.is_some_and(|last| now.since(last) > LONG_ELECTION_MS);
-        let since = match was_leaderless {
-            true => now.minus_ms(LONG_ELECTION_MS),
+        // After this time without a leader, the tolerance is 0. It rises again only with evidence, so no
+        // grace period for the election applies.
+        let is_late = lacked_leader && last.is_some_and(|last| now.since(last) > TRANSFER_MS);
+        let since = match is_late {
+            true => now.minus_ms(TRANSFER_MS),
             false => now,
         };
         // A stalled voter counts again only when a poll shows that it stores entries.

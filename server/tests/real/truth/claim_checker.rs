@@ -174,27 +174,30 @@ impl ClaimChecker {
 impl Score {
     fn example(&mut self, what: &str, actual_state: &ActualState, view: &Value) {
         if self.examples.len() < 20 {
-            let members: Vec<String> = view["members"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .map(|it| {
-                    format!(
-                        "{} {} {}",
-                        it["id"], it["state"], it["participation"]["reason"]
-                    )
-                })
-                .collect();
             let effects: Vec<_> = actual_state.0.values().map(|it| it.effect).collect();
             let text = format!(
-                "{what} {} ms after the last event, with {effects:?}: {} [{}]",
+                "{what} {} ms after the last event, with {effects:?}: {}",
                 actual_state.changed().elapsed().as_millis(),
-                view["sentence"],
-                members.join(", ")
+                describe(view)
             );
             self.examples.push(text);
         }
     }
+}
+
+/// What Quorate claims about the cluster and each member.
+pub fn describe(view: &Value) -> String {
+    let members = view["members"].as_array().into_iter().flatten();
+    let members: Vec<String> = members
+        .map(|it| {
+            format!(
+                "{} {} {}",
+                it["id"], it["state"], it["participation"]["reason"]
+            )
+        })
+        .collect();
+    let (sentence, leader) = (&view["sentence"], &view["leader"]["member"]);
+    format!("{sentence} leader {leader} [{}]", members.join(", ")).replace('"', "")
 }
 
 fn percentiles(times: &mut [Duration]) -> Value {

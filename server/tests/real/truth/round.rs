@@ -15,7 +15,7 @@ use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 
 use super::{
-    claim_checker::ClaimChecker,
+    claim_checker::{ClaimChecker, describe},
     options::{Faults, Options},
     subject::{Effect, Fault, Subject},
 };
@@ -131,11 +131,17 @@ fn required_faults<S: Subject>(subject: &S, options: &Options) -> Vec<Fault> {
     }
 }
 
-/// Never ends.
+/// Never ends. Prints each new claim, so that a failed round shows how it came about.
 async fn sample(console: &Console, checker: &ClaimChecker) {
+    let (start, mut last_claim) = (Instant::now(), String::new());
     loop {
         let before = checker.actual_state();
         let view = console.view().await;
+        let claim = describe(&view);
+        if claim != last_claim {
+            eprintln!("  {:.1} s: {claim}", start.elapsed().as_secs_f64());
+            last_claim = claim;
+        }
         if checker.actual_state() == before {
             checker.compare(&before, &view);
         }

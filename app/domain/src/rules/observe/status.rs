@@ -22,7 +22,7 @@ pub const ANSWER_HOLDS_MS: u64 = 7_000;
 const ELECTION_SETTLES_MS: u64 = 1_000;
 
 /// The longest time without a leader during a leadership transfer, in milliseconds.
-const TRANSFER_MS: u64 = 3_000;
+pub(crate) const TRANSFER_MS: u64 = 3_000;
 
 /// How long a leader counts as new, in milliseconds.
 const NEW_LEADER_MS: u64 = 10_000;

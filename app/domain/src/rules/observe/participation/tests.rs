@@ -84,15 +84,21 @@ fn no_voter_counts_when_no_election_succeeds() {
 }
 
 #[test]
-fn former_leader_does_not_count_after_a_long_election() {
-    let old = TestCluster::voters(3).openbao().poll().later(500);
-    let electing = old.names("n2", None).names("n3", None);
-    let electing = electing.says("n1", |says| says.claims_leadership = false);
-    let electing = electing.names("n1", None).poll().later(4_500).poll();
-    let electing = electing.later(4_500).poll();
-    let elected = electing.later(500).claims("n2", 5).names("n3", Some("n2"));
-    let elected = elected.says("n3", |says| says.term = Some(Term(5)));
-    assert_eq!(elected.view().quorum.tolerates, Some(0));
+fn former_leader_does_not_count_after_an_election_that_lowered_the_tolerance() {
+    for polls in 7..=20 {
+        let old = TestCluster::voters(3).openbao().poll();
+        let mut electing = old.says("n1", |says| says.claims_leadership = false);
+        for member in ["n1", "n2", "n3"] {
+            electing = electing.names(member, None);
+        }
+        for _ in 0..polls {
+            electing = electing.later(500).poll();
+        }
+        assert!(electing.clone().view().quorum.tolerates <= Some(0));
+        let elected = electing.later(500).claims("n2", 5).names("n3", Some("n2"));
+        let elected = elected.says("n3", |says| says.term = Some(Term(5)));
+        assert_eq!(elected.view().quorum.tolerates, Some(0), "{polls} polls");
+    }
 }
 
 #[test]
