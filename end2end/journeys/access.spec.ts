@@ -13,7 +13,7 @@ for (const colorScheme of ["light", "dark"] as const) {
   const suffix = colorScheme === "dark" ? "-dark" : "";
 
   test.describe(`${colorScheme} theme`, () => {
-    test("pages pass axe", { tag: colorScheme === "light" ? [] : "@full" }, async ({ demo, signedIn }) => {
+    test("pages pass axe", { tag: "@full" }, async ({ demo, signedIn }) => {
       const page = await signedIn(demo, { colorScheme, reducedMotion: "reduce" });
       for (const [path] of PAGES) {
         await page.goto(`${demo.address}${path}`);

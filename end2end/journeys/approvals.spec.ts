@@ -36,7 +36,7 @@ async function requestPromotion(page: Page, address: string): Promise<string> {
   return path!;
 }
 
-test("runs a change after another person approves it", async ({ ownDemo, signedIn, browserErrors }, info) => {
+test("runs a change after another person approves it", { tag: "@full" }, async ({ ownDemo, signedIn, browserErrors }, info) => {
   test.setTimeout(240_000);
   const demo = await ownDemo();
   await demo.waitForLeader();

@@ -82,9 +82,9 @@ pub fn compile(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<P
         .args(["--profile", cargo_profile, "--target", BROWSER]);
     if profile != BuildProfile::Release {
         // Without any optimisation, the program is so large that processing and loading it takes
-        // longer than optimising it. Build scripts and macros keep the settings of the profile, so
-        // the server's build reuses them.
+        // longer than optimising it. A second pass across the parts of each crate is not worth its time.
         command.args(["--config", "profile.dev.opt-level=1"]);
+        command.args(["--config", "profile.dev.lto='off'"]);
     }
     if profile == BuildProfile::Test {
         toolchain::lint_while_compiling(&mut command);
