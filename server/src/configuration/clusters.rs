@@ -203,7 +203,7 @@ impl ClusterSection {
             kind: kind?,
             tags: std::mem::take(&mut self.tags),
             zones: std::mem::take(&mut self.zones),
-            thresholds: std::mem::take(&mut self.thresholds).thresholds(),
+            thresholds: std::mem::take(&mut self.thresholds).thresholds(path, problems),
             read_only: self.read_only,
         };
         Some(Cluster {

@@ -3,7 +3,7 @@
 use quorate_domain::cluster::Thresholds;
 use serde::Deserialize;
 
-use super::TimeSpan;
+use super::{DAY_MS, Problems, TimeSpan};
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -20,13 +20,31 @@ pub struct ThresholdsSection {
 }
 
 impl ThresholdsSection {
-    pub fn thresholds(self) -> Thresholds {
+    /// `path` is the key of the cluster.
+    pub fn thresholds(self, path: &str, problems: &mut Problems) -> Thresholds {
         let usual = Thresholds::default();
         let ms = |configured: Option<TimeSpan>, usual: u64| configured.map_or(usual, |it| it.ms);
+        let silent_after_ms = ms(self.silent_after, usual.silent_after_ms);
+        let ranges = [
+            ("silent_after", self.silent_after, 1_000..=DAY_MS),
+            ("lost_after", self.lost_after, silent_after_ms..=30 * DAY_MS),
+            (
+                "certificate_warn",
+                self.certificate_warn,
+                3_600_000..=365 * DAY_MS,
+            ),
+            ("clock_warn", self.clock_warn, 1_000..=DAY_MS),
+            ("versions_warn", self.versions_warn, 0..=365 * DAY_MS),
+        ];
+        for (key, configured, allowed_ms) in ranges {
+            if let Some(span) = configured {
+                problems.check_span(format_args!("{path}.thresholds.{key}"), span, allowed_ms);
+            }
+        }
         Thresholds {
             lag_warn: self.lag_warn.unwrap_or(usual.lag_warn),
             lag_promote: self.lag_promote.unwrap_or(usual.lag_promote),
-            silent_after_ms: ms(self.silent_after, usual.silent_after_ms),
+            silent_after_ms,
             lost_after_ms: ms(self.lost_after, usual.lost_after_ms),
             certificate_warn_ms: ms(self.certificate_warn, usual.certificate_warn_ms),
             store_warn_percent: self.store_warn_percent.unwrap_or(usual.store_warn_percent),

@@ -158,6 +158,10 @@ fn every_error_names_key_and_expected_value() {
             "clusters[0].active_interval: expected 200ms to 1s, found 1m",
         ),
         (
+            &cluster("thresholds = { lost_after = \"1s\" }"),
+            "clusters[0].thresholds.lost_after: expected 5s to 30d, found 1s",
+        ),
+        (
             &format!("{0}{0}", cluster("")),
             "clusters[1].name: \"a\" is listed twice",
         ),
