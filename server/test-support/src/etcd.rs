@@ -141,10 +141,14 @@ impl Cluster {
                 let host = free_host();
                 (format!("{host}:2379"), format!("{host}:2380"))
             }
-            false => (
-                format!("127.0.0.1:{}", ports::reserve()),
-                format!("127.0.0.1:{}", ports::reserve()),
-            ),
+            // The command that Quorate prints for a new member keeps the distance between these ports.
+            false => {
+                let port = ports::reserve_consecutive(2);
+                (
+                    format!("127.0.0.1:{port}"),
+                    format!("127.0.0.1:{}", port + 1),
+                )
+            }
         };
         let peer_proxy = match self.shape.has_peer_proxies {
             true => Some(self.network.peer_proxy(listens.clone()).await),

@@ -137,10 +137,18 @@ impl Console {
         seconds: u64,
         holds: impl Fn(&Value) -> bool,
     ) -> Value {
-        until(what, seconds, async || {
-            Some(self.view().await).filter(|view| holds(view))
-        })
-        .await
+        let end = Instant::now() + Duration::from_secs(seconds);
+        loop {
+            let view = self.view().await;
+            if holds(&view) {
+                return view;
+            }
+            assert!(
+                Instant::now() < end,
+                "timed out waiting for: {what}\n{view}"
+            );
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
     }
 
     pub async fn preview(&self, action: &Value) -> Value {

@@ -54,6 +54,8 @@ async fn next_steps_replace_a_dead_member(version: Version) {
         let Some(verb) = step["action"]["action"].as_str() else {
             assert_eq!(step["command"], printed.as_str());
             cluster.start_manually("n4", &printed);
+            let answers = async |it: &etcd::Cluster| it.status("n4").await.is_some();
+            cluster.until("n4 answers", 30, answers).await;
             taken.push("command".to_owned());
             continue;
         };
