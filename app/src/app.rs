@@ -36,7 +36,7 @@ pub fn App() -> impl IntoView {
     }
 }
 
-/// Not a `view!`: the macro would put routes into boxes that are meant for views.
+/// Which page each path shows.
 fn pages() -> impl IntoView {
     FlatRoutes(
         FlatRoutesProps::builder()

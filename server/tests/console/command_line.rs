@@ -1,8 +1,12 @@
 //! The program's commands.
 
 use std::{
+    ffi::OsStr,
     fs::{self, Permissions},
-    os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown},
+    os::unix::{
+        ffi::OsStrExt as _,
+        fs::{MetadataExt as _, PermissionsExt as _, chown},
+    },
     path::Path,
     process::{Command, Output},
 };
@@ -79,6 +83,21 @@ fn print_config_prints_only_the_configuration() {
         quorate::configuration::printed().trim_end()
     );
     assert_eq!(stderr(&output), "");
+}
+
+#[test]
+fn variable_that_is_not_utf8_is_ignored() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("quorate.toml");
+    fs::write(&file, "colour = true").unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_quorate"))
+        .args(["serve", "--config", file.to_str().unwrap()])
+        .env("OTHER_PROGRAM", OsStr::from_bytes(b"caf\xe9"))
+        .output()
+        .unwrap();
+    let message = stderr(&output);
+    assert_eq!(output.status.code(), Some(2), "{message}");
+    assert!(message.contains("colour: unknown key"), "{message}");
 }
 
 #[test]

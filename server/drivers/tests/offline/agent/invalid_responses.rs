@@ -140,6 +140,29 @@ async fn promote(driver: &Arc<dyn Driver>, leader: &str) -> Applied {
 }
 
 #[tokio::test]
+async fn proof_needs_a_leader_and_its_committed_entries() {
+    let (first, second) = (FakeAgent::start("n1").await, FakeAgent::start("n2").await);
+    let members = [("n1", first.address.as_str()), ("n2", &second.address)];
+    let voters = [MemberId::from("n1"), MemberId::from("n2")];
+    let driver = driver(&[&first, &second]);
+    for (leads, stored, proven) in [(true, 8, 2), (true, 7, 1), (false, 8, 0)] {
+        let (mut leader, mut follower) = (view("n1", &members), view("n2", &members));
+        leader["claims_leadership"] = json!(leads);
+        leader["commit_index"] = json!(8);
+        leader["last_index"] = json!(8);
+        follower["last_index"] = json!(stored);
+        first.set_response("groups/default", leader);
+        second.set_response("groups/default", follower);
+        let found = driver.confirm_replication(&voters, Duration::ZERO).await;
+        assert_eq!(
+            found.as_deref(),
+            Some(&voters[..proven]),
+            "{leads} {stored}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn rejects_wrong_types_and_absurd_numbers() {
     let agent = FakeAgent::start("n1").await;
     for (key, value) in [
