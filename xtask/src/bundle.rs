@@ -88,6 +88,8 @@ pub fn compile(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<P
     }
     if profile == BuildProfile::Test {
         toolchain::lint_while_compiling(&mut command);
+        // An incremental build takes a fifth longer the first time, and tests often build only once.
+        command.args(["--config", "profile.dev.incremental=false"]);
     }
     // The splitter needs relocations to find the code of each page.
     command.args(["--", "-Clink-args=--emit-relocs"]);
