@@ -47,7 +47,7 @@ for (const colorScheme of ["light", "dark"] as const) {
   });
 }
 
-test("pages fit a 390 px wide screen", async ({ demo, signedIn }) => {
+test("pages fit a 390 px wide screen", { tag: "@full" }, async ({ demo, signedIn }) => {
   const page = await signedIn(demo, { viewport: { width: 390, height: 844 } });
   for (const [path] of PAGES) {
     await page.goto(`${demo.address}${path}`);

@@ -79,42 +79,46 @@ async fn guessing_from_owner_address_allows_known_browser_and_link() {
     assert_eq!(signed_in.headers()["location"], "/access?signed-in=link");
 }
 
-/// Regression: hashing 1,500 simultaneous attempts took a minute and blocked every other sign-in.
-#[tokio::test(flavor = "multi_thread")]
-async fn sign_in_flood_is_rejected_and_owner_signs_in() {
-    let console = console().await;
-    let http = client();
-    let address = console.address.clone();
-    let flood = stream::iter(0..1_500_u32).map(move |number| {
-        let name = format!("n{number}");
-        let form = [("name", name.as_str()), ("password", "a wrong one")];
-        let from = format!("203.0.113.{}", number % 150);
-        let request = http.post(format!("{address}/sign-in"));
-        let request = request
-            .header("sec-fetch-site", "same-origin")
-            .header("x-forwarded-for", from)
-            .form(&form);
-        async move { request.send().await.unwrap() }
-    });
-    let flood = tokio::spawn(async move {
-        let answers: Vec<_> = flood.buffer_unordered(200).collect().await;
-        let refused = answers.iter().filter(|answer| answer.status() == 429);
-        refused
-            .map(|answer| assert!(answer.headers().contains_key("retry-after")))
-            .count()
-    });
-    let began = Instant::now();
-    loop {
-        let owner = try_sign_in(&console, PASSWORD, "198.51.100.7", "").await;
-        if owner.status() == 303 {
-            assert_eq!(owner.headers()["location"], "/");
-            break;
+mod full {
+    use super::*;
+
+    /// Regression: hashing 1,500 simultaneous attempts took a minute and blocked every other sign-in.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn sign_in_flood_is_rejected_and_owner_signs_in() {
+        let console = console().await;
+        let http = client();
+        let address = console.address.clone();
+        let flood = stream::iter(0..1_500_u32).map(move |number| {
+            let name = format!("n{number}");
+            let form = [("name", name.as_str()), ("password", "a wrong one")];
+            let from = format!("203.0.113.{}", number % 150);
+            let request = http.post(format!("{address}/sign-in"));
+            let request = request
+                .header("sec-fetch-site", "same-origin")
+                .header("x-forwarded-for", from)
+                .form(&form);
+            async move { request.send().await.unwrap() }
+        });
+        let flood = tokio::spawn(async move {
+            let answers: Vec<_> = flood.buffer_unordered(200).collect().await;
+            let refused = answers.iter().filter(|answer| answer.status() == 429);
+            refused
+                .map(|answer| assert!(answer.headers().contains_key("retry-after")))
+                .count()
+        });
+        let began = Instant::now();
+        loop {
+            let owner = try_sign_in(&console, PASSWORD, "198.51.100.7", "").await;
+            if owner.status() == 303 {
+                assert_eq!(owner.headers()["location"], "/");
+                break;
+            }
+            assert_eq!(owner.status(), 429);
+            tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        assert_eq!(owner.status(), 429);
-        tokio::time::sleep(Duration::from_millis(100)).await;
+        // Takes two seconds on an idle machine.
+        let took = began.elapsed();
+        assert!(took < Duration::from_secs(10), "{took:?}");
+        assert!(flood.await.unwrap() > 0);
     }
-    // Takes two seconds on an idle machine.
-    let took = began.elapsed();
-    assert!(took < Duration::from_secs(10), "{took:?}");
-    assert!(flood.await.unwrap() > 0);
 }

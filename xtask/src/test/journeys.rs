@@ -71,10 +71,6 @@ pub fn run(
     let _ = fs::remove_file(&report);
     let mut command = playwright(workspace, program);
     select(&mut command, selection);
-    if selection.tier == Tier::Default {
-        // The three longest of these journeys mostly wait for their clusters.
-        command.arg("--workers=3");
-    }
     let ended = step::run_quietly(command.env("PLAYWRIGHT_JSON_OUTPUT_FILE", &report));
     let report = fs::read(report).context("Playwright wrote no report")?;
     let results = results(&serde_json::from_slice(&report)?, "");
