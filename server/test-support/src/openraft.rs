@@ -15,7 +15,7 @@ use quorate_agent_openraft::{
     wire::{ChangeRequest, GroupView, Receipt, Verb},
 };
 use quorate_demo::node::{Node, NodeError, NodeOptions};
-use serde_json::{Value, json};
+use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::ports;
@@ -188,12 +188,6 @@ impl Cluster {
     /// Sets the fault switches of one node.
     pub async fn fault(&self, id: u64, switches: Value) {
         self.post(id, "/demo/fault", switches).await;
-    }
-
-    pub async fn load(&self, per_second: u32) {
-        let leader = self.leader().await;
-        self.post(leader, "/demo/load", json!({ "per_second": per_second }))
-            .await;
     }
 
     async fn post(&self, id: u64, path: &str, body: Value) {
