@@ -155,6 +155,22 @@ impl KillTest {
         }
     }
 
+    /// Changes only one cluster, which has no open change, and waits until its request arrives.
+    async fn kill_during_one_change(&mut self, kill_point: KillPoint, chosen: usize) {
+        let (served, base) = self.serve().await;
+        let simulated = &self.simulated_clusters[chosen];
+        *simulated.kill_point.lock().unwrap() = Some(kill_point);
+        let id = until("the change is accepted", async || {
+            request_change(&base, &self.token, &simulated.name).await
+        })
+        .await;
+        let arrived = tokio::time::timeout(TIMEOUT, self.die.notified()).await;
+        drop(served);
+        assert!(arrived.is_ok(), "never: {kill_point:?}");
+        *simulated.kill_point.lock().unwrap() = None;
+        self.acknowledged.push(id);
+    }
+
     /// One cluster's request triggers the kill; the other requests are at any step.
     async fn kill_at(&mut self, kill_point: KillPoint, chosen: usize) {
         let (served, base) = self.serve().await;
@@ -286,17 +302,20 @@ async fn kill_during_changes(kills: u32) {
     let mut random = PseudoRandom(seed() | 1);
     let mut kill_test = KillTest::start().await;
     let mut tally = Tally::default();
+    // The first kills cover each step once, and start with the one that takes longest to resolve.
+    let steps = [
+        KillPoint::Arrived,
+        KillPoint::CarriedOut,
+        KillPoint::Answered(0),
+    ];
+    let mut steps = steps.into_iter().enumerate();
     for kill in 1..=kills {
-        // The first kills cover each step once; later ones are random.
-        let kill_point = match kill {
-            // Starts with the case that takes longest to resolve after the restart.
-            1 => KillPoint::Arrived,
-            2 => KillPoint::CarriedOut,
-            3 => KillPoint::Answered(0),
-            _ => random.kill_point(),
-        };
-        let chosen = usize::try_from(random.below(CLUSTERS.try_into().unwrap())).unwrap();
-        kill_test.kill_at(kill_point, chosen).await;
+        if let Some((chosen, step)) = steps.next() {
+            kill_test.kill_during_one_change(step, chosen).await;
+        } else {
+            let chosen = usize::try_from(random.below(CLUSTERS.try_into().unwrap())).unwrap();
+            kill_test.kill_at(random.kill_point(), chosen).await;
+        }
         if kill % KILLS_PER_CHECK == 0 {
             kill_test.finish_open_changes().await;
             let output = quorate(&["audit", "verify", &kill_test.data().display().to_string()]);
@@ -308,7 +327,7 @@ async fn kill_during_changes(kills: u32) {
         "{kills} kills: {tally:?}, {} acknowledged",
         kill_test.acknowledged.len()
     );
-    assert!(tally.carried_out > 0 && tally.requests >= tally.carried_out);
+    assert!(tally.carried_out >= 2 && tally.requests > tally.carried_out);
 }
 
 #[tokio::test(flavor = "multi_thread")]
