@@ -26,6 +26,7 @@ pub mod process;
 pub mod raftadmin;
 pub mod relay;
 pub mod tools;
+pub mod wait;
 
 use std::{env, sync::OnceLock};
 

@@ -16,6 +16,7 @@ use quorate_drivers::{Connection, Driver, Secret};
 use serde_json::{Value, json};
 
 use super::Running;
+use crate::wait;
 
 const CLUSTER: &str = "real";
 
@@ -137,18 +138,7 @@ impl Console {
         seconds: u64,
         holds: impl Fn(&Value) -> bool,
     ) -> Value {
-        let end = Instant::now() + Duration::from_secs(seconds);
-        loop {
-            let view = self.view().await;
-            if holds(&view) {
-                return view;
-            }
-            assert!(
-                Instant::now() < end,
-                "timed out waiting for: {what}\n{view}"
-            );
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        wait::for_value(what, seconds, || self.view(), holds).await
     }
 
     pub async fn preview(&self, action: &Value) -> Value {

@@ -16,6 +16,8 @@ use quorate_domain::{
 };
 use quorate_drivers::{Applied, Driver, SnapshotTarget};
 
+use crate::wait;
+
 pub const DEADLINE: Duration = Duration::from_secs(2);
 
 /// The expected members and leader. They must not depend on which seed the driver polls first.
@@ -253,18 +255,7 @@ pub async fn observe_until(
     seconds: u64,
     condition: impl Fn(&Observation) -> bool,
 ) -> Observation {
-    let start = Instant::now();
-    loop {
-        let observation = driver.observe(DEADLINE).await;
-        if condition(&observation) {
-            return observation;
-        }
-        assert!(
-            start.elapsed() < Duration::from_secs(seconds),
-            "timed out: {what}: {observation:#?}"
-        );
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    wait::for_value(what, seconds, || driver.observe(DEADLINE), condition).await
 }
 
 /// Runs all six verbs and confirms each by polling. The new member must already run; its ID is n5.

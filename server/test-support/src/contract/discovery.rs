@@ -1,11 +1,6 @@
 //! Drivers with seeds from DNS or Consul, and what they report about these sources.
 
-use std::{
-    fs,
-    path::Path,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{fs, path::Path, sync::Arc, time::Duration};
 
 use quorate_domain::{
     cluster::Kind,
@@ -17,6 +12,7 @@ use serde_json::Value;
 use crate::{
     consul::VERSION,
     openraft::{Cluster, TOKEN},
+    wait,
 };
 
 pub const DEADLINE: Duration = Duration::from_secs(3);
@@ -65,18 +61,7 @@ pub async fn observe_until(
     what: &str,
     holds: impl Fn(&Observation) -> bool,
 ) -> Observation {
-    let end = Instant::now() + Duration::from_secs(60);
-    loop {
-        let observation = driver.observe(DEADLINE).await;
-        if holds(&observation) {
-            return observation;
-        }
-        assert!(
-            Instant::now() < end,
-            "timed out: {what}; last {observation:?}"
-        );
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    wait::for_value(what, 60, || driver.observe(DEADLINE), holds).await
 }
 
 pub fn codes(lines: &[Diagnosis]) -> Vec<&str> {
