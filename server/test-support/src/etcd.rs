@@ -17,7 +17,7 @@ use crate::ports;
 pub use crate::{link::Cut, process::Process};
 pub use partition::NetworkPartition;
 use partition::PeerProxy;
-pub use queries::{Load, hex};
+pub use queries::{Load, Root, hex};
 pub use version::Version;
 
 /// The options of a test cluster.
@@ -80,8 +80,8 @@ pub struct Cluster {
     pub nodes: Vec<Node>,
     pub shape: Shape,
     pub network: NetworkPartition,
-    /// The token for all calls while authentication is enabled.
-    pub token: Option<String>,
+    /// The user of all calls while authentication is enabled.
+    pub root: Option<Root>,
     program: PathBuf,
     dir: tempfile::TempDir,
     http: reqwest::Client,
@@ -105,7 +105,7 @@ impl Cluster {
             nodes: Vec::new(),
             shape,
             network: NetworkPartition::default(),
-            token: None,
+            root: None,
             program,
             dir: tempfile::tempdir().unwrap(),
             http,

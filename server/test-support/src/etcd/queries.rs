@@ -1,9 +1,10 @@
 //! Reads and writes on the cluster without the driver.
 
-use std::time::Duration;
+use std::{sync::Mutex, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
 use super::Cluster;
 use crate::ports;
@@ -80,22 +81,26 @@ impl Cluster {
 
     /// The status of a member; `None` if it does not respond.
     pub async fn status(&self, name: &str) -> Option<Value> {
-        let node = self.node(name);
-        let request = self.request(&node.client, "maintenance/status", &json!({}));
-        let (status, response) = read(request.timeout(Duration::from_secs(1))).await?;
+        let call = self.call(name, "maintenance/status", json!({}));
+        let (status, response) = timeout(Duration::from_secs(1), call).await.ok()?;
         (status == 200).then_some(response)
     }
 
     /// Calls one member. Returns status 0 without a response.
     pub async fn call(&self, name: &str, path: &str, body: Value) -> (u16, Value) {
-        let request = self.request(&self.node(name).client, path, &body);
-        read(request).await.unwrap_or((0, Value::Null))
+        let send = || read(self.request(&self.node(name).client, path, &body));
+        let mut response = send().await;
+        // A member forgets all tokens when it restarts.
+        if matches!(response, Some((401, _))) && self.sign_in(name).await {
+            response = send().await;
+        }
+        response.unwrap_or((0, Value::Null))
     }
 
     fn request(&self, client: &str, path: &str, body: &Value) -> reqwest::RequestBuilder {
         let request = self.http.post(format!("{client}/v3/{path}")).json(body);
-        match &self.token {
-            Some(token) => request.header("Authorization", token),
+        match &self.root {
+            Some(root) => request.header("Authorization", root.token()),
             None => request,
         }
     }
@@ -162,16 +167,26 @@ impl Cluster {
             let (status, response) = self.call("n1", path, body).await;
             assert_eq!(status, 200, "{path}: {response}");
         }
-        assert!(self.sign_in("n1", "root", root).await);
+        self.root = Some(Root {
+            password: root.to_owned(),
+            token: Mutex::default(),
+        });
+        assert!(self.sign_in("n1").await);
     }
 
-    /// Signs in at a member. Its token is then used for all calls.
-    pub async fn sign_in(&mut self, name: &str, user: &str, password: &str) -> bool {
-        self.token = None;
-        let body = json!({ "name": user, "password": password });
-        let (_, response) = self.call(name, "auth/authenticate", body).await;
-        self.token = response["token"].as_str().map(str::to_owned);
-        self.token.is_some()
+    /// Gets a new token of `root` from a member. Returns whether there is one.
+    async fn sign_in(&self, name: &str) -> bool {
+        let Some(root) = &self.root else {
+            return false;
+        };
+        let url = format!("{}/v3/auth/authenticate", self.node(name).client);
+        let body = json!({ "name": "root", "password": root.password });
+        let Some((200, response)) = read(self.http.post(url).json(&body)).await else {
+            return false;
+        };
+        let token = response["token"].as_str().unwrap();
+        token.clone_into(&mut root.token.lock().unwrap());
+        true
     }
 
     /// Runs `etcdctl` and returns its JSON output.
@@ -186,6 +201,19 @@ impl Cluster {
             .await
             .unwrap();
         serde_json::from_slice(&output.stdout).unwrap_or(Value::Null)
+    }
+}
+
+/// The credentials of the user `root`.
+pub struct Root {
+    password: String,
+    token: Mutex<String>,
+}
+
+impl Root {
+    /// The newest token.
+    pub fn token(&self) -> String {
+        self.token.lock().unwrap().clone()
     }
 }
 

@@ -225,12 +225,7 @@ impl Subject for Etcd {
         let Some(leader) = self.cluster.leader().await else {
             return false;
         };
-        let (status, _) = self.cluster.put(&leader, "truth", size).await;
-        // A restarted member does not know the token.
-        if status != 200 && self.has_authentication {
-            self.cluster.sign_in(&leader, "root", PASSWORD).await;
-        }
-        status == 200
+        self.cluster.put(&leader, "truth", size).await.0 == 200
     }
 
     async fn last_index(&self, member: &str) -> Option<u64> {

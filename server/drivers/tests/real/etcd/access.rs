@@ -124,7 +124,6 @@ async fn assert_session_survives_restarts(cluster: &mut Cluster) {
         cluster.node_mut(name).process.kill();
         cluster.restart(name);
     }
-    cluster.token = None;
     observe_until(
         &driver,
         "all answer again, by a new token",
@@ -142,7 +141,6 @@ async fn assert_session_survives_restarts(cluster: &mut Cluster) {
     )
     .await;
     // etcd adds no member until the others have been connected for five seconds.
-    assert!(cluster.sign_in("n1", "root", ROOT).await);
     cluster.accepts_changes().await;
     let address = cluster.new_member("n4").await;
     let add = Action::AddLearner {
