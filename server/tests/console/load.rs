@@ -24,6 +24,8 @@ use crate::program::{ADMIN, Program, Site};
 
 const SHORT: Duration = Duration::from_secs(5);
 const LONG: Duration = Duration::from_secs(60);
+/// A round lasts until the attackers got more responses: on a busy machine, they start late.
+const MIN_ANSWERS: u64 = 100;
 const ADDRESSES: u32 = 1_000;
 const MAX_MEMORY: u64 = 200 * 1024 * 1024;
 const MAX_AUDIT: u64 = 1024 * 1024;
@@ -153,10 +155,15 @@ struct Worst {
 
 /// Works as an administrator with `http`, whose browser is known: a new one may have to try again
 /// while others guess passwords.
-async fn administrate(program: &Program, http: &Client, token: &str, time: Duration) -> Worst {
-    let (began, mut worst) = (Instant::now(), Worst::default());
+async fn administrate(
+    program: &Program,
+    http: &Client,
+    token: &str,
+    goes_on: impl Fn() -> bool,
+) -> Worst {
+    let mut worst = Worst::default();
     let mut leaders = ["n2", "n1"].into_iter().cycle();
-    while began.elapsed() < time {
+    while goes_on() {
         let start = Instant::now();
         if let Err(why) = program.sign_in(http, ADMIN).await {
             worst.failures.push(format!("sign-in: {why}"));
@@ -219,7 +226,12 @@ async fn round(
             Arc::clone(&answers),
         ));
     }
-    let mut worst = administrate(&program, &http, &admin, time).await;
+    let began = Instant::now();
+    let goes_on = || {
+        let is_attacked = answers.load(Ordering::Relaxed) > MIN_ANSWERS;
+        began.elapsed() < if is_attacked { time } else { time + LONG }
+    };
+    let mut worst = administrate(&program, &http, &admin, goes_on).await;
     attackers.shutdown_background();
     worst.answers = answers.load(Ordering::Relaxed);
     drop(program);
@@ -227,7 +239,7 @@ async fn round(
     let (entries, bytes) = (after.0 - before.0, after.1 - before.1);
     eprintln!("{name}: {worst:?}; {entries} audit entries, {bytes} bytes");
     assert_eq!(worst.failures, [""; 0]);
-    assert!(worst.answers > 100, "nothing was attacked");
+    assert!(worst.answers > MIN_ANSWERS, "nothing was attacked");
     assert!(worst.memory_mb < MAX_MEMORY / (1024 * 1024), "{worst:?}");
     assert!(bytes < MAX_AUDIT, "{bytes} bytes in {entries} entries");
     worst
