@@ -137,8 +137,8 @@ impl AddressBook {
         self.shared = addresses;
     }
 
-    pub(crate) fn has_shared(&self) -> bool {
-        !self.shared.is_empty()
+    pub(crate) fn shared(&self) -> &BTreeSet<Url> {
+        &self.shared
     }
 
     pub(crate) fn is_shared(&self, url: &Url) -> bool {

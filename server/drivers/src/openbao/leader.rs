@@ -134,7 +134,7 @@ pub(super) fn learn(
         }
     }
     if let Some(current) = current.filter(|_| !ha_nodes.is_empty()) {
-        let shared = shared_addresses(ha_nodes, &current.members);
+        let shared = shared_addresses(ha_nodes, &current.members, state.address_book.shared());
         state.address_book.set_shared(shared);
     }
     learn_api_addresses(state, current);

@@ -79,8 +79,18 @@ impl LeaderIndexes {
     }
 }
 
-/// The API addresses that several members announce.
-pub(super) fn shared_addresses(ha_nodes: &[HaNode], members: &[Member]) -> BTreeSet<Url> {
+/// The API addresses that several members announce. Those in `before` remain until a list has all
+/// members: a new leader lists only itself for some seconds, and no leader lists a member that is down.
+pub(super) fn shared_addresses(
+    ha_nodes: &[HaNode],
+    members: &[Member],
+    before: &BTreeSet<Url>,
+) -> BTreeSet<Url> {
+    let is_listed = |member: &Member| {
+        let mut rows = ha_nodes.iter();
+        rows.any(|row| raft_address(&row.cluster_address) == member.address)
+    };
+    let is_complete = members.iter().all(is_listed);
     let is_member = |row: &&HaNode| {
         let address = raft_address(&row.cluster_address);
         members.iter().any(|member| member.address == address)
@@ -89,6 +99,7 @@ pub(super) fn shared_addresses(ha_nodes: &[HaNode], members: &[Member]) -> BTree
     let mut announced = BTreeSet::new();
     rows.filter_map(|row| http::origin(&row.api_address).ok())
         .filter(|url| !announced.insert(url.clone()))
+        .chain(before.iter().filter(|_| !is_complete).cloned())
         .collect()
 }
 
@@ -100,7 +111,7 @@ impl Openbao {
             let rows = listed.unwrap_or_default().nodes;
             let mut state = self.cluster.state();
             let members = state.membership.as_ref().map(|it| it.members.clone());
-            let shared = shared_addresses(&rows, &members.unwrap_or_default());
+            let shared = shared_addresses(&rows, &members.unwrap_or_default(), &BTreeSet::new());
             state.address_book.set_shared(shared);
         }
         if !self.has_shared_address() {
@@ -122,7 +133,7 @@ impl Openbao {
     }
 
     fn has_shared_address(&self) -> bool {
-        self.cluster.state().address_book.has_shared()
+        !self.cluster.state().address_book.shared().is_empty()
     }
 
     async fn read_any<T: DeserializeOwned>(
@@ -253,10 +264,15 @@ mod tests {
         };
         let members = ["a:1", "b:1", "c:1"].map(member);
         let balanced = ["a:1", "b:1", "c:1"].map(|address| row("https://lb:8200", address));
-        let shared = shared_addresses(&balanced, &members);
+        let none = BTreeSet::new();
+        let shared = shared_addresses(&balanced, &members, &none);
         assert_eq!(shared.len(), 1);
+        // Just after an election.
+        assert_eq!(shared_addresses(&balanced[..1], &members, &shared), shared);
+        let own = ["a:1", "b:1", "c:1"].map(|address| row(&format!("https://{address}"), address));
+        assert_eq!(shared_addresses(&own, &members, &shared), none);
         // A member that moved is listed twice for some seconds.
         let moved = [row("https://a:8200", "a:1"), row("https://a:8200", "new:1")];
-        assert_eq!(shared_addresses(&moved, &members), BTreeSet::new());
+        assert_eq!(shared_addresses(&moved, &members, &none), none);
     }
 }
