@@ -102,7 +102,7 @@ test("new leader of OpenBao in its own interface", async ({ browser, openbao }) 
   const context = await signInToOpenBao(browser, node.api, openbao);
   const page = await context.newPage();
   await page.goto(`${node.api}${RAFT_PAGE}`);
-  const row = page.getByRole("row").filter({ has: page.locator(RAFT_PAGE_LEADER) });
+  const row = page.locator(RAFT_PAGE_LEADER);
   const shows = async ({ leader }: Election) => {
     // During an election the page has no members.
     const text = await row.innerText({ timeout: 5_000 }).catch(() => "");

@@ -9,9 +9,9 @@ import { tool } from "../clusters/tools.ts";
 export const INTERFACE = "OpenBao's web interface";
 export const LIST_PEERS = "`bao operator raft list-peers` every second";
 
-/** The page that lists the members, and its mark on the row of the leader. */
+/** The page that lists the members, and its row of the leader. */
 export const RAFT_PAGE = "/ui/vault/storage/raft";
-export const RAFT_PAGE_LEADER = "[data-raft-row] .tag";
+export const RAFT_PAGE_LEADER = "[data-raft-row]:has(.tag)";
 
 /** Opens a browser context that is signed in to OpenBao's interface. */
 export async function signInToOpenBao(browser: Browser, address: string, openbao: OpenBao): Promise<BrowserContext> {

@@ -13,8 +13,8 @@ use crate::{
     workspace::Workspace,
 };
 
-/// Maximum compressed size in bytes of the scripts, program, styles and typeface that a cluster page
-/// loads first. With up to 8 kB of HTML, the total stays below 320 kB.
+/// Maximum compressed size in bytes of the files that a cluster page loads first. With up to 8 kB
+/// of HTML, the total stays below 320 kB, without HTTP headers and live updates.
 const BUDGET: u64 = 312_000;
 
 /// Runs every check, even if an earlier one failed.

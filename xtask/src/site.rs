@@ -157,10 +157,10 @@ pub fn compressed_size(site: &Path) -> anyhow::Result<Vec<(String, u64)>> {
     let manifest: serde_json::Value = serde_json::from_slice(&fs::read(site.join("site.json"))?)?;
     ["js", "parts", "wasm", "css", "font"]
         .into_iter()
-        .map(|key| {
-            let name = manifest[key]
-                .as_str()
-                .context("site.json names no such file")?;
+        .map(|key| manifest[key].as_str())
+        .chain(["stream.js", "icon.svg"].map(Some))
+        .map(|name| {
+            let name = name.context("site.json names no such file")?;
             let compressed = site.join(format!("{name}.br"));
             let path = if compressed.is_file() {
                 compressed

@@ -24,7 +24,7 @@ use crate::program::{ADMIN, Program, Site};
 
 const SHORT: Duration = Duration::from_secs(5);
 const LONG: Duration = Duration::from_secs(60);
-/// A round lasts until the attackers got more responses: on a busy machine, they start late.
+/// A round lasts until the attackers got more than this many responses. On a busy machine, they start late.
 const MIN_ANSWERS: u64 = 100;
 const ADDRESSES: u32 = 1_000;
 const MAX_MEMORY: u64 = 200 * 1024 * 1024;
