@@ -65,6 +65,18 @@ pub fn page(
     })
 }
 
+/// The recovery guide. `html` is a document of this program, never external text.
+#[must_use]
+pub fn guide(frame: &Frame, html: String) -> String {
+    page(frame, words::GUIDE, None, || {
+        view! {
+            <p><a href=path("/problems")>{words::BACK_TO_ISSUES}</a></p>
+            <article class="guide" inner_html=html></article>
+        }
+        .into_any()
+    })
+}
+
 /// A required text field of at most `longest` characters.
 #[must_use]
 pub fn text_field(name: &'static str, label: &'static str, longest: u16) -> AnyView {

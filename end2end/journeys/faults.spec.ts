@@ -66,6 +66,10 @@ test("disables changes while the majority is lost", async ({ ownDemo, signedIn }
   const promote = cluster.button("Promote", "node-4");
   await expect(promote).toHaveAttribute("aria-disabled", "true");
 
+  await page.getByRole("link", { name: "Open the recovery guide" }).click();
+  await expect(page.getByRole("heading", { name: "Quorum is lost" })).toBeInViewport();
+  await cluster.open(demo.address, "demo");
+
   for (const id of frozen) demo.resume(id);
   await expect(cluster.leaderRow).toHaveCount(1, { timeout: 20_000 });
   await expect(promote).not.toHaveAttribute("aria-disabled", "true", { timeout: 20_000 });

@@ -1,7 +1,9 @@
 //! What to do about a finding: sentences and shell commands.
 
 use leptos::prelude::*;
-use quorate_domain::next_step::NextStep;
+use quorate_domain::next_step::{GuideSection, NextStep};
+
+use crate::{base::path, words};
 
 /// All steps in order; a paragraph ends with its command. `class` is the CSS class of the
 /// paragraphs.
@@ -12,13 +14,19 @@ pub fn next_steps(steps: &[NextStep], class: &'static str) -> Vec<AnyView> {
         .map(|steps| {
             let texts: Vec<&str> = steps.iter().map(|step| step.text.as_str()).collect();
             let command = steps.last().and_then(|step| step.command.clone());
+            let guide = steps.iter().find_map(|step| step.guide).map(guide_link);
             view! {
-                <p class=class>{texts.join(" ")}</p>
+                <p class=class>{texts.join(" ")} {guide}</p>
                 {command.map(|command| view! { <code class="step-command">{command}</code> })}
             }
             .into_any()
         })
         .collect()
+}
+
+fn guide_link(section: GuideSection) -> AnyView {
+    let href = format!("{}#{}", path(GuideSection::PATH), section.anchor());
+    view! { " " <a href=href rel="external">{words::OPEN_GUIDE}</a> }.into_any()
 }
 
 #[cfg(all(test, feature = "ssr"))]
@@ -31,13 +39,14 @@ mod tests {
         let steps = [
             NextStep::manual("First."),
             NextStep::command("Run this.", "etcd --name <n4>".to_owned()),
-            NextStep::manual("Then this."),
+            NextStep::guided("Then this.", GuideSection::QuorumIsLost),
         ];
         let html = html(move || next_steps(&steps, "hint").into_any());
         let order = [
-            "First. Run this.</p>",
+            "First. Run this.",
             "etcd --name &lt;n4&gt;",
             "Then this.",
+            "href=\"/q/docs/recovery#quorum-is-lost\"",
         ];
         let found: Vec<Option<usize>> = order.iter().map(|part| html.find(part)).collect();
         assert!(found.iter().all(Option::is_some), "{html}");

@@ -77,7 +77,7 @@ pub fn change_details(change: &Change, problem: Option<&str>) -> AnyView {
     view! {
         {remains}
         {approval::panel(change, problem)}
-        {approval::stop_waiting(change)}
+        {approval::stop_waiting(change, problem)}
         <div class="columns">
             <div>
                 {text_panel("steps", words::STEPS, steps(&change.steps))}

@@ -193,6 +193,7 @@ impl Driver for Agent {
             Decision::Refuse(refused) => refused,
             Decision::Accept(cluster_id, accepted) => {
                 self.memory().continue_with(cluster_id);
+                self.multi_group.iter().for_each(MultiGroup::forget);
                 accepted
             }
         }
@@ -223,7 +224,7 @@ impl Driver for Agent {
         let seeds = seeds.into_iter().collect();
         let mut memory = ClusterMemory::new(AddressBook::of_seeds(seeds, Preference::Reported));
         // The program's driver has already decided which cluster this is.
-        memory.cluster_id = multi_group.cluster_id();
+        memory.cluster_id = self.cluster_id();
         Some(Arc::new(Self {
             connection: self.connection.clone(),
             client: self.client.clone(),

@@ -12,6 +12,7 @@ pub(crate) mod health;
 pub mod listening;
 pub(crate) mod live;
 mod pages;
+mod recovery_guide;
 mod redirects;
 pub mod rest;
 pub mod router;

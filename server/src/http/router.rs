@@ -10,6 +10,7 @@ use axum::{
     routing::{MethodRouter, get, post},
 };
 use leptos_axum::generate_route_list;
+use quorate_domain::next_step::GuideSection;
 use quorate_limits::REQUEST_BODY;
 use tower_http::{
     compression::{
@@ -27,7 +28,7 @@ use crate::http::{
     guards::{cross_site, headers, oversize, problems, request},
     health,
     live::events,
-    pages, rest, server_functions,
+    pages, recovery_guide, rest, server_functions,
     state::Console,
 };
 
@@ -85,6 +86,7 @@ fn public_routes() -> Vec<Route> {
 fn session_routes() -> Vec<Route> {
     vec![
         Route::get("/events", get(events::pages)),
+        Route::get(GuideSection::PATH, get(recovery_guide::page)),
         Route::get("/snapshots/{id}/content", get(downloads::by_session)),
         Route::post("/audit/exports", post(audit_files::export_by_form)),
         Route::get("/audit/{seq}/proof", get(audit_files::proof_by_session)),

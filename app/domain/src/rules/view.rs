@@ -166,6 +166,8 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     view.quorum = findings::safe_quorum(status, &found);
     view.sentence = if status.is_stale() {
         text::poll_is_old(status.age_ms())
+    } else if let Some(sentence) = found.iter().find_map(history_sentence) {
+        sentence
     } else if status.lacks_leader() && status.quorum.holds() {
         text::sentence_without_leader(&status.quorum)
     } else if !status.quorum.holds() && status.may_hold_quorum() {
@@ -192,6 +194,15 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     view.findings = found;
     view.critical_zones = critical_zones(view);
     view.capabilities.clone_from(&observation.capabilities);
+}
+
+/// A count of voters would mislead while they do not share the known history.
+fn history_sentence(finding: &Finding) -> Option<String> {
+    match (finding.code, &finding.member) {
+        (FindingCode::ClusterSplit, None) => Some(text::sentence_split()),
+        (FindingCode::ClusterReplaced, _) => Some(text::sentence_replaced()),
+        _ => None,
+    }
 }
 
 /// "OpenBao 2.7.2", "openraft 0.10.0-alpha.37"

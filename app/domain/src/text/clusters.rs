@@ -75,6 +75,16 @@ pub fn sentence_all_sealed() -> String {
     "No quorum. All voters that respond are sealed.".to_owned()
 }
 
+#[must_use]
+pub fn sentence_split() -> String {
+    "The cluster has split. Its members have different data.".to_owned()
+}
+
+#[must_use]
+pub fn sentence_replaced() -> String {
+    "A different cluster responds. The known one does not.".to_owned()
+}
+
 /// "1 of 3 voters is replicating; 2 are needed."
 #[must_use]
 pub fn sentence_no_quorum(quorum: &Quorum) -> String {

@@ -13,6 +13,32 @@ pub struct NextStep {
     pub command: Option<String>,
     /// A change that Quorate can make right away.
     pub action: Option<Action>,
+    /// The section of the recovery guide that has the details.
+    pub guide: Option<GuideSection>,
+}
+
+/// A section of `docs/recovery.md`, which Quorate also serves at [`GuideSection::PATH`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum GuideSection {
+    QuorumIsLost,
+    TheClusterHasSplit,
+    TheDataWentBack,
+}
+
+impl GuideSection {
+    /// The path of the whole guide.
+    pub const PATH: &str = "/docs/recovery";
+
+    /// The fragment of the section's URL.
+    #[must_use]
+    pub const fn anchor(self) -> &'static str {
+        match self {
+            Self::QuorumIsLost => "quorum-is-lost",
+            Self::TheClusterHasSplit => "the-cluster-has-split",
+            Self::TheDataWentBack => "the-data-went-back",
+        }
+    }
 }
 
 impl NextStep {
@@ -22,6 +48,15 @@ impl NextStep {
         Self {
             text: text.into(),
             ..Self::default()
+        }
+    }
+
+    /// A step outside Quorate that the recovery guide explains.
+    #[must_use]
+    pub fn guided(text: impl Into<String>, section: GuideSection) -> Self {
+        Self {
+            guide: Some(section),
+            ..Self::manual(text)
         }
     }
 

@@ -23,9 +23,7 @@ pub fn panel(change: &Change, problem: Option<&str>) -> AnyView {
         return ().into_any();
     };
     let facts = facts(change, approvals);
-    let problem = problem.map(|code| {
-        view! { <p class="field-problem" role="alert">{words::problem(code)}</p> }
-    });
+    let problem = problem.map(rejection);
     let forms = use_session().map(|session| forms(change, approvals, &session));
     view! {
         <Panel id="approval" title=words::TITLE>
@@ -37,20 +35,26 @@ pub fn panel(change: &Change, problem: Option<&str>) -> AnyView {
 }
 
 /// Lets the requester or an administrator end the wait for a new member, which may take an hour.
-pub fn stop_waiting(change: &Change) -> Option<AnyView> {
+pub fn stop_waiting(change: &Change, problem: Option<&str>) -> Option<AnyView> {
     let (session, tags) = (use_session()?, super::cluster_tags());
     let may_cancel = change.requested_by.subject == session.subject
         || session.allows_on(Permission::Administer, &change.cluster, &tags);
     let waits = change.state == ChangeState::Running && change.action.verb() == Verb::AddLearner;
+    let problem = problem
+        .filter(|_| change.approvals.is_none())
+        .map(rejection);
     (waits && may_cancel).then(|| {
-        view! {
-            <form class="stacked-form" method="post" action=action(change)>
-                <p class="field-hint">{words::STOP_WAITING_MEANS}</p>
-                <p><button class="button" type="submit" name="decision" value="cancel">{words::STOP_WAITING}</button></p>
-            </form>
-        }
-        .into_any()
+        let fields = view! {
+            {problem}
+            <p class="field-hint">{words::STOP_WAITING_MEANS}</p>
+            <p><button class="button" type="submit" name="decision" value="cancel">{words::STOP_WAITING}</button></p>
+        };
+        decision_form(change, fields.into_any())
     })
+}
+
+fn rejection(code: &str) -> AnyView {
+    view! { <p class="field-problem" role="alert">{words::problem(code)}</p> }.into_any()
 }
 
 fn facts(change: &Change, approvals: &Approvals) -> AnyView {
@@ -112,7 +116,7 @@ fn forms(change: &Change, approvals: &Approvals, session: &UserSession) -> AnyVi
         None => decide(change, approvals, session),
     });
     let may_cancel = own || session.allows_on(Permission::Administer, scope.0, scope.1);
-    view! { {decide} {may_cancel.then(|| cancel(change, approvals))} }.into_any()
+    view! { {decide} {may_cancel.then(|| cancel(change))} }.into_any()
 }
 
 fn disabled(why: &str) -> AnyView {
@@ -146,40 +150,43 @@ fn decide(change: &Change, approvals: &Approvals, session: &UserSession) -> AnyV
     } else {
         words::MEANS
     };
+    let fields = view! {
+        <p class="field-hint">{hint}</p>
+        <label class="field">
+            <span class="field-label">{words::REASON}</span>
+            <input class="input" name="reason" maxlength="500" autocomplete="off"/>
+        </label>
+        <p>
+            {approve}
+            " "
+            <button class="button" type="submit" name="decision" value="deny">{words::DENY}</button>
+        </p>
+    };
+    decision_form(change, fields.into_any())
+}
+
+fn cancel(change: &Change) -> AnyView {
+    let fields = view! {
+        <label class="field">
+            <span class="field-label">{words::CANCEL_REASON}</span>
+            <input class="input" name="reason" maxlength="500" autocomplete="off"/>
+        </label>
+        <button class="button" type="submit" name="decision" value="cancel">{words::CANCEL}</button>
+    };
+    decision_form(change, fields.into_any())
+}
+
+/// The server requires the digest with every decision. It is empty for a change without approvals.
+fn decision_form(change: &Change, fields: AnyView) -> AnyView {
+    let action = path(&format!("/changes/{}/decision", segment(&change.id.0)));
+    let digest = change.approvals.as_ref().map(|it| it.digest.clone());
     view! {
-        <form class="stacked-form" method="post" action=action(change)>
-            <p class="field-hint">{hint}</p>
-            <input type="hidden" name="digest" value=approvals.digest.clone()/>
-            <label class="field">
-                <span class="field-label">{words::REASON}</span>
-                <input class="input" name="reason" maxlength="500" autocomplete="off"/>
-            </label>
-            <p>
-                {approve}
-                " "
-                <button class="button" type="submit" name="decision" value="deny">{words::DENY}</button>
-            </p>
+        <form class="stacked-form" method="post" action=action>
+            <input type="hidden" name="digest" value=digest.unwrap_or_default()/>
+            {fields}
         </form>
     }
     .into_any()
-}
-
-fn cancel(change: &Change, approvals: &Approvals) -> AnyView {
-    view! {
-        <form class="stacked-form" method="post" action=action(change)>
-            <input type="hidden" name="digest" value=approvals.digest.clone()/>
-            <label class="field">
-                <span class="field-label">{words::CANCEL_REASON}</span>
-                <input class="input" name="reason" maxlength="500" autocomplete="off"/>
-            </label>
-            <button class="button" type="submit" name="decision" value="cancel">{words::CANCEL}</button>
-        </form>
-    }
-    .into_any()
-}
-
-fn action(change: &Change) -> String {
-    path(&format!("/changes/{}/decision", segment(&change.id.0)))
 }
 
 #[cfg(all(test, feature = "ssr"))]

@@ -98,6 +98,13 @@ impl Groups {
         true
     }
 
+    /// Ends all monitors, which know the groups of a former cluster.
+    pub(super) fn evict_all(&self) {
+        for monitor in std::mem::take(&mut *self.monitors.lock()).into_values() {
+            monitor.evicted.cancel();
+        }
+    }
+
     fn has(&self, group: &str) -> bool {
         self.monitors.lock().contains_key(group)
     }
@@ -229,7 +236,8 @@ impl Monitor {
             return self.group(operator, cluster, group).await;
         }
         let monitor = self.visible(operator, cluster)?;
-        if monitor.client.groups().is_some() {
+        // A replaced program is accepted as a whole, and refuses everything else.
+        if monitor.client.groups().is_some() && !monitor.is_replaced() {
             return Err(ControlError::invalid(
                 "this program runs many groups, and `group` is missing",
                 "Send the name of the group to change as `group`.",

@@ -12,7 +12,7 @@ use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
 use quorate_domain::{
     cluster::{Kind, MemberId},
     groups::{Fleet, Host},
-    observation::{NodeReport, Note, Observation},
+    observation::{Answer, NodeReport, Note, Observation},
     timestamp::Timestamp,
 };
 use quorate_limits::Limit;
@@ -27,8 +27,8 @@ use super::{
 };
 use crate::{
     clock,
-    common::notes::client_certificate,
-    http::{origin, plain_http},
+    common::{notes::client_certificate, replacement::Replacement},
+    http::{address_of, origin, plain_http},
 };
 
 mod host_discovery;
@@ -58,9 +58,8 @@ struct MultiGroupState {
     displaced: BTreeMap<String, Url>,
     /// How many more times to search while a host has not answered at a reported address.
     searches_left: u8,
-    cluster_id: Option<String>,
-    /// Addresses where nodes of another cluster answer.
-    foreign: BTreeSet<String>,
+    /// Addresses where nodes of another cluster answer, with its ID.
+    foreign: BTreeMap<Url, String>,
     /// Addresses that report more than Quorate reads, with the limit they exceed.
     refused: BTreeMap<String, &'static Limit>,
     about: Option<Identity>,
@@ -100,9 +99,14 @@ impl MultiGroup {
         self.state().host_addresses.clone()
     }
 
-    /// The cluster ID, if the program has reported one.
-    pub fn cluster_id(&self) -> Option<String> {
-        self.state().cluster_id.clone()
+    /// Forgets all hosts and groups, to continue with another cluster.
+    pub fn forget(&self) {
+        let has_many_groups = self.has_many_groups();
+        *self.state() = MultiGroupState {
+            has_many_groups,
+            ..MultiGroupState::default()
+        };
+        self.write().clear();
     }
 
     fn state(&self) -> MutexGuard<'_, MultiGroupState> {
@@ -167,11 +171,27 @@ impl MultiGroup {
         self.record_displaced(now);
         self.write().settle(full, now);
         agent.followers.follow(self.answering());
-        let mut observation = self.observation(&polled, now);
+        let replacement = self.replacement(agent);
+        let mut observation = self.observation(&polled, &replacement, now);
+        agent.memory().replacement = replacement;
         observation.nodes = self.hosts(agent, now);
         let notes = &mut observation.notes;
         notes.extend(client_certificate(agent.client.connections()));
         observation
+    }
+
+    fn replacement(&self, agent: &Agent) -> Replacement {
+        let may_be_own = |host: &Host| host.answers() || matches!(host.answer, Answer::Denied(_));
+        if self.write().hosts().any(may_be_own) {
+            return Replacement::default();
+        }
+        let foreign = self.state().foreign.clone().into_iter().map(|(url, id)| {
+            let mut response: NodeResponse = NodeResponse::new(url, None, Answer::Answered);
+            response.cluster_id = Some(id);
+            response
+        });
+        let foreign: Vec<_> = foreign.collect();
+        Replacement::detect(agent.memory().cluster_id.as_deref(), &foreign)
     }
 
     /// A report for each host. Its replicas are reported by group.
@@ -232,13 +252,18 @@ impl MultiGroup {
         known.map(|(url, _)| url.clone()).collect()
     }
 
-    fn observation(&self, polled: &BTreeSet<Url>, now: Timestamp) -> Observation {
+    fn observation(
+        &self,
+        polled: &BTreeSet<Url>,
+        replacement: &Replacement,
+        now: Timestamp,
+    ) -> Observation {
         let state = self.state();
         let mut notes: Vec<Note> = polled.iter().filter_map(plain_http).collect();
-        if !state.foreign.is_empty() {
-            let addresses = state.foreign.iter().cloned().collect();
-            notes.push(Note::TwoClusters { addresses });
-        }
+        notes.extend(replacement.note().or_else(|| {
+            let addresses: Vec<String> = state.foreign.keys().map(address_of).collect();
+            (!addresses.is_empty()).then_some(Note::TwoClusters { addresses })
+        }));
         notes.extend(
             state
                 .refused

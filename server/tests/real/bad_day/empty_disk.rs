@@ -1,4 +1,4 @@
-//! A voter with an agent returns under its old ID without its data.
+//! Voters with an agent return without their data.
 
 use std::{fs, path::Path};
 
@@ -15,6 +15,9 @@ use quorate_test_support::{
     tools,
 };
 use serde_json::{Value, json};
+
+use super::{codes, first_is, is_ok};
+use crate::program::Program;
 
 async fn wait_until_healthy(console: &Console) {
     let is_healthy = |view: &Value| {
@@ -59,7 +62,7 @@ async fn remove_as_advised(console: &Console, id: &str) -> String {
     steps[1]["text"].as_str().unwrap().to_owned()
 }
 
-/// A host of the Dragonboat example with one group and no registry.
+/// A host of the Dragonboat example without a registry.
 struct Host {
     name: String,
     origin: String,
@@ -67,7 +70,7 @@ struct Host {
     process: Process,
 }
 
-fn start_hosts(dir: &Path) -> Vec<Host> {
+fn start_hosts(dir: &Path, groups: u32) -> Vec<Host> {
     let addresses = [1, 2, 3].map(|number| (format!("host-{number}"), free_host()));
     let (mut known, mut initial) = (Vec::new(), Vec::new());
     for (name, address) in &addresses {
@@ -80,6 +83,7 @@ fn start_hosts(dir: &Path) -> Vec<Host> {
             "host".to_owned(),
             "--switches".to_owned(),
             "--rtt=100".to_owned(),
+            format!("--groups={groups}"),
             format!("--name={name}"),
             format!("--dir={}", dir.join(&name).display()),
             format!("--raft={address}:2380"),
@@ -111,7 +115,7 @@ impl Host {
 #[tokio::test(flavor = "multi_thread")]
 async fn wiped_dragonboat_host_is_removed_and_added_again() {
     let dir = tempfile::tempdir().unwrap();
-    let mut hosts = start_hosts(dir.path());
+    let mut hosts = start_hosts(dir.path(), 1);
     let seeds = hosts.iter().map(|host| host.origin.clone()).collect();
     let console = Console::start(Kind::Agent, driver(Kind::Agent, seeds, dragonboat::TOKEN)).await;
     // First its whole disk, then only Dragonboat's folder of the replica that was added again.
@@ -140,6 +144,51 @@ async fn wiped_dragonboat_host_is_removed_and_added_again() {
     }
     wait_until_healthy(&console).await;
     console.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restart_notices_rebuilt_program_with_many_groups() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut hosts = start_hosts(dir.path(), 3);
+    let configuration = format!(
+        "[[clusters]]\nname = \"many\"\nkind = \"agent\"\nseeds = [\"{}\"]\n\
+         token_file = \"DIR/token\"\n",
+        hosts[0].origin
+    );
+    let mut program = Program::start(&configuration, &[("token", dragonboat::TOKEN)]).await;
+    let has_groups = |view: &Value| is_ok(view) && view["groups"]["total"] == 3;
+    program.wait_for_view("many", "ok", has_groups).await;
+    program.stop().await;
+    for host in &mut hosts {
+        host.process.kill();
+    }
+    for host in &mut hosts {
+        fs::remove_dir_all(dir.path().join(&host.name)).unwrap();
+        host.arguments.push("--cluster=c2".to_owned());
+        host.process.start(&host.arguments);
+    }
+
+    program.configure(&configuration).await;
+    let is_replaced =
+        |view: &Value| view["groups"].is_object() && first_is("cluster-replaced")(view);
+    let view = program.wait_for_view("many", "replaced", is_replaced).await;
+    assert_eq!(view["verdict"], "unknown");
+    assert_eq!(view["groups"]["total"], 0);
+    let offered = &view["findings"][0]["next_steps"][0]["action"];
+    assert_eq!(offered["action"], "accept_cluster", "{view:#}");
+
+    let accept = [
+        "accept-cluster",
+        "many",
+        "--reason",
+        "rebuilt",
+        "--yes",
+        "--wait",
+    ];
+    let (code, output) = program.ctl(&accept).await;
+    assert_eq!(code, 0, "{output}");
+    let view = program.wait_for_view("many", "ok again", has_groups).await;
+    assert!(!codes(&view).contains(&"two-clusters"), "{view:#}");
 }
 
 /// The voters a, b and c of the hashicorp/raft example, and one of them that does not lead.

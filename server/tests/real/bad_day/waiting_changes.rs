@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use quorate_domain::cluster::Kind;
+use quorate_domain::{cluster::Kind, permission::AccessRole};
 use quorate_test_support::{
-    console::watching::{Console, act, driver, until},
+    console::{
+        Form as _,
+        watching::{Console, act, driver, until},
+    },
     openbao::{Cluster, Seal, Shape},
     ports,
 };
@@ -59,6 +62,48 @@ async fn join_waits_for_slow_key_holders() {
     assert_eq!(change["state"], "succeeded", "{change}");
     let members = cluster.members("n1").await;
     assert!(members.contains(&("n2".to_owned(), false)), "{members:?}");
+    console.running.stop().await;
+}
+
+/// The names and values that a browser sends for the form of this button; `None` without the button.
+fn form_fields<'a>(page: &'a str, button: &str) -> Option<Vec<(&'a str, &'a str)>> {
+    let (_, form) = page.split_once(button)?.0.rsplit_once("<form")?;
+    let attribute = |tag: &'a str, name| Some(tag.split_once(name)?.1.split_once('"')?.0);
+    let field = |tag| {
+        let value = attribute(tag, " value=\"").unwrap_or_default();
+        Some((attribute(tag, " name=\"")?, value))
+    };
+    Some(form.split('<').filter_map(field).collect())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn button_stops_waiting_for_new_member() {
+    let (cluster, address) = with_fresh_node().await;
+    let (console, id) = add(&cluster, &address).await;
+    let (running, path) = (&console.running, format!("/changes/{id}"));
+    let page = async |cookie: &str| {
+        let page = running.get(&path).header("cookie", cookie).send();
+        page.await.unwrap().text().await.unwrap()
+    };
+    let press = async |cookie: &str, fields: &[(&str, &str)]| {
+        let form = running.post(&format!("{path}/decision")).form(fields);
+        let response = form.header("cookie", cookie).send().await.unwrap();
+        response.headers()["location"].to_str().unwrap().to_owned()
+    };
+    let admin = running.session(AccessRole::Admin).await;
+    let other = running.session(AccessRole::Operator).await;
+    let shown = page(&admin).await;
+    let fields = form_fields(&shown, ">Stop waiting<").unwrap();
+
+    assert_eq!(form_fields(&page(&other).await, ">Stop waiting<"), None);
+    let refused = press(&other, &fields).await;
+    assert_eq!(refused, format!("{path}?problem=not-allowed"));
+    assert_eq!(console.change(&id).await["state"], "running");
+
+    assert_eq!(press(&admin, &fields).await, path);
+    assert_eq!(console.end(&id).await["state"], "unknown");
+    // The slot is free again.
+    console.done(&json!({ "action": "snapshot" })).await;
     console.running.stop().await;
 }
 

@@ -2,7 +2,9 @@
 
 use super::advice;
 use crate::text::{grouped, listed};
-use crate::types::{Action, LeadingNode, LogPosition, NextStep, Rollback, Statement, Timestamp};
+use crate::types::{
+    Action, GuideSection, LeadingNode, LogPosition, NextStep, Rollback, Statement, Timestamp,
+};
 
 #[must_use]
 pub fn data_went_back(rollback: &Rollback) -> Statement {
@@ -21,7 +23,7 @@ pub fn data_went_back(rollback: &Rollback) -> Statement {
             to.at.in_words()
         ),
         vec![
-            NextStep::manual(advice::keep_newer_data()),
+            NextStep::guided(advice::keep_newer_data(), GuideSection::TheDataWentBack),
             NextStep::manual(advice::restart_clients()),
             NextStep::change(advice::accept_present_state(), Action::AcceptCluster),
         ],
@@ -80,7 +82,7 @@ pub fn cluster_split(sides: &[&LeadingNode]) -> Statement {
         ),
         vec![
             NextStep::manual(advice::save_every_side()),
-            NextStep::manual(advice::keep_one_side()),
+            NextStep::guided(advice::keep_one_side(), GuideSection::TheClusterHasSplit),
         ],
     )
 }
@@ -99,7 +101,7 @@ pub fn recovery_reversed(former: &[&str], recovered: &[&str], at: Timestamp) -> 
         vec![
             NextStep::manual(advice::keep_data_of(recovered)),
             NextStep::manual(advice::save_every_side()),
-            NextStep::manual(advice::keep_one_side()),
+            NextStep::guided(advice::keep_one_side(), GuideSection::TheClusterHasSplit),
             NextStep::change(advice::accept_present_state(), Action::AcceptCluster),
         ],
     )

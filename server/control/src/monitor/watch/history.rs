@@ -10,6 +10,13 @@ use serde_json::json;
 use super::ClusterMonitor;
 
 impl ClusterMonitor {
+    /// Whether only a cluster with another ID responded in the last poll.
+    pub(crate) fn is_replaced(&self) -> bool {
+        let state = self.state.read();
+        let mut notes = state.observation.iter().flat_map(|it| &it.notes);
+        notes.any(|note| matches!(note, Note::ClusterReplaced { .. }))
+    }
+
     /// Continues with the cluster as it is now. Only a new cluster ID concerns the driver. The outcome
     /// in the audit log has the history that ends here.
     pub(crate) async fn accept(
@@ -19,12 +26,8 @@ impl ClusterMonitor {
         place: &SnapshotTarget,
         longest: Duration,
     ) -> Applied {
-        let (history, has_new_id) = {
-            let state = self.state.read();
-            let mut notes = state.observation.iter().flat_map(|it| &it.notes);
-            let has_new_id = notes.any(|note| matches!(note, Note::ClusterReplaced { .. }));
-            (state.memory.history.clone(), has_new_id)
-        };
+        let history = self.state.read().memory.history.clone();
+        let has_new_id = self.is_replaced();
         let applied = match has_new_id {
             true => self.client.send(intent, step, place, longest).await,
             false => Applied::Accepted(Receipt {
@@ -36,6 +39,7 @@ impl ClusterMonitor {
             }),
         };
         if matches!(applied, Applied::Accepted(_)) {
+            self.groups.evict_all();
             let history = &mut self.state.write().memory.history;
             // Former voters that were left behind stay dangerous.
             let recovery = history.recovery.take();

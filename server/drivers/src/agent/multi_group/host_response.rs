@@ -42,7 +42,7 @@ impl MultiGroup {
         let since = known.revision.as_deref().filter(|_| !full);
         let identity = async {
             match &known.member {
-                Some(member) if !full => Ok((None, member.clone())),
+                Some(member) if !full && !known.silent => Ok((None, member.clone())),
                 _ => probe::identity(&agent.client, token, url, wait)
                     .await
                     .map(|identity| (Some(identity.clone()), identity.member)),
@@ -84,9 +84,10 @@ impl MultiGroup {
     }
 
     pub(super) fn handle_response(&self, agent: &Agent, response: HostResponse) {
+        self.state().foreign.remove(&response.url);
         match response.result {
             Ok((identity, member, group_list)) => {
-                if !self.is_own(&response.url, identity) {
+                if !self.is_own(agent, &response.url, identity) {
                     if self.known_host(&response.url).member.is_some() {
                         let why = HttpError::Shape(
                             "a member of another cluster responds at this address".to_owned(),
@@ -158,23 +159,23 @@ impl MultiGroup {
         !reported && agent.memory().address_book.is_only_remembered(url)
     }
 
-    /// The first response decides which program this is.
-    fn is_own(&self, url: &Url, identity: Option<Identity>) -> bool {
+    /// Without a known cluster ID, the first response decides which program this is.
+    fn is_own(&self, agent: &Agent, url: &Url, identity: Option<Identity>) -> bool {
         let Some(identity) = identity else {
             return true;
         };
-        let mut state = self.state();
-        if let (Some(ours), Some(theirs)) = (&state.cluster_id, &identity.cluster_id)
-            && ours != theirs
-        {
-            state.foreign.insert(address_of(url));
-            return false;
+        if let Some(theirs) = identity.cluster_id.clone() {
+            let ours = agent
+                .memory()
+                .cluster_id
+                .get_or_insert(theirs.clone())
+                .clone();
+            if ours != theirs {
+                self.state().foreign.insert(url.clone(), theirs);
+                return false;
+            }
         }
-        state.foreign.remove(&address_of(url));
-        if state.cluster_id.is_none() {
-            state.cluster_id.clone_from(&identity.cluster_id);
-        }
-        state.about = Some(identity);
+        self.state().about = Some(identity);
         true
     }
 

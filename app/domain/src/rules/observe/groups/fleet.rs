@@ -111,6 +111,11 @@ impl Fleet {
         }
     }
 
+    /// Forgets all hosts and groups.
+    pub fn clear(&mut self) {
+        *self = Self::new(self.lag_warn);
+    }
+
     /// Applies what a host reported at `at`.
     pub fn hear(&mut self, host: &str, address: &str, at: Timestamp, news: News) {
         let host_index = self.host_index(host, address);

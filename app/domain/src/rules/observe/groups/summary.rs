@@ -4,7 +4,7 @@ use super::{Class, Fleet, Host};
 use crate::text;
 use crate::types::{
     Answer, ClusterView, Finding, FindingCode, LeaderStatus, MemberId, NextStep, Severity,
-    Statement, Timestamp, Verdict,
+    Statement, Timestamp, Verb, Verdict,
 };
 
 /// A poll this old is no basis for statements about the current state, in milliseconds.
@@ -15,10 +15,18 @@ const MAX_NAMED_GROUPS: usize = 3;
 /// Adds the state of the groups to the view of their program, which so far contains only the
 /// configuration and the program's identity.
 pub fn with_groups(view: &mut ClusterView, fleet: &Fleet, now: Timestamp) {
+    view.groups = Some(fleet.view(now));
+    view.leader_sentence = String::new();
+    // Every other change applies to one group.
+    view.actions.retain(|it| it.action == Verb::AcceptCluster);
+    if view.finding(FindingCode::ClusterReplaced).is_some() {
+        // The last reports of the known hosts would only give advice for the wrong cluster.
+        view.verdict = Verdict::Unknown;
+        return;
+    }
     let old = view.age_ms.filter(|age| *age > STALE_AFTER_MS);
     view.verdict = old.map_or_else(|| verdict(fleet), |_| Verdict::Unknown);
     view.sentence = old.map_or_else(|| sentence(fleet), text::poll_is_old);
-    view.leader_sentence = String::new();
     if view.verdict == Verdict::AtRisk {
         if fleet.count(Class::LeaderDisputed) > 0 {
             view.leader.status = LeaderStatus::Disputed;
@@ -37,9 +45,6 @@ pub fn with_groups(view: &mut ClusterView, fleet: &Fleet, now: Timestamp) {
     causes.extend(findings(fleet, now));
     causes.append(&mut others);
     view.findings = causes;
-    // Every change applies to one group.
-    view.actions = Vec::new();
-    view.groups = Some(fleet.view(now));
 }
 
 /// The worst verdict of any group; unknown only if no host answers or reports a group.

@@ -146,6 +146,7 @@ fn former_voters_that_take_over_split_the_cluster() {
     let view = old.clone().view();
     assert_eq!(codes(&view), [FindingCode::ClusterSplit]);
     assert!(view.findings[0].text.contains("Only n1 has the writes"));
+    assert!(view.sentence.starts_with("The cluster has split."));
     assert_eq!(accepting(&view), Level::Warn);
     // The writes stay lost if n1 later leads the old configuration.
     let view = after_restart(old, TestCluster::voters(3)).view();
