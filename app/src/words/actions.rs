@@ -42,7 +42,7 @@ pub fn title(verb: Verb, member: Option<&str>) -> String {
         Verb::CheckIntegrity => "Check integrity".to_owned(),
         Verb::Compact => "Compact old revisions".to_owned(),
         Verb::Disarm => "Disarm all alarms".to_owned(),
-        Verb::AcceptCluster => "Accept the new cluster".to_owned(),
+        Verb::AcceptCluster => "Accept the cluster".to_owned(),
     }
 }
 

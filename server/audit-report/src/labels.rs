@@ -99,7 +99,7 @@ pub const ACTIONS: [(&str, &str, &str); 58] = [
     ("check_integrity", "", "检查完整性"),
     ("compact", "Compact history", "压缩历史版本"),
     ("disarm", "Clear alarm", "解除警报"),
-    ("accept_cluster", "Accept new cluster", "接受新集群"),
+    ("accept_cluster", "Accept cluster", "接受集群"),
     ("sign_in", "Sign-in", "登录"),
     ("sign_out", "Sign-out", "退出登录"),
     (

@@ -17,7 +17,7 @@ pub const fn verb(verb: Verb) -> &'static str {
         Verb::CheckIntegrity => "Check integrity",
         Verb::Compact => "Compact",
         Verb::Disarm => "Disarm",
-        Verb::AcceptCluster => "Accept new cluster",
+        Verb::AcceptCluster => "Accept cluster",
     }
 }
 
@@ -69,7 +69,7 @@ pub fn change_title(view: &ClusterView, action: &Action) -> String {
         Action::CheckIntegrity => format!("Check the integrity of {cluster}"),
         Action::Compact => format!("Compact old revisions of {cluster}"),
         Action::Disarm => format!("Disarm all alarms of {cluster}"),
-        Action::AcceptCluster => format!("Accept the new cluster as {cluster}"),
+        Action::AcceptCluster => format!("Accept {cluster} as it is now"),
     }
 }
 
@@ -102,7 +102,7 @@ pub fn request(view: &ClusterView, action: &Action) -> String {
         Action::CheckIntegrity => "to check the leader's data model for inconsistencies".to_owned(),
         Action::Compact => "to delete all revisions before the current one".to_owned(),
         Action::Disarm => "to clear all alarms".to_owned(),
-        Action::AcceptCluster => "the members of the former cluster; nothing is sent".to_owned(),
+        Action::AcceptCluster => "the former history of the cluster; nothing is sent".to_owned(),
     }
 }
 
@@ -141,7 +141,7 @@ pub fn waiting(view: &ClusterView, action: &Action, timeout_ms: u64) -> String {
         Action::CheckIntegrity => "until the leader reports the end of the check".to_owned(),
         Action::Compact => "until the leader has deleted them".to_owned(),
         Action::Disarm => "until no member reports an alarm".to_owned(),
-        Action::AcceptCluster => "until the new cluster has been polled".to_owned(),
+        Action::AcceptCluster => "until the cluster has been polled again".to_owned(),
     };
     format!("{until}, at most {}", duration_in_seconds(timeout_ms))
 }
@@ -164,7 +164,7 @@ pub fn final_check(view: &ClusterView, action: &Action) -> String {
         }
         Action::Snapshot => "the complete file against its own checksums".to_owned(),
         Action::CheckIntegrity => "the result; nothing is repaired".to_owned(),
-        Action::AcceptCluster => "that it is no longer reported as a different cluster".to_owned(),
+        Action::AcceptCluster => "that no issue about its history is left".to_owned(),
         _ => "that the majority and the leader are as expected".to_owned(),
     }
 }
@@ -290,7 +290,6 @@ pub fn step_prefix(backend: &str, action: &Action) -> String {
     }
 }
 
-/// Warns before a new cluster is accepted. `finding` describes it.
 #[must_use]
 pub fn not_replaced() -> String {
     "The cluster has its known ID and history, so there is nothing to accept.".to_owned()

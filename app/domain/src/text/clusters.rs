@@ -77,7 +77,7 @@ pub fn sentence_all_sealed() -> String {
 
 #[must_use]
 pub fn sentence_split() -> String {
-    "The cluster has split. Its members have different data.".to_owned()
+    "The cluster has split. Each side may have other writes.".to_owned()
 }
 
 #[must_use]

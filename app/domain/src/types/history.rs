@@ -19,6 +19,7 @@ pub struct History {
     pub suspected: Option<LogPosition>,
     pub rollback: Option<Rollback>,
     pub recovery: Option<ForcedRecovery>,
+    pub split: Option<Split>,
 }
 
 impl History {
@@ -57,6 +58,15 @@ pub struct ForcedRecovery {
     pub former_voters: Vec<Member>,
     /// The former voters have elected a leader.
     pub is_reversed: bool,
+}
+
+/// Sides with the same cluster ID took writes separately. Stopping one does not bring its writes to the
+/// other, so this lasts until an administrator accepts the result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Split {
+    pub since: Timestamp,
+    /// It lasted longer than a deposed leader needs to notice its successor.
+    pub is_confirmed: bool,
 }
 
 /// A node that claims to lead, by its own configuration.

@@ -249,8 +249,17 @@ async fn former_voters_that_take_over_are_a_split() {
     for id in ["n2", "n3"] {
         cluster.node_mut(id).stop().await;
     }
+    let is_leaderless = |view: &Value| view["leader"]["status"] != "agreed";
+    let view = console.wait_for_view("no leader", 30, is_leaderless).await;
+    assert_eq!(codes(&view), ["cluster-split"], "nobody may start n2 again");
     cluster.recover_alone("n1").await;
     assert_eq!(cluster.get("n1", "filled/value-49").await.0, 200);
+    let keeps_side = |view: &Value| {
+        let hint = view["findings"][0]["hint"].as_str();
+        hint.is_some_and(|it| it.starts_with("Keep that side stopped"))
+    };
+    let view = console.wait_for_view("one side", 60, keeps_side).await;
+    accept(&console, &view).await;
     console
         .wait_for_view("n1 alone", 60, first_is("tolerance-none"))
         .await;

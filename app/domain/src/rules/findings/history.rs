@@ -70,25 +70,27 @@ fn other_history(status: &ClusterStatus<'_>) -> Option<Finding> {
         let statement = text::cluster_split(&sides);
         return Some(critical(FindingCode::ClusterSplit, statement));
     }
-    if let Some(recovery) = history.recovery.as_ref().filter(|it| it.is_reversed)
-        && status.leader.member.is_some()
-    {
-        let (former, recovered) = (names(&recovery.former_voters), names(&history.voters));
-        let statement = text::recovery_reversed(&former, &recovered, recovery.at);
-        let split = critical(FindingCode::ClusterSplit, statement);
-        // Only one side takes writes, so an administrator may decide for it.
-        return Some(split.with_hazard(Some(Hazard::OtherHistory), Vec::new()));
-    }
-    status.observation.notes.iter().find_map(|note| match note {
+    let replaced = status.observation.notes.iter().find_map(|note| match note {
         Note::ClusterReplaced {
             cluster_id,
             addresses,
-        } => {
-            let statement = text::cluster_replaced(cluster_id, addresses);
-            Some(critical(FindingCode::ClusterReplaced, statement))
-        }
+        } => Some(text::cluster_replaced(cluster_id, addresses)),
         _ => None,
-    })
+    });
+    if let Some(statement) = replaced {
+        return Some(critical(FindingCode::ClusterReplaced, statement));
+    }
+    let since = history
+        .split
+        .filter(|it| it.is_confirmed)
+        .map(|it| it.since);
+    let statement = match history.recovery.as_ref().filter(|it| it.is_reversed) {
+        Some(recovery) => text::recovery_reversed(&names(&history.voters), recovery.at),
+        None => text::split_ended(since?),
+    };
+    // At most one side takes writes, so an administrator may decide for it.
+    let split = critical(FindingCode::ClusterSplit, statement);
+    Some(split.with_hazard(Some(Hazard::OtherHistory), Vec::new()))
 }
 
 fn running_former_voters<'a>(status: &ClusterStatus<'a>) -> Vec<&'a Member> {

@@ -4,7 +4,7 @@
 use crate::rules::observe::{leader::active_report, quorum::majority};
 use crate::types::{
     ForcedRecovery, History, Leader, LeadingNode, LogPosition, Member, MemberId, Membership, Note,
-    Observation, Rollback, SelfReport,
+    Observation, Rollback, SelfReport, Split,
 };
 
 /// A new leader may report old figures for this long, in milliseconds.
@@ -23,6 +23,11 @@ impl History {
         is_continuous: bool,
     ) {
         self.forget_former_voters(observation);
+        self.follow_leader(observation, leader, is_continuous);
+        self.follow_split(observation);
+    }
+
+    fn follow_leader(&mut self, observation: &Observation, leader: &Leader, is_continuous: bool) {
         let membership = observation.membership.as_ref();
         let membership = membership.filter(|_| !observation.membership_remembered);
         let mut nodes = observation.nodes.iter();
@@ -41,6 +46,26 @@ impl History {
         let is_same_term = says.term.is_some() && says.term == self.highest.and_then(|it| it.term);
         self.follow_voters(membership, observation, is_continuous || is_same_term);
         self.follow_position(says, observation);
+    }
+
+    fn follow_split(&mut self, observation: &Observation) {
+        let sides = sides(observation);
+        // A side with another ID is reported as a cluster of its own.
+        let has_twin = |side: &&LeadingNode| {
+            let mut others = sides.iter().filter(|other| *other != side);
+            others.any(|other| other.cluster_id == side.cluster_id)
+        };
+        let now = observation.taken_at;
+        let is_reversed = self.recovery.as_ref().is_some_and(|it| it.is_reversed);
+        if is_reversed || sides.iter().any(has_twin) {
+            let split = self.split.get_or_insert(Split {
+                since: now,
+                is_confirmed: false,
+            });
+            split.is_confirmed |= is_reversed || now.since(split.since) >= FIGURES_SETTLE_MS;
+        } else {
+            self.split.take_if(|it| !it.is_confirmed);
+        }
     }
 
     fn forget_former_voters(&mut self, observation: &Observation) {

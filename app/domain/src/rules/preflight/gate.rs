@@ -4,7 +4,7 @@
 use super::{Checks, ReasonCode};
 use crate::rules::observe::leader::CLAIM_HOLDS_MS;
 use crate::text;
-use crate::types::{Action, Finding, LeaderStatus, capability};
+use crate::types::{Action, Finding, Hazard, LeaderStatus, capability};
 
 impl Checks<'_> {
     /// Refusals that do not depend on the action. False if there is no data to judge by.
@@ -35,7 +35,12 @@ impl Checks<'_> {
     /// Sends nothing, so it needs no leader, and a read-only cluster allows it.
     pub(super) fn accept_cluster(&mut self) {
         let view = self.view;
-        if !view.findings.iter().any(Finding::awaits_acceptance) {
+        // While several sides take writes, that finding gives the refusal.
+        let is_about_history = |it: &Finding| {
+            let hazard = it.restriction.as_ref().map(|it| it.hazard);
+            it.awaits_acceptance() || hazard == Some(Hazard::SeveralHistories)
+        };
+        if !view.findings.iter().any(is_about_history) {
             return self.refuse(ReasonCode::NotReplaced, text::not_replaced());
         }
         if let Some(age) = view.age_ms.filter(|age| *age > CLAIM_HOLDS_MS) {

@@ -298,6 +298,12 @@ pub fn keep_one_side() -> String {
 }
 
 #[must_use]
+pub fn keep_stopped_side() -> String {
+    "Keep that side stopped, and move its data directories away: see \"The cluster has split\" in docs/recovery.md."
+        .to_owned()
+}
+
+#[must_use]
 pub fn stop_own_cluster(name: &str) -> String {
     format!(
         "Stop {name} now, and move its data directory aside. Keep it if clients have written to it."

@@ -89,12 +89,11 @@ pub fn cluster_split(sides: &[&LeadingNode]) -> Statement {
 
 /// `recovered`: the voters of the side that was recovered at `at`.
 #[must_use]
-pub fn recovery_reversed(former: &[&str], recovered: &[&str], at: Timestamp) -> Statement {
+pub fn recovery_reversed(recovered: &[&str], at: Timestamp) -> Statement {
     let has = if recovered.len() == 1 { "has" } else { "have" };
     Statement::new(
         format!(
-            "The cluster has split: the former voters {} have taken over. Only {} {has} the writes between the forced recovery at {} and then.",
-            listed(former),
+            "The cluster has split: former voters have taken over. Only {} {has} the writes that followed the forced recovery at {}.",
             listed(recovered),
             at.in_words()
         ),
@@ -102,6 +101,24 @@ pub fn recovery_reversed(former: &[&str], recovered: &[&str], at: Timestamp) -> 
             NextStep::manual(advice::keep_data_of(recovered)),
             NextStep::manual(advice::save_every_side()),
             NextStep::guided(advice::keep_one_side(), GuideSection::TheClusterHasSplit),
+            NextStep::change(advice::accept_present_state(), Action::AcceptCluster),
+        ],
+    )
+}
+
+/// At most one side of a split is left.
+#[must_use]
+pub fn split_ended(since: Timestamp) -> Statement {
+    Statement::new(
+        format!(
+            "The cluster has split, and a side has stopped. Its data may have the only copy of writes since {}.",
+            since.in_words()
+        ),
+        vec![
+            NextStep::guided(
+                advice::keep_stopped_side(),
+                GuideSection::TheClusterHasSplit,
+            ),
             NextStep::change(advice::accept_present_state(), Action::AcceptCluster),
         ],
     )

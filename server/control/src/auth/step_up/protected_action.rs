@@ -137,7 +137,7 @@ const fn verb(verb: Verb) -> &'static str {
         Verb::CheckIntegrity => "check the integrity",
         Verb::Compact => "compact",
         Verb::Disarm => "disarm the alarms",
-        Verb::AcceptCluster => "accept the new cluster",
+        Verb::AcceptCluster => "accept the cluster",
     }
 }
 

@@ -303,8 +303,10 @@ pub(super) fn describe_result(change: &Change, view: &ClusterView) -> String {
         Expectation::NoAlarm => finding_or(FindingCode::BackendAlarm, "No alarm is raised."),
         Expectation::NotReplaced => {
             let open = view.findings.iter().find(|it| it.awaits_acceptance());
-            open.map_or("Quorate now watches the new cluster.", |it| &it.text)
-                .to_owned()
+            open.map_or("Quorate continues with the cluster as it is now.", |it| {
+                &it.text
+            })
+            .to_owned()
         }
     }
 }

@@ -100,8 +100,13 @@ impl PollSummary {
                 (None, None) => {}
             }
         }
+        // A finding about the whole history hides the others, which are not resolved by that.
+        let hides_others = now.findings.values().any(|it| {
+            use FindingCode::{ClusterReplaced, ClusterSplit};
+            it.member.is_none() && matches!(it.code, ClusterSplit | ClusterReplaced)
+        });
         for (key, finding) in &self.findings {
-            if !now.findings.contains_key(key) {
+            if !hides_others && !now.findings.contains_key(key) {
                 happened.push(EventKind::FindingCleared {
                     code: finding.code,
                     member: finding.member.clone(),
@@ -189,6 +194,14 @@ mod tests {
             ),
             "{happened:?}"
         );
+    }
+
+    #[test]
+    fn split_does_not_resolve_what_it_hides() {
+        let before = with(FindingCode::NoLeader, "No leader.");
+        let happened = before.until(&with(FindingCode::ClusterSplit, "It has split."));
+        let is_raised = matches!(happened.as_slice(), [EventKind::FindingRaised { .. }]);
+        assert!(is_raised, "{happened:?}");
     }
 
     #[test]

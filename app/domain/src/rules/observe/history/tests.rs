@@ -148,9 +148,29 @@ fn former_voters_that_take_over_split_the_cluster() {
     assert!(view.findings[0].text.contains("Only n1 has the writes"));
     assert!(view.sentence.starts_with("The cluster has split."));
     assert_eq!(accepting(&view), Level::Warn);
-    // The writes stay lost if n1 later leads the old configuration.
-    let view = after_restart(old, TestCluster::voters(3)).view();
-    assert_eq!(codes(&view), [FindingCode::ClusterSplit]);
+    // No later state brings the writes together: n1 leads the old configuration, all are stopped, or n1
+    // is recovered again.
+    let stopped = TestCluster::voters(3)
+        .silent("n1")
+        .silent("n2")
+        .silent("n3");
+    let alone = TestCluster::voters(1).claims("n1", 12);
+    for later in [TestCluster::voters(3), stopped, alone] {
+        let view = after_restart(old.clone(), later).view();
+        assert_eq!(codes(&view), [FindingCode::ClusterSplit]);
+        assert_eq!(accepting(&view), Level::Warn);
+    }
+}
+
+#[test]
+fn only_lasting_split_outlives_its_second_leader() {
+    let leaders = vec![leading("n1", "own", "n1 n2 n3"), leading("n2", "own", "n2")];
+    let split = TestCluster::voters(3).note(Note::SeveralLeaders { leaders });
+    for (lasted_ms, expected) in [(500, &[][..]), (3_000, &[FindingCode::ClusterSplit])] {
+        let split = split.clone().poll().later(lasted_ms);
+        let view = after_restart(split, TestCluster::voters(3)).view();
+        assert_eq!(codes(&view), expected);
+    }
 }
 
 #[test]
