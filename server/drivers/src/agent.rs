@@ -44,7 +44,8 @@ use crate::{
         replacement::{Decision, Replacement},
         replication::storing,
     },
-    http::Client,
+    discovery::MemberAddresses,
+    http::{Client, may_follow},
 };
 use events::AgentEvents;
 use memory::ClusterMemory;
@@ -203,10 +204,15 @@ impl Driver for Agent {
         self.memory().cluster_id.clone()
     }
 
-    fn recall(&self, history: &History) {
+    fn recall(&self, history: &History, addresses: &MemberAddresses) {
         let mut memory = self.memory();
         memory.cluster_id = memory.cluster_id.take().or(history.cluster_id.clone());
-        memory.address_book.set_former(former_urls(history));
+        let address_book = &mut memory.address_book;
+        address_book.recall(addresses);
+        // The history has the addresses as agents reported them, unchecked.
+        let mut former = former_urls(history);
+        former.retain(|url| address_book.configured().any(|seed| may_follow(seed, url)));
+        address_book.set_former(former);
     }
 
     fn pushes(&self) -> Option<watch::Receiver<u64>> {

@@ -282,8 +282,8 @@ impl Driver for DiscoveringDriver {
         self.shared.driver.cluster_id()
     }
 
-    fn recall(&self, history: &History) {
-        self.shared.driver.recall(history);
+    fn recall(&self, history: &History, addresses: &MemberAddresses) {
+        self.shared.driver.recall(history, addresses);
     }
 
     fn set_fallback_addresses(&self, addresses: &[Url]) {

@@ -36,6 +36,7 @@ pub mod snapshot;
 
 use common::backend::PolledDriver;
 pub use common::replication::following;
+use discovery::MemberAddresses;
 pub use quorate_domain::secret::Secret;
 
 /// How much a poll reads.
@@ -83,8 +84,9 @@ pub trait Driver: Send + Sync {
     }
 
     /// Receives the saved history before each poll. A driver that knows no cluster ID yet takes it from
-    /// there, and it polls the addresses of former voters too.
-    fn recall(&self, _history: &History) {}
+    /// there, and it polls the addresses of former voters too. From the first call, it takes the
+    /// `addresses` where members last answered: each stays in use until the cluster reports another.
+    fn recall(&self, _history: &History, _addresses: &MemberAddresses) {}
 
     /// The configured seeds. Saved state of a cluster is valid only for the same seeds.
     fn seeds(&self) -> Vec<String> {

@@ -44,6 +44,7 @@ use crate::{
         history::former_urls,
         notes::{DifferingViews, client_certificate},
     },
+    discovery::MemberAddresses,
     http::{Http2, origin},
 };
 use member_address::AddressRule;
@@ -161,7 +162,8 @@ impl Driver for Raftadmin {
         state.seeds = seeds.to_vec();
     }
 
-    fn recall(&self, history: &History) {
+    /// The API address of a member follows from its Raft address, so saved ones are not needed.
+    fn recall(&self, history: &History, _addresses: &MemberAddresses) {
         self.state().former_voters = former_urls(history);
     }
 

@@ -139,8 +139,8 @@ impl Driver for ReloadingDriver {
         self.current().cluster_id()
     }
 
-    fn recall(&self, history: &History) {
-        self.current().recall(history);
+    fn recall(&self, history: &History, addresses: &MemberAddresses) {
+        self.current().recall(history, addresses);
     }
 
     fn seeds(&self) -> Vec<String> {

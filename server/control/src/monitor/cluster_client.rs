@@ -8,7 +8,9 @@ use quorate_audit_log::Intent;
 use quorate_domain::{
     change::Step, cluster::MemberId, groups::Fleet, health::History, observation::Observation,
 };
-use quorate_drivers::{Applied, Depth, Driver, Exchange, SnapshotTarget};
+use quorate_drivers::{
+    Applied, Depth, Driver, Exchange, SnapshotTarget, discovery::MemberAddresses,
+};
 use serde_json::Value;
 use tokio::sync::watch;
 
@@ -45,8 +47,8 @@ impl ClusterClient {
         }
     }
 
-    pub(crate) fn recall(&self, history: &History) {
-        self.driver.recall(history);
+    pub(crate) fn recall(&self, history: &History, addresses: &MemberAddresses) {
+        self.driver.recall(history, addresses);
     }
 
     pub(crate) fn cluster_id(&self) -> Option<String> {

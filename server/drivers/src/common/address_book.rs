@@ -1,5 +1,5 @@
 //! Finds the API address of each member: from a configured pattern, from what the cluster reports,
-//! or from where a member answered with its own ID. No I/O.
+//! or from where a member answered, also before a restart of Quorate. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use quorate_domain::cluster::{Member, MemberId, Membership};
 use url::Url;
 
 use super::recent::Recent;
-use crate::{ConnectError, Connection, http};
+use crate::{ConnectError, Connection, discovery::MemberAddresses, http};
 
 /// How many members with reported addresses are stored. Some clusters also report former members.
 const MOST: usize = 1_000;
@@ -35,6 +35,8 @@ pub(crate) struct AddressBook {
     reported: BTreeMap<MemberId, Vec<Url>>,
     /// Where each member last answered with its own ID.
     confirmed: Recent<MemberId, Url>,
+    /// Where each member last answered an earlier driver; `None` until that is known.
+    saved: Option<BTreeMap<MemberId, Url>>,
     /// Nodes that are reported and are not members.
     other_nodes: Vec<Url>,
     /// Where voters were before a forced recovery.
@@ -69,6 +71,7 @@ impl AddressBook {
             remembered: Vec::new(),
             reported: BTreeMap::new(),
             confirmed: Recent::default(),
+            saved: None,
             other_nodes: Vec::new(),
             former: Vec::new(),
             shared: BTreeSet::new(),
@@ -87,6 +90,12 @@ impl AddressBook {
     /// Replaces the addresses where members answered before Quorate was restarted.
     pub(crate) fn set_remembered(&mut self, addresses: &[Url]) {
         self.remembered = addresses.to_vec();
+    }
+
+    /// Takes over where each member answered an earlier driver. Only the first call counts: later
+    /// addresses come from this driver's own polls.
+    pub(crate) fn recall(&mut self, addresses: &MemberAddresses) {
+        self.saved.get_or_insert_with(|| addresses.by_member());
     }
 
     /// Replaces the addresses of former voters. Returns whether they have changed.
@@ -129,6 +138,7 @@ impl AddressBook {
     pub(crate) fn forget_members(&mut self) {
         self.reported.clear();
         self.confirmed = Recent::default();
+        self.saved = Some(BTreeMap::new());
         self.other_nodes.clear();
         self.remembered.clear();
         self.shared.clear();
@@ -231,7 +241,10 @@ impl AddressBook {
             return vec![url];
         }
         let identifies = |url: &&Url| !self.is_shared(url);
-        let confirmed = self.confirmed.get(&member.id).filter(identifies);
+        let confirmed = self.confirmed.get(&member.id);
+        let confirmed = confirmed
+            .or_else(|| self.saved_url(&member.id))
+            .filter(identifies);
         let reported = self.reported.get(&member.id).into_iter().flatten();
         let reported = reported.filter(identifies);
         match self.preference {
@@ -241,6 +254,13 @@ impl AddressBook {
                 confirmed.into_iter().chain(other).cloned().collect()
             }
         }
+    }
+
+    /// Where the member answered an earlier driver, unless another member is there now.
+    fn saved_url(&self, member: &MemberId) -> Option<&Url> {
+        let url = self.saved.as_ref()?.get(member)?;
+        let is_free = self.member_at(url).is_none_or(|id| id == *member);
+        is_free.then_some(url)
     }
 
     fn by_pattern(&self, member: &Member) -> Option<Url> {
@@ -262,133 +282,4 @@ pub(crate) fn host_of(address: &str) -> Option<&str> {
 }
 
 #[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-
-    use quorate_domain::cluster::{Kind, Role};
-
-    use super::*;
-
-    fn book(preference: Preference, pattern: Option<&str>, seeds: &[&str]) -> AddressBook {
-        let connection = Connection {
-            api_address_pattern: pattern.map(str::to_owned),
-            change_timeout: std::time::Duration::from_secs(1),
-            ..Connection::new(
-                "tested",
-                Kind::Etcd,
-                seeds.iter().map(|seed| (*seed).to_owned()).collect(),
-            )
-        };
-        AddressBook::new(&connection, preference).unwrap()
-    }
-
-    fn url(text: &str) -> Url {
-        Url::parse(text).unwrap()
-    }
-
-    fn member(id: &str, address: &str) -> Member {
-        Member {
-            id: id.into(),
-            name: id.to_owned(),
-            address: address.to_owned(),
-            api_address: None,
-            zone: None,
-            role: Role::Voter,
-            wanted_role: None,
-        }
-    }
-
-    fn three() -> Membership {
-        let members = ["1", "2", "3"].map(|id| member(id, &format!("http://10.0.0.{id}:2380")));
-        Membership::simple(members.to_vec())
-    }
-
-    fn addresses(address_book: &AddressBook) -> Vec<Option<Url>> {
-        let members = three().members;
-        members
-            .iter()
-            .map(|member| address_book.url_of(member))
-            .collect()
-    }
-
-    #[test]
-    fn finds_members_without_reported_address_at_the_seeds() {
-        let seeds = ["http://10.0.0.1:2379", "http://10.0.0.2:2379"];
-        let mut address_book = book(Preference::Confirmed, None, &seeds);
-        assert_eq!(addresses(&address_book), [None, None, None]);
-        let seeds = seeds.map(url);
-        address_book.learn_confirmed(&[
-            ("1".into(), seeds[0].clone()),
-            ("2".into(), seeds[1].clone()),
-        ]);
-        let [first, second] = seeds;
-        assert_eq!(addresses(&address_book), [Some(first), Some(second), None]);
-    }
-
-    #[test]
-    fn prefers_reported_address_to_shared_seed() {
-        let own = ["1", "2", "3"].map(|id| url(&format!("http://10.0.0.{id}:2379")));
-        let shared = url("http://etcd.example:2379");
-        let mut address_book = book(Preference::Confirmed, None, &[shared.as_str()]);
-        address_book.learn_confirmed(&[("2".into(), shared.clone())]);
-        let ids = ["1", "2", "3"].map(MemberId::from);
-        let reported = ids.into_iter().zip(own.clone().map(|url| vec![url]));
-        address_book.set_reported(reported);
-        let targets = address_book.targets(Some(&three()));
-        assert_eq!(targets.len(), 4, "{targets:?}");
-        address_book.learn_confirmed(&[("2".into(), shared), ("2".into(), own[1].clone())]);
-        assert_eq!(addresses(&address_book), own.map(Some));
-    }
-
-    #[test]
-    fn pattern_overrides_all_other_addresses() {
-        for (address, pattern, expected) in [
-            (
-                "http://10.0.0.2:2380",
-                "https://{host}:4001",
-                "https://10.0.0.2:4001",
-            ),
-            (
-                "10.0.0.4:8201",
-                "https://{host}:8200",
-                "https://10.0.0.4:8200",
-            ),
-            (
-                "[fd00::6]:8201",
-                "https://{host}:8200",
-                "https://[fd00::6]:8200",
-            ),
-            (
-                "tls:10.0.0.1:6262",
-                "https://{host}:1280",
-                "https://10.0.0.1:1280",
-            ),
-        ] {
-            let mut address_book = book(Preference::Reported, Some(pattern), &[]);
-            address_book.set_reported([("a".into(), vec![url("https://internal:8200")])]);
-            let found = address_book.url_of(&member("a", address));
-            assert_eq!(found, Some(url(expected)));
-        }
-    }
-
-    #[test]
-    fn never_uses_raft_address_as_api_address() {
-        let address_book = book(Preference::Reported, None, &["https://127.0.0.1:1280"]);
-        assert_eq!(
-            address_book.url_of(&member("a", "tls:127.0.0.1:6262")),
-            None
-        );
-    }
-
-    #[test]
-    fn finds_moved_member_where_it_answers() {
-        let (first, second) = (url("https://10.0.0.1:1280"), url("https://10.0.0.2:1280"));
-        let mut address_book = book(Preference::Reported, None, &[]);
-        address_book.learn_confirmed(&[("c1".into(), first.clone())]);
-        address_book.learn_confirmed(&[("c2".into(), first.clone())]);
-        address_book.learn_confirmed(&[("c1".into(), second.clone())]);
-        let at = |id: &str| address_book.url_of(&member(id, "tls:x:1"));
-        assert_eq!((at("c1"), at("c2")), (Some(second), Some(first.clone())));
-        assert_eq!(address_book.member_at(&first), Some("c2".into()));
-    }
-}
+mod tests;

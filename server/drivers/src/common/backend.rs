@@ -24,7 +24,10 @@ use super::{
     pulse::Pulse,
     replacement::Decision,
 };
-use crate::{Applied, Depth, Diagnosis, Driver, SnapshotTarget, http::Connections};
+use crate::{
+    Applied, Depth, Diagnosis, Driver, SnapshotTarget, discovery::MemberAddresses,
+    http::Connections,
+};
 
 /// The response of one node of backend `B`.
 pub(crate) type Node<B> = NodeResponse<<B as Backend>::Status>;
@@ -238,9 +241,10 @@ impl<B: Backend> Driver for PolledDriver<B> {
         self.backend.cluster().state().cluster_id.clone()
     }
 
-    fn recall(&self, history: &History) {
+    fn recall(&self, history: &History, addresses: &MemberAddresses) {
         let mut state = self.backend.cluster().state();
         state.cluster_id = state.cluster_id.take().or(history.cluster_id.clone());
+        state.address_book.recall(addresses);
         if state.address_book.set_former(former_urls(history)) {
             self.pulse.reset();
         }

@@ -11,9 +11,13 @@ use url::Url;
 use super::node::NodeResponse;
 use crate::http::origin;
 
-/// The addresses of former voters.
+/// The addresses of former voters. Once they have taken over, also those of the recovered side, which
+/// their membership may lack.
 pub(crate) fn former_urls(history: &History) -> Vec<Url> {
-    let addresses = history.former_addresses().into_iter();
+    let is_reversed = history.recovery.as_ref().is_some_and(|it| it.is_reversed);
+    let recovered = history.voters.iter().filter(|_| is_reversed);
+    let recovered = recovered.filter_map(|it| it.api_address.as_deref());
+    let addresses = history.former_addresses().into_iter().chain(recovered);
     addresses.filter_map(|it| origin(it).ok()).collect()
 }
 
@@ -68,4 +72,41 @@ pub(crate) fn several_leaders(claims: impl Iterator<Item = LeadingNode>) -> Opti
     leaders.sort_by_key(|it| (identity(it), it.address.clone()));
     leaders.dedup_by_key(|it| identity(it));
     (leaders.len() > 1).then_some(Note::SeveralLeaders { leaders })
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_domain::{
+        cluster::{Member, Role},
+        health::ForcedRecovery,
+        timestamp::Timestamp,
+    };
+
+    use super::*;
+
+    #[test]
+    fn polls_recovered_side_after_a_takeover() {
+        let voter = |id: &str| Member {
+            id: id.into(),
+            name: id.to_owned(),
+            address: format!("{id}:8201"),
+            api_address: Some(format!("https://{id}:8200")),
+            zone: None,
+            role: Role::Voter,
+            wanted_role: None,
+        };
+        for (is_reversed, expected) in [(false, &["n2"][..]), (true, &["n2", "n1"][..])] {
+            let urls = former_urls(&History {
+                voters: vec![voter("n1")],
+                recovery: Some(ForcedRecovery {
+                    at: Timestamp::from_unix_ms(1),
+                    former_voters: vec![voter("n2")],
+                    is_reversed,
+                }),
+                ..History::default()
+            });
+            let hosts: Vec<&str> = urls.iter().filter_map(Url::host_str).collect();
+            assert_eq!(hosts, expected);
+        }
+    }
 }

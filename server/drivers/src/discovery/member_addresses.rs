@@ -16,7 +16,8 @@ pub struct MemberAddresses(BTreeMap<MemberId, String>);
 
 impl MemberAddresses {
     /// Updates the addresses from a poll that found a membership. Members that did not answer keep
-    /// their last address; former members are removed. Returns whether the poll found a membership.
+    /// their last address, unless another member answers there; former members are removed. Returns
+    /// whether the poll found a membership.
     pub fn learn(&mut self, observation: &Observation) -> bool {
         let reported = observation.membership.as_ref();
         let Some(membership) = reported.filter(|_| !observation.membership_remembered) else {
@@ -25,6 +26,7 @@ impl MemberAddresses {
         self.0.retain(|id, _| membership.member(id).is_some());
         for node in observation.nodes.iter().filter(|node| node.answered()) {
             if let (Some(_), Some(asked)) = (membership.member(&node.id), &node.asked) {
+                self.0.retain(|_, at| at != asked);
                 self.0.insert(node.id.clone(), asked.clone());
             }
         }
@@ -44,10 +46,18 @@ impl MemberAddresses {
         any
     }
 
+    pub(crate) fn by_member(&self) -> BTreeMap<MemberId, Url> {
+        let parsed = self
+            .0
+            .iter()
+            .filter_map(|(id, at)| Some((id.clone(), origin(at).ok()?)));
+        parsed.collect()
+    }
+
     /// The addresses, without duplicates.
     #[must_use]
     pub fn urls(&self) -> Vec<Url> {
-        let mut urls: Vec<Url> = self.0.values().filter_map(|at| origin(at).ok()).collect();
+        let mut urls: Vec<Url> = self.by_member().into_values().collect();
         urls.sort();
         urls.dedup();
         urls

@@ -1,5 +1,5 @@
 //! The last known addresses of members: saved across restarts, and polled when no node reports the
-//! membership.
+//! membership or the address of a member.
 
 use parking_lot::Mutex;
 use quorate_domain::{groups::Fleet, observation::Observation, timestamp::Timestamp};
@@ -68,6 +68,11 @@ impl KnownAddresses {
     /// When a node last reported the membership, to this process or an earlier one.
     pub(super) fn reported_at(&self) -> Option<Timestamp> {
         self.state.lock().reported_at
+    }
+
+    /// Where each member last answered, to this process or an earlier one.
+    pub(super) fn current(&self) -> MemberAddresses {
+        self.state.lock().addresses.clone()
     }
 
     /// The addresses to poll after a poll in which no node reported the membership. Returned once.

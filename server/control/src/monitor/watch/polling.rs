@@ -128,7 +128,10 @@ async fn poll(
 ) {
     let name = monitor.name().0.clone();
     let began_at = service.core.now();
-    monitor.client.recall(&monitor.state.read().memory.history);
+    let addresses = monitor.known_addresses.current();
+    monitor
+        .client
+        .recall(&monitor.state.read().memory.history, &addresses);
     let observed = monitor.client.poll(depth, POLL_TIMEOUT, POLL_GRACE).await;
     metrics::counter!("quorate_polls_total", "cluster" => name.clone()).increment(1);
     metrics::histogram!("quorate_poll_seconds", "cluster" => name)
