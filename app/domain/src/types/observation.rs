@@ -254,8 +254,9 @@ pub enum Note {
     /// A node responds where a voter was before a forced recovery.
     FormerVoter {
         address: String,
-        /// False if it is empty or belongs to another cluster.
-        has_data: bool,
+        /// False if it is empty or belongs to another cluster. `None` if it is sealed: an empty
+        /// node that has joined and waits for its keys responds exactly like one with data.
+        has_data: Option<bool>,
     },
     /// All nodes that answer belong to another cluster than before.
     ClusterReplaced {

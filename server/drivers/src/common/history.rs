@@ -31,8 +31,9 @@ pub(crate) fn former_voters<'a, S: 'a>(
     let note = |node: &NodeResponse<S>| {
         let is_foreign = node.cluster_id.is_some() && node.cluster_id.as_deref() != cluster_id;
         let has_data = match node.answer {
-            Answer::Answered | Answer::Sealed | Answer::Denied(_) => !is_foreign,
-            Answer::NotStarted => false,
+            Answer::Answered | Answer::Denied(_) => Some(!is_foreign),
+            Answer::Sealed => is_foreign.then_some(false),
+            Answer::NotStarted => Some(false),
             Answer::Silent(_) | Answer::InvalidResponse(_) | Answer::NotAsked => return None,
         };
         let address = node.address();

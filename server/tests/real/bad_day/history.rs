@@ -200,7 +200,7 @@ async fn former_voter_is_critical_while_still_sealed() {
     let view = console.wait_for_view("n2 runs", 30, first_is("former-voter-running"));
     let finding = &view.await["findings"][0];
     assert_eq!(finding["severity"], "critical");
-    assert!(text(&finding["hint"]).starts_with("Stop n2 now."));
+    assert!(text(&finding["hint"]).starts_with("If n2 still has its old data, stop it now"));
 
     let former = cluster.node_mut("n2");
     former.stop().await;

@@ -35,14 +35,16 @@ pub(super) fn history_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findi
         let statement = text::data_went_back(rollback);
         found.push(critical(FindingCode::DataWentBack, statement));
     }
-    let running = running_former_voters(status);
-    if !running.is_empty() {
+    let with_data = running_former_voters(status, Some(true));
+    let sealed = running_former_voters(status, None);
+    if !with_data.is_empty() || !sealed.is_empty() {
         let is_repeated = |it: &Finding| {
             let is_about = |former: &&Member| it.member.as_ref() == Some(&former.id);
-            it.code == FindingCode::RemovedStillRunning && running.iter().any(is_about)
+            let mut running = with_data.iter().chain(&sealed);
+            it.code == FindingCode::RemovedStillRunning && running.any(is_about)
         };
         found.retain(|it| !is_repeated(it));
-        let statement = text::former_voters_running(&names(running));
+        let statement = text::former_voters_running(&names(with_data), &names(sealed));
         found.push(critical(FindingCode::FormerVoterRunning, statement));
     }
 }
@@ -91,11 +93,14 @@ fn other_history(status: &ClusterStatus<'_>) -> Option<Finding> {
     })
 }
 
-fn running_former_voters<'a>(status: &ClusterStatus<'a>) -> Vec<&'a Member> {
+fn running_former_voters<'a>(
+    status: &ClusterStatus<'a>,
+    with_data: Option<bool>,
+) -> Vec<&'a Member> {
     let runs = |former: &&Member| {
         status.observation.notes.iter().any(|note| {
-            matches!(note, Note::FormerVoter { address, has_data: true }
-                if former.api_address.as_ref() == Some(address))
+            matches!(note, Note::FormerVoter { address, has_data }
+                if *has_data == with_data && former.api_address.as_ref() == Some(address))
         })
     };
     let recovery = status.memory.history.recovery.iter();

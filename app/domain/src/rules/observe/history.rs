@@ -50,7 +50,7 @@ impl History {
         for note in &observation.notes {
             if let Note::FormerVoter {
                 address,
-                has_data: false,
+                has_data: Some(false),
             } = note
             {
                 let former = &mut recovery.former_voters;

@@ -278,6 +278,13 @@ pub fn stop_former_voters(names: &[&str]) -> String {
 }
 
 #[must_use]
+pub fn stop_or_unseal_former_voter(name: &str) -> String {
+    format!(
+        "If {name} still has its old data, stop it now and do not unseal it. If it was emptied and has joined, unseal it."
+    )
+}
+
+#[must_use]
 pub fn keep_data_of(names: &[&str]) -> String {
     format!(
         "Keep the data of {}: do not restart, remove or empty it.",

@@ -30,18 +30,29 @@ pub fn data_went_back(rollback: &Rollback) -> Statement {
     )
 }
 
+/// It is unknown whether the `sealed` ones have data.
 #[must_use]
-pub fn former_voters_running(names: &[&str]) -> Statement {
+pub fn former_voters_running(with_data: &[&str], sealed: &[&str]) -> Statement {
+    let mut next_steps = Vec::new();
+    let (names, state) = if with_data.is_empty() {
+        (sealed, "sealed, so Quorate cannot see whether there is")
+    } else {
+        next_steps.push(NextStep::manual(advice::stop_former_voters(with_data)));
+        (with_data, "running with")
+    };
+    for name in sealed {
+        next_steps.push(NextStep::manual(advice::stop_or_unseal_former_voter(name)));
+    }
     let (subject, is) = match names.len() {
         1 => ("Former voter", "is"),
         _ => ("Former voters", "are"),
     };
     Statement::new(
         format!(
-            "{subject} {} {is} running with data from before the forced recovery. Former voters can elect their own leader, without the newer writes.",
+            "{subject} {} {is} {state} data from before the forced recovery. With that data, former voters can elect their own leader, without the newer writes.",
             listed(names)
         ),
-        vec![NextStep::manual(advice::stop_former_voters(names))],
+        next_steps,
     )
 }
 

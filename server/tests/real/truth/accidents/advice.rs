@@ -25,13 +25,15 @@ pub enum Instruction {
 }
 
 /// How sentences begin. `{}` stands for names; without it, the task is for the member of the finding.
-const TASKS: [(&str, Task); 7] = [
+const TASKS: [(&str, Task); 8] = [
     ("Start it with its existing data", Task::StartWithData),
     ("Start {} again.", Task::Start),
     ("Start {}.", Task::Start),
     ("Restart the process. Keep its data.", Task::Start),
     ("Unseal {} at its own address", Task::Unseal),
     ("Stop {} now.", Task::Stop),
+    // In these rounds, former voters return with their data.
+    ("If {} still has its old data, stop it now", Task::Stop),
     ("Stop its process and delete its data.", Task::Stop),
 ];
 

@@ -40,7 +40,7 @@ fn recovered() -> TestCluster {
     .poll()
 }
 
-fn former_voter(has_data: bool) -> Note {
+fn former_voter(has_data: Option<bool>) -> Note {
     let address = N2.to_owned();
     Note::FormerVoter { address, has_data }
 }
@@ -104,10 +104,23 @@ fn briefly_lower_index_is_no_rollback() {
 #[test]
 fn former_voter_with_data_is_critical() {
     assert_eq!(recovered().memory.history.former_addresses().len(), 2);
-    let view = recovered().note(former_voter(true)).view();
+    let view = recovered().note(former_voter(Some(true))).view();
     assert_eq!(view.findings[0].code, FindingCode::FormerVoterRunning);
-    let empty = recovered().note(former_voter(false)).poll();
+    let empty = recovered().note(former_voter(Some(false))).poll();
     assert!(!empty.memory.history.former_addresses().contains(&N2));
+}
+
+#[test]
+fn sealed_former_voter_is_critical_with_both_steps() {
+    let view = recovered().note(former_voter(None)).view();
+    let finding = &view.findings[0];
+    assert_eq!(finding.code, FindingCode::FormerVoterRunning);
+    assert!(finding.text.starts_with("Former voter n2 is sealed"));
+    let step = &finding.next_steps[0].text;
+    assert!(step.starts_with("If n2 still has its old data, stop it"));
+    assert!(step.ends_with("has joined, unseal it."));
+    let sealed = recovered().note(former_voter(None)).poll();
+    assert!(sealed.memory.history.former_addresses().contains(&N2));
 }
 
 #[test]
