@@ -16,8 +16,8 @@ use crate::types::{
 };
 
 pub use crate::types::{
-    ClusterState, Finding, FindingCode, History, Memory, Override, Registration, Severity,
-    SnapshotStatus, Trends, Verdict,
+    ClusterState, Finding, FindingCode, ForcedRecovery, History, Memory, Override, Registration,
+    Severity, SnapshotStatus, Trends, Verdict,
 };
 
 /// Time between two lag samples, in milliseconds.
