@@ -59,13 +59,18 @@ pub(super) async fn write_queued(
     newest.mark_changed();
     ended_overrides.mark_changed();
     loop {
+        // The last state is queued just before the end, so the queue is checked after it.
+        let has_ended = ended.is_cancelled();
         let left =
             newest.has_changed().unwrap_or(false) || ended_overrides.has_changed().unwrap_or(false);
         if !left {
+            if has_ended {
+                return;
+            }
             tokio::select! {
                 _moved = newest.changed() => newest.mark_changed(),
                 _moved = ended_overrides.changed() => ended_overrides.mark_changed(),
-                () = ended.cancelled() => return,
+                () = ended.cancelled() => continue,
             }
         }
         let state = newest.borrow_and_update().clone();
