@@ -57,7 +57,7 @@ pub use changes::{
 pub use monitor::{
     Monitor,
     clusters::ClusterSetup,
-    diagnosis::{ClusterDiagnosis, diagnose},
+    diagnosis::{ClusterDiagnosis, Diagnoses, diagnose},
     join_rules::{UnusualJoinRule, is_join_rule, unusual_join_rules},
     viewers::{Attention, Viewer},
     watch::PollIntervals,

@@ -40,10 +40,8 @@ impl Check {
 async fn check(configuration: Configuration) -> anyhow::Result<Exit> {
     let identity = serve::identity(&configuration)?;
     let receivers = notifications::receivers(&configuration.notify)?;
-    let drivers = serve::drivers(&configuration)?;
-    let clusters = configuration.clusters.iter().zip(&drivers);
-    let diagnoses = clusters.map(|(it, driver)| diagnose(&it.registration, driver.as_ref()));
-    let diagnoses = join_all(diagnoses).await;
+    let setups = serve::setups(&configuration)?;
+    let diagnoses = diagnose(&setups, &configuration.data_dir).await;
     let mut problems = usize::from(!provider_is_reachable(&identity).await);
     for (destination, result) in copies::diagnose(&configuration.copies).await {
         match result {
@@ -68,7 +66,14 @@ async fn check(configuration: Configuration) -> anyhow::Result<Exit> {
     }
     problems += unreachable_storages(&configuration).await;
     let mut warnings = 0;
-    for (cluster, diagnosis) in configuration.clusters.iter().zip(&diagnoses) {
+    if let Some(error) = diagnoses.saved_state_error {
+        warnings += 1;
+        let why = anyhow::Error::from(error);
+        output::print(output::plain(&format!(
+            "warn  server.data_dir  Cannot read the saved state ({why:#}), so this check can miss a split or a restore. Run it with sudo, and check the data directory."
+        )));
+    }
+    for (cluster, diagnosis) in configuration.clusters.iter().zip(&diagnoses.clusters) {
         for mark in print_cluster(cluster, diagnosis) {
             problems += usize::from(mark == Mark::Problem);
             warnings += usize::from(mark == Mark::Warning);

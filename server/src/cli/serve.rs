@@ -107,10 +107,7 @@ pub fn setups(configuration: &Configuration) -> anyhow::Result<Vec<ClusterSetup>
 }
 
 /// A driver for each configured cluster, in their order.
-///
-/// # Errors
-/// Like [`setups`].
-pub fn drivers(configuration: &Configuration) -> anyhow::Result<Vec<Arc<dyn Driver>>> {
+fn drivers(configuration: &Configuration) -> anyhow::Result<Vec<Arc<dyn Driver>>> {
     let mut problems = Vec::new();
     let mut drivers = Vec::new();
     let connections = configuration.connections()?;

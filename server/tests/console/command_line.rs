@@ -268,6 +268,29 @@ fn check_reports_errors_and_exits_with_1() {
     );
 }
 
+#[test]
+fn check_warns_once_of_unreadable_saved_state() {
+    let folder = tempfile::tempdir().unwrap();
+    let [data, file] = ["data", "quorate.toml"].map(|name| folder.path().join(name));
+    let text = format!(
+        "[server]\ndata_dir = {data:?}\n[[clusters]]\nname = \"gone\"\nkind = \"etcd\"\nseeds = [\"http://127.0.0.1:1\"]\n"
+    );
+    fs::write(&file, text).unwrap();
+    let warnings = || {
+        let output = stdout(&quorate(
+            &["check", "--config", file.to_str().unwrap()],
+            &[],
+        ));
+        assert!(output.contains("FAIL  gone"), "{output}");
+        output.matches("Cannot read the saved state").count()
+    };
+    assert_eq!(warnings(), 0);
+    assert!(!data.exists());
+    fs::create_dir(&data).unwrap();
+    fs::write(data.join("quorate.db"), "no database ".repeat(100)).unwrap();
+    assert_eq!(warnings(), 1);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn show_prints_next_steps_and_members_that_do_not_replicate() {
     let console = Running::start().await;

@@ -12,17 +12,20 @@ use std::{
     sync::Arc,
 };
 
-use quorate_database::{Reserve, migrate, options, private_directory, private_file, readers};
+use quorate_database::{
+    BUSY_TIMEOUT, Reserve, migrate, options, private_directory, private_file, readers,
+};
 use quorate_domain::timestamp::Timestamp;
 use serde::{Serialize, de::DeserializeOwned};
 use sqlx::{
-    Connection as _, Decode, Encode, FromRow, Row as _, Sqlite, SqlitePool, Transaction, Type,
+    Connection as _, Decode, Encode, FromRow, Row as _, Sqlite, SqliteConnection, SqlitePool,
+    Transaction, Type,
     encode::IsNull,
     error::BoxDynError,
     query::{Query, QueryAs},
     sqlite::{
-        SqliteArguments, SqliteArgumentsBuffer, SqlitePoolOptions, SqliteRow, SqliteTypeInfo,
-        SqliteValueRef,
+        SqliteArguments, SqliteArgumentsBuffer, SqliteConnectOptions, SqlitePoolOptions, SqliteRow,
+        SqliteTypeInfo, SqliteValueRef,
     },
 };
 
@@ -30,6 +33,7 @@ use super::schema::MIGRATIONS;
 use crate::{ControlError, Result};
 
 const STORE_FILE: &str = "quorate.db";
+const WRITE_AHEAD_FILE: &str = "quorate.db-wal";
 const LOCK_FILE: &str = "quorate.lock";
 
 /// A statement with its values that returns no rows.
@@ -156,6 +160,27 @@ impl Database {
     pub(crate) async fn begin(&self) -> sqlx::Result<Transaction<'static, Sqlite>> {
         self.write.begin_with("BEGIN IMMEDIATE").await
     }
+}
+
+/// A connection for a short read that neither creates nor migrates the store; `None` if there is none.
+pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<SqliteConnection>> {
+    let exists = |file: &Path| file.try_exists().map_err(ControlError::file(file));
+    let file = directory.join(STORE_FILE);
+    if !exists(&file)? {
+        return Ok(None);
+    }
+    // Without a write-ahead file, no process has the store open. Even a reader would create that file
+    // and leave it behind, unless it treats the store as immutable.
+    let is_closed = !exists(&directory.join(WRITE_AHEAD_FILE))?;
+    let options = SqliteConnectOptions::new()
+        .filename(&file)
+        .read_only(true)
+        .immutable(is_closed)
+        .busy_timeout(BUSY_TIMEOUT);
+    let connection = SqliteConnection::connect_with(&options).await;
+    connection
+        .map(Some)
+        .map_err(ControlError::store("opening quorate.db"))
 }
 
 /// Locks the directory while the server runs: two servers in one directory would apply changes

@@ -1,24 +1,42 @@
-//! What `quorate check` finds out about a cluster: the findings of polls, by the same rules as the page,
-//! and the driver's tests of what polls cannot know. Needs no store and no running server.
+//! What `quorate check` finds out about a cluster: the findings that the server would have after a
+//! restart, and the driver's tests of what polls cannot know. Needs no running server, and only reads
+//! the store.
 
-use std::{sync::PoisonError, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
+use futures::future::join_all;
 use quorate_domain::{
-    groups,
-    health::{ClusterState, Finding, FindingCode, Memory, Registration, Severity, remember},
-    observation::{Note, Observation},
-    view::{ClusterView, MemberView, render},
+    health::{Finding, FindingCode, Severity},
+    observation::{NodeReport, Note, Observation},
+    view::{ClusterView, MemberView},
 };
 use quorate_drivers::{Depth, Diagnosis, Driver};
 use tokio::time::Instant;
 
-use super::watch::POLL_TIMEOUT;
+use super::{
+    ClusterMonitor,
+    cluster_client::ClusterClient,
+    clusters::ClusterSetup,
+    store::{SavedClusterState, read_states},
+    watch::{DISCOVERY, POLL_TIMEOUT},
+};
+use crate::ControlError;
 
 /// Some findings need several polls, or a state that lasts for up to 6 s.
 const WATCH_TIME: Duration = Duration::from_secs(7);
+/// How long to watch while it is undecided whether the data went back.
+const LONGEST_WATCH_TIME: Duration = Duration::from_secs(12);
 const POLL_PAUSE: Duration = Duration::from_secs(1);
-/// The second poll reads the members that the first one has found.
-const COMPLETE_POLLS: usize = 2;
+/// One poll each for the seeds, the saved addresses, and the members that these have reported.
+const COMPLETE_POLLS: usize = 3;
+
+#[derive(Debug)]
+pub struct Diagnoses {
+    /// In the order of the setups.
+    pub clusters: Vec<ClusterDiagnosis>,
+    /// Why the clusters were judged without their saved state, although there may be one.
+    pub saved_state_error: Option<ControlError>,
+}
 
 /// Each cause is either in `lines` or in `findings`.
 #[derive(Debug)]
@@ -30,16 +48,44 @@ pub struct ClusterDiagnosis {
     pub observation: Observation,
 }
 
-/// Tests the seeds and watches the cluster for some seconds. Changes nothing.
-pub async fn diagnose(registration: &Registration, driver: &dyn Driver) -> ClusterDiagnosis {
-    let mut lines = driver.diagnose().await;
-    let has_good_seed = lines.iter().any(|line| line.ok && line.seed.is_some());
-    let is_unreachable = !has_good_seed && lines.iter().any(|line| !line.ok);
-    let time = match is_unreachable {
-        true => Duration::ZERO,
-        false => WATCH_TIME,
+/// Tests the seeds and watches each cluster for some seconds, starting from the state that the server
+/// has saved in `data_dir`, if there is one. Changes nothing.
+pub async fn diagnose(setups: &[ClusterSetup], data_dir: &Path) -> Diagnoses {
+    let names: Vec<_> = setups.iter().map(|it| &it.registration.name).collect();
+    let (states, saved_state_error) = match read_states(data_dir, &names).await {
+        Ok(states) => (states, None),
+        Err(error) => (Vec::new(), Some(error)),
     };
-    let (observation, view) = watch(registration, driver, time).await;
+    let mut states = states.into_iter();
+    let clusters = setups
+        .iter()
+        .map(|setup| diagnose_cluster(setup, states.next().unwrap_or_default()));
+    Diagnoses {
+        clusters: join_all(clusters).await,
+        saved_state_error,
+    }
+}
+
+async fn diagnose_cluster(setup: &ClusterSetup, saved: SavedClusterState) -> ClusterDiagnosis {
+    let has_saved_addresses = saved.addresses.is_some();
+    let client = ClusterClient::new(Arc::clone(&setup.driver));
+    let registration = setup.registration.clone();
+    let monitor = ClusterMonitor::new(registration, client, Vec::new(), setup.polling, saved);
+    // The driver's tests poll too, and it would adopt the ID of whichever cluster responds.
+    monitor.recall_history();
+    let mut lines = setup.driver.diagnose().await;
+    let has_good_seed = lines.iter().any(|line| line.ok && line.seed.is_some());
+    let have_seeds_failed = !has_good_seed && lines.iter().any(|line| !line.ok);
+    let reaches_nothing = |observation: &Observation| {
+        let has_response = observation.nodes.iter().any(NodeReport::has_responded);
+        have_seeds_failed && !(has_saved_addresses && has_response)
+    };
+    // The first poll does not use the saved addresses.
+    let is_futile = |polls: usize, observation: &Observation| {
+        polls > usize::from(has_saved_addresses) && reaches_nothing(observation)
+    };
+    let (observation, view) = watch(&monitor, setup.driver.as_ref(), is_futile).await;
+    let is_unreachable = reaches_nothing(&observation);
     let has_expired = |finding: &Finding| {
         finding.code == FindingCode::CertificateExpires && finding.severity == Severity::Critical
     };
@@ -59,43 +105,40 @@ pub async fn diagnose(registration: &Registration, driver: &dyn Driver) -> Clust
     }
 }
 
-/// Polls for `time`, at least once. Returns the last poll and its view.
+/// Polls until findings have had their time, or until `is_futile` after this many polls. Returns the
+/// last poll and its view.
 async fn watch(
-    registration: &Registration,
+    monitor: &ClusterMonitor,
     driver: &dyn Driver,
-    time: Duration,
+    is_futile: impl Fn(usize, &Observation) -> bool,
 ) -> (Observation, ClusterView) {
-    let end = Instant::now() + time;
-    let (mut memory, mut polls) = (Memory::default(), 0);
-    let observation = loop {
-        let is_last = Instant::now() >= end;
+    let discovery_ends = Instant::now() + DISCOVERY;
+    let mut first_judged: Option<Instant> = None;
+    let mut polls = 0;
+    loop {
+        let began = Instant::now();
         let depth = match polls < COMPLETE_POLLS {
             true => Depth::Complete,
             false => Depth::Evidence,
         };
+        monitor.recall_history();
         let observation = driver.poll(depth, POLL_TIMEOUT).await;
-        let now = observation.taken_at;
-        memory = remember(memory, registration, &observation, &[], now);
-        if is_last {
-            break observation;
-        }
         polls += 1;
+        let is_discovering = first_judged.is_none() && began < discovery_ends;
+        if let Some((observation, view)) = monitor.judge_without_saving(observation, is_discovering)
+        {
+            let is_undecided = monitor.state.read().memory.history.suspected.is_some();
+            let time = match is_undecided {
+                true => LONGEST_WATCH_TIME,
+                false => WATCH_TIME,
+            };
+            let end = *first_judged.get_or_insert(began) + time;
+            if began >= end || is_futile(polls, &observation) {
+                return (observation, view);
+            }
+        }
         tokio::time::sleep(POLL_PAUSE).await;
-    };
-    let state = ClusterState {
-        registration: registration.clone(),
-        observation: Some(observation.clone()),
-        memory,
-        overrides: Vec::new(),
-        running_change: None,
-    };
-    let mut view = render(&state, observation.taken_at);
-    if let Some(fleet) = driver.groups() {
-        let mut fleet = fleet.write().unwrap_or_else(PoisonError::into_inner);
-        fleet.set_lag_warning(registration.thresholds.lag_warn);
-        groups::with_groups(&mut view, &fleet, observation.taken_at);
     }
-    (observation, view)
 }
 
 /// Whether the poll has failed at the same seed, in a way that becomes a finding. A seed that is

@@ -1,5 +1,7 @@
 //! Rows of monitored clusters: their state at the last poll, manual overrides, and events.
 
+use std::path::Path;
+
 use quorate_database::{signed, unsigned};
 use quorate_domain::{
     cluster::{ClusterName, MemberId, Membership},
@@ -7,10 +9,16 @@ use quorate_domain::{
     health::Override,
     timestamp::Timestamp,
 };
-use sqlx::{FromRow, sqlite::SqliteRow};
+use sqlx::{Connection as _, FromRow, sqlite::SqliteRow};
 
 use super::watch::{PollSummary, SavedAddresses};
-use crate::{ControlError, Database, Json, Result, base::database::optional_json};
+use crate::{
+    ControlError, Database, Json, Result,
+    base::database::{optional_json, read_only_connection},
+};
+
+const SELECT_STATE: &str = "SELECT membership, summary, addresses FROM clusters WHERE cluster = ?";
+const READING_STATE: &str = "reading the saved state of a cluster";
 
 /// State of a cluster at the last poll.
 #[derive(Clone, Default)]
@@ -30,16 +38,34 @@ impl FromRow<'_, SqliteRow> for SavedClusterState {
     }
 }
 
+/// The states of these clusters in their order, whether or not the server runs. Empty if `data_dir`
+/// has no store.
+pub(crate) async fn read_states(
+    data_dir: &Path,
+    clusters: &[&ClusterName],
+) -> Result<Vec<SavedClusterState>> {
+    let mut states = Vec::new();
+    if let Some(mut connection) = read_only_connection(data_dir).await? {
+        for cluster in clusters {
+            let state: Option<SavedClusterState> = sqlx::query_as(SELECT_STATE)
+                .bind(cluster.as_str())
+                .fetch_optional(&mut connection)
+                .await
+                .map_err(ControlError::store(READING_STATE))?;
+            states.push(state.unwrap_or_default());
+        }
+        let _closed_anyway = connection.close().await;
+    }
+    Ok(states)
+}
+
 #[derive(Clone)]
 pub(crate) struct ClusterTable(pub(crate) Database);
 
 impl ClusterTable {
     pub(crate) async fn state(&self, cluster: &ClusterName) -> Result<SavedClusterState> {
-        let state =
-            sqlx::query_as("SELECT membership, summary, addresses FROM clusters WHERE cluster = ?")
-                .bind(cluster.as_str());
-        let doing = "reading the saved state of a cluster";
-        Ok(self.0.row(doing, state).await?.unwrap_or_default())
+        let state = sqlx::query_as(SELECT_STATE).bind(cluster.as_str());
+        Ok(self.0.row(READING_STATE, state).await?.unwrap_or_default())
     }
 
     /// Keeps the saved value of each part that is `None`.

@@ -44,7 +44,7 @@ mod views;
 pub(crate) use known_addresses::SavedAddresses;
 pub(crate) use poll_slots::PollSlots;
 pub(crate) use poll_summary::PollSummary;
-pub(crate) use polling::{run, run_until};
+pub(crate) use polling::{DISCOVERY, run, run_until};
 use row::CachedRow;
 pub use schedule::PollIntervals;
 pub(crate) use schedule::{Demand, PollResult, PollSchedule};

@@ -28,6 +28,7 @@ mod restart;
 mod revocation;
 mod role_coverage;
 mod saved_addresses;
+mod saved_history;
 mod sessions;
 mod settled_changes;
 mod sign_in;

@@ -9,6 +9,7 @@ use quorate_test_support::{
 use serde_json::Value;
 
 mod check;
+mod check_saved_state;
 mod documented_recovery;
 mod empty_disk;
 mod etcd_access;

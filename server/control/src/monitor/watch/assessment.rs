@@ -19,13 +19,43 @@ use crate::{
     wording,
 };
 
+/// What a poll means for the cluster.
+pub(super) struct Assessment {
+    pub(super) view: ClusterView,
+    /// The membership, if a node reported it in this poll.
+    pub(super) membership: Option<Membership>,
+    has_new_addresses: bool,
+}
+
 /// Updates the cluster's state from a poll, and reports what has changed.
 pub(super) fn apply_observation(
     service: &Monitor,
     monitor: &ClusterMonitor,
-    mut observation: Observation,
+    observation: Observation,
     now: Timestamp,
 ) -> PollResult {
+    let has_noted_problem = observation.notes.iter().any(is_problem);
+    let is_missing = |note: &Note| matches!(note, Note::MissingPermission { .. });
+    let lacks_permission = observation.notes.iter().any(is_missing);
+    let Assessment {
+        view,
+        membership,
+        has_new_addresses,
+    } = assess(monitor, observation, now);
+    if monitor.group.is_none() {
+        cluster_metrics::update(&view);
+    }
+    report_changes(service, monitor, &view, membership, has_new_addresses, now);
+    groups::record_bulk_events(service, monitor, now);
+    result_of(&view, has_noted_problem, lacks_permission)
+}
+
+/// Updates the cluster's state from a poll. `quorate check` uses this too, so it needs no services.
+pub(super) fn assess(
+    monitor: &ClusterMonitor,
+    mut observation: Observation,
+    now: Timestamp,
+) -> Assessment {
     let fleet = monitor.client.groups();
     let has_new_addresses = match &fleet {
         None => monitor.known_addresses.learn(&observation, now),
@@ -48,9 +78,6 @@ pub(super) fn apply_observation(
         let mut fleet = fleet.write().unwrap_or_else(PoisonError::into_inner);
         fleet.set_lag_warning(monitor.registration.thresholds.lag_warn);
     }
-    let has_noted_problem = observation.notes.iter().any(is_problem);
-    let is_missing = |note: &Note| matches!(note, Note::MissingPermission { .. });
-    let lacks_permission = observation.notes.iter().any(is_missing);
     let view = {
         let mut state = monitor.state.write();
         monitor.state_queue.drop_overrides(ended_overrides(
@@ -71,13 +98,11 @@ pub(super) fn apply_observation(
         state.observation = Some(observation);
         render(&state, now)
     };
-    let view = monitor.with_groups(view, now);
-    if monitor.group.is_none() {
-        cluster_metrics::update(&view);
+    Assessment {
+        view: monitor.with_groups(view, now),
+        membership,
+        has_new_addresses,
     }
-    report_changes(service, monitor, &view, membership, has_new_addresses, now);
-    groups::record_bulk_events(service, monitor, now);
-    result_of(&view, has_noted_problem, lacks_permission)
 }
 
 fn result_of(view: &ClusterView, has_noted_problem: bool, lacks_permission: bool) -> PollResult {

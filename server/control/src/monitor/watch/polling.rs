@@ -6,13 +6,16 @@ use futures::FutureExt as _;
 use quorate_domain::{
     observation::{Answer, Note, Observation, ResponseStatus},
     timestamp::Timestamp,
+    view::ClusterView,
 };
 use quorate_drivers::Depth;
 use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    ClusterMonitor, Demand, POLL_TIMEOUT, assessment::apply_observation, poll_slots::PollSlot,
+    ClusterMonitor, Demand, POLL_TIMEOUT,
+    assessment::{apply_observation, assess},
+    poll_slots::PollSlot,
     saved_state,
 };
 use crate::Monitor;
@@ -21,7 +24,7 @@ use crate::Monitor;
 const POLL_GRACE: Duration = Duration::from_millis(300);
 /// How long the first polls may leave out members. Judged earlier, a cluster whose members are still
 /// being found would seem to have lost them.
-const DISCOVERY: Duration = Duration::from_secs(3);
+pub(crate) const DISCOVERY: Duration = Duration::from_secs(3);
 /// Minimum time between polls, however often a backend pushes.
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -128,7 +131,7 @@ async fn poll(
 ) {
     let name = monitor.name().0.clone();
     let began_at = service.core.now();
-    monitor.client.recall(&monitor.state.read().memory.history);
+    monitor.recall_history();
     let observed = monitor.client.poll(depth, POLL_TIMEOUT, POLL_GRACE).await;
     metrics::counter!("quorate_polls_total", "cluster" => name.clone()).increment(1);
     metrics::histogram!("quorate_poll_seconds", "cluster" => name)
@@ -136,21 +139,8 @@ async fn poll(
     if let Some(mut observation) = observed {
         let now = service.core.now();
         adjust_clock(&mut observation, began_at, now);
-        let mut is_premature = false;
-        if !monitor.has_reachable_hosts()
-            && let Some(addresses) = monitor.known_addresses.recalled(&observation)
-        {
-            let count = addresses.len();
-            tracing::info!(cluster = %monitor.name(), count, "no seed reports the membership; polling the last known addresses");
-            monitor.client.set_fallback_addresses(&addresses);
-            monitor.poll_request.notify_one();
-            // Another cluster at the seeds has replaced the known one only if no member is left.
-            let is_replaced = |note: &Note| matches!(note, Note::ClusterReplaced { .. });
-            is_premature = observation.notes.iter().any(is_replaced);
-        }
-        let is_first = monitor.last_poll.borrow().is_none();
-        is_premature |= is_first && began < discovery_ends && is_incomplete(&observation);
-        if !is_premature {
+        let is_discovering = monitor.last_poll.borrow().is_none() && began < discovery_ends;
+        if !follow_up(monitor, &observation, is_discovering) {
             let result = apply_observation(service, monitor, observation, now);
             monitor.schedule.lock().record(began, depth, result);
             monitor.last_poll.send_replace(Some(began));
@@ -160,6 +150,50 @@ async fn poll(
     }
     monitor.tick();
     service.core.tick();
+}
+
+/// Falls back to the saved addresses if the poll found no membership. Returns whether it is too early
+/// to judge this poll.
+fn follow_up(monitor: &ClusterMonitor, observation: &Observation, is_discovering: bool) -> bool {
+    let mut is_premature = is_discovering && is_incomplete(observation);
+    if !monitor.has_reachable_hosts()
+        && let Some(addresses) = monitor.known_addresses.recalled(observation)
+    {
+        let count = addresses.len();
+        tracing::info!(cluster = %monitor.name(), count, "no seed reports the membership; polling the last known addresses");
+        monitor.client.set_fallback_addresses(&addresses);
+        monitor.poll_request.notify_one();
+        // Another cluster at the seeds has replaced the known one only if no member is left.
+        let is_replaced = |note: &Note| matches!(note, Note::ClusterReplaced { .. });
+        is_premature |= observation.notes.iter().any(is_replaced);
+    }
+    is_premature
+}
+
+impl ClusterMonitor {
+    /// Gives the driver the known cluster ID and the former voters. Precedes every poll.
+    pub(crate) fn recall_history(&self) {
+        self.client.recall(&self.state.read().memory.history);
+    }
+
+    /// Judges a poll as the loop does, but reports and saves nothing. Returns the poll with the
+    /// membership that applies, and its view; `None` if it is too early.
+    pub(crate) fn judge_without_saving(
+        &self,
+        observation: Observation,
+        is_discovering: bool,
+    ) -> Option<(Observation, ClusterView)> {
+        if follow_up(self, &observation, is_discovering) {
+            return None;
+        }
+        let now = observation.taken_at;
+        let assessment = assess(self, observation, now);
+        if assessment.membership.is_some() {
+            *self.last_membership.lock() = assessment.membership;
+        }
+        let observation = self.state.read().observation.clone()?;
+        Some((observation, assessment.view))
+    }
 }
 
 /// Whether a member may still answer. One that refuses connections is certainly down.

@@ -1,0 +1,96 @@
+//! The history of a cluster is saved when Quorate stops, and `quorate check` starts from it.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use quorate_control::{Settings, diagnose};
+use quorate_domain::{cluster::Kind, health::FindingCode, view::ClusterView};
+use quorate_simulated::Cluster;
+use sqlx::{Connection as _, SqliteConnection};
+
+use crate::fixture::{Fixture, settings, until};
+
+/// A race between the stop and the last write would lose at least one of this many.
+const STOPS: usize = 10;
+
+/// Appends entries, and returns the leader's index once Quorate has polled it.
+async fn write(fixture: &Fixture) -> u64 {
+    let index = |view: &ClusterView| {
+        let leader = view.leader.member.as_ref();
+        let mut members = view.members.iter();
+        members.find(|it| Some(&it.id) == leader)?.applied_index
+    };
+    let before = fixture.wait_for_view(|view| index(view).is_some()).await;
+    let after = index(&before).unwrap() + 5;
+    fixture.cluster.write(5);
+    fixture
+        .wait_for_view(|view| index(view) == Some(after))
+        .await;
+    after
+}
+
+async fn saved_index(directory: &Path) -> u64 {
+    let url = format!("sqlite://{}", directory.join("quorate.db").display());
+    let mut connection = SqliteConnection::connect(&url).await.unwrap();
+    let select = "SELECT json_extract(summary, '$.history.highest.index') FROM clusters";
+    let index: i64 = sqlx::query_scalar(select)
+        .fetch_one(&mut connection)
+        .await
+        .unwrap();
+    connection.close().await.unwrap();
+    index.try_into().unwrap()
+}
+
+#[tokio::test]
+async fn every_stop_saves_the_last_position() {
+    let mut directory = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::healthy(3, 0);
+    for _ in 0..STOPS {
+        let fixture = Fixture::again(directory, cluster).await;
+        let index = write(&fixture).await;
+        (directory, cluster) = fixture.stop().await;
+        assert_eq!(saved_index(directory.path()).await, index);
+    }
+}
+
+/// Quorate does not restore the history of the kind `simulated`.
+fn register_as_real(settings: &mut Settings) {
+    settings.clusters[0].registration.kind = Kind::Agent;
+}
+
+/// The files of the store, with their content.
+fn store_files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let paths = fs::read_dir(directory)
+        .unwrap()
+        .map(|it| it.unwrap().path());
+    paths
+        .filter(|path| path.to_string_lossy().contains("quorate.db"))
+        .filter_map(|path| Some((path.clone(), fs::read(path).ok()?)))
+        .collect()
+}
+
+#[tokio::test]
+async fn check_finds_lower_index_and_writes_nothing() {
+    let fixture = Fixture::with(Cluster::healthy(3, 0), register_as_real).await;
+    write(&fixture).await;
+    let (directory, _) = fixture.stop().await;
+    let before = until("the write-ahead file is gone", || async {
+        let files = store_files(directory.path());
+        (files.len() == 1).then_some(files)
+    })
+    .await;
+
+    let mut restored = settings(directory.path(), &Cluster::healthy(3, 0));
+    register_as_real(&mut restored);
+    let diagnoses = diagnose(&restored.clusters, directory.path()).await;
+    let mut findings = diagnoses.clusters[0].findings.iter();
+    assert!(
+        findings.any(|it| it.code == FindingCode::DataWentBack),
+        "{diagnoses:#?}"
+    );
+    let after = store_files(directory.path());
+    assert!(after == before, "{:?}", after.keys());
+}
