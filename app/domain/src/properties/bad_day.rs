@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::{name, permitted, seeded_configuration};
-use crate::rules::planning::change::prepare;
+use crate::rules::{planning::change::prepare, preflight};
 use crate::test_cluster::TestCluster;
 use crate::types::{
     Action, Answer, ClusterView, FindingCode, Hazard, Kind, LeadingNode, LogPosition, MemberId,
@@ -310,6 +310,19 @@ proptest! {
             let hint = finding.hint.clone().unwrap_or_default();
             let is_disarm = hint.contains("Disarm the alarm") && day.has(Fault::AnonymousAlarm);
             prop_assert!(is_disarm || !hint.contains("not possible now"), "{finding:?}");
+        }
+    }
+
+    #[test]
+    fn no_refusal_asks_to_start_responding_member(day in day()) {
+        let view = day.view();
+        let responds = |id: &&MemberId| !day.has_at(&[Fault::Down], id);
+        let responding: Vec<_> = view.members.iter().map(|it| &it.id).filter(responds).collect();
+        for check in day.actions().iter().flat_map(|it| preflight::check(&view, it)) {
+            for sentence in check.text.split(". ").filter(|it| it.starts_with("Start ")) {
+                let is_named = responding.iter().any(|id| sentence.contains(id.as_str()));
+                prop_assert!(!is_named, "{}", check.text);
+            }
         }
     }
 

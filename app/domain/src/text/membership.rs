@@ -1,7 +1,7 @@
 //! Why a change of members or a leadership transfer is allowed, causes a warning or is refused.
 
 use super::{duration, grouped, listed};
-use crate::types::{Divergence, MemberState, MemberView, Quorum, Role, Term};
+use crate::types::{Divergence, MemberState, MemberView, Quorum, ResponseStatus, Role, Term};
 
 /// The effect on the quorum while a member is busy and does not answer.
 #[must_use]
@@ -47,10 +47,25 @@ pub fn unusual_peer_port(
 }
 
 #[must_use]
-pub fn needs_all_voters(backend: &str, away: &str) -> String {
-    format!(
-        "{backend} accepts no new member while a voter is missing. Start {away} again, or remove it first."
-    )
+pub fn needs_all_voters(backend: &str, away: &MemberView) -> String {
+    let step = bring_back(away);
+    format!("{backend} accepts no new member while a voter is missing. {step}")
+}
+
+/// What to do about a voter that does not count, in a cluster that has a leader.
+fn bring_back(voter: &MemberView) -> String {
+    use ResponseStatus::{Refused, Timeout};
+    let name = &voter.name;
+    match (voter.state, voter.response) {
+        (MemberState::Unreachable, None | Some(Refused | Timeout)) => {
+            format!("Start {name} again, or remove it first.")
+        }
+        (MemberState::Sealed, _) => format!("Unseal {name} first."),
+        (MemberState::Starting | MemberState::CatchingUp, _) => {
+            format!("Wait until {name} is in sync.")
+        }
+        _ => format!("Resolve the issue of {name} first."),
+    }
 }
 
 #[must_use]
@@ -362,18 +377,21 @@ pub fn removes_leader(name: &str) -> String {
 }
 
 #[must_use]
-pub fn may_displace_voter(backend: &str) -> String {
+pub fn may_displace_voter(backend: &str, ends_majority: bool) -> String {
+    let effect = if ends_majority {
+        ", and the majority is lost"
+    } else {
+        ""
+    };
     format!(
-        "If the new node has the ID of a voter, as a cloned machine does, {backend} replaces that voter with it. Check its node_id first."
+        "If the new node has the ID of a voter, as a cloned machine does, {backend} replaces that voter with it{effect}. Check its node_id first."
     )
 }
 
-/// `risk`: the text of [`may_displace_voter`].
 #[must_use]
-pub fn displacement_ends_majority(risk: &str, away: &str) -> String {
-    format!(
-        "{risk} While {away} is missing, that would end the majority. Start or remove {away} first."
-    )
+pub fn displacement_ends_majority(away: &MemberView) -> String {
+    let (name, step) = (&away.name, bring_back(away));
+    format!("Without {name}, a new node with a voter's ID would end the majority. {step}")
 }
 
 #[must_use]

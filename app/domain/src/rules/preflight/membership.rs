@@ -3,7 +3,9 @@
 use super::{Checks, ReasonCode, projected_quorum, why_not_replicating};
 use crate::rules::observe::lag::is_growing;
 use crate::text;
-use crate::types::{Action, FindingCode, MemberId, MemberState, MemberView, PeerAddress, Role};
+use crate::types::{
+    Action, FindingCode, LeaderStatus, MemberId, MemberState, MemberView, PeerAddress, Role,
+};
 
 /// A learner without contact to the leader for this long is not promoted, in milliseconds. Some
 /// backends hear from a healthy follower only every five seconds.
@@ -40,9 +42,17 @@ impl Checks<'_> {
             self.refuse(ReasonCode::IdNotGiven, text);
         }
         let is_away = |member: &&MemberView| member.votes() && !member.participation.counts;
-        let away = self.view.members.iter().find(is_away);
+        // Without a leader or a majority, survivors do not count either. The preconditions refuse that.
+        let is_working =
+            self.view.leader.status == LeaderStatus::Agreed && self.view.quorum.holds();
+        let away = self
+            .view
+            .members
+            .iter()
+            .find(is_away)
+            .filter(|_| is_working);
         if let Some(away) = away.filter(|_| rules.needs_all_voters_to_add) {
-            let text = text::needs_all_voters(backend, &away.name);
+            let text = text::needs_all_voters(backend, away);
             self.refuse(ReasonCode::ClusterUnhealthy, text);
         }
         if let Some(client_port) = rules.client_port {
@@ -68,13 +78,15 @@ impl Checks<'_> {
         let view = self.view;
         let mut voters = view.members.iter().filter(|member| member.votes());
         let is_fatal = voters.any(|it| !projected_quorum::during_absence(view, &it.id).holds());
-        let text = text::may_displace_voter(view.backend());
         match away.filter(|_| is_fatal) {
             Some(away) => {
-                let text = text::displacement_ends_majority(&text, &away.name);
+                let text = text::displacement_ends_majority(away);
                 self.refuse(ReasonCode::MayDisplaceVoter, text);
             }
-            None => self.warn(ReasonCode::MayDisplaceVoter, text),
+            None => {
+                let text = text::may_displace_voter(view.backend(), is_fatal);
+                self.warn(ReasonCode::MayDisplaceVoter, text);
+            }
         }
     }
 

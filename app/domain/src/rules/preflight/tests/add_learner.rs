@@ -25,3 +25,43 @@ fn possible_clone_is_refused_only_if_majority_would_end() {
     let view = openbao(3).silent("n3").view();
     refused(&view, &fresh(), ReasonCode::MayDisplaceVoter);
 }
+
+#[test]
+fn refusal_fits_state_of_missing_voter() {
+    for kind in [Kind::Etcd, Kind::Openbao] {
+        let mut cluster = TestCluster::voters(3).openbao().silent("n3");
+        cluster.kind = kind;
+        let mut view = cluster.view();
+        for (state, step) in [
+            (
+                MemberState::Unreachable,
+                "Start n3 again, or remove it first.",
+            ),
+            (MemberState::Starting, "Wait until n3 is in sync."),
+            (MemberState::Sealed, "Unseal n3 first."),
+            (
+                MemberState::NotReplicating,
+                "Resolve the issue of n3 first.",
+            ),
+        ] {
+            view.members[2].state = state;
+            let text = check(&view, &fresh()).remove(0).text;
+            assert!(text.ends_with(step) && text.len() < 110, "{text}");
+        }
+    }
+}
+
+#[test]
+fn refusal_without_quorum_names_no_voter() {
+    for kind in [Kind::Etcd, Kind::Openbao] {
+        let mut cluster = TestCluster::voters(5).openbao();
+        cluster.kind = kind;
+        let cluster = cluster.silent("n1").silent("n4").silent("n5");
+        let view = cluster.names("n2", None).names("n3", None).view();
+        refused(&view, &fresh(), ReasonCode::NoQuorum);
+        let refusals = codes(&check(&view, &fresh()), Level::Refuse);
+        for code in [ReasonCode::ClusterUnhealthy, ReasonCode::MayDisplaceVoter] {
+            assert!(!refusals.contains(&code), "{refusals:?}");
+        }
+    }
+}
