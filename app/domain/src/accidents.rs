@@ -181,7 +181,7 @@ fn accident_20_join_without_effect_fails() {
     assert!(
         met(&joined, &view)
             .expect_err("not there")
-            .contains("Unseal it now if it has a Shamir seal.")
+            .contains("is not in the Raft configuration yet.")
     );
 }
 

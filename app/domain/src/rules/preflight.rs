@@ -55,6 +55,13 @@ pub fn check(view: &ClusterView, action: &Action) -> Vec<Check> {
     checks.list
 }
 
+/// The first refusal of `action`, for callers to whom the running change is this very action.
+#[must_use]
+pub fn refusal_while_running(view: &ClusterView, action: &Action) -> Option<Check> {
+    let mut checks = check(view, action).into_iter();
+    checks.find(|it| it.level == Level::Refuse && it.code != ReasonCode::ChangeRunning)
+}
+
 /// Whether the backend lets Quorate name the next leader.
 pub(crate) fn can_choose_leader(view: &ClusterView) -> bool {
     capability::of(&view.capabilities, Verb::Transfer).is_some_and(|transfer| transfer.target)

@@ -28,10 +28,18 @@ pub fn waits_for_member(what: &str) -> String {
 
 /// A new member of OpenBao or Vault, which joins as soon as it is unsealed.
 #[must_use]
-pub fn waits_for_unsealed_member(what: &str) -> String {
+pub fn unseal_new_member(address: &str, command: &str) -> String {
     format!(
-        "{} Unseal it now if it has a Shamir seal.",
-        waits_for_member(what)
+        "{} Unseal it now if it has a Shamir seal: {command}",
+        waits_for_member(address)
+    )
+}
+
+/// `refusal`: why the addition would be refused now.
+#[must_use]
+pub fn do_not_unseal(address: &str, refusal: &str) -> String {
+    format!(
+        "Do not unseal {address} now. {refusal} To make another change, stop waiting for this one."
     )
 }
 

@@ -37,7 +37,7 @@ pub const fn reason(code: ReasonCode) -> &'static str {
         ReasonCode::TargetLagging => "the target is not in sync",
         ReasonCode::TargetJustRestarted => "the target has just restarted",
         ReasonCode::NoOtherVoter => "no other voter responds",
-        ReasonCode::ClusterUnhealthy => "a voter is missing; remove it first",
+        ReasonCode::ClusterUnhealthy => "a voter is missing",
         ReasonCode::StoreFull => "a store is still full",
         ReasonCode::NoAlarm => "no alarm",
         ReasonCode::NotReplaced => "not replaced",
@@ -131,8 +131,13 @@ pub fn change_without_quorum(quorum: &Quorum) -> String {
 }
 
 #[must_use]
-pub fn change_running() -> String {
-    "Another change is running. Only one change at a time is possible.".to_owned()
+pub fn change_running(kind: Kind) -> String {
+    let rules = kind.membership_rules();
+    let advice = match rules.joins_sealed && !rules.joins_as_voter {
+        true => "If it waits for a new member, you can stop waiting on its page.",
+        false => "Only one change at a time is possible.",
+    };
+    format!("Another change is running. {advice}")
 }
 
 #[must_use]

@@ -21,6 +21,7 @@ mod peer_certificates;
 mod rate_limit;
 mod reports;
 mod restrictions;
+mod unsealing;
 mod waiting_changes;
 
 /// Three voters with the settings of a first installation.

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::program::Program;
 
 /// One voter with a Shamir seal, and the API address of n2, which belongs to no cluster.
-async fn with_fresh_node() -> (Cluster, String) {
+pub(super) async fn with_fresh_node() -> (Cluster, String) {
     let shape = Shape {
         voters: 1,
         learners: 0,
@@ -30,7 +30,7 @@ async fn with_fresh_node() -> (Cluster, String) {
 }
 
 /// Adds the node at `address`, and waits until the change asks to unseal it. Returns the change's ID.
-async fn add(cluster: &Cluster, address: &str) -> (Console, String) {
+pub(super) async fn add(cluster: &Cluster, address: &str) -> (Console, String) {
     let seeds = vec![cluster.node("n1").api.clone()];
     let driver = driver(Kind::Openbao, seeds, &cluster.operator);
     let console = Console::start(Kind::Openbao, driver).await;
@@ -40,7 +40,7 @@ async fn add(cluster: &Cluster, address: &str) -> (Console, String) {
     (console, id)
 }
 
-async fn until_waiting_for(console: &Console, id: &str, words: &str) {
+pub(super) async fn until_waiting_for(console: &Console, id: &str, words: &str) {
     until(words, 30, async || {
         let change = console.change(id).await;
         assert_eq!(change["state"], "running", "{change}");
@@ -48,6 +48,17 @@ async fn until_waiting_for(console: &Console, id: &str, words: &str) {
         text.contains(words).then_some(())
     })
     .await;
+}
+
+/// Returns the ended change.
+pub(super) async fn stop_waiting(console: &Console, id: &str) -> Value {
+    let cancel = format!("/api/v1/changes/{id}/cancel");
+    let request = console.running.call("POST", &cancel).json(&json!({}));
+    let response = request.bearer_auth(&console.admin).send().await.unwrap();
+    assert_eq!(response.status(), 200);
+    let change = console.end(id).await;
+    assert_eq!(change["state"], "unknown", "{change}");
+    change
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -165,12 +176,7 @@ async fn join_with_closed_raft_port_names_address() {
     until_waiting_for(&console, &id, &unreached).await;
 
     // The address is wrong, so end the wait and remove the member.
-    let cancel = format!("/api/v1/changes/{id}/cancel");
-    let request = console.running.call("POST", &cancel).json(&json!({}));
-    let response = request.bearer_auth(&console.admin).send().await.unwrap();
-    assert_eq!(response.status(), 200);
-    let change = console.end(&id).await;
-    assert_eq!(change["state"], "unknown", "{change}");
+    let change = stop_waiting(&console, &id).await;
     let outcome = change["outcome"].as_str().unwrap();
     assert!(outcome.contains(&unreached), "{outcome}");
     console.done(&act("remove", "n2")).await;

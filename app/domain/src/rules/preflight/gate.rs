@@ -42,7 +42,7 @@ impl Checks<'_> {
             self.refuse(ReasonCode::PollTooOld, text::poll_too_old(age));
         }
         if view.running_change.is_some() {
-            self.refuse(ReasonCode::ChangeRunning, text::change_running());
+            self.refuse(ReasonCode::ChangeRunning, text::change_running(view.kind));
         }
     }
 
@@ -79,7 +79,7 @@ impl Checks<'_> {
     fn check_other_changes(&mut self) {
         let view = self.view;
         if view.running_change.is_some() {
-            self.refuse(ReasonCode::ChangeRunning, text::change_running());
+            self.refuse(ReasonCode::ChangeRunning, text::change_running(view.kind));
         }
         if view.quorum.is_joint() {
             self.refuse(ReasonCode::JointConfiguration, text::change_while_joint());

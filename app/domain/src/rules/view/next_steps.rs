@@ -2,7 +2,7 @@
 
 use crate::rules::{observe::leader::CLAIM_HOLDS_MS, preflight};
 use crate::text;
-use crate::types::{Action, ClusterView, Level, NextStep, ReasonCode, Statement};
+use crate::types::{Action, ClusterView, NextStep, Statement};
 
 pub(super) fn check_next_steps(view: &mut ClusterView) {
     let checked: Vec<Vec<NextStep>> = view
@@ -34,13 +34,9 @@ fn checked(view: &ClusterView, mut steps: Vec<NextStep>) -> Vec<NextStep> {
     let Some(first) = steps.iter_mut().find(|step| step.action.is_some()) else {
         return steps;
     };
-    let mut checks = first
-        .action
-        .iter()
-        .flat_map(|it| preflight::check(view, it));
+    let action = first.action.as_ref();
     // The running change is usually this very step.
-    let refusal =
-        checks.find(|it| it.level == Level::Refuse && it.code != ReasonCode::ChangeRunning);
+    let refusal = action.and_then(|it| preflight::refusal_while_running(view, it));
     if let Some(refusal) = refusal {
         first.text = text::step_refused(&first.text, &refusal.text);
         for step in &mut steps {

@@ -30,7 +30,8 @@ impl super::BackendTexts for Openbao {
         match action {
             Action::AddLearner { address, .. } => Some(vec![
                 start_before_adding(address),
-                "With a Shamir seal, the new node joins only after you unseal it at its own address. Do that while this change is running.".to_owned(),
+                "With a Shamir seal, the new node joins only after you unseal it at its own address. Do that only while this change asks for it.".to_owned(),
+                "If the change ends before the node has joined, do not unseal it: it would join without checks. Restart it and add it again.".to_owned(),
             ]),
             Action::Remove { member } => Some(removed(view, member, "")),
             Action::Promote { .. } | Action::Demote { .. } => Some(vec![format!(

@@ -9,7 +9,7 @@ use std::time::Duration;
 use quorate_domain::{
     cluster::MemberId,
     job::Change,
-    preflight::{self, Check, Level, ReasonCode},
+    preflight::{self, Check},
     view::{ClusterView, MemberView},
 };
 
@@ -69,11 +69,6 @@ impl Job {
 }
 
 fn refusal(view: &ClusterView, change: &Change, proven: Option<&[MemberId]>) -> Option<Check> {
-    let checks = preflight::check(view, &change.action);
-    // The running change is this one.
-    let mut refused = checks
-        .into_iter()
-        .filter(|check| check.level == Level::Refuse && check.code != ReasonCode::ChangeRunning);
     let unproven = || preflight::check_proven(view, &change.action, proven?);
-    refused.next().or_else(unproven)
+    preflight::refusal_while_running(view, &change.action).or_else(unproven)
 }

@@ -156,8 +156,9 @@ impl Job {
         // A poll from before the step was sent proves nothing.
         let mut fresh = self.monitor.poll(POLL_WAIT).await;
         loop {
+            let view = self.monitor.view(self.now());
             let missing = if fresh {
-                match change::progress(expected, &change.before, &self.monitor.view(self.now())) {
+                match change::progress(expected, &change.before, &view) {
                     Ok(()) => return PollOutcome::Met,
                     Err(missing) => missing,
                 }
@@ -173,7 +174,10 @@ impl Job {
             if began.elapsed() >= self.changes.confirm_timeout(planned) {
                 return PollOutcome::NotMet(missing);
             }
-            self.edit(|change| change.waiting_for = Some(missing));
+            // An outcome is not judged again, so only the running change carries the instruction.
+            let ca_file = self.monitor.registration.ca_file.as_deref();
+            let step = change::manual_step(&change.prepared, &change.before, &view, ca_file);
+            self.edit(|change| change.waiting_for = step.or(Some(missing)));
             if fresh {
                 tokio::select! {
                     () = self.monitor.next_poll(POLL_INTERVAL) => {}

@@ -1,8 +1,8 @@
 //! Checks whether the expected result was reached. Only the cluster's own configuration, reported
 //! while a leader is agreed, is proof; an accepted request is not.
 
-use super::{Expectation, Picture};
-use crate::rules::observe::leader::CLAIM_HOLDS_MS;
+use super::{Expectation, Picture, PreparedChange};
+use crate::rules::{observe::leader::CLAIM_HOLDS_MS, preflight};
 use crate::text;
 use crate::types::{Action, ClusterView, FindingCode, LeaderStatus, MemberId, MemberView, Role};
 
@@ -96,14 +96,51 @@ pub fn progress(
         let Expectation::MemberHasRole { member: None, .. } = expectation else {
             return missing;
         };
-        let is_new = |member: &&MemberView| before.members.iter().all(|it| it.id != member.id);
-        let mut new_members = view.members.iter().filter(is_new);
-        match new_members.find(|member| member.api_address.is_none()) {
+        match unidentified_member(before, view) {
             Some(member) if is_unreached(view, member) => unreached(member),
             Some(member) => text::waits_for_api_address(&member.name),
             None => missing,
         }
     })
+}
+
+/// A member that was not there `before`, and has not reported its API address.
+fn unidentified_member<'a>(before: &Picture, view: &'a ClusterView) -> Option<&'a MemberView> {
+    let is_new = |member: &&MemberView| before.members.iter().all(|it| it.id != member.id);
+    let mut new_members = view.members.iter().filter(is_new);
+    new_members.find(|member| member.api_address.is_none())
+}
+
+/// What to tell the person whom a running change waits for; `None` if it waits for nobody.
+///
+/// The person's step is what changes the cluster, maybe an hour after the checks. So it is asked for
+/// only while they still pass.
+#[must_use]
+pub fn manual_step(
+    prepared: &PreparedChange,
+    before: &Picture,
+    view: &ClusterView,
+    ca_file: Option<&str>,
+) -> Option<String> {
+    let Expectation::MemberHasRole {
+        member,
+        address: Some(address),
+        ..
+    } = &prepared.expectation
+    else {
+        return None;
+    };
+    let joined = find_member(view, member.as_ref(), Some(address.as_str()))
+        .or_else(|| unidentified_member(before, view).filter(|_| member.is_none()));
+    if joined.is_some() || !view.kind.membership_rules().joins_sealed {
+        return None;
+    }
+    if let Some(refusal) = preflight::refusal_while_running(view, &prepared.step.action) {
+        return Some(text::do_not_unseal(address, &refusal.text));
+    }
+    let node = text::Endpoint { address, ca_file };
+    let command = text::of_backend(view.kind).unseal_command(node, false)?;
+    Some(text::unseal_new_member(address, &command))
 }
 
 /// A node that joins sealed gets the cluster's keys from the leader. Until then, it cannot respond as
@@ -141,11 +178,7 @@ fn check_role(
             .map(MemberId::as_str)
             .or(address)
             .unwrap_or("The new member");
-        let joins_sealed = view.kind.membership_rules().joins_sealed;
-        return Err(match address {
-            Some(_) if joins_sealed => text::waits_for_unsealed_member(what),
-            _ => text::waits_for_member(what),
-        });
+        return Err(text::waits_for_member(what));
     };
     match (member.role == role, member.wanted_role) {
         (true, None) if address.is_some() && is_unreached(view, member) => Err(unreached(member)),

@@ -356,9 +356,42 @@ fn unreached_new_member_has_joined_without_success() {
         let expectation = prepare(&before, &action).expectation;
         let picture = preview(&before, &action).before;
         let waits = |view| progress(&expectation, &picture, view).expect_err("not done");
-        assert!(waits(&before).contains("Unseal it now"));
+        // This text may become the outcome, which must not ask for anything.
+        assert!(waits(&before).ends_with("is not in the Raft configuration yet."));
+        let step = |view| manual_step(&prepare(&before, &action), &picture, view, None);
+        assert!(step(&before).is_some_and(|it| it.contains("Unseal it now")));
+        assert_eq!(step(&joined), None);
         let text = waits(&joined);
         let expected = "n4 has joined, but the leader has never reached it at";
         assert!(text.starts_with(expected), "{text}");
     }
+}
+
+#[test]
+fn unsealing_is_asked_only_while_checks_pass() {
+    let add = Action::AddLearner {
+        address: "https://n9:8200".to_owned(),
+        member: None,
+    };
+    let openbao = |voters| TestCluster::voters(voters).openbao().running();
+    let step = |view: ClusterView| {
+        let before = preview(&view, &add).before;
+        manual_step(&prepare(&view, &add), &before, &view, Some("/ca.pem"))
+    };
+    let command = "seal: bao operator unseal -address=https://n9:8200 -ca-cert=/ca.pem";
+    for view in [openbao(3).view(), openbao(5).silent("n5").view()] {
+        let text = step(view).expect("a step");
+        assert!(text.ends_with(command), "{text}");
+    }
+    for (view, why) in [
+        (openbao(3).silent("n3").view(), "Start n3 again"),
+        (openbao(3).answer("n3", Answer::Sealed).view(), "Unseal n3"),
+        (openbao(3).silent("n1").view(), "stop waiting"),
+        (openbao(3).view_after(60_000), "stop waiting"),
+    ] {
+        let text = step(view).expect("a step");
+        assert!(text.starts_with("Do not unseal https://n9:8200"), "{text}");
+        assert!(text.contains(why), "{text}");
+    }
+    assert_eq!(step(TestCluster::voters(3).running().view()), None);
 }
