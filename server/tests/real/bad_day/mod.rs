@@ -23,6 +23,7 @@ mod rate_limit;
 mod reports;
 mod restrictions;
 mod sealed_nodes;
+mod unsealing;
 mod waiting_changes;
 
 /// Three voters with the settings of a first installation.

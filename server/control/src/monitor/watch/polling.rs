@@ -171,9 +171,10 @@ fn follow_up(monitor: &ClusterMonitor, observation: &Observation, is_discovering
 }
 
 impl ClusterMonitor {
-    /// Gives the driver the known cluster ID and the former voters. Precedes every poll.
+    /// Gives the driver the known cluster ID, the former voters and the saved addresses. Precedes every poll.
     pub(crate) fn recall_history(&self) {
-        self.client.recall(&self.state.read().memory.history);
+        let addresses = self.known_addresses.current();
+        self.client.recall(&self.state.read().memory.history, &addresses);
     }
 
     /// Judges a poll as the loop does, but reports and saves nothing. Returns the poll with the
