@@ -67,6 +67,7 @@ fn findings() -> Vec<String> {
 fn driver_notes() -> Vec<String> {
     let all = all!(names of Note:
         PlainHttp, NoAuthentication, RemovedStillRunning, ViewsDiffer, BackendUnhealthy,
+        UnhealthyMembers,
         MissingPermission, CredentialExpires, CredentialEnded, ClientCertificateExpires,
         RemovalScheduled, TwoClusters, ClusterReplaced, Alarm, SourceFailed, InvalidResponse, MaybeNoMember,
         LeftOutside, SeveralLeaders, FormerVoter, BackendError, EvidenceMissing,

@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::{name, permitted, seeded_configuration};
-use crate::rules::planning::change::prepare;
+use crate::rules::{planning::change::prepare, preflight};
 use crate::test_cluster::TestCluster;
 use crate::types::{
-    Action, Answer, ClusterView, FindingCode, Hazard, Kind, LeadingNode, LogPosition, MemberId,
-    Note, ResponseStatus, Role, StoreSize, Verb, Verdict,
+    Action, Answer, ClusterView, FindingCode, Hazard, Kind, LeadingNode, Level, LogPosition,
+    MemberId, Note, ReasonCode, ResponseStatus, Role, StoreSize, Verb, Verdict,
 };
 
 /// Faults of one member, or of the cluster.
@@ -301,7 +301,24 @@ proptest! {
         }
     }
 
-    /// Leaving out a refused step must not become a way to pass the test above.
+    /// Until a member is removed, the changes only move leadership and free space.
+    #[test]
+    fn later_offered_change_waits_only_for_earlier_ones(day in day()) {
+        let view = day.view();
+        for finding in &view.findings {
+            for action in finding.next_steps.iter().flat_map(|step| &step.action) {
+                let checks = preflight::check(&view, action);
+                let mut refusals = checks.iter().filter(|it| it.level == Level::Refuse);
+                let passing = [ReasonCode::IsLeader, ReasonCode::StoreFull];
+                prop_assert!(refusals.all(|it| passing.contains(&it.code)), "{finding:?}");
+                if action.verb() == Verb::Remove {
+                    break;
+                }
+            }
+        }
+    }
+
+    /// Leaving out a refused step must not become a way to pass the tests above.
     #[test]
     fn single_fault_of_healthy_cluster_has_working_advice(mut day in day()) {
         day.faults.truncate(1);

@@ -201,10 +201,15 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     if quorum.answering == 0 && !status.has_sealed_voter() {
         let is_sealed = |node: &NodeReport| node.answer == Answer::Sealed;
         if !status.may_hold_quorum() && !status.observation.nodes.iter().any(is_sealed) {
+            // A learner that responds shows that Quorate's own connection works.
+            let next_steps = match status.members.iter().any(|it| it.answering) {
+                true => absence::repair(status),
+                false => advice::reach_members(status),
+            };
             add(
                 FindingCode::NobodyAnswers,
                 Severity::Critical,
-                text::nobody_answers(wrong_seed(status), advice::reach_members(status)),
+                text::nobody_answers(wrong_seed(status), next_steps),
             );
         }
         return;

@@ -133,6 +133,22 @@ pub fn backend_unhealthy(text: &str, next_steps: Vec<NextStep>) -> Statement {
     Statement::new(text, next_steps)
 }
 
+/// `is_trailing`: the log is the reason. Autopilot compares the leader's index with ones that are
+/// seconds old.
+#[must_use]
+pub fn unhealthy_members(
+    names: &[&str],
+    is_trailing: bool,
+    next_steps: Vec<NextStep>,
+) -> Statement {
+    let why = match is_trailing {
+        true => ": max_trailing_logs is probably too small for the current write load",
+        false => "",
+    };
+    let text = format!("Autopilot reports {} as unhealthy{why}.", listed(names));
+    Statement::new(text, next_steps)
+}
+
 /// An alarm of the program itself, which stays until it is disarmed.
 #[must_use]
 pub fn backend_alarm(names: &[&str], alarm: &str, next_steps: Vec<NextStep>) -> Statement {

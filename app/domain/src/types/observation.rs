@@ -237,6 +237,12 @@ pub enum Note {
     ViewsDiffer { members: Vec<MemberId> },
     /// The backend reports itself as unhealthy although there is no other problem.
     BackendUnhealthy { text: String },
+    /// Autopilot reports these nodes as unhealthy. Its list may still contain removed members.
+    UnhealthyMembers {
+        members: Vec<MemberId>,
+        /// Those of them whose log is the only reason.
+        trailing: Vec<MemberId>,
+    },
     /// A permission that Quorate's own credential lacks.
     MissingPermission { what: String },
     /// Quorate's own credential expires.

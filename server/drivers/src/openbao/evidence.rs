@@ -16,7 +16,7 @@ use crate::Depth;
 
 /// A leader without contact to a member for this time, in milliseconds, does not replicate to it.
 /// Members call their leader every 5 s.
-const CONTACT_HOLDS_MS: u64 = 10_000;
+pub(super) const CONTACT_HOLDS_MS: u64 = 10_000;
 /// How long the reported state of the members is valid.
 const AUTOPILOT_TTL: Duration = Duration::from_secs(5);
 /// How long the reported addresses are valid. They change only with a restart, which usually shows in

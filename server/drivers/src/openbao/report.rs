@@ -205,9 +205,8 @@ fn progress(poll: &Poll<'_, Openbao>) -> BTreeMap<MemberId, Progress> {
         .collect()
 }
 
-/// Reports that autopilot considers members unhealthy, if nothing else explains it. Its data is
-/// seconds old, so under load it considers healthy followers unhealthy. In that case the note names
-/// the setting to check.
+/// Reports the nodes that autopilot considers unhealthy. Its data is seconds old, so under load it
+/// considers healthy followers unhealthy.
 fn unhealthy(poll: &Poll<'_, Openbao>) -> Option<Note> {
     let state = poll.details?.autopilot.as_ref()?;
     let is_answering = |member: &Member| {
@@ -219,29 +218,28 @@ fn unhealthy(poll: &Poll<'_, Openbao>) -> Option<Note> {
     if state.healthy || is_explained || poll.leader.is_none() {
         return None;
     }
-    let bad: Vec<&str> = state
-        .servers
-        .iter()
-        .filter(|(_, server)| !server.healthy)
-        .map(|(id, _)| id.as_str())
-        .collect();
-    let silent = state
-        .servers
-        .values()
-        .any(|server| go_duration_ms(&server.last_contact).is_some_and(|contact| contact > 10_000));
-    let subject = if bad.is_empty() {
-        "the cluster".to_owned()
-    } else {
-        bad.join(", ")
-    };
-    let why = if silent {
-        "the leader has had no contact with them for more than 10 s"
-    } else {
-        "their indexes are in sync, so max_trailing_logs is probably too small for the current write load"
-    };
-    Some(Note::BackendUnhealthy {
-        text: format!("Autopilot reports {subject} as unhealthy: {why}."),
+    let (mut members, mut trailing) = (Vec::new(), Vec::new());
+    for (id, server) in state.servers.iter().filter(|(_, server)| !server.healthy) {
+        members.push(MemberId::from(id.as_str()));
+        if is_only_trailing(state, server) {
+            trailing.push(MemberId::from(id.as_str()));
+        }
+    }
+    Some(match members.is_empty() {
+        true => Note::BackendUnhealthy {
+            text: "Autopilot reports the cluster as unhealthy.".to_owned(),
+        },
+        false => Note::UnhealthyMembers { members, trailing },
     })
+}
+
+/// Autopilot judges the last contact, the term and the index, and does not report which one failed.
+fn is_only_trailing(state: &Autopilot, server: &AutopilotServer) -> bool {
+    let contact_ms = go_duration_ms(&server.last_contact);
+    contact_ms.is_some_and(|it| it <= evidence::CONTACT_HOLDS_MS)
+        && state.servers.get(&state.leader).is_some_and(|leader| {
+            server.last_term == leader.last_term && server.last_index < leader.last_index
+        })
 }
 
 /// A new member is unhealthy until it has reported its index to the leader for the first time.
@@ -253,6 +251,25 @@ fn has_new_member(state: &Autopilot) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn log_is_the_reason_only_with_contact_and_same_term() {
+        let server = |contact: &str, last_term, last_index| AutopilotServer {
+            last_contact: contact.to_owned(),
+            last_term,
+            last_index,
+            ..AutopilotServer::default()
+        };
+        let state = Autopilot {
+            leader: "n1".to_owned(),
+            servers: BTreeMap::from([("n1".to_owned(), server("0s", 4, 5_000))]),
+            ..Autopilot::default()
+        };
+        assert!(is_only_trailing(&state, &server("2s", 4, 100)));
+        assert!(!is_only_trailing(&state, &server("11s", 4, 100)));
+        assert!(!is_only_trailing(&state, &server("2s", 3, 100)));
+        assert!(!is_only_trailing(&state, &server("2s", 4, 5_000)));
+    }
 
     #[test]
     fn member_without_index_is_new() {

@@ -15,6 +15,7 @@ mod etcd_access;
 mod etcd_alarm;
 mod history;
 mod kubeadm;
+mod missing_voters;
 mod needs_namespaces;
 mod outage;
 mod peer_certificates;

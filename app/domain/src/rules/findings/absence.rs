@@ -35,10 +35,11 @@ pub(super) fn repair(status: &ClusterStatus<'_>) -> Vec<NextStep> {
     let sealed = with(|cause| cause == Absent::Sealed);
     let cut_off = with(|cause| cause == Absent::NotReplicating);
     let down = with(|cause| !matches!(cause, Absent::Sealed | Absent::NotReplicating));
-    let voters = status.members.iter().filter(|it| it.member.role.votes());
-    let running: Vec<&MemberStatus<'_>> = voters.filter(|it| it.answering).collect();
+    let members = status.members.iter();
+    let running: Vec<&MemberStatus<'_>> = members.filter(|it| it.answering).collect();
+    let running_voters = running.iter().filter(|it| it.member.role.votes()).count();
     let majority = usize::try_from(status.quorum.majority).unwrap_or(usize::MAX);
-    let to_start = majority.saturating_sub(running.len() + sealed.len());
+    let to_start = majority.saturating_sub(running_voters + sealed.len());
 
     let reports = sealed.iter().filter_map(|it| it.report);
     let mut steps: Vec<NextStep> = reports.map(|it| advice::unseal(status, it)).collect();
@@ -48,6 +49,10 @@ pub(super) fn repair(status: &ClusterStatus<'_>) -> Vec<NextStep> {
             to_start,
             &names(&down),
         )));
+        let timed_out: Vec<_> = down.into_iter().filter(|it| it.has_timed_out()).collect();
+        if !timed_out.is_empty() {
+            steps.push(NextStep::manual(text::check_timeouts(&names(&timed_out))));
+        }
     }
     if !running.is_empty() && cut_off.is_empty() {
         steps.push(NextStep::manual(text::leave_running(&names(&running))));

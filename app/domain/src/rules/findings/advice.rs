@@ -38,14 +38,18 @@ pub(super) fn reach(member: &MemberStatus<'_>) -> Vec<NextStep> {
 /// no new member while a voter is away.
 pub(super) fn replace(status: &ClusterStatus<'_>, missing: &MemberStatus<'_>) -> Vec<NextStep> {
     let name = &missing.member.name;
+    let bring_back = NextStep::manual(match missing.has_timed_out() {
+        true => text::check_timeouts(&[name.as_str()]),
+        false => text::start_again(name),
+    });
     if !status.quorum.holds() {
-        return vec![NextStep::manual(text::start_again(name))];
+        return vec![bring_back];
     }
     let remove = Action::Remove {
         member: missing.member.id.clone(),
     };
     vec![
-        NextStep::manual(text::start_again(name)),
+        bring_back,
         NextStep::change(text::remove_if_gone(name), remove),
         then_add(status, text::then_add_replacement()),
     ]
@@ -238,17 +242,13 @@ fn add(address: &str) -> Action {
     }
 }
 
-/// How to fix what makes a backend report itself as unhealthy.
-pub(super) fn repair_backend_health(status: &ClusterStatus<'_>) -> Vec<NextStep> {
-    let kind = status.observation.kind;
-    if !kind.membership_rules().has_autopilot {
-        return vec![NextStep::manual(text::fix_at_backend())];
-    }
-    let texts = text::of_backend(kind);
-    vec![NextStep {
+/// How to make autopilot accept members whose reported index is seconds old.
+pub(super) fn raise_trailing_logs(status: &ClusterStatus<'_>) -> NextStep {
+    let texts = text::of_backend(status.observation.kind);
+    NextStep {
         command: leader_endpoint(status).and_then(|leader| texts.trailing_logs_command(leader)),
         ..NextStep::manual(text::raise_trailing_logs())
-    }]
+    }
 }
 
 /// How to free space in stores that are nearly full. Steps that are done are not listed: compacting

@@ -8,8 +8,8 @@ use crate::rules::observe::participation::has_leader_contact;
 use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::text;
 use crate::types::{
-    Answer, Finding, FindingCode, MemberState, NextStep, NodeReport, Note, ResponseStatus, Role,
-    Severity, Statement,
+    Action, Answer, Finding, FindingCode, MemberState, NextStep, NodeReport, Note, ResponseStatus,
+    Role, Severity, Statement,
 };
 
 /// A role change that stays pending for this long is worth a warning, in milliseconds.
@@ -249,7 +249,15 @@ fn pending_role_finding(
     };
     let leads = status.leader.member.as_ref() == Some(&member.member.id);
     let backend = text::backend(status.observation);
-    let statement = text::role_change_finding(&member.member.name, wanted.votes(), leads, &backend);
+    let name = &member.member.name;
+    let mut statement = text::role_change_finding(name, wanted.votes(), leads, &backend);
+    // No other member could take over, for example after the recovery of a learner.
+    if member.member.role.votes() && status.quorum.voters == 1 {
+        let promote = Action::Promote {
+            member: member.member.id.clone(),
+        };
+        statement.next_steps = vec![NextStep::change(text::keep_only_voter(name), promote)];
+    }
     let mut pending = finding(
         status,
         FindingCode::RoleChangePending,

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::rules::observe::status::ClusterStatus;
 use crate::text;
-use crate::types::{Finding, FindingCode, Note, Severity};
+use crate::types::{Finding, FindingCode, Hazard, MemberId, NextStep, Note, Severity, Statement};
 
 /// After a change of leader, ignore the backend's own health report for this long, in milliseconds.
 const HEALTH_SETTLES_MS: u64 = 6_000;
@@ -60,19 +60,19 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             }
             return;
         }
-        Note::BackendUnhealthy { text } => {
-            let is_settled = status
-                .memory
-                .leader_observed_since
-                .is_none_or(|since| status.now.since(since) >= HEALTH_SETTLES_MS);
-            if !is_settled {
+        Note::BackendUnhealthy { .. } | Note::UnhealthyMembers { .. } if is_leader_new(status) => {
+            return;
+        }
+        Note::BackendUnhealthy { text } => cluster_finding(
+            FindingCode::BackendUnhealthy,
+            Severity::Info,
+            text::backend_unhealthy(text, vec![NextStep::manual(text::fix_at_backend())]),
+        ),
+        Note::UnhealthyMembers { members, trailing } => {
+            let Some(statement) = unhealthy_members(status, members, trailing, found) else {
                 return;
-            }
-            cluster_finding(
-                FindingCode::BackendUnhealthy,
-                Severity::Info,
-                text::backend_unhealthy(text, advice::repair_backend_health(status)),
-            )
+            };
+            cluster_finding(FindingCode::BackendUnhealthy, Severity::Info, statement)
         }
         // If every member denies access, that is the finding.
         Note::MissingPermission { .. }
@@ -176,4 +176,37 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
         }
     };
     found.push(new_finding);
+}
+
+fn is_leader_new(status: &ClusterStatus<'_>) -> bool {
+    let since = status.memory.leader_observed_since;
+    since.is_some_and(|since| status.now.since(since) < HEALTH_SETTLES_MS)
+}
+
+/// What autopilot adds to the findings about members; `None` if they explain its report.
+fn unhealthy_members(
+    status: &ClusterStatus<'_>,
+    members: &[MemberId],
+    trailing: &[MemberId],
+    found: &[Finding],
+) -> Option<Statement> {
+    let is_explained = |id: &MemberId| {
+        let mut about = found.iter().filter(|it| it.member.as_ref() == Some(id));
+        about.any(|it| it.code.hazard() == Some(Hazard::Unavailable))
+    };
+    let unexplained = members.iter().filter(|id| !is_explained(id));
+    let (mut names, mut steps, mut is_trailing) = (Vec::new(), Vec::new(), false);
+    for member in unexplained.filter_map(|id| Some(status.member(id)?.member)) {
+        names.push(member.name.as_str());
+        if trailing.contains(&member.id) {
+            is_trailing = true;
+        } else {
+            let check = text::check_connection(&member.name, &member.address);
+            steps.push(NextStep::manual(check));
+        }
+    }
+    if is_trailing {
+        steps.insert(0, advice::raise_trailing_logs(status));
+    }
+    (!names.is_empty()).then(|| text::unhealthy_members(&names, is_trailing, steps))
 }

@@ -10,7 +10,7 @@ use crate::text;
 use crate::types::{
     Answer, Divergence, LagSource, Leader, LeaderStatus, Member, MemberId, MemberState, Membership,
     Memory, NodeReport, Note, Observation, Override, Participation, Quorum, Registration,
-    SelfReport, Timestamp,
+    ResponseStatus, SelfReport, Timestamp,
 };
 
 /// How long an answer counts towards the quorum, in milliseconds: the time between two polls of a
@@ -374,6 +374,12 @@ impl MemberStatus<'_> {
     /// Its report in the newest poll, if it takes part.
     pub(crate) fn says(&self) -> Option<&SelfReport> {
         self.report.and_then(active_report)
+    }
+
+    /// Unlike a refused connection, a timeout does not show that the process has stopped.
+    pub(crate) fn has_timed_out(&self) -> bool {
+        self.report
+            .is_some_and(|it| it.response.status == Some(ResponseStatus::Timeout))
     }
 
     /// It was added, and its process has never joined.

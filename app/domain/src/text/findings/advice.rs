@@ -49,6 +49,14 @@ pub fn start_again(name: &str) -> String {
     format!("Start {name} again.")
 }
 
+#[must_use]
+pub fn check_timeouts(names: &[&str]) -> String {
+    format!(
+        "Requests to {} time out. Check the machine and the network. If the process hangs, restart it.",
+        listed(names)
+    )
+}
+
 /// A member with a wrong address can never join.
 #[must_use]
 pub fn remove_if_misplaced(address: &str) -> String {
@@ -108,6 +116,11 @@ pub fn check_disk(name: &str) -> String {
 #[must_use]
 pub fn promote(name: &str) -> String {
     format!("Promote {name} to voter.")
+}
+
+#[must_use]
+pub fn keep_only_voter(name: &str) -> String {
+    format!("Promote {name} to cancel the change, because it is the only voter.")
 }
 
 #[must_use]
@@ -171,8 +184,7 @@ pub fn fix_at_backend() -> String {
 /// Autopilot never promotes a member that it reports as unhealthy.
 #[must_use]
 pub fn raise_trailing_logs() -> String {
-    "Check that the leader can reach these members. If it can, increase max_trailing_logs. Until then, no member is promoted."
-        .to_owned()
+    "Increase max_trailing_logs. Until then, no member is promoted.".to_owned()
 }
 
 /// Adding an existing member changes nothing.

@@ -25,10 +25,11 @@ pub enum Instruction {
 }
 
 /// How sentences begin. `{}` stands for names; without it, the task is for the member of the finding.
-const TASKS: [(&str, Task); 7] = [
+const TASKS: [(&str, Task); 8] = [
     ("Start it with its existing data", Task::StartWithData),
     ("Start {} again.", Task::Start),
     ("Start {}.", Task::Start),
+    ("Requests to {} time out.", Task::Start),
     ("Restart the process. Keep its data.", Task::Start),
     ("Unseal {} at its own address", Task::Unseal),
     ("Stop {} now.", Task::Stop),

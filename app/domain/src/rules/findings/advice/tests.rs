@@ -1,7 +1,9 @@
 #![allow(clippy::expect_used)]
 
 use crate::test_cluster::TestCluster;
-use crate::types::{Action, Answer, Finding, FindingCode, Kind, Note, Role, StoreSize};
+use crate::types::{
+    Action, Answer, Finding, FindingCode, Kind, MemberId, Note, ResponseStatus, Role, StoreSize,
+};
 
 fn etcd(voters: &[&str]) -> TestCluster {
     let mut cluster = TestCluster::voters(1);
@@ -166,4 +168,106 @@ fn unsealing_comes_first_and_may_suffice() {
     let cluster = cluster.answer("n3", Answer::Sealed);
     let expected = "Unseal n3 at its own address. Leave n1 running.";
     assert_eq!(hint(cluster), expected);
+}
+
+/// The finding about a full store, on a cluster whose leader `n1` and voter `n3` are full.
+fn full_store(cluster: TestCluster) -> Finding {
+    let cluster = with_store(with_store(cluster, "n1", 990, 980), "n3", 990, 980);
+    let cluster = cluster.note(Note::Alarm {
+        member: Some("n1".into()),
+        alarm: "NOSPACE".to_owned(),
+    });
+    let view = cluster.poll().later(6_000).poll().view();
+    let alarm = view.finding(FindingCode::BackendAlarm);
+    alarm.expect("the alarm").clone()
+}
+
+#[test]
+fn missing_voter_comes_before_defragmenting() {
+    let found = full_store(etcd(&["n1", "n2", "n3"]).silent("n2"));
+    let verbs: Vec<_> = actions(&found)
+        .iter()
+        .map(|it| it.verb().as_str())
+        .collect();
+    let expected = [
+        "remove",
+        "compact",
+        "defragment",
+        "transfer",
+        "defragment",
+        "disarm",
+    ];
+    assert_eq!(verbs, expected);
+    let hint = found.hint.expect("steps");
+    let start = "Start n2 again. If n2 does not come back, remove it. Compact";
+    assert!(hint.starts_with(start), "{hint}");
+}
+
+#[test]
+fn later_step_that_stays_refused_is_not_offered() {
+    // Learners do not defragment.
+    let found = full_store(with_store(
+        etcd(&["n1", "n2", "n3"]).learner("n4"),
+        "n4",
+        990,
+        980,
+    ));
+    assert_eq!(actions(&found).first(), Some(&Action::Compact));
+    let disarm = found.next_steps.last().expect("steps");
+    assert_eq!(disarm.action, None);
+    assert!(disarm.text.contains("not possible now"), "{disarm:?}");
+}
+
+#[test]
+fn autopilot_adds_only_what_nothing_else_explains() {
+    let report = |cluster: TestCluster, id: &str, is_trailing: bool| {
+        let note = Note::UnhealthyMembers {
+            members: vec![id.into()],
+            trailing: is_trailing
+                .then(|| MemberId::from(id))
+                .into_iter()
+                .collect(),
+        };
+        let view = cluster.note(note).view();
+        let found = view.finding(FindingCode::BackendUnhealthy);
+        found.and_then(|it| it.hint.clone())
+    };
+    let settled = || TestCluster::voters(3).openbao().poll().later(6_000);
+    assert_eq!(report(settled(), "removed", true), None);
+    assert_eq!(report(settled().names("n3", None), "n3", true), None);
+    let trailing = report(settled(), "n3", true).expect("steps");
+    assert!(trailing.starts_with("Increase max_trailing_logs"));
+    let other = report(settled(), "n3", false).expect("steps");
+    assert!(!other.contains("max_trailing_logs"), "{other}");
+}
+
+#[test]
+fn surviving_learner_is_left_running() {
+    let cluster = TestCluster::voters(3).learner("n4");
+    let voters = ["n1", "n2", "n3"].into_iter();
+    let hint = hint(voters.fold(cluster, TestCluster::silent));
+    let start = "Start two of these voters: n1, n2 and n3. Leave n4 running. Only if";
+    assert!(hint.starts_with(start), "{hint}");
+}
+
+#[test]
+fn timeout_is_not_taken_for_a_stopped_process() {
+    let frozen = |cluster: TestCluster| {
+        let cluster = cluster.silent("n3");
+        cluster.response("n3", |it| it.status = Some(ResponseStatus::Timeout))
+    };
+    assert!(hint(frozen(TestCluster::voters(3))).starts_with("Requests to n3 time out."));
+    let without_quorum = hint(frozen(TestCluster::voters(3).silent("n2")));
+    assert!(without_quorum.starts_with("Start n2 or n3. Requests to n3 time out."));
+}
+
+#[test]
+fn only_voter_cancels_its_demotion() {
+    let cluster = TestCluster::voters(1).openbao();
+    let view = cluster.with_pending_role("n1", Role::Learner).view();
+    let found = view.finding(FindingCode::RoleChangePending);
+    let promote = Action::Promote {
+        member: "n1".into(),
+    };
+    assert_eq!(found.expect("pending").next_steps[0].action, Some(promote));
 }
