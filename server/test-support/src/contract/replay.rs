@@ -75,7 +75,10 @@ impl Replay {
         let faults = Arc::default();
         let mut addresses = BTreeMap::new();
         for (id, port, _) in nodes {
-            let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+            // An ephemeral port could be one that a recording names for something else.
+            let listener = tokio::net::TcpListener::bind(("127.0.0.1", crate::ports::reserve()))
+                .await
+                .unwrap();
             let address = listener.local_addr().unwrap().to_string();
             address_map
                 .lock()

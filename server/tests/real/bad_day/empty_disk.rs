@@ -156,7 +156,7 @@ async fn restart_notices_rebuilt_program_with_many_groups() {
         hosts[0].origin
     );
     let mut program = Program::start(&configuration, &[("token", dragonboat::TOKEN)]).await;
-    let has_groups = |view: &Value| is_ok(view) && view["groups"]["total"] == 3;
+    let has_groups = |view: &Value| is_ok(view) && view["groups"] == 3;
     program.wait_for_view("many", "ok", has_groups).await;
     program.stop().await;
     for host in &mut hosts {
@@ -170,10 +170,10 @@ async fn restart_notices_rebuilt_program_with_many_groups() {
 
     program.configure(&configuration).await;
     let is_replaced =
-        |view: &Value| view["groups"].is_object() && first_is("cluster-replaced")(view);
+        |view: &Value| view["groups"].is_number() && first_is("cluster-replaced")(view);
     let view = program.wait_for_view("many", "replaced", is_replaced).await;
     assert_eq!(view["verdict"], "unknown");
-    assert_eq!(view["groups"]["total"], 0);
+    assert_eq!(view["groups"], 0);
     let offered = &view["findings"][0]["next_steps"][0]["action"];
     assert_eq!(offered["action"], "accept_cluster", "{view:#}");
 

@@ -47,6 +47,28 @@ async fn full_etcd_with_dead_voter_accepts_writes_after_repair() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn full_etcd_with_learner_accepts_writes_after_repair() {
+    let shape = etcd::Shape {
+        learner: true,
+        options: vec!["--quota-backend-bytes".to_owned(), "3000000".to_owned()],
+        ..etcd::Shape::default()
+    };
+    let cluster = etcd::start(shape).await;
+    let console = crate::etcd::console(&cluster).await;
+    let leader = crate::etcd::leader(&cluster).await;
+    let is_full = async |it: &etcd::Cluster| it.put(&leader, "same", 200_000).await.0 != 200;
+    cluster.until("the store is full", 30, is_full).await;
+
+    for step in next_steps(&console, "backend-alarm", None, "Remove n4").await {
+        assert!(step["action"].is_object(), "{step}");
+        console.done(&step["action"]).await;
+    }
+    wait_until_resolved(&console, "backend-alarm", None).await;
+    assert_eq!(cluster.put(&leader, "same", 10).await.0, 200);
+    console.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn frozen_etcd_member_returns_after_restart() {
     let mut cluster = etcd::start(etcd::Shape::default()).await;
     let console = crate::etcd::console(&cluster).await;

@@ -306,6 +306,27 @@ pub(super) fn free_space(status: &ClusterStatus<'_>) -> Vec<NextStep> {
     steps
 }
 
+/// A full learner would raise the alarm again.
+pub(super) fn remove_full_learners(status: &ClusterStatus<'_>) -> Vec<NextStep> {
+    let is_full_learner = |it: &&MemberStatus<'_>| {
+        let store = it.says().and_then(|says| says.store);
+        !it.member.role.votes() && store.is_some_and(|store| store.is_full())
+    };
+    let remove = |it: &MemberStatus<'_>| {
+        let member = it.member.id.clone();
+        NextStep::change(
+            text::remove_full_learner(&it.member.name),
+            Action::Remove { member },
+        )
+    };
+    status
+        .members
+        .iter()
+        .filter(is_full_learner)
+        .map(remove)
+        .collect()
+}
+
 pub(super) fn disarm() -> Vec<NextStep> {
     vec![NextStep::change(text::disarm(), Action::Disarm)]
 }

@@ -40,7 +40,12 @@ pub(super) fn complaint_findings(status: &ClusterStatus<'_>, found: &mut Vec<Fin
         let disarm = advice::disarm();
         let raised = match words {
             "NOSPACE" => {
-                let steps = [advice::free_space(status), disarm].concat();
+                let steps = [
+                    advice::free_space(status),
+                    advice::remove_full_learners(status),
+                    disarm,
+                ]
+                .concat();
                 about(Severity::Critical, alarm(steps)).with_hazard(None, Vec::new())
             }
             "CORRUPT" => {

@@ -82,7 +82,7 @@ fn is_lifted(view: &ClusterView, code: ReasonCode, earlier: &[&Action]) -> bool 
         }
         ReasonCode::StoreFull => view.members.iter().filter(|it| it.store_full).all(|full| {
             let mut changes = earlier.iter();
-            changes.any(|it| matches!(it, Action::Defragment { member } if *member == full.id))
+            changes.any(|it| matches!(it, Action::Defragment { member } | Action::Remove { member } if *member == full.id))
         }),
         _ => false,
     }

@@ -216,6 +216,13 @@ pub fn defragment(name: &str) -> String {
 }
 
 #[must_use]
+pub fn remove_full_learner(name: &str) -> String {
+    format!(
+        "Remove {name}, because a learner cannot be defragmented. Add it again later, without its data."
+    )
+}
+
+#[must_use]
 pub fn move_before_defragmenting() -> String {
     "Transfer leadership, because writes stop while the leader is defragmented.".to_owned()
 }

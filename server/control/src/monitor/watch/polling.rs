@@ -174,7 +174,8 @@ impl ClusterMonitor {
     /// Gives the driver the known cluster ID, the former voters and the saved addresses. Precedes every poll.
     pub(crate) fn recall_history(&self) {
         let addresses = self.known_addresses.current();
-        self.client.recall(&self.state.read().memory.history, &addresses);
+        self.client
+            .recall(&self.state.read().memory.history, &addresses);
     }
 
     /// Judges a poll as the loop does, but reports and saves nothing. Returns the poll with the

@@ -25,7 +25,7 @@ pub enum Instruction {
 }
 
 /// How sentences begin. `{}` stands for names; without it, the task is for the member of the finding.
-const TASKS: [(&str, Task); 8] = [
+const TASKS: [(&str, Task); 9] = [
     ("Start it with its existing data", Task::StartWithData),
     ("Start {} again.", Task::Start),
     ("Start {}.", Task::Start),
