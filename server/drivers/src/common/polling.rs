@@ -93,9 +93,12 @@ async fn collect_responses<B: Backend>(backend: &B, until: Instant) -> Responses
     if details.is_none()
         && let Some(url) = leader_url(backend, &responses)
     {
-        details = backend
-            .leader_details(&url, backend.cluster().wait(until))
-            .await;
+        // The second round may have had no node of this cluster to refresh from.
+        let wait = backend.cluster().wait(until);
+        (details, ()) = tokio::join!(
+            backend.leader_details(&url, wait),
+            backend.refresh(&url, wait)
+        );
         let polled = responses.iter().map(|node| node.url.clone()).collect();
         probe_new_nodes(backend, &mut responses, details.as_ref(), &polled, until).await;
     }
