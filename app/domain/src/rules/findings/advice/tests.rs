@@ -204,18 +204,31 @@ fn missing_voter_comes_before_defragmenting() {
 }
 
 #[test]
+fn full_learner_is_removed_before_disarming() {
+    let cluster = etcd(&["n1", "n2", "n3"]).learner("n4");
+    let found = full_store(with_store(cluster, "n4", 990, 980));
+    let remove = Action::Remove {
+        member: "n4".into(),
+    };
+    assert!(
+        actions(&found).ends_with(&[remove, Action::Disarm]),
+        "{found:?}"
+    );
+}
+
+#[test]
 fn later_step_that_stays_refused_is_not_offered() {
-    // Learners do not defragment.
-    let found = full_store(with_store(
-        etcd(&["n1", "n2", "n3"]).learner("n4"),
-        "n4",
-        990,
-        980,
-    ));
-    assert_eq!(actions(&found).first(), Some(&Action::Compact));
-    let disarm = found.next_steps.last().expect("steps");
-    assert_eq!(disarm.action, None);
-    assert!(disarm.text.contains("not possible now"), "{disarm:?}");
+    // Leadership does not go to an older version.
+    let versions = [("n1", "3.6.0"), ("n2", "3.5.0"), ("n3", "3.5.0")].into_iter();
+    let cluster = versions.fold(etcd(&["n1", "n2", "n3"]), |cluster, (id, version)| {
+        cluster.says(id, |it| it.version = Some(version.to_owned()))
+    });
+    let found = full_store(cluster);
+    let defragment = |id: &str| Action::Defragment { member: id.into() };
+    let offered = [Action::Compact, defragment("n2"), defragment("n3")];
+    assert_eq!(actions(&found), offered);
+    let transfer = &found.next_steps[3];
+    assert!(transfer.text.contains("not possible now"), "{transfer:?}");
 }
 
 #[test]
