@@ -64,7 +64,7 @@ pub const BEFORE: &str = "Before";
 pub const EXPECTED: &str = "Expected";
 pub const AFTER: &str = "After";
 pub const CHECKS: &str = "Checks before the change";
-pub const NEXT_STEPS: &str = "Next steps";
+pub const NEXT_STEPS: &str = "What to do";
 
 pub const SNAPSHOT: &str = "Snapshot";
 pub const DOWNLOAD_SNAPSHOT: &str = "Download snapshot";

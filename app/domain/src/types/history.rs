@@ -13,13 +13,15 @@ pub struct History {
     pub cluster_id: Option<String>,
     /// The furthest that an agreed leader has come.
     pub highest: Option<LogPosition>,
-    /// The voters under the last agreed leader.
+    /// The voters under the last agreed leader, and those that were reported since.
     pub voters: Vec<Member>,
     /// The first position below `highest`, until later polls confirm it or not.
     pub suspected: Option<LogPosition>,
     pub rollback: Option<Rollback>,
     pub recovery: Option<ForcedRecovery>,
     pub split: Option<Split>,
+    /// Members that have the data of a side that was not accepted, until they are removed.
+    pub abandoned: Vec<MemberId>,
 }
 
 impl History {
@@ -60,7 +62,7 @@ pub struct ForcedRecovery {
     pub is_reversed: bool,
 }
 
-/// Sides with the same cluster ID took writes separately. Stopping one does not bring its writes to the
+/// Sides took writes separately. Stopping one does not bring its writes to the
 /// other, so this lasts until an administrator accepts the result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Split {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{codes, first_is, is_ok, text, usual_shape, watch};
 use crate::{
-    advice::{offered, run_printed_command},
+    advice::{next_steps, offered, run_printed_command, wait_until_resolved},
     program::Program,
 };
 
@@ -56,10 +56,16 @@ async fn members_restored_alone_are_a_split() {
     for name in ["n1", "n2", "n3"] {
         cluster.save_snapshot(name);
     }
+    // A split counts after 3 s.
+    tokio::time::sleep(std::time::Duration::from_secs(5)).await;
     for other in ["n2", "n3"] {
         cluster.node_mut(other).process.kill();
     }
-    let view = console.wait_for_view("one side", 30, first_is("cluster-replaced"));
+    let has_ended = |view: &Value| {
+        let sentence = view["findings"][0]["text"].as_str();
+        sentence.is_some_and(|it| it.contains("only copy of writes"))
+    };
+    let view = console.wait_for_view("one side", 30, has_ended);
     accept(&console, &view.await).await;
     let is_led = |view: &Value| view["leader"]["status"] == "agreed";
     let view = console.wait_for_view("a leader", 30, is_led).await;
@@ -256,12 +262,33 @@ async fn former_voters_that_take_over_are_a_split() {
     assert_eq!(cluster.get("n1", "filled/value-49").await.0, 200);
     let keeps_side = |view: &Value| {
         let hint = view["findings"][0]["hint"].as_str();
-        hint.is_some_and(|it| it.starts_with("Keep that side stopped"))
+        hint.is_some_and(|it| it.starts_with("Keep n2 and n3 stopped"))
     };
     let view = console.wait_for_view("one side", 60, keeps_side).await;
     accept(&console, &view).await;
     console
         .wait_for_view("n1 alone", 60, first_is("tolerance-none"))
         .await;
+    console.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn accepted_takeover_advises_replacing_the_recovered_node() {
+    let (mut cluster, console) = recovered().await;
+    cluster.node_mut("n1").kill();
+    for id in ["n2", "n3"] {
+        cluster.start_unsealed(id).await;
+    }
+    let has_leader =
+        |view: &Value| first_is("cluster-split")(view) && view["leader"]["status"] == "agreed";
+    let view = console
+        .wait_for_view("they take over", 90, has_leader)
+        .await;
+    accept(&console, &view).await;
+    let steps = next_steps(&console, "data-differs", Some("n1"), "remove n1").await;
+    let findings = console.view().await["findings"].to_string();
+    assert!(!findings.contains("Start n1 again"), "{findings}");
+    console.done(&steps[0]["action"]).await;
+    wait_until_resolved(&console, "data-differs", Some("n1")).await;
     console.running.stop().await;
 }

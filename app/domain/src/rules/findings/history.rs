@@ -26,10 +26,18 @@ pub(super) fn history_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findi
         found.push(split.with_hazard(Some(Hazard::OldVoter), Vec::new()));
     } else if let Some(other) = other_history(status) {
         // Their advice would connect the sides, or restart members of the wrong one.
-        found
-            .retain(|it| !it.code.affects_verdict() && it.code != FindingCode::RemovedStillRunning);
+        // Only the recovered side is known to be safe to repair.
+        let recovery = status.memory.history.recovery.as_ref();
+        let is_recovered_side = recovery.is_some_and(|it| !it.is_reversed)
+            && sides(status.observation).is_empty()
+            && replaced(status).is_none();
+        found.retain(|it| match it.code {
+            FindingCode::NoQuorum | FindingCode::MemberSealed => is_recovered_side,
+            code => !code.affects_verdict() && code != FindingCode::RemovedStillRunning,
+        });
         return found.push(other);
     }
+    abandoned_members(status, found);
     let critical = |code, statement| finding(status, code, None, Severity::Critical, statement);
     if let Some(rollback) = &status.memory.history.rollback {
         let statement = text::data_went_back(rollback);
@@ -72,27 +80,52 @@ fn other_history(status: &ClusterStatus<'_>) -> Option<Finding> {
         let statement = text::cluster_split(&sides);
         return Some(critical(FindingCode::ClusterSplit, statement));
     }
-    let replaced = status.observation.notes.iter().find_map(|note| match note {
-        Note::ClusterReplaced {
-            cluster_id,
-            addresses,
-        } => Some(text::cluster_replaced(cluster_id, addresses)),
-        _ => None,
-    });
-    if let Some(statement) = replaced {
-        return Some(critical(FindingCode::ClusterReplaced, statement));
-    }
     let since = history
         .split
         .filter(|it| it.is_confirmed)
         .map(|it| it.since);
-    let statement = match history.recovery.as_ref().filter(|it| it.is_reversed) {
-        Some(recovery) => text::recovery_reversed(&names(&history.voters), recovery.at),
-        None => text::split_ended(since?),
+    let statement = match (&history.recovery, since) {
+        (Some(recovery), _) if recovery.is_reversed => {
+            text::recovery_reversed(&names(&history.voters), recovery.at)
+        }
+        (recovery, Some(since)) => {
+            let stopped = recovery.iter().flat_map(|it| &it.former_voters);
+            text::split_ended(since, &names(stopped))
+        }
+        (_, None) => return replaced(status),
     };
     // At most one side takes writes, so an administrator may decide for it.
     let split = critical(FindingCode::ClusterSplit, statement);
     Some(split.with_hazard(Some(Hazard::OtherHistory), Vec::new()))
+}
+
+fn replaced(status: &ClusterStatus<'_>) -> Option<Finding> {
+    let statement = status
+        .observation
+        .notes
+        .iter()
+        .find_map(|note| match note {
+            Note::ClusterReplaced {
+                cluster_id,
+                addresses,
+            } => Some(text::cluster_replaced(cluster_id, addresses)),
+            _ => None,
+        })?;
+    let code = FindingCode::ClusterReplaced;
+    Some(finding(status, code, None, Severity::Critical, statement))
+}
+
+/// Replaces the other findings about such a member, whose advice would start it again.
+fn abandoned_members(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+    let abandoned = status.memory.history.abandoned.iter();
+    for member in abandoned.filter_map(|id| status.member(id)) {
+        let Member { id, name, .. } = member.member;
+        found.retain(|it| it.member.as_ref() != Some(id));
+        let statement = text::abandoned_member(name, advice::replace_damaged(status, &[member]));
+        let code = FindingCode::DataDiffers;
+        let differs = finding(status, code, Some(member), Severity::Critical, statement);
+        found.push(differs.with_hazard(Some(Hazard::DamagedData), vec![id.clone()]));
+    }
 }
 
 fn running_former_voters<'a>(

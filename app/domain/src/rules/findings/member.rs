@@ -38,7 +38,9 @@ pub(super) fn member_findings(
                 let thresholds = &status.registration.thresholds;
                 let since = status.memory.silent_since.get(&member.member.id);
                 let has_leader_contact = since.is_some_and(|since| {
-                    let silent_ms = status.now.since(*since);
+                    // A new leader counts the time since the last contact from its election.
+                    let since = status.leader.since.map_or(*since, |it| it.max(*since));
+                    let silent_ms = status.now.since(since);
                     has_leader_contact(status.observation, &member.member.id, silent_ms)
                 });
                 let severity = match silent {

@@ -14,6 +14,24 @@ const FIGURES_SETTLE_MS: u64 = 3_000;
 const FORMER_VOTERS_POLLED_MS: u64 = 7 * 24 * 3_600_000;
 
 impl History {
+    /// The history after an administrator has accepted the cluster as it is. Nodes that were left behind
+    /// stay dangerous, unless the cluster `has_new_id`.
+    #[must_use]
+    pub fn accepted(self, has_new_id: bool) -> Self {
+        let mut next = Self::default();
+        if !has_new_id {
+            next.abandoned = self.abandoned;
+            match self.recovery {
+                Some(recovery) if recovery.is_reversed => {
+                    next.abandoned
+                        .extend(self.voters.into_iter().map(|it| it.id));
+                }
+                recovery => next.recovery = recovery,
+            }
+        }
+        next
+    }
+
     /// `is_continuous`: the previous poll is recent and had an agreed leader, so Raft itself has made
     /// any change since.
     pub(crate) fn update(
@@ -24,7 +42,7 @@ impl History {
     ) {
         self.forget_former_voters(observation);
         self.follow_leader(observation, leader, is_continuous);
-        self.follow_split(observation);
+        self.follow_split(observation, leader);
     }
 
     fn follow_leader(&mut self, observation: &Observation, leader: &Leader, is_continuous: bool) {
@@ -32,8 +50,11 @@ impl History {
         let membership = membership.filter(|_| !observation.membership_remembered);
         let mut nodes = observation.nodes.iter();
         let report = nodes.find(|node| Some(&node.id) == leader.member.as_ref());
-        let (Some(membership), Some(report)) = (membership, report) else {
+        let Some(membership) = membership else {
             return;
+        };
+        let Some(report) = report else {
+            return self.add_unknown_voters(membership);
         };
         // It is unknown which side continues the history.
         if !sides(observation).is_empty() || self.is_reversed_by(&report.id, membership) {
@@ -42,22 +63,33 @@ impl History {
         let Some(says) = active_report(report) else {
             return;
         };
+        self.abandoned.retain(|id| membership.member(id).is_some());
         // A forced recovery needs an election.
         let is_same_term = says.term.is_some() && says.term == self.highest.and_then(|it| it.term);
         self.follow_voters(membership, observation, is_continuous || is_same_term);
         self.follow_position(says, observation);
     }
 
-    fn follow_split(&mut self, observation: &Observation) {
+    /// Quorate may first see voters during an outage, and a forced recovery drops these too.
+    fn add_unknown_voters(&mut self, membership: &Membership) {
+        if self.recovery.is_some() {
+            return;
+        }
+        for voter in membership.voters() {
+            if self.voters.iter().all(|it| it.id != voter.id) {
+                self.voters.push(voter.clone());
+            }
+        }
+    }
+
+    fn follow_split(&mut self, observation: &Observation, leader: &Leader) {
         let sides = sides(observation);
-        // A side with another ID is reported as a cluster of its own.
-        let has_twin = |side: &&LeadingNode| {
-            let mut others = sides.iter().filter(|other| *other != side);
-            others.any(|other| other.cluster_id == side.cluster_id)
-        };
+        // One member with another ID leaves the known cluster intact.
+        let is_intact = leader.member.is_some()
+            && matches!(sides.as_slice(), [one, other] if one.cluster_id != other.cluster_id);
         let now = observation.taken_at;
         let is_reversed = self.recovery.as_ref().is_some_and(|it| it.is_reversed);
-        if is_reversed || sides.iter().any(has_twin) {
+        if is_reversed || (!sides.is_empty() && !is_intact) {
             let split = self.split.get_or_insert(Split {
                 since: now,
                 is_confirmed: false,

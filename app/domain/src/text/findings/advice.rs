@@ -306,7 +306,7 @@ pub fn stop_or_unseal_former_voter(name: &str) -> String {
 #[must_use]
 pub fn keep_data_of(names: &[&str]) -> String {
     format!(
-        "Keep the data of {}: do not restart, remove or empty it.",
+        "Keep the data of {}: do not remove or empty it before you have a copy.",
         listed(names)
     )
 }
@@ -324,9 +324,14 @@ pub fn keep_one_side() -> String {
 }
 
 #[must_use]
-pub fn keep_stopped_side() -> String {
-    "Keep that side stopped, and move its data directories away: see \"The cluster has split\" in docs/recovery.md."
-        .to_owned()
+pub fn keep_stopped_side(names: &[&str]) -> String {
+    let members = match names {
+        [] => "the members of the other sides".to_owned(),
+        names => listed(names),
+    };
+    format!(
+        "Keep {members} stopped, and save their data: see \"The cluster has split\" in docs/recovery.md."
+    )
 }
 
 #[must_use]

@@ -84,7 +84,8 @@ pub fn cluster_split(sides: &[&LeadingNode]) -> Statement {
             index.unwrap_or_default()
         )
     };
-    let sides: Vec<String> = sides.iter().map(describe).collect();
+    let mut sides: Vec<String> = sides.iter().map(describe).collect();
+    sides.sort();
     Statement::new(
         format!(
             "The cluster has split: {} separate clusters take writes. {}. Each may have writes that the others lack.",
@@ -117,9 +118,19 @@ pub fn recovery_reversed(recovered: &[&str], at: Timestamp) -> Statement {
     )
 }
 
-/// At most one side of a split is left.
 #[must_use]
-pub fn split_ended(since: Timestamp) -> Statement {
+pub fn abandoned_member(name: &str, next_steps: Vec<NextStep>) -> Statement {
+    Statement::new(
+        format!(
+            "{name} has the data of the side that was not accepted. Do not start it with this data: it could stop the other members, or serve other values."
+        ),
+        next_steps,
+    )
+}
+
+/// At most one side of a split is left. `stopped` is empty if the members of the others are unknown.
+#[must_use]
+pub fn split_ended(since: Timestamp, stopped: &[&str]) -> Statement {
     Statement::new(
         format!(
             "The cluster has split, and a side has stopped. Its data may have the only copy of writes since {}.",
@@ -127,7 +138,7 @@ pub fn split_ended(since: Timestamp) -> Statement {
         ),
         vec![
             NextStep::guided(
-                advice::keep_stopped_side(),
+                advice::keep_stopped_side(stopped),
                 GuideSection::TheClusterHasSplit,
             ),
             NextStep::change(advice::accept_present_state(), Action::AcceptCluster),

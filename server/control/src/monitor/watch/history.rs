@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_audit_log::Intent;
-use quorate_domain::{change::Step, health::History, observation::Note};
+use quorate_domain::{change::Step, observation::Note};
 use quorate_drivers::{Applied, Exchange, Receipt, SnapshotTarget};
 use serde_json::json;
 
@@ -41,12 +41,7 @@ impl ClusterMonitor {
         if matches!(applied, Applied::Accepted(_)) {
             self.groups.evict_all();
             let history = &mut self.state.write().memory.history;
-            // Former voters that were left behind stay dangerous.
-            let recovery = history.recovery.take();
-            *history = History {
-                recovery: recovery.filter(|it| !it.is_reversed && !has_new_id),
-                ..History::default()
-            };
+            *history = std::mem::take(history).accepted(has_new_id);
         }
         applied
     }

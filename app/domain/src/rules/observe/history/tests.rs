@@ -3,7 +3,7 @@
 use crate::rules::preflight;
 use crate::test_cluster::TestCluster;
 use crate::types::{
-    Action, ClusterView, FindingCode, LeadingNode, Level, Memory, Note, Term, Verdict,
+    Action, ClusterView, Finding, FindingCode, LeadingNode, Level, Memory, Note, Term, Verdict,
 };
 
 const N2: &str = "https://n2.example:8200";
@@ -173,6 +173,32 @@ fn former_voters_that_take_over_split_the_cluster() {
         assert_eq!(codes(&view), [FindingCode::ClusterSplit]);
         assert_eq!(accepting(&view), Level::Warn);
     }
+}
+
+#[test]
+fn voters_seen_only_during_an_outage_become_former_voters() {
+    let outage = TestCluster::voters(3).silent("n2").silent("n3");
+    let outage = outage
+        .says("n1", |it| it.claims_leadership = false)
+        .names("n1", None);
+    let alone = after_restart(outage, TestCluster::voters(1).claims("n1", 5)).poll();
+    assert_eq!(alone.memory.history.former_addresses().len(), 2);
+}
+
+#[test]
+fn member_of_abandoned_side_is_removed_and_not_started() {
+    let old = TestCluster::voters(3).silent("n1").claims("n2", 9);
+    let old = old.says("n3", |says| says.term = Some(Term(9)));
+    let mut old = after_restart(recovered(), old.names("n3", Some("n2"))).poll();
+    old.memory.history = old.memory.history.accepted(false);
+    let view = old.later(6_000).poll().view();
+    let about_n1 = |it: &&Finding| it.member == Some("n1".into());
+    let found: Vec<_> = view.findings.iter().filter(about_n1).collect();
+    assert_eq!((found.len(), found[0].code), (1, FindingCode::DataDiffers));
+    let remove = Action::Remove {
+        member: "n1".into(),
+    };
+    assert_eq!(found[0].next_steps[0].action, Some(remove));
 }
 
 #[test]
