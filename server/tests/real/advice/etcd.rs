@@ -1,27 +1,15 @@
 //! etcd's NOSPACE alarm.
 
-use quorate_test_support::etcd::{self, Shape};
 use serde_json::{Value, json};
 
 use super::{finding, next_steps, offered, run_printed_command, wait_until_resolved};
-use crate::etcd::{console, leader};
+use crate::etcd::{console, full_cluster, leader};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_etcd_store_accepts_writes_after_repair() {
-    let shape = Shape {
-        options: vec!["--quota-backend-bytes".to_owned(), "3000000".to_owned()],
-        ..Shape::default()
-    };
-    let cluster = etcd::start(shape).await;
+    let cluster = full_cluster(false).await;
     let console = console(&cluster).await;
     let leader = leader(&cluster).await;
-    // Many revisions of one key fill the store.
-    cluster
-        .until("the store is full", 30, async |it| {
-            it.put(&leader, "same", 200_000).await.0 != 200
-        })
-        .await;
-    // A member may apply the last writes later than the others.
     let names_all = |view: &Value| {
         let steps = finding(view, "backend-alarm", None).map(|it| &it["next_steps"]);
         steps

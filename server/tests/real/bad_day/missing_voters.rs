@@ -15,19 +15,12 @@ use crate::advice::{next_steps, wait_until_resolved};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_etcd_with_dead_voter_accepts_writes_after_repair() {
-    let shape = etcd::Shape {
-        options: vec!["--quota-backend-bytes".to_owned(), "3000000".to_owned()],
-        ..etcd::Shape::default()
-    };
-    let mut cluster = etcd::start(shape).await;
+    let mut cluster = crate::etcd::full_cluster(false).await;
     let console = crate::etcd::console(&cluster).await;
     let leader = crate::etcd::leader(&cluster).await;
     let dead = cluster.follower().await;
     cluster.node_mut(&dead).process.kill();
-    let is_full = async |it: &etcd::Cluster| it.put(&leader, "same", 200_000).await.0 != 200;
-    cluster.until("the store is full", 30, is_full).await;
 
-    // The follower may apply the last writes later than the leader.
     let follower = ["n1", "n2", "n3"]
         .into_iter()
         .find(|it| *it != leader && *it != dead);
@@ -48,16 +41,9 @@ async fn full_etcd_with_dead_voter_accepts_writes_after_repair() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_etcd_with_learner_accepts_writes_after_repair() {
-    let shape = etcd::Shape {
-        learner: true,
-        options: vec!["--quota-backend-bytes".to_owned(), "3000000".to_owned()],
-        ..etcd::Shape::default()
-    };
-    let cluster = etcd::start(shape).await;
+    let cluster = crate::etcd::full_cluster(true).await;
     let console = crate::etcd::console(&cluster).await;
     let leader = crate::etcd::leader(&cluster).await;
-    let is_full = async |it: &etcd::Cluster| it.put(&leader, "same", 200_000).await.0 != 200;
-    cluster.until("the store is full", 30, is_full).await;
 
     for step in next_steps(&console, "backend-alarm", None, "Remove n4").await {
         assert!(step["action"].is_object(), "{step}");

@@ -27,6 +27,36 @@ pub async fn leader(cluster: &Cluster) -> String {
     until("etcd has a leader", 30, async || cluster.leader().await).await
 }
 
+/// A cluster in which many revisions of one key have filled the store of every member. Sometimes one
+/// store grows much faster than the others and raises the alarm alone; that is staged again.
+pub async fn full_cluster(has_learner: bool) -> Cluster {
+    for _ in 0..4 {
+        let shape = Shape {
+            learner: has_learner,
+            options: vec!["--quota-backend-bytes=3000000".to_owned()],
+            ..Shape::default()
+        };
+        let cluster = etcd::start(shape).await;
+        let leader = leader(&cluster).await;
+        let is_full = async |it: &Cluster| it.put(&leader, "same", 30_000).await.0 != 200;
+        cluster.until("a store is full", 30, is_full).await;
+        // A member may apply the last writes later than the others.
+        for _ in 0..20 {
+            let mut smallest = u64::MAX;
+            for node in &cluster.nodes {
+                let status = cluster.status(&node.name).await.unwrap_or_default();
+                let bytes = status["dbSize"].as_str().and_then(|it| it.parse().ok());
+                smallest = smallest.min(bytes.unwrap_or(0));
+            }
+            if smallest >= 2_700_000 {
+                return cluster;
+            }
+            tokio::time::sleep(Duration::from_millis(250)).await;
+        }
+    }
+    panic!("the stores did not fill evenly");
+}
+
 fn has(rules: &[String], rule: &str) -> bool {
     rules.iter().any(|code| code == rule)
 }

@@ -111,7 +111,7 @@ fn unidentified_member<'a>(before: &Picture, view: &'a ClusterView) -> Option<&'
     new_members.find(|member| member.api_address.is_none())
 }
 
-/// What to tell the person whom a running change waits for; `None` if it waits for nobody.
+/// The request to the person whom a running change waits for; `None` if it waits for nobody.
 ///
 /// The person's step is what changes the cluster, maybe an hour after the checks. So it is asked for
 /// only while they still pass.
