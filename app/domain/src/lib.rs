@@ -20,7 +20,7 @@ pub use rules::{
 };
 pub use types::{
     action, audit, backend, capability, cluster, event, job, next_step, observation, operator,
-    problem, secret, timestamp,
+    problem, secret, selector, timestamp,
 };
 
 #[cfg(test)]

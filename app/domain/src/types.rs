@@ -28,6 +28,7 @@ mod quorum;
 mod response;
 mod restriction;
 pub mod secret;
+pub mod selector;
 mod snapshot;
 mod state;
 pub mod timestamp;

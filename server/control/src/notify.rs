@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use quorate_domain::{
     cluster::ClusterName,
     health::{Finding, Severity},
-    permission::Grant,
+    selector::ClusterSelector,
     text,
     timestamp::Timestamp,
     view::ClusterSummary,
@@ -71,7 +71,7 @@ pub struct ReceiverSettings {
     /// This severity and more severe ones.
     pub severity: Severity,
     /// The clusters that it may see. Everyone sees the issues of Quorate itself.
-    pub scope: Grant,
+    pub selector: ClusterSelector,
     /// How often open issues are sent again, for receivers that otherwise consider them ended.
     pub repeat_every: Option<Duration>,
 }
@@ -142,7 +142,7 @@ impl Notifications {
     /// What the receiver knows from before the start.
     async fn known_state(
         &self,
-        ReceiverSettings { name, scope, .. }: &ReceiverSettings,
+        ReceiverSettings { name, selector, .. }: &ReceiverSettings,
     ) -> ReceiverState {
         let state = self.table.state(name).await.unwrap_or_else(|error| {
             tracing::error!(%error, receiver = name, "open issues are reported again");
@@ -151,7 +151,7 @@ impl Notifications {
         let mut state = state.unwrap_or_default();
         let is_monitored = |cluster: &ClusterName| {
             let monitor = self.monitor.clusters.get(cluster);
-            monitor.is_some_and(|monitor| scope.covers(cluster, monitor.scope().1))
+            monitor.is_some_and(|monitor| selector.covers(cluster, monitor.scope().1))
         };
         state.end_unmonitored(is_monitored, self.core.now());
         state
@@ -224,7 +224,7 @@ impl Delivery {
         let settings = self.receiver.settings();
         let own_failure = text::notification_fails(&settings.name);
         let clusters = current.of_clusters.iter();
-        let clusters = clusters.filter(|it| settings.scope.covers(&it.name, &it.tags));
+        let clusters = clusters.filter(|it| settings.selector.covers(&it.name, &it.tags));
         let of_clusters = clusters.flat_map(|cluster| {
             let findings = cluster.findings.iter().cloned();
             findings.map(|finding| (Some(cluster.name.clone()), finding))

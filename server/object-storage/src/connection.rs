@@ -15,6 +15,7 @@ use object_store::{
     gcp::GoogleCloudStorageBuilder,
     local::LocalFileSystem,
 };
+use quorate_domain::selector::ClusterSelector;
 use url::Url;
 
 use crate::{Storage, StorageError};
@@ -32,6 +33,8 @@ pub struct StorageSettings {
     pub name: String,
     /// `file:///srv/backups`, `s3://bucket/prefix`, `gs://…` or `az://…`.
     pub url: Url,
+    /// The clusters whose snapshots may be stored here.
+    pub selector: ClusterSelector,
     /// For S3-compatible servers.
     pub endpoint: Option<Url>,
     pub region: Option<String>,

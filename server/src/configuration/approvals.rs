@@ -5,7 +5,10 @@ use quorate_control::ApprovalPolicy;
 use quorate_domain::{action::Verb, approval::Rule};
 use serde::Deserialize;
 
-use super::{Cluster, DAY_MS, Problems, TimeSpan, clusters};
+use super::{
+    Cluster, DAY_MS, Problems, TimeSpan,
+    selector::{self, WithoutKeys},
+};
 
 const MAX_APPROVALS: u64 = 10;
 
@@ -14,7 +17,7 @@ const MAX_APPROVALS: u64 = 10;
 pub struct ApprovalSection {
     actions: Vec<String>,
     approvals: u64,
-    clusters: Vec<String>,
+    clusters: Option<Vec<String>>,
     tags: Vec<String>,
     expires_after: TimeSpan,
     execute_within: TimeSpan,
@@ -25,7 +28,7 @@ impl Default for ApprovalSection {
         Self {
             actions: Vec::new(),
             approvals: 1,
-            clusters: vec!["*".to_owned()],
+            clusters: None,
             tags: Vec::new(),
             expires_after: TimeSpan { ms: 3_600_000 },
             execute_within: TimeSpan { ms: 300_000 },
@@ -56,11 +59,12 @@ impl ApprovalSection {
             1_000..=30 * DAY_MS,
         );
         problems.check_span(key("execute_within"), self.execute_within, 1_000..=DAY_MS);
-        clusters::check_scope(path, (&self.clusters, &self.tags), clusters, problems);
+        let actions = self.verbs(path, problems);
+        let keys = (self.clusters, self.tags);
+        let selector = selector::read(path, keys, WithoutKeys::AllClusters, clusters, problems);
         Rule {
-            actions: self.verbs(path, problems),
-            clusters: self.clusters,
-            tags: self.tags,
+            actions,
+            selector,
             approvals: u32::try_from(self.approvals).unwrap_or(u32::MAX),
             expires_after_ms: self.expires_after.ms,
             execute_within_ms: self.execute_within.ms,

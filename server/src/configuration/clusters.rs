@@ -153,31 +153,6 @@ pub fn read(
     clusters
 }
 
-/// Reports names and tags that no cluster has, in the keys `clusters` and `tags` of `path`.
-pub fn check_scope(
-    path: &str,
-    (names, tags): (&[String], &[String]),
-    known: &[Cluster],
-    problems: &mut Problems,
-) {
-    let key = format!("{path}.clusters");
-    if names.is_empty() && tags.is_empty() {
-        problems.add(&key, "is empty; use \"*\" for all clusters");
-    }
-    for name in names.iter().filter(|name| *name != "*") {
-        if !known.iter().any(|cluster| cluster.name() == name) {
-            problems.add(&key, format!("there is no cluster \"{name}\""));
-        }
-    }
-    for tag in tags {
-        let mut tags = known.iter().flat_map(|cluster| &cluster.registration.tags);
-        if !tags.any(|known| known == tag) {
-            let problem = format!("no cluster has the tag \"{tag}\"");
-            problems.add(format_args!("{path}.tags"), problem);
-        }
-    }
-}
-
 impl ClusterSection {
     /// `None` without a valid name and kind. Other problems do not hide the cluster from approvals.
     fn cluster(

@@ -17,6 +17,7 @@ mod notify;
 mod polling;
 mod problems;
 mod schema;
+mod selector;
 mod server;
 mod snapshots;
 mod storage;
@@ -217,7 +218,10 @@ impl Configuration {
         let break_glass = identity.break_glass(&mut problems);
         let step_up = identity.step_up(&mut problems);
         let sessions = identity.sessions(&mut problems);
-        let storage = storage::read(storage, &mut problems);
+        let resolver = server.resolver(&mut problems);
+        let polling = polling.intervals("polling", PollIntervals::default(), &mut problems);
+        let clusters = clusters::read(clusters, resolver, polling, &mut problems);
+        let storage = storage::read(storage, &clusters, &mut problems);
         let (copies, reports, retention) = audit.read(&storage, &mut problems);
         audit::check_targets(
             &copies,
@@ -226,9 +230,6 @@ impl Configuration {
             &mut problems,
         );
         let limits = snapshots.limits(&mut problems);
-        let resolver = server.resolver(&mut problems);
-        let polling = polling.intervals("polling", PollIntervals::default(), &mut problems);
-        let clusters = clusters::read(clusters, resolver, polling, &mut problems);
         let schedules = snapshots.schedules(&clusters, &storage, &mut problems);
         let approvals = approvals::read(approvals, &clusters, &mut problems);
         let notify = notify::read(notify, &clusters, &mut problems);

@@ -2,11 +2,15 @@
 
 use std::path::PathBuf;
 
-use quorate_domain::health::Severity;
+use quorate_domain::{health::Severity, selector::ClusterSelector};
 use serde::Deserialize;
 use url::Url;
 
-use super::{Cluster, Problems, audit::is_plain_name, clusters};
+use super::{
+    Cluster, Problems,
+    audit::is_plain_name,
+    selector::{self, WithoutKeys},
+};
 use crate::identity::protected;
 
 #[derive(Debug, Deserialize)]
@@ -19,7 +23,7 @@ pub struct NotifySection {
     token_file: Option<PathBuf>,
     ca_file: Option<PathBuf>,
     severity: String,
-    clusters: Vec<String>,
+    clusters: Option<Vec<String>>,
     tags: Vec<String>,
 }
 
@@ -33,7 +37,7 @@ impl Default for NotifySection {
             token_file: None,
             ca_file: None,
             severity: Severity::Warning.as_str().to_owned(),
-            clusters: vec!["*".to_owned()],
+            clusters: None,
             tags: Vec::new(),
         }
     }
@@ -82,8 +86,7 @@ pub struct Receiver {
     pub token_file: Option<PathBuf>,
     pub ca_file: Option<PathBuf>,
     pub severity: Severity,
-    pub clusters: Vec<String>,
-    pub tags: Vec<String>,
+    pub selector: ClusterSelector,
 }
 
 impl Receiver {
@@ -143,7 +146,8 @@ impl NotifySection {
         if severity.is_none() {
             expected("severity", "\"info\", \"warning\" or \"critical\"");
         }
-        clusters::check_scope(path, (&self.clusters, &self.tags), clusters, problems);
+        let keys = (self.clusters, self.tags);
+        let selector = selector::read(path, keys, WithoutKeys::AllClusters, clusters, problems);
         let receiver = Receiver {
             name: self.name,
             kind: kind?.0,
@@ -152,8 +156,7 @@ impl NotifySection {
             token_file: self.token_file,
             ca_file: self.ca_file,
             severity: severity?,
-            clusters: self.clusters,
-            tags: self.tags,
+            selector,
         };
         let is_accepted = receiver
             .url

@@ -4,7 +4,11 @@ use quorate_control::{Recipients, Schedule, SnapshotLimits, SnapshotSchedule, St
 use quorate_domain::snapshots::KeepRule;
 use serde::Deserialize;
 
-use super::{Cluster, DAY_MS, Problems, TimeSpan, audit::is_plain_name, clusters::check_scope};
+use super::{
+    Cluster, DAY_MS, Problems, TimeSpan,
+    audit::is_plain_name,
+    selector::{self, WithoutKeys},
+};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -19,7 +23,7 @@ pub struct SnapshotsSection {
 #[serde(default, deny_unknown_fields)]
 struct ScheduleSection {
     name: String,
-    clusters: Vec<String>,
+    clusters: Option<Vec<String>>,
     tags: Vec<String>,
     cron: String,
     time_zone: Option<String>,
@@ -80,10 +84,21 @@ impl ScheduleSection {
         storages: &[StorageSettings],
         problems: &mut Problems,
     ) -> Option<SnapshotSchedule> {
-        check_scope(path, (&self.clusters, &self.tags), clusters, problems);
+        let keys = (self.clusters, self.tags);
+        let selector = selector::read(path, keys, WithoutKeys::Rejected, clusters, problems);
         for name in &self.storage {
-            if !storages.iter().any(|storage| storage.name == *name) {
+            let Some(storage) = storages.iter().find(|storage| storage.name == *name) else {
                 let problem = format!("there is no [[storage]] block named \"{name}\"");
+                problems.add(format_args!("{path}.storage"), problem);
+                continue;
+            };
+            let scheduled = clusters.iter().filter(|it| it.is_selected_by(&selector));
+            for cluster in scheduled.filter(|it| !it.is_selected_by(&storage.selector)) {
+                let problem = format!(
+                    "\"{name}\" is not for the cluster \"{}\"; change clusters or tags of the \
+                     schedule or of the storage",
+                    cluster.name()
+                );
                 problems.add(format_args!("{path}.storage"), problem);
             }
         }
@@ -106,8 +121,7 @@ impl ScheduleSection {
         });
         Some(SnapshotSchedule {
             name: self.name,
-            clusters: self.clusters,
-            tags: self.tags,
+            selector,
             timing: timing.ok()?,
             storage: self.storage,
             keep: self.keep,

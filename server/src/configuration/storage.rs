@@ -6,7 +6,11 @@ use quorate_control::StorageSettings;
 use serde::Deserialize;
 use url::Url;
 
-use super::{Problems, audit::is_plain_name};
+use super::{
+    Cluster, Problems,
+    audit::is_plain_name,
+    selector::{self, WithoutKeys},
+};
 use crate::identity::protected;
 
 #[derive(Debug, Default, Deserialize)]
@@ -14,6 +18,8 @@ use crate::identity::protected;
 pub struct StorageSection {
     name: String,
     url: String,
+    clusters: Option<Vec<String>>,
+    tags: Vec<String>,
     endpoint: Option<String>,
     region: Option<String>,
     access_key_file: Option<PathBuf>,
@@ -21,7 +27,11 @@ pub struct StorageSection {
     ca_file: Option<PathBuf>,
 }
 
-pub fn read(sections: Vec<StorageSection>, problems: &mut Problems) -> Vec<StorageSettings> {
+pub fn read(
+    sections: Vec<StorageSection>,
+    clusters: &[Cluster],
+    problems: &mut Problems,
+) -> Vec<StorageSettings> {
     let mut storages: Vec<StorageSettings> = Vec::new();
     for (index, section) in sections.into_iter().enumerate() {
         let path = format!("storage[{index}]");
@@ -33,13 +43,20 @@ pub fn read(sections: Vec<StorageSection>, problems: &mut Problems) -> Vec<Stora
             let problem = format!("\"{}\" is listed twice", section.name);
             problems.add(format_args!("{path}.name"), problem);
         }
-        storages.extend(section.settings(&path, problems));
+        storages.extend(section.settings(&path, clusters, problems));
     }
     storages
 }
 
 impl StorageSection {
-    fn settings(self, path: &str, problems: &mut Problems) -> Option<StorageSettings> {
+    fn settings(
+        self,
+        path: &str,
+        clusters: &[Cluster],
+        problems: &mut Problems,
+    ) -> Option<StorageSettings> {
+        let keys = (self.clusters, self.tags);
+        let selector = selector::read(path, keys, WithoutKeys::AllClusters, clusters, problems);
         let url = Url::parse(&self.url).ok();
         let has_credentials = |url: &Url| !url.username().is_empty() || url.password().is_some();
         let url = url.filter(|url| !has_credentials(url) && StorageSettings::supports(url));
@@ -64,6 +81,7 @@ impl StorageSection {
         Some(StorageSettings {
             name: self.name,
             url: url?,
+            selector,
             endpoint: endpoint.flatten(),
             region: self.region,
             access_key_file: self.access_key_file,

@@ -7,10 +7,7 @@ use futures::future::BoxFuture;
 use quorate_app::base::BasePath;
 use quorate_audit_sinks::{JsonWebhook, TlsCredentials};
 use quorate_control::{Notification, NotificationReceiver, ReceiverSettings};
-use quorate_domain::{
-    permission::{AccessRole, Grant},
-    timestamp::Timestamp,
-};
+use quorate_domain::timestamp::Timestamp;
 use serde_json::Value;
 use time::OffsetDateTime;
 use url::Url;
@@ -71,11 +68,7 @@ impl Receiver {
             settings: ReceiverSettings {
                 name: block.name.clone(),
                 severity: block.severity,
-                scope: Grant {
-                    role: AccessRole::Viewer,
-                    clusters: block.clusters.clone(),
-                    tags: block.tags.clone(),
-                },
+                selector: block.selector.clone(),
                 repeat_every: is_alertmanager.then_some(REPEAT_EVERY),
             },
             kind: block.kind,

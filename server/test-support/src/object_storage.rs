@@ -3,6 +3,7 @@
 use std::{fs, path::Path, process::Command};
 
 use quorate_control::StorageSettings;
+use quorate_domain::selector::ClusterSelector;
 use tempfile::TempDir;
 
 use crate::{
@@ -131,6 +132,7 @@ impl ObjectStorage {
         StorageSettings {
             name: "backups".to_owned(),
             url: format!("s3://{BUCKET}/quorate").parse().unwrap(),
+            selector: ClusterSelector::all(),
             endpoint: Some(endpoint.parse().unwrap()),
             region: None,
             access_key_file: file("access-key"),

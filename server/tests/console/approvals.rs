@@ -2,7 +2,9 @@
 
 use std::process::{Command, Output};
 
-use quorate_domain::{action::Verb, approval::Rule, permission::AccessRole};
+use quorate_domain::{
+    action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
+};
 use quorate_test_support::console::{Form as _, Running, json, until};
 use serde_json::{Value, json};
 
@@ -12,8 +14,7 @@ const HOUR_MS: u64 = 3_600_000;
 async fn console() -> Running {
     Running::with(|settings| {
         settings.approvals.rules = vec![Rule {
-            clusters: vec!["*".to_owned()],
-            tags: Vec::new(),
+            selector: ClusterSelector::all(),
             actions: vec![Verb::Promote],
             approvals: 1,
             expires_after_ms: HOUR_MS,

@@ -8,6 +8,7 @@ use quorate_domain::{
     approval::Rule,
     audit::EntryKind,
     permission::AccessRole,
+    selector::ClusterSelector,
 };
 use quorate_test_support::console::{Form as _, Running, cookie, json as body_of};
 use reqwest::Response;
@@ -23,8 +24,7 @@ const HOUR_MS: u64 = 3_600_000;
 async fn console() -> Running {
     let console = Running::with(|settings| {
         settings.approvals.rules = vec![Rule {
-            clusters: vec!["*".to_owned()],
-            tags: Vec::new(),
+            selector: ClusterSelector::all(),
             actions: vec![Verb::Promote],
             approvals: 1,
             expires_after_ms: HOUR_MS,

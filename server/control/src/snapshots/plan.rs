@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use quorate_domain::{
     cluster::{ClusterName, Kind},
+    selector::ClusterSelector,
     snapshots::KeepRule,
     text::listed,
 };
@@ -20,10 +21,7 @@ use crate::{ControlError, Result, auth::Scope};
 #[derive(Clone, Debug)]
 pub struct SnapshotSchedule {
     pub name: String,
-    /// Names of clusters, or `*` for all.
-    pub clusters: Vec<String>,
-    /// Also the clusters with one of these tags.
-    pub tags: Vec<String>,
+    pub selector: ClusterSelector,
     pub timing: Schedule,
     pub storage: Vec<String>,
     /// `None`: nothing is deleted.
@@ -35,8 +33,7 @@ pub struct SnapshotSchedule {
 
 impl SnapshotSchedule {
     pub(crate) fn covers(&self, (cluster, tags): Scope<'_>) -> bool {
-        let is_named = |name: &String| name == "*" || name == cluster.as_str();
-        self.clusters.iter().any(is_named) || self.tags.iter().any(|tag| tags.contains(tag))
+        self.selector.covers(cluster, tags)
     }
 }
 
@@ -149,11 +146,9 @@ mod tests {
     use super::*;
 
     fn schedule(clusters: &[&str], tags: &[&str], storage: &str) -> SnapshotSchedule {
-        let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
         SnapshotSchedule {
             name: storage.to_owned(),
-            clusters: texts(clusters),
-            tags: texts(tags),
+            selector: ClusterSelector::new(clusters, tags),
             timing: Schedule::new("0 * * * *", "UTC", 0).unwrap(),
             storage: vec![storage.to_owned()],
             keep: Some(KeepRule::default()),
@@ -167,7 +162,7 @@ mod tests {
         let plan = SnapshotPlan {
             schedules: vec![
                 schedule(&["blue"], &[], "a"),
-                schedule(&[], &["prod"], "b"),
+                schedule(&["*"], &["prod"], "b"),
                 schedule(&["*"], &[], "b"),
             ],
             ..SnapshotPlan::default()

@@ -96,7 +96,7 @@ impl Schedules {
                 cron: schedule.timing.cron().to_owned(),
                 time_zone: schedule.timing.time_zone().to_owned(),
                 jitter_ms: schedule.timing.jitter_ms(),
-                tags: schedule.tags.clone(),
+                tags: schedule.selector.tags.clone(),
                 clusters,
                 storage: schedule.storage.clone(),
                 encrypted: !schedule.encrypt_to.is_empty(),

@@ -9,6 +9,7 @@ use quorate_domain::{
     audit::{EntryKind, Outcome},
     job::{Change, ChangeState, StepState},
     permission::{AccessRole, Grant},
+    selector::ClusterSelector,
 };
 use quorate_simulated::Cluster;
 
@@ -20,8 +21,7 @@ pub const HOUR_MS: u64 = 3_600_000;
 
 pub fn rule(approvals: u32) -> Rule {
     Rule {
-        clusters: vec!["*".to_owned()],
-        tags: vec!["test".to_owned()],
+        selector: ClusterSelector::new(&["*"], &["test"]),
         actions: vec![Verb::Promote, Verb::Remove],
         approvals,
         expires_after_ms: HOUR_MS,

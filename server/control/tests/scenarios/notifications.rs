@@ -11,7 +11,8 @@ use quorate_domain::{
     action::Action,
     cluster::MemberId,
     health::{Finding, FindingCode, Severity},
-    permission::{AccessRole, Grant},
+    permission::AccessRole,
+    selector::ClusterSelector,
 };
 
 use crate::{
@@ -37,7 +38,7 @@ impl Receiver {
             settings: ReceiverSettings {
                 name: "on-call".to_owned(),
                 severity: Severity::Info,
-                scope: Grant::everywhere(AccessRole::Viewer),
+                selector: ClusterSelector::all(),
                 repeat_every: None,
             },
             is_down: AtomicBool::new(false),

@@ -11,6 +11,7 @@ use quorate_domain::{
     health::{Finding, FindingCode},
     job::ChangeState,
     permission::AccessRole,
+    selector::ClusterSelector,
     snapshots::KeepRule,
     view::ClusterView,
 };
@@ -99,6 +100,7 @@ fn storage(name: &str, folder: &Path) -> StorageSettings {
     StorageSettings {
         name: name.to_owned(),
         url: format!("file://{}", folder.display()).parse().unwrap(),
+        selector: ClusterSelector::all(),
         endpoint: None,
         region: None,
         access_key_file: None,
@@ -111,8 +113,7 @@ fn storage(name: &str, folder: &Path) -> StorageSettings {
 fn schedule(name: &str, storage: &str) -> SnapshotSchedule {
     SnapshotSchedule {
         name: name.to_owned(),
-        clusters: vec![CLUSTER.to_owned()],
-        tags: Vec::new(),
+        selector: ClusterSelector::new(&[CLUSTER], &[]),
         timing: Schedule::new("0 0 * * *", "UTC", 0).unwrap(),
         storage: vec![storage.to_owned()],
         keep: Some(KeepRule {

@@ -13,6 +13,7 @@ use quorate_domain::{
     audit::{AuthMethod, Entry, EntryKind, Outcome},
     job::ChangeState,
     permission::AccessRole,
+    selector::ClusterSelector,
 };
 use quorate_drivers::Secret;
 use quorate_simulated::Cluster;
@@ -382,8 +383,7 @@ async fn approval_requires_step_up_as_well() {
     cluster.status_timeout(Duration::from_millis(1_000));
     let mut settings = settings(directory.path(), &cluster);
     settings.approvals.rules = vec![Rule {
-        clusters: vec!["*".to_owned()],
-        tags: vec!["test".to_owned()],
+        selector: ClusterSelector::new(&["*"], &["test"]),
         actions: vec![Verb::Promote],
         approvals: 1,
         expires_after_ms: 3_600_000,

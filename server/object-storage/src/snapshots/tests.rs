@@ -3,6 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use age::secrecy::ExposeSecret as _;
+use quorate_domain::selector::ClusterSelector;
 use tempfile::TempDir;
 use url::Url;
 
@@ -24,6 +25,7 @@ impl Fixture {
         let settings = StorageSettings {
             name: "local".to_owned(),
             url,
+            selector: ClusterSelector::all(),
             endpoint: None,
             region: None,
             access_key_file: None,

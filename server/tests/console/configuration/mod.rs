@@ -116,7 +116,7 @@ fn approval_rule_names_actions_and_has_defaults() {
     let [usual, strict] = rules.as_slice() else {
         panic!("{rules:?}")
     };
-    assert_eq!(usual.clusters, ["*"]);
+    assert_eq!(usual.selector.clusters, ["*"]);
     assert_eq!(usual.actions, [quorate_domain::action::Verb::Remove]);
     let figures = |rule: &quorate_domain::approval::Rule| {
         (

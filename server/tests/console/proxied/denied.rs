@@ -1,6 +1,8 @@
 //! A deny list of users or groups also applies to their tokens, pending changes and approvals.
 
-use quorate_domain::{action::Verb, approval::Rule, permission::AccessRole};
+use quorate_domain::{
+    action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
+};
 use quorate_test_support::console::{Running, json as body_of, until};
 use serde_json::{Value, json};
 
@@ -25,8 +27,7 @@ async fn start(folder: &std::path::Path, denied: &str) -> Running {
         settings.data_dir = folder.join("data");
         settings.identity = identity;
         settings.approvals.rules = vec![Rule {
-            clusters: vec!["*".to_owned()],
-            tags: Vec::new(),
+            selector: ClusterSelector::all(),
             actions: vec![Verb::Promote],
             approvals: 2,
             expires_after_ms: 3_600_000,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use quorate_domain::{
     audit::{EntryKind, Outcome},
     permission::AccessRole,
+    selector::ClusterSelector,
 };
 use quorate_test_support::console::{Running, cookie, json as body_of, until};
 use serde_json::{Value, json};
@@ -137,8 +138,7 @@ async fn change_is_not_sent_after_credential_ends() {
 async fn one_person_cannot_take_every_approval_slot() {
     let console = Running::with(|settings| {
         settings.approvals.rules = vec![quorate_domain::approval::Rule {
-            clusters: vec!["*".to_owned()],
-            tags: Vec::new(),
+            selector: ClusterSelector::all(),
             actions: vec![quorate_domain::action::Verb::Promote],
             approvals: 1,
             expires_after_ms: 3_600_000,

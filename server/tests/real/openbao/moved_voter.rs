@@ -1,6 +1,8 @@
 //! An OpenBao voter returns at another address with its old data, as a Kubernetes pod does.
 
-use quorate_domain::{action::Verb, approval::Rule, cluster::Kind, permission::AccessRole};
+use quorate_domain::{
+    action::Verb, approval::Rule, cluster::Kind, permission::AccessRole, selector::ClusterSelector,
+};
 use quorate_test_support::{
     console::{
         self,
@@ -176,8 +178,7 @@ async fn report_a1_voter_moves_between_preview_and_submit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn report_a1_voter_moves_before_the_approval() {
     let rule = Rule {
-        clusters: vec!["*".to_owned()],
-        tags: Vec::new(),
+        selector: ClusterSelector::all(),
         actions: vec![Verb::Remove],
         approvals: 1,
         expires_after_ms: HOUR_MS,

@@ -6,7 +6,7 @@ mod killed;
 use std::{path::Path, process::Command, sync::Arc};
 
 use quorate_control::{Schedule, SnapshotSchedule};
-use quorate_domain::{cluster::Kind, snapshots::KeepRule};
+use quorate_domain::{cluster::Kind, selector::ClusterSelector, snapshots::KeepRule};
 use quorate_drivers::Driver;
 use quorate_object_storage::{Digest, Manifest};
 use quorate_test_support::{
@@ -37,8 +37,7 @@ async fn scheduled_snapshot(
     let identity = folder.join("identity");
     let schedule = SnapshotSchedule {
         name: "nightly".to_owned(),
-        clusters: vec!["real".to_owned()],
-        tags: Vec::new(),
+        selector: ClusterSelector::new(&["real"], &[]),
         timing: Schedule::new("0 0 * * *", "UTC", 0).unwrap(),
         storage: vec!["backups".to_owned()],
         keep: Some(KeepRule::default()),

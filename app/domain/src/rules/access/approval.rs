@@ -8,17 +8,14 @@ use serde::Serialize;
 
 use crate::rules::planning::change::PreviewBasis;
 use crate::text;
-use crate::types::{Action, ChangeState, ClusterName, Timestamp, Verb};
+use crate::types::{Action, ChangeState, ClusterName, Timestamp, Verb, selector::ClusterSelector};
 
 pub use crate::types::{Approval, ApprovalRequirement, Approvals, Needed};
 
 /// A configured rule: which changes need approval, by how many people, and for how long.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rule {
-    /// Names, or `*`.
-    pub clusters: Vec<String>,
-    /// Only on clusters with one of these tags; if empty, on all.
-    pub tags: Vec<String>,
+    pub selector: ClusterSelector,
     pub actions: Vec<Verb>,
     /// The number of other people who must approve.
     pub approvals: u32,
@@ -30,12 +27,7 @@ pub struct Rule {
 
 impl Rule {
     fn covers(&self, cluster: &ClusterName, tags: &[String], verb: Verb) -> bool {
-        let named = self
-            .clusters
-            .iter()
-            .any(|name| name == "*" || name == cluster.as_str());
-        let tagged = self.tags.is_empty() || self.tags.iter().any(|tag| tags.contains(tag));
-        named && tagged && self.actions.contains(&verb)
+        self.selector.covers(cluster, tags) && self.actions.contains(&verb)
     }
 }
 

@@ -6,8 +6,10 @@ use crate::types::{Actor, AuthMethod, MemberId, ReasonCode, Revision, Term, Verd
 fn rule(clusters: &str, tags: &str, actions: &[Verb], approvals: u32) -> Rule {
     let words = |text: &str| text.split_whitespace().map(str::to_owned).collect();
     Rule {
-        clusters: words(clusters),
-        tags: words(tags),
+        selector: ClusterSelector {
+            clusters: words(clusters),
+            tags: words(tags),
+        },
         actions: actions.to_vec(),
         approvals,
         expires_after_ms: 3_600_000,
