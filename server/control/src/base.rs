@@ -14,6 +14,7 @@ pub(crate) mod anchor;
 pub(crate) mod data;
 pub(crate) mod database;
 pub(crate) mod error;
+pub(crate) mod list;
 pub(crate) mod refusals;
 mod schema;
 pub(crate) mod secrets;

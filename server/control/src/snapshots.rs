@@ -12,12 +12,13 @@ use quorate_domain::{
 };
 use quorate_object_storage::Digest;
 
-use crate::{ControlError, Core, Monitor, Operator, Result, Snapshot, monitor::ClusterMonitor};
+use crate::{ControlError, Core, Monitor, Operator, Result, monitor::ClusterMonitor};
 
 mod copies;
 pub(crate) mod data;
 mod expiry;
 mod keeper;
+mod list;
 mod plan;
 mod retention;
 pub(crate) mod schedules;
@@ -72,46 +73,11 @@ pub struct Snapshots {
 }
 
 impl Snapshots {
-    /// Sets, for each cluster, when its newest snapshot was taken.
-    pub(crate) async fn load_times(&self) -> Result<()> {
-        for (snapshot, _) in self.snapshot_table.list().await? {
-            if let Some(monitor) = self.monitor.clusters.get(&snapshot.cluster) {
-                monitor.set_last_snapshot(snapshot.at);
-            }
-        }
-        Ok(())
-    }
-
     /// Removes what the rules no longer keep, on this machine and in storages, after a new snapshot.
     async fn tidy(&self, monitor: &Arc<ClusterMonitor>) -> Result<()> {
         self.update_status(monitor).await?;
         self.prune().await?;
         self.delete_expired(monitor.name()).await
-    }
-
-    /// Snapshots of the clusters that `operator` can see, newest first.
-    ///
-    /// # Errors
-    /// `Store`.
-    pub async fn list(&self, operator: &Operator) -> Result<Vec<Snapshot>> {
-        let stored = self.snapshot_table.list().await?;
-        let seen = stored
-            .into_iter()
-            .filter(|(snapshot, _)| self.is_allowed(operator, Permission::View, &snapshot.cluster));
-        Ok(seen
-            .map(|(mut snapshot, file)| {
-                snapshot.here = file.as_deref().is_some_and(Path::is_file);
-                snapshot
-            })
-            .collect())
-    }
-
-    /// # Errors
-    /// `NotFound` also for snapshots of clusters that `operator` may not see; `Store`.
-    pub async fn get(&self, operator: &Operator, id: &str) -> Result<Snapshot> {
-        let list = self.list(operator).await?;
-        let found = list.into_iter().find(|snapshot| snapshot.id == id);
-        found.ok_or_else(|| ControlError::not_found("snapshot", id))
     }
 
     /// Path of the verified file, and its cluster. Records the download in the audit log first.

@@ -38,13 +38,20 @@ pub struct Page<T> {
 }
 
 impl<T> Page<T> {
-    /// The first `limit` of `items`. If there are more, the number of the last one is the cursor.
-    pub(crate) fn of(mut items: Vec<T>, limit: u32, number: impl Fn(&T) -> u64) -> Self {
+    /// The first `limit` of `items`. If there are more, the key of the last one is the cursor.
+    pub(crate) fn of<K: ToString>(mut items: Vec<T>, limit: u32, key: impl Fn(&T) -> K) -> Self {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let more = items.len() > limit;
         items.truncate(limit);
         let last = items.last().filter(|_| more);
-        let next = last.map(|item| number(item).to_string());
+        let next = last.map(|item| key(item).to_string());
         Self { items, next }
+    }
+
+    pub(crate) fn map<U>(self, convert: impl FnMut(T) -> U) -> Page<U> {
+        Page {
+            items: self.items.into_iter().map(convert).collect(),
+            next: self.next,
+        }
     }
 }

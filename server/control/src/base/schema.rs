@@ -90,6 +90,7 @@ pub(super) const MIGRATIONS: &[&str] = &[
          file TEXT,
          document TEXT NOT NULL
      ) STRICT;
+     CREATE INDEX snapshots_by_cluster ON snapshots (cluster, id);
 
      CREATE TABLE overrides (
          cluster TEXT NOT NULL,

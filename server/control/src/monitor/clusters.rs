@@ -16,7 +16,9 @@ use super::{
     join_rules::{Address, JoinRule, correction},
     store::ClusterTable,
 };
-use crate::{ControlError, Monitor, Operator, PollIntervals, Result, auth::Scope};
+use crate::{
+    ControlError, Database, Monitor, Operator, PollIntervals, Result, auth::Scope, base::list::List,
+};
 
 /// A cluster to monitor: its configuration and its driver.
 pub struct ClusterSetup {
@@ -106,6 +108,34 @@ impl Monitor {
         self.access
             .require_permission(operator, needed, action)
             .await
+    }
+
+    /// Also for clusters that are no longer registered, and so have no tags.
+    pub(crate) fn sees(&self, operator: &Operator, cluster: &ClusterName) -> bool {
+        allows(
+            &operator.grants,
+            Permission::View,
+            Some(self.scope(cluster)),
+        )
+    }
+
+    /// The clusters whose items of `list` `operator` gets: `only` this one, or all visible ones.
+    ///
+    /// # Errors
+    /// `NotFound` also if `operator` may not see `only`; `Store`.
+    pub(crate) async fn listed_clusters(
+        &self,
+        operator: &Operator,
+        only: Option<&str>,
+        (list, database): (&List, &Database),
+    ) -> Result<Vec<ClusterName>> {
+        match only {
+            Some(name) => Ok(vec![self.visible(operator, name)?.name().clone()]),
+            None => {
+                list.clusters(database, |name| self.sees(operator, name))
+                    .await
+            }
+        }
     }
 
     pub(crate) fn visible_clusters(

@@ -5,14 +5,21 @@ use std::{collections::BTreeMap, path::PathBuf};
 use quorate_domain::{cluster::ClusterName, timestamp::Timestamp};
 
 use super::ScheduleState;
-use crate::{Database, Json, Result, Snapshot, SnapshotCopy};
+use crate::{Database, Json, Result, Snapshot, SnapshotCopy, base::list::List};
 
 #[derive(Clone)]
 pub(crate) struct SnapshotTable(pub(crate) Database);
 
-type Row = (Json<Snapshot>, Option<String>);
+pub(crate) const SNAPSHOTS: List = List {
+    table: "snapshots",
+    columns: "document, file",
+    condition: "TRUE",
+    doing: "listing snapshots",
+};
 
-fn with_file((Json(snapshot), file): Row) -> (Snapshot, Option<PathBuf>) {
+pub(super) type Row = (Json<Snapshot>, Option<String>);
+
+pub(super) fn with_file((Json(snapshot), file): Row) -> (Snapshot, Option<PathBuf>) {
     (snapshot, file.map(PathBuf::from))
 }
 

@@ -1,0 +1,73 @@
+//! The snapshots that a user may see.
+
+use std::path::{Path, PathBuf};
+
+use quorate_domain::cluster::ClusterName;
+
+use super::store::{Row, SNAPSHOTS, with_file};
+use crate::{ControlError, Operator, Page, Result, Snapshot, Snapshots};
+
+impl Snapshots {
+    /// Snapshots of the clusters that `operator` may see, or of one of them, newest first.
+    ///
+    /// # Errors
+    /// `NotFound` also for clusters `operator` may not see; `Store`.
+    pub async fn list(
+        &self,
+        operator: &Operator,
+        cluster: Option<&str>,
+        after: Option<&str>,
+        limit: u32,
+    ) -> Result<Page<Snapshot>> {
+        let database = &self.snapshot_table.0;
+        let clusters = self
+            .monitor
+            .listed_clusters(operator, cluster, (&SNAPSHOTS, database))
+            .await?;
+        let page: Page<Row> = SNAPSHOTS.page(database, &clusters, after, limit).await?;
+        Ok(page.map(|row| shown(with_file(row))))
+    }
+
+    /// The newest snapshot of each configured cluster that `operator` may see, newest first.
+    ///
+    /// # Errors
+    /// `Store`.
+    pub async fn newest_of_each_cluster(&self, operator: &Operator) -> Result<Vec<Snapshot>> {
+        let visible = self.monitor.visible_clusters(operator);
+        let clusters: Vec<ClusterName> = visible.map(|it| it.name().clone()).collect();
+        self.newest_of_each(&clusters).await
+    }
+
+    /// # Errors
+    /// `NotFound` also for snapshots of clusters that `operator` may not see; `Store`.
+    pub async fn get(&self, operator: &Operator, id: &str) -> Result<Snapshot> {
+        let found = self.snapshot_table.by_id(id).await?;
+        let seen = found.filter(|(snapshot, _)| self.monitor.sees(operator, &snapshot.cluster));
+        seen.map(shown)
+            .ok_or_else(|| ControlError::not_found("snapshot", id))
+    }
+
+    /// Sets, for each cluster, when its newest snapshot was taken.
+    pub(crate) async fn load_times(&self) -> Result<()> {
+        let clusters: Vec<ClusterName> = self.monitor.clusters.keys().cloned().collect();
+        for snapshot in self.newest_of_each(&clusters).await? {
+            if let Some(monitor) = self.monitor.clusters.get(&snapshot.cluster) {
+                monitor.set_last_snapshot(snapshot.at);
+            }
+        }
+        Ok(())
+    }
+
+    async fn newest_of_each(&self, clusters: &[ClusterName]) -> Result<Vec<Snapshot>> {
+        let rows: Vec<Row> = SNAPSHOTS
+            .newest_of_each(&self.snapshot_table.0, clusters)
+            .await?;
+        Ok(rows.into_iter().map(with_file).map(shown).collect())
+    }
+}
+
+/// The snapshot, with whether its file exists now.
+fn shown((mut snapshot, file): (Snapshot, Option<PathBuf>)) -> Snapshot {
+    snapshot.here = file.as_deref().is_some_and(Path::is_file);
+    snapshot
+}
