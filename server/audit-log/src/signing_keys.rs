@@ -3,11 +3,16 @@
 //! While two keys sign, each checkpoint links the new key to the old one. A lost key cannot vouch
 //! for its successor; verification reports that.
 
-use quorate_audit_verify::note::SigningKey;
+use std::path::Path;
+
+use quorate_audit_verify::note::{Note, SigningKey, VerifierKey};
 use quorate_domain::operator::Operator;
 use serde_json::json;
+use sqlx::Connection as _;
 
-use super::{Draft, Log, keys::KeyFile, trouble::Trouble, writer::Order};
+use super::{
+    AUDIT_FILE, Draft, Log, keys::KeyFile, trouble::Trouble, verification::connect, writer::Order,
+};
 use crate::{LogError, tables::checkpoints};
 
 /// The public keys that currently sign, in their published form.
@@ -17,6 +22,43 @@ use crate::{LogError, tables::checkpoints};
 pub fn list(log: &Log) -> Result<Vec<String>, LogError> {
     let keys = log.keys.read()?;
     Ok(keys.iter().map(|key| key.public().to_string()).collect())
+}
+
+/// Signs a text with the current keys, as a signed note. Its first line must say what the text is, so that it
+/// cannot pass for a checkpoint.
+///
+/// # Errors
+/// `Unavailable`.
+pub fn sign(log: &Log, text: &str) -> Result<String, LogError> {
+    Ok(Note::sign(text, &log.keys.read()?).map_err(|_| Trouble::KeyGone)?)
+}
+
+/// The public keys of this installation: those that sign now, and those that ever signed the log.
+///
+/// # Errors
+/// `Unavailable`, `Read`.
+pub async fn trusted(log: &Log) -> Result<Vec<VerifierKey>, LogError> {
+    public_keys(&log.keys, &checkpoints::keys(&log.read).await?)
+}
+
+/// Like [`trusted`], for the data directory of a server that may not run. Empty if it has neither keys nor a log.
+///
+/// # Errors
+/// `Unavailable`, `Read`.
+pub async fn trusted_in(directory: &Path) -> Result<Vec<VerifierKey>, LogError> {
+    let mut former = Vec::new();
+    if directory.join(AUDIT_FILE).exists() {
+        let mut connection = connect(directory).await?;
+        former = checkpoints::keys(&mut connection).await?;
+        let _closed_anyway = connection.close().await;
+    }
+    public_keys(&KeyFile::of(directory), &former)
+}
+
+fn public_keys(file: &KeyFile, former: &[String]) -> Result<Vec<VerifierKey>, LogError> {
+    let current = file.read()?.into_iter().map(|key| key.public().clone());
+    let former = former.iter().filter_map(|key| VerifierKey::parse(key).ok());
+    Ok(current.chain(former).collect())
 }
 
 /// Adds a key, which signs together with the others from now on. Returns its public key.

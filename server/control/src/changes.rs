@@ -25,7 +25,7 @@ use store::ChangeTable;
 #[async_trait]
 pub(crate) trait SnapshotKeeper: Send + Sync {
     /// Checks the storages that a request names.
-    fn check_storage(&self, names: &[String], kind: Kind) -> Result<()>;
+    fn check_storage(&self, names: &[String], cluster: Scope<'_>, kind: Kind) -> Result<()>;
 
     /// The storages that receive a copy: the requested ones, or those of the cluster's schedules.
     fn storages(&self, cluster: Scope<'_>, requested: Option<&[String]>) -> Vec<String>;

@@ -30,9 +30,6 @@ pub(crate) async fn run(control: Control) {
         if let Err(error) = users.delete_inactive(away).await {
             tracing::warn!(%error, "cannot remove the groups of inactive users");
         }
-        if let Err(error) = control.snapshots.prune().await {
-            tracing::warn!(%error, "cannot remove old snapshots");
-        }
     }
 }
 

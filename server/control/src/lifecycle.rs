@@ -124,18 +124,12 @@ impl Control {
             reserve: Arc::clone(&database.reserve),
         };
         let schedule_table = ScheduleTable(database.clone());
-        let snapshots = Snapshots {
-            core: Arc::clone(&core),
-            monitor: monitor.clone(),
-            retention: Arc::default(),
-            snapshot_table: SnapshotTable(database.clone()),
-            plan: Arc::new(SnapshotPlan {
-                storages: settings.storage,
-                schedules: settings.schedules,
-                states: schedule_table.load().await?.into(),
-            }),
+        let plan = SnapshotPlan {
+            storages: settings.storage,
+            schedules: settings.schedules,
+            states: schedule_table.load().await?.into(),
         };
-        snapshots.load_times().await?;
+        let snapshots = Snapshots::new(monitor.clone(), SnapshotTable(database.clone()), plan);
         let change_table = ChangeTable(database.clone());
         let newest = change_table.newest(ChangeCache::max_ended()).await?;
         let changes = Changes {
@@ -206,7 +200,7 @@ impl Control {
         core.loops
             .spawn(housekeeping::watch_clock(Arc::clone(core)));
         core.loops.spawn(housekeeping::check_log(Arc::clone(core)));
-        core.loops.spawn(self.snapshots.clone().repeat_copies());
+        core.loops.spawn(self.snapshots.clone().run());
         core.loops.spawn(schedules::run(self.schedules.clone()));
     }
 

@@ -1,10 +1,13 @@
 //! Snapshots taken through Quorate: their files, integrity, downloads, and retention.
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
+use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_domain::{
     cluster::ClusterName,
@@ -17,20 +20,25 @@ use crate::{ControlError, Core, Monitor, Operator, Result, monitor::ClusterMonit
 mod copies;
 pub(crate) mod data;
 mod expiry;
+mod histories;
+mod inventory;
 mod keeper;
 mod list;
+mod local;
 mod plan;
-mod retention;
 pub(crate) mod schedules;
 mod status;
 pub(crate) mod store;
 
+pub use local::SnapshotLimits;
 pub use plan::SnapshotSchedule;
 pub(crate) use plan::{ScheduleState, SnapshotPlan};
-pub use retention::SnapshotLimits;
-pub(crate) use retention::SnapshotRetention;
 use store::SnapshotTable;
 
+/// How often failed copies are repeated.
+const RETRY_EVERY: Duration = Duration::from_secs(60);
+/// How often the storages are listed, in addition to the start and each new snapshot.
+const INVENTORY_EVERY: Duration = Duration::from_secs(10 * 60);
 const DIRECTORY: &str = "snapshots";
 
 /// Creates the snapshot directory, accessible to its owner only.
@@ -67,17 +75,105 @@ async fn digest(file: PathBuf) -> std::io::Result<Digest> {
 pub struct Snapshots {
     pub(crate) core: Arc<Core>,
     pub(crate) monitor: Monitor,
-    pub(crate) retention: Arc<SnapshotRetention>,
     pub(crate) snapshot_table: SnapshotTable,
     pub(crate) plan: Arc<SnapshotPlan>,
+    local: Arc<local::LocalFiles>,
+    summaries: Arc<Mutex<BTreeMap<ClusterName, status::Summary>>>,
+    /// Held while the status of a cluster is updated.
+    updating: Arc<tokio::sync::Mutex<()>>,
+    /// For each cluster; held while its snapshots are compared with storages or deleted.
+    tidying: Arc<BTreeMap<ClusterName, tokio::sync::Mutex<()>>>,
+}
+
+/// Why the snapshots of a cluster are tidied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Occasion {
+    /// Only then is anything deleted from storages, so that users see a changed rule before it applies.
+    NewSnapshot,
+    Routine,
 }
 
 impl Snapshots {
-    /// Removes what the rules no longer keep, on this machine and in storages, after a new snapshot.
-    async fn tidy(&self, monitor: &Arc<ClusterMonitor>) -> Result<()> {
-        self.update_status(monitor).await?;
-        self.prune().await?;
-        self.delete_expired(monitor.name()).await
+    pub(crate) fn new(monitor: Monitor, snapshot_table: SnapshotTable, plan: SnapshotPlan) -> Self {
+        let names = monitor.clusters.keys().cloned();
+        Self {
+            core: Arc::clone(&monitor.core),
+            tidying: Arc::new(names.map(|name| (name, ().into())).collect()),
+            monitor,
+            snapshot_table,
+            plan: Arc::new(plan),
+            local: Arc::default(),
+            summaries: Arc::default(),
+            updating: Arc::default(),
+        }
+    }
+
+    /// Repeats failed copies and tidies all clusters, from the start until Quorate stops.
+    pub(crate) async fn run(self) {
+        let repeat = async {
+            loop {
+                if let Err(error) = self.repeat_pending().await {
+                    tracing::warn!(%error, "cannot repeat the copies of snapshots");
+                }
+                tokio::time::sleep(RETRY_EVERY).await;
+            }
+        };
+        let tidy = async {
+            // A slow storage must not delay what is known without it.
+            for monitor in self.monitor.clusters.values() {
+                if let Err(error) = self.update_status(monitor).await {
+                    tracing::warn!(%error, "cannot read the snapshots of a cluster");
+                }
+            }
+            loop {
+                self.tidy_all().await;
+                tokio::time::sleep(INVENTORY_EVERY).await;
+            }
+        };
+        let both = async { tokio::join!(repeat, tidy) };
+        self.core.stopping.run_until_cancelled(both).await;
+    }
+
+    pub(crate) async fn tidy_all(&self) {
+        for monitor in self.monitor.clusters.values() {
+            self.tidy(monitor, Occasion::Routine).await;
+        }
+    }
+
+    async fn tidy(&self, monitor: &Arc<ClusterMonitor>, occasion: Occasion) {
+        let tidy = async {
+            if occasion == Occasion::NewSnapshot {
+                self.update_status(monitor).await?;
+            }
+            let tidied = self.compare_and_delete(monitor, occasion).await;
+            self.update_status(monitor).await.and(tidied)
+        };
+        if let Some(Err(error)) = self.core.stopping.run_until_cancelled(tidy).await {
+            tracing::warn!(%error, cluster = %monitor.name(), "cannot check or remove snapshots");
+        }
+    }
+
+    /// Compares the rows with each storage, then deletes what no rule keeps. Nothing is deleted from a storage
+    /// that could not be listed.
+    async fn compare_and_delete(&self, monitor: &ClusterMonitor, occasion: Occasion) -> Result<()> {
+        let (cluster, table) = (monitor.name(), &self.snapshot_table);
+        let Some(tidying) = self.tidying.get(cluster) else {
+            return Ok(());
+        };
+        let _one = tidying.lock().await;
+        for settings in self.plan.storages_for(monitor.scope()) {
+            let compared = self.take_inventory(cluster, settings).await?;
+            if let Some(storage) = compared.filter(|_| occasion == Occasion::NewSnapshot)
+                && let Some(permit) = self.core.log.deletion_permit()
+            {
+                let snapshots = table.of_cluster(cluster).await?;
+                self.delete_expired(&snapshots, (&settings.name, &storage), &permit).await?;
+            }
+        }
+        match self.core.log.deletion_permit() {
+            Some(permit) => self.delete_excess_files(&table.of_cluster(cluster).await?, &permit).await,
+            None => Ok(()),
+        }
     }
 
     /// Path of the verified file, and its cluster. Records the download in the audit log first.
@@ -89,7 +185,7 @@ impl Snapshots {
         let missing = || ControlError::not_found("snapshot", id);
         let found = self.snapshot_table.by_id(id).await?;
         let seen = found
-            .filter(|(snapshot, _)| self.is_allowed(operator, Permission::View, &snapshot.cluster));
+            .filter(|snapshot| self.is_allowed(operator, Permission::View, &snapshot.cluster));
         let download = Permission::DownloadSnapshot;
         let anywhere = operator
             .grants
@@ -101,7 +197,7 @@ impl Snapshots {
                 .access
                 .not_allowed(operator, download, action, cluster)
         };
-        let Some((snapshot, file)) = seen else {
+        let Some(snapshot) = seen else {
             // Check permission first: users who cannot download must not learn which snapshots
             // exist.
             return Err(match anywhere {
@@ -112,13 +208,9 @@ impl Snapshots {
         if !self.is_allowed(operator, download, &snapshot.cluster) {
             return Err(refuse(Some(&snapshot.cluster)).await);
         }
-        let file = file.ok_or_else(missing)?;
+        let file = self.file_to_hand_out(&snapshot).ok_or_else(missing)?.to_owned();
         let found = digest(file.clone()).await.map_err(|_| missing())?;
-        if snapshot
-            .sha256
-            .as_ref()
-            .is_some_and(|expected| *expected != found.sha256)
-        {
+        if snapshot.encrypted.clone().or(snapshot.content()) != Some(found) {
             return Err(ControlError::invalid(
                 "the file of this snapshot has changed since it was verified",
                 "Take a new snapshot, and find out what changed the file in the data directory.",

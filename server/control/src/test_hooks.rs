@@ -77,6 +77,11 @@ impl Snapshots {
     pub async fn repeat_copies_for_tests(&self) -> Result<()> {
         self.repeat_pending().await
     }
+
+    /// Compares all storages with the list now.
+    pub async fn take_inventory_for_tests(&self) {
+        self.tidy_all().await;
+    }
 }
 
 impl Changes {

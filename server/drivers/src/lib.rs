@@ -192,6 +192,8 @@ pub struct SnapshotReceipt {
     pub term: Option<u64>,
     /// The member that created it.
     pub member: Option<String>,
+    /// The type of the seal that encrypts its secrets.
+    pub seal: Option<String>,
 }
 
 /// One result of `quorate check`.

@@ -18,6 +18,13 @@ pub struct Digest {
 }
 
 impl Digest {
+    #[must_use]
+    pub fn of(content: &[u8]) -> Self {
+        let mut digester = Digester::default();
+        digester.update(content);
+        digester.finish()
+    }
+
     /// Reads a file completely. Blocks the thread.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 
 use std::{
     fs::File,
-    io::{self, BufReader},
+    io::{self, BufReader, BufWriter, Write as _},
     path::Path,
     str::FromStr as _,
 };
@@ -12,6 +12,7 @@ use age::{Decryptor, Encryptor, Identity, IdentityFile, Recipient, pq, x25519};
 use crate::{
     StorageError,
     digest::{Digest, DigestReader, Digester},
+    snapshots::{blocking, check},
 };
 
 /// Public keys that files are encrypted to. Any of their identities can decrypt them.
@@ -32,7 +33,51 @@ impl Recipients {
         Ok(Some(recipients))
     }
 
-    pub(crate) fn encryptor(&self) -> Result<Encryptor, StorageError> {
+    /// Writes `source` to `target`, encrypted, and returns the digest of that. `target` appears only when it is
+    /// complete and durable; until then, its name ends with `.part`.
+    ///
+    /// # Errors
+    /// `Changed` unless `source` has the digest `content`; `File`.
+    pub async fn encrypt(
+        &self,
+        source: &Path,
+        content: &Digest,
+        target: &Path,
+    ) -> Result<Digest, StorageError> {
+        let (recipients, content) = (self.clone(), content.clone());
+        let (source, target) = (source.to_owned(), target.to_owned());
+        blocking(move || {
+            let encryptor = recipients.encryptor()?;
+            let mut reader = DigestReader {
+                inner: File::open(&source).map_err(StorageError::file(&source))?,
+                digester: Digester::default(),
+            };
+            let folder = target.parent().unwrap_or(Path::new("."));
+            let write = || {
+                let part = tempfile::Builder::new()
+                    .suffix(".part")
+                    .tempfile_in(folder)?;
+                let mut encrypted = encryptor.wrap_output(BufWriter::new(part.as_file()))?;
+                io::copy(&mut reader, &mut encrypted)?;
+                encrypted.finish()?.flush()?;
+                part.as_file().sync_all()?;
+                Ok((Digest::of_file(part.path())?, part))
+            };
+            let (digest, part) = write().map_err(StorageError::file(&target))?;
+            check(
+                &content,
+                &reader.digester.finish(),
+                "the file of the snapshot",
+            )?;
+            let kept = part.persist(&target).map_err(io::Error::from);
+            let kept = kept.and_then(|_| File::open(folder)?.sync_all());
+            kept.map_err(StorageError::file(&target))?;
+            Ok(digest)
+        })
+        .await
+    }
+
+    fn encryptor(&self) -> Result<Encryptor, StorageError> {
         let recipients: Result<Vec<_>, _> = self.0.iter().map(|key| recipient(key)).collect();
         let recipients = recipients.map_err(StorageError::Encryption)?;
         let recipients = recipients.iter().map(|recipient| {
@@ -58,15 +103,14 @@ fn recipient(key: &str) -> Result<Box<dyn Recipient>, String> {
 /// Decrypts `source` to `target` with a file of identities, as `age-keygen` creates it. Returns the digest
 /// of the decrypted content.
 pub(crate) fn decrypt(
-    source: &Path,
+    source: File,
     identities: &Path,
     mut target: File,
 ) -> Result<Digest, StorageError> {
     let keys = IdentityFile::from_file(identities.display().to_string());
     let keys = keys.map_err(StorageError::file(identities))?;
     let keys = keys.into_identities().map_err(encryption_error)?;
-    let file = File::open(source).map_err(StorageError::file(source))?;
-    let decryptor = Decryptor::new_buffered(BufReader::new(file)).map_err(encryption_error)?;
+    let decryptor = Decryptor::new_buffered(BufReader::new(source)).map_err(encryption_error)?;
     let keys = keys.iter().map(|key| {
         let key: &dyn Identity = &**key;
         key
@@ -81,7 +125,7 @@ pub(crate) fn decrypt(
         io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => {
             StorageError::Changed("the encrypted file is truncated or damaged".to_owned())
         }
-        _ => StorageError::file(source)(error),
+        _ => StorageError::Encryption(format!("cannot write the decrypted file: {error}")),
     })?;
     Ok(reader.digester.finish())
 }

@@ -1,21 +1,22 @@
 //! Objects of any kind: upload, verify, download, list, delete.
 
-use std::{fs, path::PathBuf, sync::Arc};
+use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use futures::TryStreamExt as _;
 use object_store::{ObjectStore, ObjectStoreExt as _, WriteMultipart, path::Path};
-use tokio::io::{AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 use crate::{
     StorageError,
     digest::{Digest, Digester},
-    source::Source,
 };
 
 /// Size of the parts in which objects are sent and read. S3 allows 10,000 of them, so the largest object
 /// has 80 GB.
 const PART_BYTES: usize = 8 * 1024 * 1024;
+/// Size of the pieces in which files are read.
+const PIECE_BYTES: usize = 256 * 1024;
 /// Parts that are sent at the same time.
 const PARALLEL_PARTS: usize = 3;
 /// Largest object that is read into memory.
@@ -44,22 +45,21 @@ impl Storage {
     /// # Errors
     /// `File`, `Changed` if the storage returns other content, or errors of the storage.
     pub async fn upload(&self, name: &str, file: &std::path::Path) -> Result<Digest, StorageError> {
-        self.store(name, Source::open(file, None), |_| Ok(())).await
+        self.store(name, file, |_| Ok(())).await
     }
 
-    /// Uploads `source` and reads it back. The object becomes visible only if `check` accepts the content of
-    /// the source.
+    /// Uploads `file` and reads it back. The object becomes visible only if `check` accepts the content.
     pub(crate) async fn store(
         &self,
         name: &str,
-        source: Source,
+        file: &std::path::Path,
         check: impl FnOnce(&Digest) -> Result<(), StorageError>,
     ) -> Result<Digest, StorageError> {
         let object = self.object(name);
         self.remove_interrupted(&object);
         let upload = self.store.put_multipart(&object).await?;
         let mut upload = WriteMultipart::new_with_chunk_size(upload, PART_BYTES);
-        let sent = match send(source, &mut upload, check).await {
+        let sent = match send(file, &mut upload, check).await {
             Ok(sent) => sent,
             Err(error) => {
                 // The upload leaves nothing visible, even if this fails too.
@@ -143,16 +143,25 @@ impl Storage {
         Ok(())
     }
 
-    /// The names of all objects below a folder.
-    pub(crate) async fn names(&self, folder: &str) -> Result<Vec<String>, StorageError> {
+    pub(crate) async fn size(&self, name: &str) -> Result<u64, StorageError> {
+        Ok(self.store.head(&self.object(name)).await?.size)
+    }
+
+    /// The names of all objects below a folder, each with a text that changes when the object does.
+    pub(crate) async fn versions(
+        &self,
+        folder: &str,
+    ) -> Result<BTreeMap<String, String>, StorageError> {
         let objects = self.store.list(Some(&self.object(folder)));
         let objects: Vec<_> = objects.try_collect().await?;
-        let names = objects.iter().filter_map(|object| {
+        let versions = objects.iter().filter_map(|object| {
             let parts = object.location.prefix_match(&self.root)?;
             let parts: Vec<_> = parts.map(|part| part.as_ref().to_owned()).collect();
-            Some(parts.join("/"))
+            let tag = object.e_tag.as_deref().unwrap_or_default();
+            let version = format!("{} {} {tag}", object.size, object.last_modified);
+            Some((parts.join("/"), version))
         });
-        Ok(names.collect())
+        Ok(versions.collect())
     }
 
     fn object(&self, name: &str) -> Path {
@@ -181,16 +190,25 @@ impl Storage {
 
 /// Sends everything. The object is not visible yet.
 async fn send(
-    mut source: Source,
+    file: &std::path::Path,
     upload: &mut WriteMultipart,
     check: impl FnOnce(&Digest) -> Result<(), StorageError>,
 ) -> Result<Digest, StorageError> {
-    let mut sent = Digester::default();
-    while let Some(piece) = source.next().await {
+    let source = tokio::fs::File::open(file).await;
+    let mut source = source.map_err(StorageError::file(file))?;
+    let (mut sent, mut buffer) = (Digester::default(), Vec::with_capacity(PIECE_BYTES));
+    while source
+        .read_buf(&mut buffer)
+        .await
+        .map_err(StorageError::file(file))?
+        > 0
+    {
         upload.wait_for_capacity(PARALLEL_PARTS).await?;
-        sent.update(&piece);
-        upload.put(piece);
+        sent.update(&buffer);
+        upload.write(&buffer);
+        buffer.clear();
     }
-    check(&source.finish().await?)?;
-    Ok(sent.finish())
+    let sent = sent.finish();
+    check(&sent)?;
+    Ok(sent)
 }

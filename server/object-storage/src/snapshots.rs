@@ -4,148 +4,173 @@
 //! The manifest is written after the snapshot has been read back, and deleted before it. So a snapshot
 //! with a manifest is complete, whenever Quorate or the storage stopped.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path};
 
-use quorate_domain::timestamp::Timestamp;
-use serde::{Deserialize, Serialize};
+use quorate_audit_verify::note::VerifierKey;
 use tokio::fs::File;
 
-use crate::{Recipients, Storage, StorageError, digest::Digest, encryption, source::Source};
+use crate::{Digest, Manifest, Signature, Storage, StorageError, encryption};
 
 const FOLDER: &str = "snapshots";
+const MANIFEST: &str = "json";
+const PLAIN: &str = "snap";
+const ENCRYPTED: &str = "snap.age";
 
-/// What is known about a snapshot that is stored, or will be.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Manifest {
+/// Where a snapshot is in a storage.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SnapshotName {
+    /// IDs begin with the time.
     pub id: String,
     pub cluster: String,
-    pub at: Timestamp,
-    pub index: Option<u64>,
-    pub term: Option<u64>,
-    /// Of the snapshot itself.
-    pub content: Digest,
-    /// Of the stored object; the same as `content` unless the snapshot is encrypted.
-    pub object: Digest,
-    pub encrypted: bool,
 }
 
-/// A complete snapshot in a listing.
+/// A snapshot whose manifest was read from a storage and checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct StoredSnapshot {
-    pub cluster: String,
-    pub id: String,
+    pub manifest: Manifest,
+    pub signature: Signature,
 }
 
-impl StoredSnapshot {
-    fn manifest(&self) -> String {
-        format!("{FOLDER}/{}/{}.json", self.cluster, self.id)
+impl SnapshotName {
+    fn of(manifest: &Manifest) -> Self {
+        Self {
+            id: manifest.id.clone(),
+            cluster: manifest.cluster.clone(),
+        }
     }
 
-    fn object(&self, encrypted: bool) -> String {
-        let ending = if encrypted { "snap.age" } else { "snap" };
+    fn path(&self, ending: &str) -> String {
         format!("{FOLDER}/{}/{}.{ending}", self.cluster, self.id)
     }
 }
 
+fn object_of(manifest: &Manifest) -> String {
+    let ending = manifest.encrypted.as_ref().map_or(PLAIN, |_| ENCRYPTED);
+    SnapshotName::of(manifest).path(ending)
+}
+
 impl Storage {
-    /// Stores the snapshot in `file`, encrypted if there are recipients. `known` describes it; the digest
-    /// of the object is computed here.
+    /// Stores `file`, which `manifest` describes. `sign` turns a text into a signed note.
     ///
     /// # Errors
-    /// `Changed` if the file no longer has the recorded content, or errors of the storage.
+    /// `Changed` if the file no longer has the recorded content, `Settings` if `sign` fails, or errors of the
+    /// storage.
     pub async fn save_snapshot(
         &self,
         file: &Path,
-        known: Manifest,
-        recipients: Option<&Recipients>,
-    ) -> Result<Manifest, StorageError> {
-        let stored = StoredSnapshot {
-            cluster: known.cluster.clone(),
-            id: known.id.clone(),
-        };
+        manifest: &Manifest,
+        sign: impl FnOnce(&str) -> Result<String, String>,
+    ) -> Result<(), StorageError> {
+        let (name, document) = (SnapshotName::of(manifest), manifest.signed(sign)?);
         // An interrupted change stores its snapshot again. Replacing a complete one could leave it damaged.
-        match self.manifest(&stored).await {
-            Ok(complete) if complete.content == known.content => return Ok(complete),
-            Ok(_) | Err(StorageError::Changed(_)) => self.delete_snapshot(&stored).await?,
+        match self.get(&name.path(MANIFEST)).await {
+            Ok(found) if found == document && self.verify_object(manifest).await.is_ok() => {
+                return Ok(());
+            }
+            Ok(_) | Err(StorageError::Changed(_)) => self.delete_snapshot(&name).await?,
             Err(StorageError::NotFound(_)) => {}
             Err(error) => return Err(error),
         }
-        let what = "the file of the snapshot";
-        let is_known = |content: &Digest| check(&known.content, content, what);
-        let name = stored.object(recipients.is_some());
-        let source = Source::open(file, recipients);
-        let object = self.store(&name, source, is_known).await?;
-        let manifest = Manifest {
-            object,
-            encrypted: recipients.is_some(),
-            ..known
-        };
-        let text = serde_json::to_vec_pretty(&manifest);
-        let text = text.map_err(|error| StorageError::Storage(error.to_string()))?;
-        self.put(&stored.manifest(), text).await?;
-        Ok(manifest)
+        let is_known = |sent: &Digest| check(manifest.object(), sent, "the file of the snapshot");
+        self.store(&object_of(manifest), file, is_known).await?;
+        self.put(&name.path(MANIFEST), document).await
     }
 
-    /// All complete snapshots, oldest first.
+    /// The snapshots with a manifest, of one cluster or of all, oldest first. Each has a fingerprint, which
+    /// changes whenever one of its objects is written or deleted.
     ///
     /// # Errors
     /// Errors of the storage.
-    pub async fn snapshots(&self) -> Result<Vec<StoredSnapshot>, StorageError> {
-        let names = self.names(FOLDER).await?;
-        let complete = names.iter().filter_map(|name| {
-            let name = name.strip_prefix(FOLDER)?.strip_prefix('/')?;
-            let (cluster, id) = name.strip_suffix(".json")?.split_once('/')?;
-            Some(StoredSnapshot {
-                cluster: cluster.to_owned(),
+    pub async fn snapshots(
+        &self,
+        cluster: Option<&str>,
+    ) -> Result<BTreeMap<SnapshotName, String>, StorageError> {
+        let folder = cluster.map_or(FOLDER.to_owned(), |name| format!("{FOLDER}/{name}"));
+        let versions = self.versions(&folder).await?;
+        let complete = versions.keys().filter_map(|path| {
+            let path = path.strip_prefix(FOLDER)?.strip_prefix('/')?;
+            let (cluster, id) = path.strip_suffix(".json")?.split_once('/')?;
+            let name = SnapshotName {
                 id: id.to_owned(),
-            })
+                cluster: cluster.to_owned(),
+            };
+            let parts = [MANIFEST, PLAIN, ENCRYPTED].map(|it| versions.get(&name.path(it)));
+            let mut fingerprint = Digest::of(format!("{parts:?}").as_bytes()).sha256;
+            fingerprint.truncate(16);
+            Some((name, fingerprint))
         });
-        let mut complete: Vec<_> = complete.collect();
-        // IDs begin with the time.
-        complete.sort_by(|a, b| a.id.cmp(&b.id));
-        Ok(complete)
+        Ok(complete.collect())
     }
 
+    /// Reads the manifest of a snapshot, checks its signature with `keys`, and the size of its object.
+    ///
     /// # Errors
-    /// `NotFound` if the snapshot is not complete, `Changed` if the manifest is damaged or that of another
-    /// snapshot, or errors of the storage.
-    pub async fn manifest(&self, snapshot: &StoredSnapshot) -> Result<Manifest, StorageError> {
-        let text = self.get(&snapshot.manifest()).await?;
-        let manifest = serde_json::from_slice(&text).ok();
-        let is_own = |it: &Manifest| (&it.cluster, &it.id) == (&snapshot.cluster, &snapshot.id);
-        let problem = "the manifest of the snapshot is damaged";
-        manifest
-            .filter(is_own)
-            .ok_or_else(|| StorageError::Changed(problem.to_owned()))
+    /// `NotFound` if the manifest or the object is missing. `Changed` if the manifest is damaged, has a wrong
+    /// signature or is that of another snapshot, or if the size differs. Or errors of the storage.
+    pub async fn snapshot(
+        &self,
+        name: &SnapshotName,
+        keys: &[VerifierKey],
+    ) -> Result<StoredSnapshot, StorageError> {
+        let (manifest, signature) = Manifest::open(&self.get(&name.path(MANIFEST)).await?, keys)?;
+        let problem = if SnapshotName::of(&manifest) != *name {
+            "its manifest is that of another snapshot"
+        } else if self.size(&object_of(&manifest)).await? != manifest.object().bytes {
+            "its size differs from that in its manifest"
+        } else {
+            return Ok(StoredSnapshot {
+                manifest,
+                signature,
+            });
+        };
+        Err(StorageError::Changed(problem.to_owned()))
+    }
+
+    /// Reads the object of a snapshot completely, and compares it with its manifest.
+    ///
+    /// # Errors
+    /// `Changed`, `NotFound`, or errors of the storage.
+    pub async fn verify_object(&self, manifest: &Manifest) -> Result<(), StorageError> {
+        let found = self.digest(&object_of(manifest)).await?;
+        check(manifest.object(), &found, "the stored snapshot")
     }
 
     /// Downloads a snapshot to the new file `out`, decrypted if `identities` are given. The file appears
     /// only after its content was compared with the manifest.
     ///
     /// # Errors
-    /// `Changed`, `Encryption`, `File` (also if `out` exists), or errors of the storage.
+    /// `Changed`, also if an unknown key has signed it. `Encryption`, also for `identities` with a snapshot that
+    /// is not encrypted. `File`, also if `out` exists. Or errors of the storage.
     pub async fn fetch_snapshot(
         &self,
-        manifest: &Manifest,
+        snapshot: &StoredSnapshot,
         identities: Option<&Path>,
         out: &Path,
     ) -> Result<(), StorageError> {
-        let stored = StoredSnapshot {
-            cluster: manifest.cluster.clone(),
-            id: manifest.id.clone(),
-        };
+        let manifest = &snapshot.manifest;
+        if snapshot.signature == Signature::UnknownKey {
+            let problem = "its manifest is not signed by a trusted key. If another installation took \
+                           this snapshot, give its public key with --key";
+            return Err(StorageError::Changed(problem.to_owned()));
+        }
+        if identities.is_some() && manifest.encrypted.is_none() {
+            let problem = "the snapshot is not encrypted, so it may have been replaced. If its schedule \
+                           had no encrypt_to, leave out --identity";
+            return Err(StorageError::Encryption(problem.to_owned()));
+        }
         let mut received = temporary_file(out)?;
         let file = received.reopen().map_err(StorageError::file(out))?;
         let mut file = File::from_std(file);
-        let name = stored.object(manifest.encrypted);
-        let object = self.download(&name, &mut file).await?;
-        check(&manifest.object, &object, "the stored snapshot")?;
+        let object = self.download(&object_of(manifest), &mut file).await?;
+        check(manifest.object(), &object, "the stored snapshot")?;
         file.sync_all().await.map_err(StorageError::file(out))?;
-        if let Some(identities) = identities.filter(|_| manifest.encrypted) {
+        if let Some(identities) = identities {
             let decrypted = temporary_file(out)?;
             let target = decrypted.reopen().map_err(StorageError::file(out))?;
-            let (source, identities) = (received.path().to_owned(), identities.to_owned());
-            let decrypt = move || encryption::decrypt(&source, &identities, target);
+            let source = received.reopen().map_err(StorageError::file(out))?;
+            let identities = identities.to_owned();
+            let decrypt = move || encryption::decrypt(source, &identities, target);
             let content = blocking(decrypt).await?;
             check(&manifest.content, &content, "the decrypted snapshot")?;
             received = decrypted;
@@ -159,14 +184,15 @@ impl Storage {
     ///
     /// # Errors
     /// `Refused` while it is locked; then it stays complete. Or errors of the storage.
-    pub async fn delete_snapshot(&self, snapshot: &StoredSnapshot) -> Result<(), StorageError> {
-        self.delete(&snapshot.manifest()).await?;
-        self.delete(&snapshot.object(true)).await?;
-        self.delete(&snapshot.object(false)).await
+    pub async fn delete_snapshot(&self, name: &SnapshotName) -> Result<(), StorageError> {
+        for ending in [MANIFEST, ENCRYPTED, PLAIN] {
+            self.delete(&name.path(ending)).await?;
+        }
+        Ok(())
     }
 }
 
-fn check(expected: &Digest, found: &Digest, what: &str) -> Result<(), StorageError> {
+pub(crate) fn check(expected: &Digest, found: &Digest, what: &str) -> Result<(), StorageError> {
     if expected == found {
         return Ok(());
     }
@@ -184,7 +210,7 @@ fn temporary_file(file: &Path) -> Result<tempfile::NamedTempFile, StorageError> 
     created.map_err(StorageError::file(folder))
 }
 
-async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StorageError> + Send + 'static,
 ) -> Result<T, StorageError> {
     let done = tokio::task::spawn_blocking(work).await;

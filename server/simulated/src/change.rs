@@ -184,6 +184,7 @@ async fn snapshot(
         index,
         term,
         member: member.map(|id| id.0),
+        seal: None,
     };
     accepted(sent, None, deferred, Some(receipt))
 }

@@ -56,7 +56,7 @@ fn findings() -> Vec<String> {
         StoreNearlyFull, ClockSkew, DataDiffers, VersionsDiffer, LeadershipUnstable,
         RemovalScheduled, RemovedAutomatically, LocalRaftAddress, CredentialEnded,
         MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, SourceFailed,
-        MembershipRemembered, OverrideActive, SnapshotLate, SnapshotFails, SnapshotSmall, AuditRefuses,
+        MembershipRemembered, OverrideActive, SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, AuditRefuses,
         AuditCopyBehind, AuditCopyFails, AuditReportFails, DiskFull, NotificationFails,
         ClusterSplit, FormerVoterRunning, DataWentBack, MemberStarting, BackendError, EvidenceMissing,
     );

@@ -89,6 +89,8 @@ pub enum Permission {
     OverrideState,
     /// Download a snapshot's content.
     DownloadSnapshot,
+    /// Let retention delete the snapshots of an earlier history.
+    ReleaseSnapshots,
     /// Accounts, tokens, sessions of others, configuration.
     Administer,
     /// Read the audit log.

@@ -97,6 +97,8 @@ pub enum FindingCode {
     SnapshotLate,
     SnapshotFails,
     SnapshotSmall,
+    /// Snapshots have disappeared from a storage, or were damaged there.
+    SnapshotLost,
     AuditRefuses,
     AuditCopyBehind,
     AuditCopyFails,
@@ -163,6 +165,7 @@ impl FindingCode {
             Self::SnapshotLate => "snapshot-late",
             Self::SnapshotFails => "snapshot-fails",
             Self::SnapshotSmall => "snapshot-small",
+            Self::SnapshotLost => "snapshot-lost",
             Self::AuditRefuses => "audit-refuses",
             Self::AuditCopyBehind => "audit-copy-behind",
             Self::AuditCopyFails => "audit-copy-fails",
@@ -195,6 +198,7 @@ impl FindingCode {
                 | Self::SnapshotLate
                 | Self::SnapshotFails
                 | Self::SnapshotSmall
+                | Self::SnapshotLost
                 | Self::AuditRefuses
                 | Self::AuditCopyBehind
                 | Self::AuditCopyFails

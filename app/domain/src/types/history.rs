@@ -22,9 +22,24 @@ pub struct History {
     pub split: Option<Split>,
     /// Members that have the data of a side that was not accepted, until they are removed.
     pub abandoned: Vec<MemberId>,
+    /// When an administrator last accepted the state.
+    pub accepted_at: Option<Timestamp>,
 }
 
 impl History {
+    /// When the history last changed, or may have.
+    #[must_use]
+    pub fn changed_at(&self) -> Option<Timestamp> {
+        let times = [
+            self.accepted_at,
+            self.suspected.map(|position| position.at),
+            self.rollback.map(|rollback| rollback.to.at),
+            self.recovery.as_ref().map(|recovery| recovery.at),
+            self.split.map(|split| split.since),
+        ];
+        times.into_iter().flatten().max()
+    }
+
     /// The API addresses of former voters, which are polled to notice their return.
     #[must_use]
     pub fn former_addresses(&self) -> Vec<&str> {

@@ -113,7 +113,7 @@ impl FindingCode {
             | Self::OverrideActive
             | Self::SnapshotLate
             | Self::SnapshotFails
-            | Self::SnapshotSmall
+            | Self::SnapshotSmall | Self::SnapshotLost
             // About Quorate itself. It sends nothing that it cannot record.
             | Self::AuditRefuses
             | Self::AuditCopyBehind

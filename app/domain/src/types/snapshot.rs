@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{ClusterName, Timestamp};
+use crate::types::{ClusterName, Kind, Timestamp};
 
 /// How many snapshots to keep: the last ones, and the newest of each of the last days, weeks and months
 /// (in UTC) that have one.
@@ -13,6 +13,21 @@ pub struct KeepRule {
     pub daily: u64,
     pub weekly: u64,
     pub monthly: u64,
+}
+
+/// The cluster that a snapshot was taken of. A value is `None` if the backend does not report it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SnapshotOrigin {
+    pub kind: Option<Kind>,
+    pub cluster_id: Option<String>,
+    /// The ID of the first snapshot since the cluster was built, restored or recovered.
+    pub history: String,
+    /// When Quorate last noticed that the history of the cluster had changed.
+    pub history_changed_at: Option<Timestamp>,
+    /// Of the member that created the snapshot.
+    pub version: Option<String>,
+    /// The type of the seal that encrypts its secrets, such as `shamir` or `transit`.
+    pub seal: Option<String>,
 }
 
 /// A schedule with what a user may see of it.
@@ -54,6 +69,9 @@ pub struct SnapshotStatus {
     pub good_at: Option<Timestamp>,
     /// Why the newest scheduled run, or the newest copy to a storage, failed.
     pub failure: Option<String>,
+    /// How many copies have recently disappeared from storages or were damaged, and from which.
+    pub lost: u64,
+    pub lost_in: Vec<String>,
     /// Sizes of the newest files in bytes, newest first.
     pub sizes: Vec<u64>,
     /// The storages that have the newest snapshot.

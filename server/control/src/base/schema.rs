@@ -91,6 +91,7 @@ pub(super) const MIGRATIONS: &[&str] = &[
          document TEXT NOT NULL
      ) STRICT;
      CREATE INDEX snapshots_by_cluster ON snapshots (cluster, id);
+     CREATE INDEX snapshots_with_file ON snapshots (id) WHERE file IS NOT NULL;
 
      CREATE TABLE overrides (
          cluster TEXT NOT NULL,

@@ -239,11 +239,6 @@ impl ClusterMonitor {
         }
     }
 
-    pub(crate) fn set_last_snapshot(&self, at: Timestamp) {
-        let last = &mut self.state.write().memory.last_snapshot_at;
-        *last = (*last).max(Some(at));
-    }
-
     /// Requests a complete poll and waits for it. False if none that started after this call finished
     /// within `wait`.
     pub(crate) async fn poll(&self, wait: Duration) -> bool {

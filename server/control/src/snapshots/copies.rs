@@ -1,28 +1,22 @@
 //! Copies of snapshots in object storage. A copy that fails is repeated in the background while Quorate has
 //! the file.
 
-use std::{path::Path, time::Duration};
-
-use quorate_audit_log::Draft;
+use quorate_audit_log::{Draft, signing_keys};
 use quorate_domain::{audit::Outcome, text::listed};
-use quorate_object_storage::{Digest, Manifest};
 use serde_json::json;
 
 use crate::{CopyState, Result, Snapshot, SnapshotCopy, Snapshots};
 
-/// How often to repeat failed copies.
-const RETRY_EVERY: Duration = Duration::from_secs(60);
-
 impl Snapshots {
     /// Stores the copies of a snapshot that are not complete, and records the result of each.
-    pub(crate) async fn store_copies(&self, snapshot: &mut Snapshot, file: &Path) -> Result<()> {
+    pub(crate) async fn store_copies(&self, snapshot: &mut Snapshot) -> Result<()> {
         let copies = snapshot.copies.clone().into_iter();
         for mut copy in copies.filter(|copy| copy.state == CopyState::Pending) {
-            match self.store(snapshot, file, &copy.storage).await {
-                Ok(manifest) => {
+            match self.store(snapshot, &copy.storage).await {
+                Ok(()) => {
                     copy = SnapshotCopy {
                         state: CopyState::Stored,
-                        encrypted: manifest.encrypted,
+                        encrypted: snapshot.encrypted.is_some(),
                         ..SnapshotCopy::pending(copy.storage)
                     };
                 }
@@ -33,66 +27,43 @@ impl Snapshots {
                 }
             }
             let table = &self.snapshot_table;
-            table.update_copy(&snapshot.id, &copy).await?;
+            table.update_copies(&[(&snapshot.id, copy.clone())]).await?;
             snapshot.set_copy(copy);
         }
         Ok(())
     }
 
-    async fn store(
-        &self,
-        snapshot: &Snapshot,
-        file: &Path,
-        storage: &str,
-    ) -> Result<Manifest, String> {
-        let settings = self.plan.storage(storage);
-        let settings = settings.ok_or("the storage is no longer configured")?;
-        let recipients = self
-            .plan
-            .recipients(self.monitor.scope(&snapshot.cluster), storage)?;
-        let (Some(bytes), Some(sha256)) = (snapshot.bytes, snapshot.sha256.clone()) else {
-            return Err("the size and the SHA-256 of the snapshot are unknown".to_owned());
-        };
-        let content = Digest { bytes, sha256 };
-        let known = Manifest {
-            id: snapshot.id.clone(),
-            cluster: snapshot.cluster.to_string(),
-            at: snapshot.at,
-            index: snapshot.index,
-            term: snapshot.term,
-            object: content.clone(),
-            content,
-            encrypted: false,
+    async fn store(&self, snapshot: &Snapshot, storage: &str) -> Result<(), String> {
+        let mut storages = self.plan.storages_for(self.monitor.scope(&snapshot.cluster));
+        let settings = storages.find(|settings| settings.name == storage);
+        let settings = settings.ok_or("the storage is no longer configured for this cluster")?;
+        let source = self.file_to_hand_out(snapshot).zip(snapshot.manifest());
+        let (file, manifest) = source.ok_or("the file of the snapshot is not available")?;
+        let sign = |text: &str| {
+            signing_keys::sign(&self.core.log, text).map_err(|error| error.to_string())
         };
         let connected = settings.connect().map_err(|error| error.to_string())?;
-        let saved = connected.save_snapshot(file, known, recipients.as_ref());
+        let saved = connected.save_snapshot(file, &manifest, sign);
         saved.await.map_err(|error| error.to_string())
     }
 
-    /// Repeats failed copies until Quorate stops.
-    pub(crate) async fn repeat_copies(self) {
-        while self.core.wait_unless_stopping(RETRY_EVERY).await {
-            tokio::select! {
-                () = self.core.stopping.cancelled() => return,
-                repeated = self.repeat_pending() => if let Err(error) = repeated {
-                    tracing::warn!(%error, "cannot repeat the copies of snapshots");
-                }
-            }
-        }
-    }
-
+    /// Completes what failed or was interrupted: the encryption of files, and their copies.
     pub(crate) async fn repeat_pending(&self) -> Result<()> {
-        for (mut snapshot, file) in self.snapshot_table.pending().await? {
+        for mut snapshot in self.snapshot_table.with_files().await? {
             let Some(monitor) = self.monitor.clusters.get(&snapshot.cluster) else {
                 continue;
             };
             // The change itself is still storing them.
             let is_running = monitor.running_snapshot.lock().as_ref() == Some(&snapshot.change);
-            let Some(file) = file.filter(|file| file.is_file() && !is_running) else {
+            if is_running || !snapshot.here {
                 continue;
-            };
+            }
+            if let Err(error) = self.encrypt_file(&mut snapshot).await {
+                tracing::warn!(%error, id = snapshot.id, "cannot encrypt a snapshot");
+                continue;
+            }
             let before = snapshot.copies.clone();
-            self.store_copies(&mut snapshot, &file).await?;
+            self.store_copies(&mut snapshot).await?;
             let newly = before.iter().zip(&snapshot.copies).filter(|(before, now)| {
                 before.state != CopyState::Stored && now.state == CopyState::Stored
             });

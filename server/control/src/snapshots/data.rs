@@ -1,10 +1,17 @@
 //! Snapshots and their copies, as they are stored and listed.
 
-use quorate_domain::{cluster::ClusterName, job::ChangeId, timestamp::Timestamp};
+use std::path::PathBuf;
+
+use quorate_domain::{
+    cluster::ClusterName, job::ChangeId, snapshots::{PastSnapshot, SnapshotOrigin}, timestamp::Timestamp,
+};
+use quorate_object_storage::{Digest, Manifest, Signature, StoredSnapshot};
 use serde::{Deserialize, Serialize};
 
-/// A snapshot taken through Quorate.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// A snapshot that Quorate took, or found in a storage.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent fields of the REST API")]
 pub struct Snapshot {
     pub id: String,
     pub cluster: ClusterName,
@@ -12,14 +19,28 @@ pub struct Snapshot {
     /// The schedule that took it; `None` if a user did.
     pub schedule: Option<String>,
     pub at: Timestamp,
+    /// Size and SHA-256 before encryption.
     pub bytes: Option<u64>,
     pub sha256: Option<String>,
     pub index: Option<u64>,
     pub term: Option<u64>,
+    /// `None` if the cluster keeps the snapshot itself, or if it is foreign.
+    pub origin: Option<SnapshotOrigin>,
+    /// Of the file on this machine, if it is encrypted.
+    pub encrypted: Option<Digest>,
     /// Whether this machine has the content for download.
     pub here: bool,
+    /// No key of this installation has signed it. Quorate neither relies on it nor deletes it.
+    pub foreign: bool,
+    /// It is of an earlier history, so newer snapshots do not displace it.
+    pub held: bool,
+    /// An administrator has ended that.
+    pub released: bool,
     /// In object storage.
     pub copies: Vec<SnapshotCopy>,
+    /// The file on this machine.
+    #[serde(skip)]
+    pub(crate) file: Option<PathBuf>,
 }
 
 /// A copy of a snapshot in object storage.
@@ -29,7 +50,9 @@ pub struct SnapshotCopy {
     pub storage: String,
     pub state: CopyState,
     pub encrypted: bool,
-    /// Why the newest attempt to store or delete it failed, and when.
+    /// Of its objects, when they were last checked.
+    pub fingerprint: Option<String>,
+    /// Why the newest attempt to store, check or delete it failed, and when.
     pub error: Option<String>,
     pub failed_at: Option<Timestamp>,
 }
@@ -44,6 +67,10 @@ pub enum CopyState {
     /// No longer complete, but the storage may still have parts of it.
     Deleting,
     Deleted,
+    /// The storage no longer has it, although Quorate has not deleted it.
+    Missing,
+    /// The storage has something else under its name.
+    Damaged,
 }
 
 impl SnapshotCopy {
@@ -52,6 +79,7 @@ impl SnapshotCopy {
             storage,
             state: CopyState::Pending,
             encrypted: false,
+            fingerprint: None,
             error: None,
             failed_at: None,
         }
@@ -59,9 +87,77 @@ impl SnapshotCopy {
 }
 
 impl Snapshot {
-    pub(crate) fn has_copy(&self, storage: &str, state: CopyState) -> bool {
+    /// A snapshot that only a storage has. Anybody may have written the texts of a foreign one.
+    pub(crate) fn found(StoredSnapshot { manifest, signature, .. }: StoredSnapshot) -> Self {
+        let foreign = signature != Signature::Valid;
+        Self {
+            change: ChangeId(manifest.id.clone()),
+            id: manifest.id,
+            cluster: manifest.cluster.as_str().into(),
+            schedule: manifest.schedule.filter(|_| !foreign),
+            at: manifest.at,
+            bytes: Some(manifest.content.bytes),
+            sha256: (!foreign).then_some(manifest.content.sha256),
+            index: manifest.index,
+            term: manifest.term,
+            origin: (!foreign).then_some(manifest.origin),
+            foreign,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn content(&self) -> Option<Digest> {
+        let (bytes, sha256) = self.bytes.zip(self.sha256.clone())?;
+        Some(Digest { bytes, sha256 })
+    }
+
+    /// Describes the file on this machine.
+    pub(crate) fn manifest(&self) -> Option<Manifest> {
+        Some(Manifest {
+            id: self.id.clone(),
+            cluster: self.cluster.to_string(),
+            origin: self.origin.clone()?,
+            schedule: self.schedule.clone(),
+            at: self.at,
+            index: self.index,
+            term: self.term,
+            content: self.content()?,
+            encrypted: self.encrypted.clone(),
+        })
+    }
+
+    pub(crate) fn history(&self) -> Option<&str> {
+        self.origin.as_ref().map(|origin| origin.history.as_str())
+    }
+
+    /// For retention in a storage, or with `None` on this machine. Retention concerns only snapshots with an
+    /// origin.
+    pub(crate) fn past(&self, storage: Option<&str>) -> Option<PastSnapshot<'_>> {
+        Some(PastSnapshot {
+            id: &self.id,
+            at: self.at,
+            bytes: self.bytes,
+            index: self.index,
+            history: self.history()?,
+            is_released: self.released,
+            schedule: self.schedule.as_deref(),
+            is_stored: storage.map_or(self.here, |name| self.has_copy(name, CopyState::Stored)),
+        })
+    }
+
+    /// Whether it can still be restored from somewhere. Without a size, the cluster keeps it.
+    #[must_use]
+    pub fn exists(&self) -> bool {
         let mut copies = self.copies.iter();
-        copies.any(|copy| copy.storage == storage && copy.state == state)
+        self.here || self.bytes.is_none() || copies.any(|copy| copy.state == CopyState::Stored)
+    }
+
+    pub(crate) fn copy(&self, storage: &str) -> Option<&SnapshotCopy> {
+        self.copies.iter().find(|copy| copy.storage == storage)
+    }
+
+    pub(crate) fn has_copy(&self, storage: &str, state: CopyState) -> bool {
+        self.copy(storage).is_some_and(|copy| copy.state == state)
     }
 
     /// Replaces the copy in the same storage.
@@ -70,5 +166,12 @@ impl Snapshot {
         if let Some(present) = copies.find(|present| present.storage == copy.storage) {
             *present = copy;
         }
+    }
+}
+
+impl CopyState {
+    #[must_use]
+    pub const fn is_lost(self) -> bool {
+        matches!(self, Self::Missing | Self::Damaged)
     }
 }

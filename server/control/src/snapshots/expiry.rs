@@ -5,13 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use quorate_audit_log::Draft;
+use quorate_audit_log::{DeletionPermit, Draft};
 use quorate_domain::{
     audit::Outcome,
-    cluster::ClusterName,
     snapshots::{PastSnapshot, expired},
+    timestamp::Timestamp,
 };
-use quorate_object_storage::{Storage, StoredSnapshot};
+use quorate_object_storage::{SnapshotName, Storage};
 use serde_json::json;
 
 use crate::{CopyState, Result, Snapshot, SnapshotCopy, SnapshotSchedule, Snapshots};
@@ -20,25 +20,28 @@ use crate::{CopyState, Result, Snapshot, SnapshotCopy, SnapshotSchedule, Snapsho
 const REFUSED_PAUSE_MS: u64 = 24 * 3_600_000;
 
 impl Snapshots {
-    /// The IDs of the snapshots of a cluster that the next run of a schedule deletes from its storages.
-    pub(crate) async fn deleted_by_next_run(
+    /// The IDs of those of a cluster's `snapshots` that the next run of a schedule deletes from its storages.
+    pub(super) fn deleted_by_next_run(
         &self,
         schedule: &SnapshotSchedule,
-        cluster: &ClusterName,
-    ) -> Result<Vec<String>> {
+        snapshots: &[Snapshot],
+    ) -> Vec<String> {
         let now = self.core.now();
-        let snapshots = self.snapshot_table.of_cluster(cluster, now).await?;
+        let Some(newest) = snapshots.iter().find_map(|it| it.past(None)) else {
+            return Vec::new();
+        };
+        let at = schedule.timing.next(now).unwrap_or(now);
         let next = PastSnapshot {
             id: "",
-            at: schedule.timing.next(now).unwrap_or(now),
-            bytes: snapshots.first().and_then(|newest| newest.bytes),
+            at,
             schedule: Some(&schedule.name),
             is_stored: true,
+            ..newest
         };
         let storages = schedule.storage.iter();
-        let leaving = storages.flat_map(|it| self.leaving(&snapshots, it, Some(next.clone())));
+        let leaving = storages.flat_map(|it| self.leaving(snapshots, it, at, Some(next.clone())));
         let ids: BTreeSet<String> = leaving.map(|snapshot| snapshot.id.clone()).collect();
-        Ok(ids.into_iter().collect())
+        ids.into_iter().collect()
     }
 
     /// Those of a cluster's `snapshots` that are deleted from a storage, oldest first. `next`: a snapshot that
@@ -47,56 +50,40 @@ impl Snapshots {
         &self,
         snapshots: &'a [Snapshot],
         storage: &str,
+        now: Timestamp,
         next: Option<PastSnapshot<'a>>,
     ) -> Vec<&'a Snapshot> {
         let Some(newest) = snapshots.first() else {
             return Vec::new();
         };
-        let past = snapshots.iter().map(|snapshot| PastSnapshot {
-            id: &snapshot.id,
-            at: snapshot.at,
-            bytes: snapshot.bytes,
-            schedule: snapshot.schedule.as_deref(),
-            is_stored: snapshot.has_copy(storage, CopyState::Stored),
-        });
+        let past = snapshots.iter().filter_map(|it| it.past(Some(storage)));
+        let past: Vec<_> = past.chain(next).collect();
         let cluster = self.monitor.scope(&newest.cluster);
         let rules = self.plan.keep_rules(cluster, storage);
-        let expired = expired(&past.chain(next).collect::<Vec<_>>(), &rules);
+        let expired = BTreeSet::from_iter(expired(&past, &rules, u64::MAX, now));
         let is_leaving = |snapshot: &&Snapshot| {
             snapshot.has_copy(storage, CopyState::Deleting)
-                || expired.contains(&snapshot.id.as_str())
+                || expired.contains(snapshot.id.as_str())
         };
         snapshots.iter().rev().filter(is_leaving).collect()
     }
 
-    pub(crate) async fn delete_expired(&self, cluster: &ClusterName) -> Result<()> {
-        let _one = self.retention.removing.lock().await;
-        let table = &self.snapshot_table;
-        let snapshots = table.of_cluster(cluster, self.core.now()).await?;
-        for settings in &self.plan.storages {
-            let name = &settings.name;
-            let leaving = self.leaving(&snapshots, name, None);
-            if leaving.is_empty() {
-                continue;
-            }
-            match settings.connect() {
-                Ok(storage) => {
-                    for snapshot in leaving {
-                        self.delete_copy(snapshot, name, &storage).await?;
-                    }
-                }
-                Err(error) => {
-                    tracing::warn!(%error, storage = name, "cannot delete old snapshots");
-                }
-            }
+    /// `snapshots`: of one cluster, just compared with this storage.
+    pub(super) async fn delete_expired(
+        &self,
+        snapshots: &[Snapshot],
+        (name, storage): (&str, &Storage),
+        permit: &DeletionPermit,
+    ) -> Result<()> {
+        for snapshot in self.leaving(snapshots, name, permit.now(), None) {
+            self.delete_copy(snapshot, name, storage).await?;
         }
         Ok(())
     }
 
     async fn delete_copy(&self, snapshot: &Snapshot, name: &str, storage: &Storage) -> Result<()> {
         let now = self.core.now();
-        let mut copies = snapshot.copies.iter();
-        let Some(before) = copies.find(|copy| copy.storage == name).cloned() else {
+        let Some(before) = snapshot.copy(name).cloned() else {
             return Ok(());
         };
         let is_recent = |at| now.since(at) < REFUSED_PAUSE_MS;
@@ -110,24 +97,24 @@ impl Snapshots {
         }
         let deleting = SnapshotCopy {
             state: CopyState::Deleting,
+            fingerprint: None,
             ..before.clone()
         };
         let table = &self.snapshot_table;
-        table.update_copy(&snapshot.id, &deleting).await?;
-        let stored = StoredSnapshot {
+        table.update_copies(&[(&snapshot.id, deleting)]).await?;
+        let stored = SnapshotName {
             cluster: snapshot.cluster.to_string(),
             id: snapshot.id.clone(),
         };
         let after = match storage.delete_snapshot(&stored).await {
             Ok(()) => SnapshotCopy {
                 state: CopyState::Deleted,
-                error: None,
-                failed_at: None,
-                ..before
+                encrypted: before.encrypted,
+                ..SnapshotCopy::pending(before.storage)
             },
             Err(error) => {
                 tracing::warn!(%error, storage = name, "cannot delete an old snapshot");
-                let is_complete = storage.manifest(&stored).await.is_ok();
+                let is_complete = storage.snapshot(&stored, &[]).await.is_ok();
                 SnapshotCopy {
                     state: match is_complete {
                         true => CopyState::Stored,
@@ -139,7 +126,7 @@ impl Snapshots {
                 }
             }
         };
-        table.update_copy(&snapshot.id, &after).await?;
+        table.update_copies(&[(&snapshot.id, after.clone())]).await?;
         let draft = match (&after.error, is_first) {
             (Some(error), true) => failed_deletion(snapshot, name, error),
             (None, false) => deletion(snapshot, name),
@@ -152,7 +139,7 @@ impl Snapshots {
 
 fn deletion(snapshot: &Snapshot, storage: &str) -> Draft {
     let text = format!(
-        "Deleted the snapshot of {} taken at {} from {storage}, as its schedule says.",
+        "Deleted the snapshot of {} taken at {} from {storage}, because no rule keeps it.",
         snapshot.cluster,
         snapshot.at.in_words()
     );

@@ -1,7 +1,7 @@
 //! Receives the snapshot of a change: its file, its row and its first copies.
 
 use std::{
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::Arc,
 };
 
@@ -15,7 +15,7 @@ use quorate_drivers::{Exchange, SnapshotReceipt, SnapshotTarget};
 use quorate_object_storage::Digest;
 
 use super::{
-    DIRECTORY, copies::describe_copies, digest, plan::distinct_names, schedules::schedule_of,
+    DIRECTORY, Occasion, copies::describe_copies, digest, plan::distinct_names, schedules::schedule_of,
 };
 use crate::{
     Result, Snapshot, SnapshotCopy, Snapshots,
@@ -26,10 +26,13 @@ use crate::{
     },
 };
 
+const NEW_HISTORY: &str = " The cluster was restored or rebuilt since the previous snapshot, or has lost data. \
+    The earlier snapshots stay until an administrator releases them.";
+
 #[async_trait]
 impl SnapshotKeeper for Snapshots {
-    fn check_storage(&self, names: &[String], kind: Kind) -> Result<()> {
-        self.plan.check_storage(names, kind)
+    fn check_storage(&self, names: &[String], cluster: Scope<'_>, kind: Kind) -> Result<()> {
+        self.plan.check_storage(names, cluster, kind)
     }
 
     fn storages(&self, cluster: Scope<'_>, requested: Option<&[String]>) -> Vec<String> {
@@ -38,7 +41,7 @@ impl SnapshotKeeper for Snapshots {
 
     fn target(&self, job: &Job) -> SnapshotTarget {
         SnapshotTarget {
-            most_bytes: self.retention.largest_snapshot(),
+            most_bytes: self.local.largest_snapshot(),
             free_bytes,
             ..SnapshotTarget::new(self.file_of(job))
         }
@@ -50,43 +53,25 @@ impl SnapshotKeeper for Snapshots {
         receipt: SnapshotReceipt,
         exchange: Exchange,
     ) -> Option<Ending> {
-        let file = receipt.file.filter(|file| file.is_file());
-        let change = job.change();
-        let requester = change.as_ref().map(|change| &change.requested_by);
-        let schedule = requester.and_then(schedule_of);
-        let storage = change.map(|change| change.storage);
-        let storage = storage.filter(|_| file.is_some()).unwrap_or_default();
-        let mut snapshot = Snapshot {
-            id: job.id.0.clone(),
-            cluster: job.monitor.name().clone(),
-            change: job.id.clone(),
-            schedule,
-            at: job.now(),
-            bytes: receipt.bytes,
-            sha256: receipt.sha256,
-            index: receipt.index,
-            term: receipt.term,
-            here: file.is_some(),
-            copies: storage.into_iter().map(SnapshotCopy::pending).collect(),
-        };
         let stored = tokio::select! {
-            stored = self.store_snapshot(job, &mut snapshot, file.as_deref()) => stored,
+            stored = self.store_snapshot(job, receipt) => stored,
             () = self.core.stopping.cancelled() => return None,
         };
-        if let Err(error) = stored {
-            tracing::error!(%error, "cannot store the record of a snapshot");
-            let text = format!("The snapshot is complete but could not be listed: {error}.");
-            return Some(Ending::failed(text, Some(exchange)));
-        }
-        job.monitor.set_last_snapshot(snapshot.at);
-        let (snapshots, monitor) = (self.clone(), Arc::clone(&job.monitor));
-        job.changes.jobs.spawn(async move {
-            if let Err(error) = snapshots.tidy(&monitor).await {
-                tracing::warn!(%error, "cannot remove older snapshots");
+        let (snapshot, begins_history) = match stored {
+            Ok(stored) => stored,
+            Err(error) => {
+                tracing::error!(%error, "cannot keep a snapshot");
+                // It may be in plain text, and nothing would delete it later.
+                let _may_be_gone = tokio::fs::remove_file(self.file_of(job)).await;
+                let text = format!("The snapshot was received but could not be kept: {error}.");
+                return Some(Ending::failed(text, Some(exchange)));
             }
-        });
-        let note = self.lower_index_note(&snapshot).await.unwrap_or_default();
-        let mut ending = Ending::succeeded(describe(&snapshot) + &note).with(exchange);
+        };
+        job.monitor.state.write().memory.last_snapshot_at = Some(snapshot.at);
+        let (snapshots, monitor) = (self.clone(), Arc::clone(&job.monitor));
+        job.changes.jobs.spawn(async move { snapshots.tidy(&monitor, Occasion::NewSnapshot).await });
+        let note = if begins_history { NEW_HISTORY } else { "" };
+        let mut ending = Ending::succeeded(describe(&snapshot) + note).with(exchange);
         ending.snapshot = Some(snapshot.id);
         Some(ending)
     }
@@ -99,9 +84,7 @@ impl SnapshotKeeper for Snapshots {
                     file: Some(file),
                     bytes: Some(bytes),
                     sha256: Some(sha256),
-                    index: None,
-                    term: None,
-                    member: None,
+                    ..SnapshotReceipt::default()
                 };
                 self.keep(job, receipt, Exchange::default()).await
             }
@@ -129,41 +112,55 @@ impl Snapshots {
         directory.join(format!("{cluster}-{}.snap", job.id))
     }
 
-    /// A log only grows, unless the cluster was restored or rebuilt.
-    async fn lower_index_note(&self, snapshot: &Snapshot) -> Option<String> {
-        let table = &self.snapshot_table;
-        let all = table
-            .of_cluster(&snapshot.cluster, snapshot.at)
-            .await
-            .ok()?;
-        let mut earlier = all.iter().filter(|other| other.id != snapshot.id);
-        let previous = earlier.find_map(|other| other.index)?;
-        (snapshot.index? < previous).then(|| {
-            format!(
-                " The previous snapshot had the higher index {}. Unless the cluster was restored or rebuilt, \
-                 this one lacks data.",
-                grouped(previous)
-            )
-        })
-    }
-
-    async fn store_snapshot(
-        &self,
-        job: &Job,
-        snapshot: &mut Snapshot,
-        file: Option<&Path>,
-    ) -> Result<()> {
-        let path = file.map(|file| file.display().to_string());
-        let row = self.snapshot_table.insert(snapshot, path.as_deref());
-        row.await?;
-        let Some(file) = file.filter(|_| !snapshot.copies.is_empty()) else {
-            return Ok(());
+    /// Lists, encrypts and copies a snapshot. Also returns whether it ends a history with earlier ones.
+    async fn store_snapshot(&self, job: &Job, receipt: SnapshotReceipt) -> Result<(Snapshot, bool)> {
+        // After a restart, the file may have been encrypted already.
+        let (mut snapshot, begins_history) = match self.snapshot_table.by_id(&job.id.0).await? {
+            Some(listed) => (listed, false),
+            None => self.add_row(job, receipt).await?,
         };
+        self.encrypt_file(&mut snapshot).await?;
         let storages = snapshot.copies.iter().map(|copy| copy.storage.as_str());
         let storages: Vec<&str> = storages.collect();
-        let waiting = format!("Storing the snapshot in {}.", listed(&storages));
-        job.edit(|change| change.waiting_for = Some(waiting));
-        self.store_copies(snapshot, file).await
+        if !storages.is_empty() {
+            let waiting = format!("Storing the snapshot in {}.", listed(&storages));
+            job.edit(|change| change.waiting_for = Some(waiting));
+        }
+        self.store_copies(&mut snapshot).await?;
+        Ok((snapshot, begins_history))
+    }
+
+    async fn add_row(&self, job: &Job, receipt: SnapshotReceipt) -> Result<(Snapshot, bool)> {
+        let file = receipt.file.clone().filter(|file| file.is_file());
+        let (origin, begins_history) = match file {
+            Some(_) => Some(self.origin(job, &receipt).await?),
+            None => None,
+        }
+        .unzip();
+        let change = job.change();
+        let requester = change.as_ref().map(|change| &change.requested_by);
+        let schedule = requester.and_then(schedule_of);
+        let storage = change.map(|change| change.storage);
+        let storage = storage.filter(|_| file.is_some()).unwrap_or_default();
+        let snapshot = Snapshot {
+            id: job.id.0.clone(),
+            cluster: job.monitor.name().clone(),
+            change: job.id.clone(),
+            schedule,
+            at: job.now(),
+            bytes: receipt.bytes,
+            sha256: receipt.sha256,
+            index: receipt.index,
+            term: receipt.term,
+            origin,
+            here: file.is_some(),
+            copies: storage.into_iter().map(SnapshotCopy::pending).collect(),
+            file,
+            ..Snapshot::default()
+        };
+        let row = self.snapshot_table.insert(std::slice::from_ref(&snapshot));
+        row.await?;
+        Ok((snapshot, begins_history == Some(true)))
     }
 }
 

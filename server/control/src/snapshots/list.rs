@@ -1,7 +1,5 @@
 //! The snapshots that a user may see.
 
-use std::path::{Path, PathBuf};
-
 use quorate_domain::cluster::ClusterName;
 
 use super::store::{Row, SNAPSHOTS, with_file};
@@ -25,7 +23,7 @@ impl Snapshots {
             .listed_clusters(operator, cluster, (&SNAPSHOTS, database))
             .await?;
         let page: Page<Row> = SNAPSHOTS.page(database, &clusters, after, limit).await?;
-        Ok(page.map(|row| shown(with_file(row))))
+        Ok(page.map(|row| self.shown(with_file(row))))
     }
 
     /// The newest snapshot of each configured cluster that `operator` may see, newest first.
@@ -42,32 +40,25 @@ impl Snapshots {
     /// `NotFound` also for snapshots of clusters that `operator` may not see; `Store`.
     pub async fn get(&self, operator: &Operator, id: &str) -> Result<Snapshot> {
         let found = self.snapshot_table.by_id(id).await?;
-        let seen = found.filter(|(snapshot, _)| self.monitor.sees(operator, &snapshot.cluster));
-        seen.map(shown)
+        let seen = found.filter(|snapshot| self.monitor.sees(operator, &snapshot.cluster));
+        seen.map(|it| self.shown(it))
             .ok_or_else(|| ControlError::not_found("snapshot", id))
-    }
-
-    /// Sets, for each cluster, when its newest snapshot was taken.
-    pub(crate) async fn load_times(&self) -> Result<()> {
-        let clusters: Vec<ClusterName> = self.monitor.clusters.keys().cloned().collect();
-        for snapshot in self.newest_of_each(&clusters).await? {
-            if let Some(monitor) = self.monitor.clusters.get(&snapshot.cluster) {
-                monitor.set_last_snapshot(snapshot.at);
-            }
-        }
-        Ok(())
     }
 
     async fn newest_of_each(&self, clusters: &[ClusterName]) -> Result<Vec<Snapshot>> {
         let rows: Vec<Row> = SNAPSHOTS
             .newest_of_each(&self.snapshot_table.0, clusters)
             .await?;
-        Ok(rows.into_iter().map(with_file).map(shown).collect())
+        Ok(rows.into_iter().map(|row| self.shown(with_file(row))).collect())
+    }
+
+    fn shown(&self, mut snapshot: Snapshot) -> Snapshot {
+        let summaries = self.summaries.lock();
+        let newest = summaries.get(&snapshot.cluster).and_then(|it| it.history.as_deref());
+        // The ID of a history is that of its first snapshot.
+        let is_earlier = snapshot.history().zip(newest).is_some_and(|(own, newest)| own < newest);
+        snapshot.held = is_earlier && !snapshot.released && snapshot.exists();
+        snapshot
     }
 }
 
-/// The snapshot, with whether its file exists now.
-fn shown((mut snapshot, file): (Snapshot, Option<PathBuf>)) -> Snapshot {
-    snapshot.here = file.as_deref().is_some_and(Path::is_file);
-    snapshot
-}

@@ -1,6 +1,6 @@
 //! The configured storages and schedules of snapshots: what is stored where, encrypted for whom, and how
-//! long it is kept. If several schedules store snapshots of a cluster in the same storage, all their keys
-//! and rules apply.
+//! long it is kept. The keys of all schedules of a cluster apply, and in a storage the rules of all that
+//! use it.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use quorate_domain::{
     snapshots::KeepRule,
     text::listed,
 };
-use quorate_object_storage::{Recipients, StorageSettings};
+use quorate_object_storage::StorageSettings;
 use quorate_schedule::{Progress, Schedule};
 use serde::{Deserialize, Serialize};
 
@@ -66,20 +66,9 @@ impl SnapshotPlan {
         distinct_names(self.covering(cluster).flat_map(|it| &it.storage))
     }
 
-    /// Whom copies of the cluster in this storage are encrypted for. This also holds for snapshots that a
-    /// user takes. In a storage that none of the cluster's schedules uses, the keys of all of them apply:
-    /// otherwise, a user could store there in plain text what is encrypted everywhere else.
-    pub(crate) fn recipients(
-        &self,
-        cluster: Scope<'_>,
-        storage: &str,
-    ) -> Result<Option<Recipients>, String> {
-        let mut schedules: Vec<_> = self.storing(cluster, storage).collect();
-        if schedules.is_empty() {
-            schedules = self.covering(cluster).collect();
-        }
-        let keys = schedules.iter().flat_map(|it| it.encrypt_to.clone());
-        Recipients::parse(keys.collect())
+    /// The keys that all snapshots of the cluster are encrypted to, in every place, also those on request.
+    pub(crate) fn encrypt_to(&self, cluster: Scope<'_>) -> Vec<String> {
+        distinct_names(self.covering(cluster).flat_map(|it| &it.encrypt_to))
     }
 
     /// The rule of each schedule, with its name. Empty if nothing is deleted.
@@ -102,12 +91,17 @@ impl SnapshotPlan {
         schedules.filter(move |schedule| schedule.storage.iter().any(|name| name == storage))
     }
 
-    pub(crate) fn storage(&self, name: &str) -> Option<&StorageSettings> {
-        self.storages.iter().find(|storage| storage.name == name)
+    /// The storages that may have snapshots of the cluster.
+    pub(crate) fn storages_for<'a>(
+        &'a self,
+        (cluster, tags): Scope<'a>,
+    ) -> impl Iterator<Item = &'a StorageSettings> {
+        let storages = self.storages.iter();
+        storages.filter(move |storage| storage.selector.covers(cluster, tags))
     }
 
-    /// Checks the storages that a request for a snapshot names.
-    pub(crate) fn check_storage(&self, names: &[String], kind: Kind) -> Result<()> {
+    /// Checks the storages that a request for a snapshot names. Those of other clusters seem not to exist.
+    pub(crate) fn check_storage(&self, names: &[String], cluster: Scope<'_>, kind: Kind) -> Result<()> {
         if kind.profile().keeps_snapshots && !names.is_empty() {
             let problem = format!(
                 "snapshots of {} stay in the cluster, so they cannot be stored elsewhere",
@@ -115,15 +109,16 @@ impl SnapshotPlan {
             );
             return Err(ControlError::invalid(problem, "Leave out the storage."));
         }
-        let Some(unknown) = names.iter().find(|name| self.storage(name).is_none()) else {
+        let known = self.storages_for(cluster).map(|it| it.name.as_str());
+        let known: Vec<&str> = known.collect();
+        let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) else {
             return Ok(());
         };
-        let known: Vec<&str> = self.storages.iter().map(|it| it.name.as_str()).collect();
         let hint = match known.is_empty() {
             true => "Add the storage to the configuration.".to_owned(),
             false => format!("Configured are: {}.", listed(&known)),
         };
-        let problem = format!("there is no storage named `{unknown}`");
+        let problem = format!("there is no storage named `{unknown}` for this cluster");
         Err(ControlError::invalid(problem, hint))
     }
 }
@@ -176,23 +171,15 @@ mod tests {
     }
 
     #[test]
-    fn unscheduled_storage_gets_encrypted_copies_too() {
-        let key = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+    fn keys_of_one_schedule_apply_to_the_whole_cluster() {
         let mut encrypted = schedule(&["blue"], &[], "a");
-        encrypted.encrypt_to = vec![key.to_owned()];
+        encrypted.encrypt_to = vec!["key".to_owned()];
         let plan = SnapshotPlan {
-            schedules: vec![encrypted, schedule(&["blue"], &[], "plain")],
+            schedules: vec![encrypted, schedule(&["*"], &[], "b")],
             ..SnapshotPlan::default()
         };
-        let (blue, green) = (ClusterName::from("blue"), ClusterName::from("green"));
-        let is_encrypted = |cluster, storage| {
-            let recipients = plan.recipients((cluster, &[]), storage).unwrap();
-            recipients.is_some()
-        };
-        assert!(is_encrypted(&blue, "a"));
-        assert!(is_encrypted(&blue, "other"));
-        assert!(!is_encrypted(&blue, "plain"), "as its schedule says");
-        assert!(!is_encrypted(&green, "other"), "without a schedule");
+        assert_eq!(plan.encrypt_to((&"blue".into(), &[])), ["key"]);
+        assert!(plan.encrypt_to((&"green".into(), &[])).is_empty());
     }
 
     #[test]

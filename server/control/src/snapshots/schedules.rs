@@ -80,10 +80,12 @@ impl Schedules {
                 let name = monitor.name().clone();
                 let progress = state.progress.get(&name);
                 let failed = progress.and_then(|progress| progress.failed.as_ref());
-                let snapshots = &self.snapshots;
+                let summaries = self.snapshots.summaries.lock();
+                let summary = summaries.get(&name);
+                let to_delete = summary.and_then(|it| it.to_delete.get(&schedule.name));
                 clusters.push(ScheduledCluster {
                     error: failed.map(|failed| failed.error.clone()),
-                    to_delete: snapshots.deleted_by_next_run(schedule, &name).await?,
+                    to_delete: to_delete.cloned().unwrap_or_default(),
                     name,
                 });
             }
@@ -99,7 +101,7 @@ impl Schedules {
                 tags: schedule.selector.tags.clone(),
                 clusters,
                 storage: schedule.storage.clone(),
-                encrypted: !schedule.encrypt_to.is_empty(),
+                encrypted: self.clusters(schedule).all(|it| !self.plan().encrypt_to(it.scope()).is_empty()),
                 keep: schedule.keep,
                 alert_after_ms: schedule.alert_after_ms,
                 paused: state.is_paused,

@@ -1,18 +1,44 @@
 //! What the findings about snapshots depend on, updated after each change of a cluster's snapshots.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use quorate_domain::{health::SnapshotStatus, snapshots::COMPARED_SIZES, timestamp::Timestamp};
+use quorate_domain::{
+    cluster::ClusterName, health::SnapshotStatus, snapshots::COMPARED_SIZES, timestamp::Timestamp,
+};
 
 use crate::{CopyState, Result, Snapshot, SnapshotSchedule, Snapshots, monitor::ClusterMonitor};
 
 /// A first failure is repeated after a minute, and not worth an alarm.
 const REPORTED_ATTEMPTS: u32 = 2;
+/// How long lost copies are an issue: longer than a weekend.
+const LOST_REPORTED_MS: u64 = 3 * 24 * 3_600_000;
+
+/// What requests need to know of all snapshots of a cluster.
+#[derive(Default)]
+pub(crate) struct Summary {
+    /// Of the newest snapshot.
+    pub(super) history: Option<String>,
+    /// The IDs that the next run of each schedule deletes.
+    pub(super) to_delete: BTreeMap<String, Vec<String>>,
+}
 
 impl Snapshots {
+    /// The snapshots of a cluster that decisions rely on, newest first. One from the future was taken while the
+    /// clock was wrong, and would hide that newer ones are missing.
+    pub(super) async fn reliable(&self, cluster: &ClusterName) -> Result<Vec<Snapshot>> {
+        let mut snapshots = self.snapshot_table.of_cluster(cluster).await?;
+        let now = self.core.now();
+        snapshots.retain(|snapshot| !snapshot.foreign && snapshot.at <= now);
+        Ok(snapshots)
+    }
+
     pub(crate) async fn update_status(&self, monitor: &Arc<ClusterMonitor>) -> Result<()> {
-        let (table, now) = (&self.snapshot_table, self.core.now());
-        let snapshots = table.of_cluster(monitor.name(), now).await?;
+        // An older status must not replace a newer one.
+        let _one = self.updating.lock().await;
+        let snapshots = self.reliable(monitor.name()).await?;
         let sizes = snapshots
             .iter()
             .filter_map(|it| it.bytes)
@@ -25,13 +51,25 @@ impl Snapshots {
             ..SnapshotStatus::default()
         };
         self.add_schedules(monitor, &snapshots, &mut status);
+        add_lost(&snapshots, self.core.now(), &mut status);
         if status.failure.is_none() {
             let mut storages = self.plan.storages_of(monitor.scope());
             let copies = snapshots.first().into_iter().flat_map(|it| &it.copies);
             storages.extend(copies.map(|copy| copy.storage.clone()));
             status.failure = storages.iter().find_map(|it| failed_copy(&snapshots, it));
         }
-        monitor.state.write().memory.snapshots = status;
+        let schedules = self.plan.covering(monitor.scope());
+        let to_delete = schedules.map(|it| (it.name.clone(), self.deleted_by_next_run(it, &snapshots)));
+        let summary = Summary {
+            history: snapshots.iter().find_map(Snapshot::history).map(str::to_owned),
+            to_delete: to_delete.collect(),
+        };
+        self.summaries.lock().insert(monitor.name().clone(), summary);
+        {
+            let memory = &mut monitor.state.write().memory;
+            memory.snapshots = status;
+            memory.last_snapshot_at = snapshots.iter().find(|it| it.exists()).map(|it| it.at);
+        }
         monitor.tick();
         self.core.tick();
         Ok(())
@@ -64,15 +102,25 @@ impl Snapshots {
     }
 }
 
+fn add_lost(snapshots: &[Snapshot], now: Timestamp, status: &mut SnapshotStatus) {
+    let mut storages = BTreeSet::new();
+    for snapshot in snapshots {
+        let lost = snapshot.copies.iter().filter(|copy| {
+            let is_recent = |at| now.since(at) < LOST_REPORTED_MS;
+            copy.state.is_lost() && copy.failed_at.is_some_and(is_recent)
+        });
+        let lost: Vec<String> = lost.map(|copy| copy.storage.clone()).collect();
+        status.lost += u64::from(!lost.is_empty());
+        storages.extend(lost);
+    }
+    status.lost_in = storages.into_iter().collect();
+}
+
 /// When the newest snapshot was taken that has reached all storages of the schedule. So a frequent schedule
 /// cannot hide that the storage of another one gets nothing.
 fn newest_good(snapshots: &[Snapshot], schedule: &SnapshotSchedule) -> Option<Timestamp> {
     let is_good = |snapshot: &&Snapshot| {
-        // A copy is only deleted when the storage has a newer one.
-        let has_reached = |storage: &String| {
-            let mut copies = snapshot.copies.iter();
-            copies.any(|copy| copy.storage == *storage && copy.state != CopyState::Pending)
-        };
+        let has_reached = |storage: &String| snapshot.has_copy(storage, CopyState::Stored);
         // Without a digest, the cluster keeps the snapshot itself.
         snapshot.sha256.is_none() || schedule.storage.iter().all(has_reached)
     };

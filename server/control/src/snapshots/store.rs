@@ -1,11 +1,11 @@
 //! Rows of the snapshots that Quorate created, and what it remembers of each schedule.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{collections::BTreeMap, path::{Path, PathBuf}};
 
-use quorate_domain::{cluster::ClusterName, timestamp::Timestamp};
+use quorate_domain::cluster::ClusterName;
 
 use super::ScheduleState;
-use crate::{Database, Json, Result, Snapshot, SnapshotCopy, base::list::List};
+use crate::{ControlError, Database, Json, Result, Snapshot, SnapshotCopy, base::{database::Statement, list::List}};
 
 #[derive(Clone)]
 pub(crate) struct SnapshotTable(pub(crate) Database);
@@ -19,76 +19,114 @@ pub(crate) const SNAPSHOTS: List = List {
 
 pub(super) type Row = (Json<Snapshot>, Option<String>);
 
-pub(super) fn with_file((Json(snapshot), file): Row) -> (Snapshot, Option<PathBuf>) {
-    (snapshot, file.map(PathBuf::from))
+/// The snapshot, with whether its file exists now.
+pub(super) fn with_file((Json(mut snapshot), file): Row) -> Snapshot {
+    snapshot.file = file.map(PathBuf::from);
+    snapshot.here = snapshot.file.as_deref().is_some_and(Path::is_file);
+    snapshot
+}
+
+fn file_of(snapshot: &Snapshot) -> Option<String> {
+    snapshot.file.as_ref().map(|it| it.display().to_string())
 }
 
 impl SnapshotTable {
-    pub(crate) async fn insert(&self, snapshot: &Snapshot, file: Option<&str>) -> Result<()> {
-        let insert = sqlx::query(
-            "INSERT OR REPLACE INTO snapshots (id, cluster, file, document) VALUES (?, ?, ?, ?)",
-        )
-        .bind(&snapshot.id)
-        .bind(snapshot.cluster.as_str())
-        .bind(file)
-        .bind(Json(snapshot));
-        self.0.execute("adding a snapshot", insert).await
+    /// Adds snapshots. One with the same ID is replaced only if it is foreign.
+    pub(crate) async fn insert(&self, snapshots: &[Snapshot]) -> Result<()> {
+        let inserts = snapshots.iter().map(|snapshot| {
+            sqlx::query(
+                "INSERT INTO snapshots (id, cluster, file, document) VALUES (?, ?, ?, ?)
+                 ON CONFLICT (id) DO UPDATE
+                 SET cluster = excluded.cluster, file = excluded.file, document = excluded.document
+                 WHERE json_extract(document, '$.foreign')",
+            )
+            .bind(&snapshot.id)
+            .bind(snapshot.cluster.as_str())
+            .bind(file_of(snapshot))
+            .bind(Json(snapshot))
+        });
+        self.execute_all("adding snapshots", inserts.collect()).await
     }
 
-    /// Replaces the copy in the same storage. Keeps the others: one copy may be deleted while another one is
-    /// still uploaded.
-    pub(crate) async fn update_copy(&self, snapshot: &str, copy: &SnapshotCopy) -> Result<()> {
+    /// Saves which file a snapshot has on this machine, and whether that is encrypted.
+    pub(crate) async fn update_file(&self, snapshot: &Snapshot) -> Result<()> {
         let update = sqlx::query(
-            "UPDATE snapshots SET document = json_set(document, (
-                 SELECT fullkey FROM json_each(document, '$.copies')
-                 WHERE json_extract(value, '$.storage') = ?
-             ), json(?)) WHERE id = ?",
+            "UPDATE snapshots SET file = ?, document = json_set(document, '$.encrypted', json(?))
+             WHERE id = ?",
         )
-        .bind(&copy.storage)
-        .bind(Json(copy))
-        .bind(snapshot);
+        .bind(file_of(snapshot))
+        .bind(Json(&snapshot.encrypted))
+        .bind(&snapshot.id);
         self.0.execute("updating a snapshot", update).await
     }
 
-    pub(crate) async fn delete(&self, id: &str) -> Result<()> {
-        let delete = sqlx::query("DELETE FROM snapshots WHERE id = ?").bind(id);
-        self.0.execute("deleting a snapshot", delete).await
+    /// Sets the copies of the snapshots with these IDs. Keeps those in other storages: one copy may be deleted
+    /// while another one is still uploaded.
+    pub(crate) async fn update_copies(&self, copies: &[(&str, SnapshotCopy)]) -> Result<()> {
+        let updates = copies.iter().map(|(id, copy)| {
+            sqlx::query(
+                "UPDATE snapshots SET document = json_set(document, coalesce((
+                     SELECT fullkey FROM json_each(document, '$.copies')
+                     WHERE json_extract(value, '$.storage') = ?
+                 ), '$.copies[#]'), json(?)) WHERE id = ?",
+            )
+            .bind(&copy.storage)
+            .bind(Json(copy))
+            .bind(*id)
+        });
+        self.execute_all("updating snapshots", updates.collect()).await
     }
 
-    /// The snapshots of one cluster up to `now`, newest first. Later ones were taken while the clock was wrong,
-    /// and would hide that newer ones are missing.
-    pub(crate) async fn of_cluster(
-        &self,
-        cluster: &ClusterName,
-        now: Timestamp,
-    ) -> Result<Vec<Snapshot>> {
-        let snapshots =
-            sqlx::query_as("SELECT document FROM snapshots WHERE cluster = ? ORDER BY id DESC")
-                .bind(cluster.as_str());
-        let snapshots: Vec<Snapshot> = self.0.documents("listing snapshots", snapshots).await?;
-        Ok(snapshots.into_iter().filter(|it| it.at <= now).collect())
+    pub(crate) async fn release(&self, cluster: &ClusterName, history: &str) -> Result<()> {
+        let update = sqlx::query(
+            "UPDATE snapshots SET document = json_set(document, '$.released', json('true'))
+             WHERE cluster = ? AND json_extract(document, '$.origin.history') = ?",
+        )
+        .bind(cluster.as_str())
+        .bind(history);
+        self.0.execute("releasing snapshots", update).await
     }
 
-    /// Snapshots with copies that are not complete, newest first, each with its file.
-    pub(crate) async fn pending(&self) -> Result<Vec<(Snapshot, Option<PathBuf>)>> {
+    pub(crate) async fn delete(&self, ids: &[&str]) -> Result<()> {
+        let delete = |id: &&str| sqlx::query("DELETE FROM snapshots WHERE id = ?").bind(*id);
+        let deletes = ids.iter().map(delete).collect();
+        self.execute_all("deleting snapshots", deletes).await
+    }
+
+    async fn execute_all(&self, doing: &'static str, statements: Vec<Statement>) -> Result<()> {
+        if statements.is_empty() {
+            return Ok(());
+        }
+        let write = async {
+            let mut transaction = self.0.begin().await?;
+            for statement in statements {
+                statement.execute(&mut *transaction).await?;
+            }
+            transaction.commit().await
+        };
+        write.await.map_err(ControlError::store(doing))
+    }
+
+    /// All snapshots of one cluster, newest first. For work in the background, not for requests.
+    pub(crate) async fn of_cluster(&self, cluster: &ClusterName) -> Result<Vec<Snapshot>> {
         let snapshots = sqlx::query_as(
-            "SELECT document, file FROM snapshots WHERE EXISTS (
-                 SELECT 1 FROM json_each(document, '$.copies')
-                 WHERE json_extract(value, '$.state') = 'pending'
-             ) ORDER BY id DESC",
+            "SELECT document, file FROM snapshots WHERE cluster = ? ORDER BY id DESC",
+        )
+        .bind(cluster.as_str());
+        let rows = self.0.rows("listing snapshots", snapshots).await?;
+        Ok(rows.into_iter().map(with_file).collect())
+    }
+
+    /// The snapshots with a file on this machine, newest first.
+    pub(crate) async fn with_files(&self) -> Result<Vec<Snapshot>> {
+        let snapshots = sqlx::query_as(
+            "SELECT document, file FROM snapshots WHERE file IS NOT NULL ORDER BY id DESC",
         );
         let rows = self.0.rows("listing snapshots", snapshots).await?;
         Ok(rows.into_iter().map(with_file).collect())
     }
 
-    /// Newest first, each with its file.
-    pub(crate) async fn list(&self) -> Result<Vec<(Snapshot, Option<PathBuf>)>> {
-        let snapshots = sqlx::query_as("SELECT document, file FROM snapshots ORDER BY id DESC");
-        let rows = self.0.rows("listing snapshots", snapshots).await?;
-        Ok(rows.into_iter().map(with_file).collect())
-    }
-
-    pub(crate) async fn by_id(&self, id: &str) -> Result<Option<(Snapshot, Option<PathBuf>)>> {
+    pub(crate) async fn by_id(&self, id: &str) -> Result<Option<Snapshot>> {
         let snapshot = sqlx::query_as("SELECT document, file FROM snapshots WHERE id = ?").bind(id);
         let row = self.0.row("reading a snapshot", snapshot).await?;
         Ok(row.map(with_file))
@@ -124,57 +162,26 @@ impl ScheduleTable {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use quorate_domain::job::ChangeId;
-
     use super::*;
     use crate::CopyState;
-
-    fn snapshot(id: &str, at: Timestamp) -> Snapshot {
-        let copies = ["local", "backups"].map(|name| SnapshotCopy::pending(name.to_owned()));
-        Snapshot {
-            id: id.to_owned(),
-            cluster: "blue".into(),
-            change: ChangeId(id.to_owned()),
-            schedule: None,
-            at,
-            bytes: None,
-            sha256: None,
-            index: None,
-            term: None,
-            here: false,
-            copies: copies.into(),
-        }
-    }
 
     #[tokio::test]
     async fn copies_are_updated_independently() {
         let directory = tempfile::tempdir().unwrap();
         let table = &SnapshotTable(Database::open(directory.path()).await.unwrap());
-        let mut expected = snapshot("1", Timestamp::default());
-        table.insert(&expected, None).await.unwrap();
-        for (copy, state) in expected
-            .copies
-            .iter_mut()
-            .zip([CopyState::Deleted, CopyState::Stored])
-        {
+        let pending = |name: &str| SnapshotCopy::pending(name.to_owned());
+        let mut expected = Snapshot {
+            id: "1".to_owned(),
+            copies: vec![pending("local"), pending("backups")],
+            ..Snapshot::default()
+        };
+        table.insert(&[expected.clone()]).await.unwrap();
+        expected.copies.push(pending("found"));
+        let states = [CopyState::Deleted, CopyState::Stored, CopyState::Damaged];
+        for (copy, state) in expected.copies.iter_mut().zip(states) {
             copy.state = state;
-            table.update_copy("1", copy).await.unwrap();
+            table.update_copies(&[("1", copy.clone())]).await.unwrap();
         }
-        let unknown = SnapshotCopy::pending("other".to_owned());
-        table.update_copy("1", &unknown).await.unwrap();
-        let (found, _file) = table.by_id("1").await.unwrap().unwrap();
-        assert_eq!(found, expected);
-    }
-
-    #[tokio::test]
-    async fn snapshot_from_the_future_is_not_the_newest() {
-        let directory = tempfile::tempdir().unwrap();
-        let table = &SnapshotTable(Database::open(directory.path()).await.unwrap());
-        let now = Timestamp::default().plus_ms(1_000);
-        for (id, at) in [("1", now), ("2", now.plus_ms(1))] {
-            table.insert(&snapshot(id, at), None).await.unwrap();
-        }
-        let found = table.of_cluster(&"blue".into(), now).await.unwrap();
-        assert_eq!(found, [snapshot("1", now)]);
+        assert_eq!(table.by_id("1").await.unwrap(), Some(expected));
     }
 }

@@ -24,7 +24,7 @@ pub(crate) fn accepted(exchange: Exchange, member: Option<MemberId>) -> Applied 
 pub(crate) fn snapshot_saved(
     exchange: Exchange,
     verified: Verified,
-    member: MemberId,
+    (member, seal): (MemberId, Option<String>),
     file: &Path,
 ) -> Applied {
     let snapshot = SnapshotReceipt {
@@ -34,6 +34,7 @@ pub(crate) fn snapshot_saved(
         index: verified.index,
         term: verified.term,
         member: Some(member.0),
+        seal,
     };
     Applied::Accepted(Receipt {
         exchange,

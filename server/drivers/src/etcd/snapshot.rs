@@ -56,7 +56,12 @@ impl Etcd {
                     "status": "Ok", "bytes": verified.bytes, "sha256": verified.sha256,
                     "index": verified.index, "term": verified.term,
                 });
-                snapshot_saved(Exchange { sent, received }, verified, member, &target.file)
+                snapshot_saved(
+                    Exchange { sent, received },
+                    verified,
+                    (member, None),
+                    &target.file,
+                )
             }
             Err((code, text)) => failed_snapshot(sent, code, &text),
         }

@@ -84,7 +84,13 @@ impl Openbao {
                     "index": verified.index, "term": verified.term,
                     "configuration_index": verified.configuration_index,
                 });
-                snapshot_saved(Exchange { sent, received }, verified, id, &target.file)
+                let seal = self.seal_status(leader).await.ok().map(|(_, it)| it.seal);
+                snapshot_saved(
+                    Exchange { sent, received },
+                    verified,
+                    (id, seal),
+                    &target.file,
+                )
             }
             Err((code, mut text)) => {
                 // The last file of the archive is encrypted by the seal, after the status 200 was sent.

@@ -23,6 +23,7 @@ pub const fn roles_with(permission: Permission) -> &'static [AccessRole] {
         Permission::Act(Verb::Demote | Verb::Remove | Verb::AcceptCluster)
         | Permission::OverrideState
         | Permission::DownloadSnapshot
+        | Permission::ReleaseSnapshots
         | Permission::Administer => &[AccessRole::Admin],
         Permission::ReadAudit => &[AccessRole::Admin, AccessRole::Auditor],
         Permission::Approve => &[AccessRole::Approver],

@@ -21,6 +21,12 @@ pub(super) fn snapshot_findings(status: &ClusterStatus<'_>, found: &mut Vec<Find
         let statement = text::snapshot_fails(failure, take());
         add(FindingCode::SnapshotFails, statement);
     }
+    if snapshots.lost > 0 {
+        let mut steps = take();
+        steps.push(NextStep::manual(text::check_storage_access()));
+        let statement = text::snapshots_lost(snapshots.lost, &snapshots.lost_in, steps);
+        add(FindingCode::SnapshotLost, statement);
+    }
     if let Some((newest, earlier)) = snapshots.sizes.split_first()
         && let Some(usual) = usual_size_if_small(*newest, earlier)
     {

@@ -15,6 +15,11 @@ pub fn check_deleted_data() -> String {
 }
 
 #[must_use]
+pub fn check_storage_access() -> String {
+    "Check that the storage is mounted, and who can write to it. If it keeps versions, restore the objects.".to_owned()
+}
+
+#[must_use]
 pub fn check_addresses() -> String {
     "Check that the members are running and that Quorate can reach their addresses.".to_owned()
 }

@@ -1,6 +1,6 @@
 //! Findings about snapshots.
 
-use crate::text::{duration, size};
+use crate::text::{duration, listed, size};
 use crate::types::{NextStep, Statement};
 
 #[must_use]
@@ -14,6 +14,20 @@ pub fn snapshot_late(age_ms: u64, next_steps: Vec<NextStep>) -> Statement {
 pub fn snapshot_fails(why: &str, next_steps: Vec<NextStep>) -> Statement {
     let why = why.trim_end_matches('.');
     Statement::new(format!("The newest snapshot failed: {why}."), next_steps)
+}
+
+#[must_use]
+pub fn snapshots_lost(count: u64, storages: &[String], next_steps: Vec<NextStep>) -> Statement {
+    let snapshots = if count == 1 {
+        "snapshot is"
+    } else {
+        "snapshots are"
+    };
+    let text = format!(
+        "{count} {snapshots} missing or damaged in {}.",
+        listed(storages)
+    );
+    Statement::new(text, next_steps)
 }
 
 #[must_use]

@@ -130,7 +130,7 @@ impl ChangeRequest {
         validate_request(&self.request)?;
         if let (Some(storage), Some(monitor)) = (&self.request.storage, &found) {
             let kind = monitor.registration.kind;
-            self.changes.snapshots.check_storage(storage, kind)?;
+            self.changes.snapshots.check_storage(storage, monitor.scope(), kind)?;
         }
         found.ok_or_else(|| ControlError::not_found("cluster", self.cluster.as_str()))?;
         let (cluster, group) = (self.cluster.as_str(), self.request.group.as_deref());

@@ -40,8 +40,9 @@ impl ClusterMonitor {
         };
         if matches!(applied, Applied::Accepted(_)) {
             self.groups.evict_all();
-            let history = &mut self.state.write().memory.history;
-            *history = std::mem::take(history).accepted(has_new_id);
+            let memory = &mut self.state.write().memory;
+            memory.history = std::mem::take(&mut memory.history).accepted(has_new_id);
+            memory.history.accepted_at = memory.polled_at;
         }
         applied
     }

@@ -39,11 +39,6 @@ impl Drop for Turn {
 /// Runs all schedules until Quorate stops.
 pub(crate) async fn run(schedules: Schedules) {
     let changes = &schedules.changes;
-    for monitor in changes.monitor.clusters.values() {
-        if let Err(error) = schedules.snapshots.update_status(monitor).await {
-            tracing::warn!(%error, "cannot read the snapshots of a cluster");
-        }
-    }
     if schedules.plan().schedules.is_empty() {
         return;
     }

@@ -1,0 +1,167 @@
+//! The files of snapshots in the data directory: their encryption, and how many stay.
+
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+    sync::OnceLock,
+};
+
+use parking_lot::Mutex;
+use quorate_audit_log::{DeletionPermit, Draft};
+use quorate_domain::snapshots::{KeepRule, expired};
+use quorate_limits::SNAPSHOT_BYTES;
+use quorate_object_storage::Recipients;
+use serde_json::json;
+
+use crate::{ControlError, CopyState, Result, Snapshot, Snapshots};
+
+/// How long the list shows a snapshot that no longer exists. The audit log has it for longer.
+const LISTED_MS: u64 = 90 * 24 * 3_600_000;
+
+/// Limits for each series of snapshots of a cluster; see [`expired`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SnapshotLimits {
+    /// Number of files.
+    pub count: u64,
+    /// Total size of all files.
+    pub bytes: u64,
+    /// Maximum size of one file in bytes. A larger snapshot is discarded while it is received.
+    pub largest: u64,
+}
+
+impl Default for SnapshotLimits {
+    fn default() -> Self {
+        Self {
+            count: 10,
+            bytes: 10 * 1024 * 1024 * 1024,
+            largest: SNAPSHOT_BYTES.most,
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct LocalFiles {
+    /// Nothing is deleted before this is set.
+    limits: OnceLock<SnapshotLimits>,
+    /// Files that the log records as removed, but that could not be deleted. They are neither tried
+    /// nor recorded again before the next start.
+    stuck: Mutex<BTreeSet<PathBuf>>,
+}
+
+impl LocalFiles {
+    /// Maximum size of one snapshot in bytes.
+    pub(crate) fn largest_snapshot(&self) -> u64 {
+        self.limits
+            .get()
+            .map_or(SNAPSHOT_BYTES.most, |limits| limits.largest)
+    }
+}
+
+impl Snapshots {
+    /// Sets the retention limits. Excess snapshots are removed after each new one and every ten
+    /// minutes, oldest first, each with an audit entry. Only the first call has an effect.
+    pub fn set_limits(&self, limits: SnapshotLimits) {
+        let _ = self.local.limits.set(limits);
+    }
+
+    /// The file for a download or a copy. `None` also while it is in plain text although it must not be.
+    pub(super) fn file_to_hand_out<'a>(&self, snapshot: &'a Snapshot) -> Option<&'a Path> {
+        let keys = self.plan.encrypt_to(self.monitor.scope(&snapshot.cluster));
+        let is_allowed = snapshot.encrypted.is_some() || keys.is_empty();
+        snapshot.file.as_deref().filter(|_| is_allowed)
+    }
+
+    /// Replaces the file of a listed snapshot with an encrypted one, if a schedule of its cluster has keys.
+    /// Completes an interrupted attempt.
+    pub(super) async fn encrypt_file(&self, snapshot: &mut Snapshot) -> Result<()> {
+        let Some((file, content)) = snapshot.file.clone().zip(snapshot.content()) else {
+            return Ok(());
+        };
+        let plain = match snapshot.encrypted {
+            Some(_) => file.with_extension(""),
+            None => {
+                let failed = |why: String| ControlError::file(&file)(std::io::Error::other(why));
+                let keys = self.plan.encrypt_to(self.monitor.scope(&snapshot.cluster));
+                let Some(recipients) = Recipients::parse(keys).map_err(failed)? else {
+                    return Ok(());
+                };
+                let target = file.with_extension("snap.age");
+                let encrypted = recipients.encrypt(&file, &content, &target).await;
+                snapshot.encrypted = Some(encrypted.map_err(|error| failed(error.to_string()))?);
+                snapshot.file = Some(target);
+                self.snapshot_table.update_file(snapshot).await?;
+                file
+            }
+        };
+        match tokio::fs::remove_file(&plain).await {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                Err(ControlError::file(&plain)(error))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Deletes the excess files of one cluster, and the rows of old snapshots of which nothing is left.
+    ///
+    /// # Errors
+    /// `Store`, and `AuditUnavailable`: a snapshot stays if its removal cannot be recorded.
+    pub(super) async fn delete_excess_files(
+        &self,
+        snapshots: &[Snapshot],
+        permit: &DeletionPermit,
+    ) -> Result<()> {
+        let Some(limits) = self.local.limits.get() else {
+            return Ok(());
+        };
+        let rule = KeepRule {
+            last: limits.count,
+            ..KeepRule::default()
+        };
+        let past: Vec<_> = snapshots.iter().filter_map(|it| it.past(None)).collect();
+        let excess = expired(&past, &[("", rule)], limits.bytes, permit.now());
+        for snapshot in snapshots.iter().rev() {
+            if excess.contains(&snapshot.id.as_str()) {
+                self.delete_file(snapshot.clone(), *limits).await?;
+            }
+        }
+        let is_forgotten = |snapshot: &&Snapshot| {
+            let mut states = snapshot.copies.iter().map(|copy| copy.state);
+            let is_left = states.any(|state| {
+                matches!(state, CopyState::Stored | CopyState::Deleting | CopyState::Damaged)
+            });
+            !is_left && !snapshot.here && permit.now().since(snapshot.at) > LISTED_MS
+        };
+        let forgotten = snapshots.iter().skip(1).filter(is_forgotten);
+        let forgotten: Vec<&str> = forgotten.map(|snapshot| snapshot.id.as_str()).collect();
+        self.snapshot_table.delete(&forgotten).await
+    }
+
+    /// Writes the audit entry before it deletes the file.
+    async fn delete_file(&self, mut snapshot: Snapshot, limits: SnapshotLimits) -> Result<()> {
+        let file = snapshot.file.take();
+        let Some(file) = file.filter(|file| !self.local.stuck.lock().contains(file)) else {
+            return Ok(());
+        };
+        let text = format!(
+            "Deleted the snapshot of {} taken at {}, because newer ones are kept.",
+            snapshot.cluster,
+            snapshot.at.in_words()
+        );
+        let mut draft = Draft::console("snapshot_removed", text);
+        draft.seen = json!({
+            "bytes": snapshot.bytes,
+            "sha256": snapshot.sha256,
+            "keep": limits.count,
+            "keep_mb": limits.bytes / (1024 * 1024),
+        });
+        draft.cluster = Some(snapshot.cluster.clone());
+        draft.change = Some(snapshot.change.clone());
+        self.core.log.append(draft).await?;
+        if let Err(error) = tokio::fs::remove_file(&file).await {
+            tracing::error!(%error, file = %file.display(), "cannot remove a snapshot");
+            self.local.stuck.lock().insert(file);
+            return Ok(());
+        }
+        self.snapshot_table.update_file(&snapshot).await
+    }
+}
