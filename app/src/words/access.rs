@@ -153,15 +153,15 @@ pub fn grants(grants: &[Grant]) -> String {
 
 #[must_use]
 pub fn grant(grant: &Grant) -> String {
-    let clusters = if grant.clusters.iter().any(|cluster| cluster == "*") {
+    let clusters = if grant.selector.clusters.iter().any(|cluster| cluster == "*") {
         EVERYWHERE.to_owned()
     } else {
-        grant.clusters.join(", ")
+        grant.selector.clusters.join(", ")
     };
-    let tags = if grant.tags.is_empty() {
+    let tags = if grant.selector.tags.is_empty() {
         String::new()
     } else {
-        format!(" tagged {}", grant.tags.join(", "))
+        format!(" tagged {}", grant.selector.tags.join(", "))
     };
     format!("{} on {clusters}{tags}", grant.role.as_str())
 }
@@ -299,14 +299,15 @@ pub fn token_revoked(name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use quorate_domain::selector::ClusterSelector;
+
     use super::*;
 
     #[test]
     fn grants_form_part_of_a_sentence() {
         let some = Grant {
             role: AccessRole::Operator,
-            clusters: vec!["a".to_owned(), "b".to_owned()],
-            tags: vec!["eu".to_owned()],
+            selector: ClusterSelector::new(&["a", "b"], &["eu"]),
         };
         assert_eq!(
             grants(&[some, Grant::everywhere(AccessRole::Viewer)]),

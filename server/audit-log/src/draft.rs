@@ -213,7 +213,12 @@ impl Draft {
             approval.reason = escape::text(&approval.reason, MAX_TEXT);
         }
         for grant in &mut self.grants {
-            for name in grant.clusters.iter_mut().chain(&mut grant.tags) {
+            for name in grant
+                .selector
+                .clusters
+                .iter_mut()
+                .chain(&mut grant.selector.tags)
+            {
                 *name = escape::text(name, MAX_TEXT);
             }
         }

@@ -4,7 +4,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_control::{Control, Operator};
-use quorate_domain::permission::{AccessRole, Grant};
+use quorate_domain::{
+    permission::{AccessRole, Grant},
+    selector::ClusterSelector,
+};
 
 use super::{INSTALLED_CONFIGURATION, output, parser, privileges};
 use crate::{cli::exit::Exit, configuration::Configuration, console, identity::LOCAL_MODE};
@@ -156,8 +159,10 @@ impl Roles {
     pub fn grants(&self) -> Vec<Grant> {
         let grant = |role| Grant {
             role,
-            clusters: self.clusters.clone(),
-            tags: Vec::new(),
+            selector: ClusterSelector {
+                clusters: self.clusters.clone(),
+                tags: Vec::new(),
+            },
         };
         self.roles.iter().copied().map(grant).collect()
     }

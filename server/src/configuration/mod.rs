@@ -208,7 +208,10 @@ impl Configuration {
         let trusted_proxies = server.trusted_proxies(&mut problems);
         let streams_renewed = server.streams_renewed(&mut problems);
         let certificates = server.certificates(&mut problems);
-        let mode = identity.mode(&mut problems);
+        let resolver = server.resolver(&mut problems);
+        let polling = polling.intervals("polling", PollIntervals::default(), &mut problems);
+        let clusters = clusters::read(clusters, resolver, polling, &mut problems);
+        let mode = identity.mode(&clusters, &mut problems);
         if let Some(listen) = &listen {
             server::check_listener(&mode, listen, certificates.as_ref(), &mut problems);
         }
@@ -218,9 +221,6 @@ impl Configuration {
         let break_glass = identity.break_glass(&mut problems);
         let step_up = identity.step_up(&mut problems);
         let sessions = identity.sessions(&mut problems);
-        let resolver = server.resolver(&mut problems);
-        let polling = polling.intervals("polling", PollIntervals::default(), &mut problems);
-        let clusters = clusters::read(clusters, resolver, polling, &mut problems);
         let storage = storage::read(storage, &clusters, &mut problems);
         let (copies, reports, retention) = audit.read(&storage, &mut problems);
         audit::check_targets(

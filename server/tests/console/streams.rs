@@ -6,6 +6,7 @@ use quorate_control::{ClusterSetup, PollIntervals};
 use quorate_domain::{
     health::{Registration, Verdict},
     permission::{AccessRole, Grant},
+    selector::ClusterSelector,
 };
 use quorate_drivers::Driver;
 use quorate_simulated::Cluster;
@@ -211,7 +212,7 @@ async fn viewer_receives_only_clusters_of_their_role() {
     let console = console_with(vec![("green".to_owned(), hidden.driver())]).await;
     let actor = console.control.access.command_line_operator();
     let grant = Grant {
-        clusters: vec!["sim".to_owned()],
+        selector: ClusterSelector::new(&["sim"], &[]),
         ..Grant::everywhere(AccessRole::Viewer)
     };
     let accounts = &console.control.accounts;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{ClusterName, Verb};
+use crate::types::{Verb, selector::ClusterSelector};
 
 /// A user's role in Quorate. (A member's role in a cluster is [`crate::types::Role`].)
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -41,39 +41,54 @@ impl AccessRole {
     }
 }
 
-/// A role and its scope. `clusters` holds names or `*`; an empty `tags` means any.
+/// A role and the clusters that it applies to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "GrantFields", into = "GrantFields")]
 pub struct Grant {
     pub role: AccessRole,
-    pub clusters: Vec<String>,
-    #[serde(default)]
-    pub tags: Vec<String>,
+    pub selector: ClusterSelector,
 }
 
 impl Grant {
     /// The role on every cluster.
     #[must_use]
     pub fn everywhere(role: AccessRole) -> Self {
+        let selector = ClusterSelector::all();
+        Self { role, selector }
+    }
+}
+
+/// A grant in JSON. `serde(flatten)` would add more code to the browser's download.
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "Grant")]
+struct GrantFields {
+    role: AccessRole,
+    clusters: Vec<String>,
+    #[serde(default)]
+    tags: Vec<String>,
+}
+
+impl From<GrantFields> for Grant {
+    fn from(
+        GrantFields {
+            role,
+            clusters,
+            tags,
+        }: GrantFields,
+    ) -> Self {
+        let selector = ClusterSelector { clusters, tags };
+        Self { role, selector }
+    }
+}
+
+impl From<Grant> for GrantFields {
+    fn from(Grant { role, selector }: Grant) -> Self {
+        let ClusterSelector { clusters, tags } = selector;
         Self {
             role,
-            clusters: vec!["*".to_owned()],
-            tags: Vec::new(),
+            clusters,
+            tags,
         }
-    }
-
-    /// Whether it applies to a cluster with this name and these tags.
-    #[must_use]
-    pub fn covers(&self, name: &ClusterName, tags: &[String]) -> bool {
-        let named = self
-            .clusters
-            .iter()
-            .any(|pattern| pattern == "*" || pattern == name.as_str());
-        let tagged = self.tags.is_empty() || self.tags.iter().any(|tag| tags.contains(tag));
-        named && tagged
-    }
-
-    pub(crate) fn covers_everything(&self) -> bool {
-        self.tags.is_empty() && self.clusters.iter().any(|pattern| pattern == "*")
     }
 }
 

@@ -14,7 +14,10 @@ pub struct ClusterSelector {
 impl ClusterSelector {
     #[must_use]
     pub fn all() -> Self {
-        Self::new(&["*"], &[])
+        Self {
+            clusters: vec!["*".to_owned()],
+            tags: Vec::new(),
+        }
     }
 
     #[must_use]

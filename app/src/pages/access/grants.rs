@@ -2,7 +2,10 @@
 //! itself.
 
 use leptos::{ev, prelude::*};
-use quorate_domain::permission::{AccessRole, Grant};
+use quorate_domain::{
+    permission::{AccessRole, Grant},
+    selector::ClusterSelector,
+};
 
 use crate::{
     components::{change_dialog::draft::non_empty, text_field::TextField},
@@ -45,8 +48,13 @@ impl GrantsInput {
     #[must_use]
     pub fn of(grants: &[Grant]) -> Self {
         let first = grants.first();
-        let clusters = first.map_or_else(|| "*".to_owned(), |grant| grant.clusters.join(", "));
-        let tags = first.map(|grant| grant.tags.join(", ")).unwrap_or_default();
+        let clusters = first.map_or_else(
+            || "*".to_owned(),
+            |grant| grant.selector.clusters.join(", "),
+        );
+        let tags = first
+            .map(|grant| grant.selector.tags.join(", "))
+            .unwrap_or_default();
         Self {
             roles: RwSignal::new(grants.iter().map(|grant| grant.role).collect()),
             clusters: RwSignal::new(clusters),
@@ -76,8 +84,10 @@ fn grants(roles: &[AccessRole], clusters: &str, tags: &str) -> Result<Vec<Grant>
     }
     let grant = |role: &AccessRole| Grant {
         role: *role,
-        clusters: clusters.clone(),
-        tags: tags.clone(),
+        selector: ClusterSelector {
+            clusters: clusters.clone(),
+            tags: tags.clone(),
+        },
     };
     Ok(roles.iter().map(grant).collect())
 }

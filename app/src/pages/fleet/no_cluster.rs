@@ -58,6 +58,7 @@ fn connect() -> AnyView {
 #[cfg(all(test, feature = "ssr"))]
 mod tests {
     use quorate_domain::permission::{AccessRole, Grant};
+    use quorate_domain::selector::ClusterSelector;
 
     use super::*;
     use crate::{rendered::html, sample};
@@ -94,7 +95,7 @@ mod tests {
     fn role_without_matching_cluster_is_explained() {
         let mut session = sample::session(AccessRole::Admin);
         session.grants = vec![Grant {
-            clusters: vec!["retired".to_owned()],
+            selector: ClusterSelector::new(&["retired"], &[]),
             ..Grant::everywhere(AccessRole::Admin)
         }];
         let (sentence, html) = page(session);

@@ -260,9 +260,14 @@ pub(crate) fn check_grants(grants: &[Grant]) -> Result<()> {
     };
     let sound = grants.len() <= MAX_GRANTS
         && grants.iter().all(|grant| {
-            (1..=MAX_GRANTS).contains(&grant.clusters.len())
-                && grant.tags.len() <= MAX_GRANTS
-                && grant.clusters.iter().chain(&grant.tags).all(good)
+            (1..=MAX_GRANTS).contains(&grant.selector.clusters.len())
+                && grant.selector.tags.len() <= MAX_GRANTS
+                && grant
+                    .selector
+                    .clusters
+                    .iter()
+                    .chain(&grant.selector.tags)
+                    .all(good)
         });
     if sound {
         return Ok(());

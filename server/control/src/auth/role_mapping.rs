@@ -67,12 +67,20 @@ impl RoleMapping {
             line(&["given", kind, name, grant.role.as_str()]);
             line(
                 &grant
+                    .selector
                     .clusters
                     .iter()
                     .map(String::as_str)
                     .collect::<Vec<_>>(),
             );
-            line(&grant.tags.iter().map(String::as_str).collect::<Vec<_>>());
+            line(
+                &grant
+                    .selector
+                    .tags
+                    .iter()
+                    .map(String::as_str)
+                    .collect::<Vec<_>>(),
+            );
         }
         for rule in &self.denied {
             let (kind, name) = rule.words();

@@ -6,6 +6,7 @@ use quorate_audit_log::Draft;
 use quorate_domain::{
     audit::{Actor, AuthMethod, Source},
     permission::{AccessRole, Grant, Permission, allows},
+    selector::ClusterSelector,
 };
 use quorate_drivers::Secret;
 use uuid::Uuid;
@@ -273,33 +274,34 @@ fn may_assign(own: &[Grant], wanted: &Grant) -> bool {
 /// The part of these grants that `maker` may still assign, cluster by cluster.
 fn still_assignable(maker: &[Grant], mut grants: Vec<Grant>) -> Vec<Grant> {
     for grant in &mut grants {
-        let (role, tags) = (grant.role, grant.tags.clone());
-        grant.clusters.retain(|cluster| {
+        let (role, tags) = (grant.role, grant.selector.tags.clone());
+        grant.selector.clusters.retain(|cluster| {
             let there = Grant {
                 role,
-                clusters: vec![cluster.clone()],
-                tags: tags.clone(),
+                selector: ClusterSelector {
+                    clusters: vec![cluster.clone()],
+                    tags: tags.clone(),
+                },
             };
             may_assign(maker, &there)
         });
     }
-    grants.retain(|grant| !grant.clusters.is_empty());
+    grants.retain(|grant| !grant.selector.clusters.is_empty());
     grants
 }
 
 fn is_covered(own: &[Grant], wanted: &Grant) -> bool {
-    wanted.clusters.iter().all(|cluster| {
+    let tags = &wanted.selector.tags;
+    // Cluster by cluster, because each can be covered by another grant.
+    wanted.selector.clusters.iter().all(|cluster| {
+        let there = ClusterSelector {
+            clusters: vec![cluster.clone()],
+            tags: tags.clone(),
+        };
         own.iter().any(|grant| {
             let role = grant.role == wanted.role
                 || grant.role == AccessRole::Admin && is_part_of_admin(wanted.role);
-            let place = grant
-                .clusters
-                .iter()
-                .any(|name| name == "*" || name == cluster);
-            let tags = grant.tags.is_empty()
-                || (!wanted.tags.is_empty()
-                    && wanted.tags.iter().all(|tag| grant.tags.contains(tag)));
-            role && place && tags
+            role && grant.selector.includes(&there)
         })
     })
 }
@@ -329,8 +331,10 @@ mod tests {
     fn grant(role: AccessRole, cluster: &str, tags: &[&str]) -> Grant {
         Grant {
             role,
-            clusters: vec![cluster.to_owned()],
-            tags: tags.iter().map(|tag| (*tag).to_owned()).collect(),
+            selector: ClusterSelector {
+                clusters: vec![cluster.to_owned()],
+                tags: tags.iter().map(|tag| (*tag).to_owned()).collect(),
+            },
         }
     }
 
@@ -357,8 +361,7 @@ mod tests {
     fn token_keeps_only_grants_its_creator_could_assign() {
         let both = Grant {
             role: AccessRole::Operator,
-            clusters: vec!["blue".to_owned(), "green".to_owned()],
-            tags: Vec::new(),
+            selector: ClusterSelector::new(&["blue", "green"], &[]),
         };
         let approver = grant(AccessRole::Approver, "*", &[]);
         let grants = || vec![both.clone(), approver.clone()];

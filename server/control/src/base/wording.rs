@@ -31,14 +31,14 @@ pub(crate) fn grants(grants: &[Grant]) -> String {
     let texts: Vec<String> = grants
         .iter()
         .map(|grant| {
-            let clusters = match grant.clusters.as_slice() {
+            let clusters = match grant.selector.clusters.as_slice() {
                 [all] if all == "*" => "all clusters".to_owned(),
                 some => some.join(", "),
             };
-            let tags = if grant.tags.is_empty() {
+            let tags = if grant.selector.tags.is_empty() {
                 String::new()
             } else {
-                format!(" with tag {}", grant.tags.join(", "))
+                format!(" with tag {}", grant.selector.tags.join(", "))
             };
             format!("{} on {clusters}{tags}", grant.role.as_str())
         })

@@ -257,8 +257,7 @@ async fn only_cluster_approvers_decide_and_refusals_are_audited() {
     let change = request_change(&fixture).await;
     let elsewhere = Grant {
         role: AccessRole::Approver,
-        clusters: vec!["green".to_owned()],
-        tags: Vec::new(),
+        selector: ClusterSelector::new(&["green"], &[]),
     };
     let here = Grant::everywhere(AccessRole::Viewer);
     let mut others = vec![granted("gus", vec![elsewhere.clone(), here])];

@@ -5,6 +5,7 @@ use quorate_control::{ControlError, Format};
 use quorate_domain::{
     audit::{EntryKind, Filter, Outcome},
     permission::{AccessRole, Grant},
+    selector::ClusterSelector,
 };
 
 use crate::{
@@ -76,8 +77,7 @@ async fn partial_bundle_has_only_hashes_of_other_entries() {
     // A reader of one cluster's entries can export these, and no others.
     let grant = Grant {
         role: AccessRole::Auditor,
-        clusters: vec![CLUSTER.to_owned()],
-        tags: Vec::new(),
+        selector: ClusterSelector::new(&[CLUSTER], &[]),
     };
     let dan = granted("dan", vec![grant]);
     let control = &fixture.control;

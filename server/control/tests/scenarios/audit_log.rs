@@ -6,6 +6,7 @@ use quorate_control::{Control, ControlError};
 use quorate_domain::{
     audit::{Entry, EntryKind, Filter, Outcome},
     permission::{AccessRole, Grant},
+    selector::ClusterSelector,
 };
 use sqlx::{Connection as _, SqliteConnection};
 
@@ -325,8 +326,7 @@ async fn reading_the_log_requires_permission() {
     );
     let grant = Grant {
         role: AccessRole::Auditor,
-        clusters: vec![CLUSTER.to_owned()],
-        tags: Vec::new(),
+        selector: ClusterSelector::new(&[CLUSTER], &[]),
     };
     let of_one = granted("dan", vec![grant]);
     assert!(

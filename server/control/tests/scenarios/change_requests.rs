@@ -7,6 +7,7 @@ use quorate_domain::{
     job::ChangeState,
     permission::{AccessRole, Grant},
     preflight::ReasonCode,
+    selector::ClusterSelector,
 };
 use quorate_simulated::Cluster;
 
@@ -154,8 +155,10 @@ async fn checks_permission_first_per_cluster_and_tag() {
             "bob",
             vec![Grant {
                 role,
-                clusters: vec![cluster.to_owned()],
-                tags,
+                selector: ClusterSelector {
+                    clusters: vec![cluster.to_owned()],
+                    tags,
+                },
             }],
         )
     };

@@ -6,6 +6,7 @@ use quorate_control::{ControlError, everywhere};
 use quorate_domain::{
     audit::AuthMethod,
     permission::{AccessRole, Grant},
+    selector::ClusterSelector,
 };
 use quorate_drivers::Secret;
 
@@ -19,8 +20,7 @@ async fn tokens_keep_grants_until_revoked() {
     let fixture = AccountFixture::open().await;
     let grants = vec![Grant {
         role: AccessRole::Operator,
-        clusters: vec!["blue".to_owned()],
-        tags: Vec::new(),
+        selector: ClusterSelector::new(&["blue"], &[]),
     }];
     let life = Duration::from_secs(3_600);
     let (token, secret) = fixture
@@ -115,8 +115,7 @@ async fn cluster_administrator_grants_only_own_cluster() {
     let on = |role, cluster: &str| {
         vec![Grant {
             role,
-            clusters: vec![cluster.to_owned()],
-            tags: Vec::new(),
+            selector: ClusterSelector::new(&[cluster], &[]),
         }]
     };
     let bob = granted("bob", on(AccessRole::Admin, "blue"));

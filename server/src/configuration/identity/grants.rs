@@ -5,6 +5,10 @@ use quorate_domain::permission::{AccessRole, Grant};
 use serde::Deserialize;
 
 use super::{IdentitySection, Problems};
+use crate::configuration::{
+    Cluster,
+    selector::{self, WithoutKeys},
+};
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -12,17 +16,17 @@ pub struct GrantSection {
     group: String,
     user: String,
     role: String,
-    clusters: Vec<String>,
+    clusters: Option<Vec<String>>,
     tags: Vec<String>,
 }
 
 impl IdentitySection {
-    pub(super) fn rules(&self, problems: &mut Problems) -> RoleMapping {
+    pub(super) fn rules(&self, clusters: &[Cluster], problems: &mut Problems) -> RoleMapping {
         let grants = self.grants.iter().enumerate();
         let given = grants.filter_map(|(index, grant)| {
             grant
                 .clone()
-                .grant(&format!("identity.grants[{index}]"), problems)
+                .grant(&format!("identity.grants[{index}]"), clusters, problems)
         });
         let given = given.collect();
         let groups = self.denied_groups.iter().cloned().map(GroupOrUser::Group);
@@ -35,7 +39,12 @@ impl IdentitySection {
 }
 
 impl GrantSection {
-    fn grant(self, path: &str, problems: &mut Problems) -> Option<(GroupOrUser, Grant)> {
+    fn grant(
+        self,
+        path: &str,
+        clusters: &[Cluster],
+        problems: &mut Problems,
+    ) -> Option<(GroupOrUser, Grant)> {
         let subject = match (self.group.as_str(), self.user.as_str()) {
             (group, "") if !group.is_empty() => Some(GroupOrUser::Group(self.group)),
             ("", user) if !user.is_empty() => Some(GroupOrUser::User(self.user)),
@@ -53,14 +62,11 @@ impl GrantSection {
                 format!("expected one of {known}"),
             );
         }
-        if self.clusters.is_empty() {
-            let problem = "is empty; use \"*\" for all clusters";
-            problems.add(format_args!("{path}.clusters"), problem);
-        }
+        let keys = (self.clusters, self.tags);
+        let selector = selector::read(path, keys, WithoutKeys::Rejected, clusters, problems);
         let grant = Grant {
             role: role?,
-            clusters: self.clusters,
-            tags: self.tags,
+            selector,
         };
         Some((subject?, grant))
     }

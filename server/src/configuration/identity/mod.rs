@@ -17,7 +17,7 @@ use quorate_drivers::Secret;
 use serde::Deserialize;
 use toml::{Table, Value};
 
-use super::{DAY_MS, Problems, TimeSpan};
+use super::{Cluster, DAY_MS, Problems, TimeSpan};
 use crate::{
     http::{
         auth::sessions::{ABSOLUTE, IDLE},
@@ -270,10 +270,10 @@ pub fn check_mode_keys(table: &Table, problems: &mut Problems) {
 }
 
 impl IdentitySection {
-    pub fn mode(&self, problems: &mut Problems) -> Mode {
+    pub fn mode(&self, clusters: &[Cluster], problems: &mut Problems) -> Mode {
         let by = match self.mode.as_deref() {
             None | Some("local") => return Mode::Local,
-            Some("oidc") => return self.oidc(problems),
+            Some("oidc") => return self.oidc(clusters, problems),
             Some("trusted-header") => self.headers(problems),
             Some("jwt-header") => self.assertion(problems),
             Some(other) => {
@@ -285,7 +285,7 @@ impl IdentitySection {
                 return Mode::Local;
             }
         };
-        let rules = self.rules(problems);
+        let rules = self.rules(clusters, problems);
         let sign_out = self.sign_out(problems);
         by.map_or(Mode::Local, |by| Mode::Proxied {
             by: Box::new(by),

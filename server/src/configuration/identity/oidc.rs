@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use quorate_control::RoleMapping;
 use url::Url;
 
-use super::{IdentitySection, Mode, Problems, needed, read_secret};
+use super::{Cluster, IdentitySection, Mode, Problems, needed, read_secret};
 use crate::{
     configuration::Listen,
     identity::{ClientRegistration, Oidc, protected},
@@ -47,9 +47,9 @@ impl OidcClient {
 }
 
 impl IdentitySection {
-    pub(super) fn oidc(&self, problems: &mut Problems) -> Mode {
+    pub(super) fn oidc(&self, clusters: &[Cluster], problems: &mut Problems) -> Mode {
         let client = self.client(problems);
-        let rules = self.rules(problems);
+        let rules = self.rules(clusters, problems);
         if rules.given.is_empty() {
             problems.add(
                 "identity.grants",

@@ -43,8 +43,8 @@ pub fn allows(
         .iter()
         .filter(|grant| sufficient_roles.contains(&grant.role))
         .any(|grant| match cluster {
-            Some((name, tags)) => grant.covers(name, tags),
-            None => permission == Permission::View || grant.covers_everything(),
+            Some((name, tags)) => grant.selector.covers(name, tags),
+            None => permission == Permission::View || grant.selector.covers_everything(),
         })
 }
 
@@ -69,7 +69,7 @@ pub fn missing(
                 .iter()
                 .filter(|grant| grant.role == *role)
                 .any(|grant| match cluster {
-                    Some((name, tags)) => grant.covers(name, tags),
+                    Some((name, tags)) => grant.selector.covers(name, tags),
                     None => true,
                 })
         })
@@ -85,6 +85,7 @@ pub fn missing(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::types::selector::ClusterSelector;
 
     fn allowed(grants: &[Grant], permission: Permission) -> bool {
         let tags = ["prod".to_owned()];
@@ -141,8 +142,10 @@ mod tests {
     fn grant_applies_only_within_its_scope() {
         let grant = |clusters: &str, tags: &str| Grant {
             role: AccessRole::Operator,
-            clusters: clusters.split_whitespace().map(str::to_owned).collect(),
-            tags: tags.split_whitespace().map(str::to_owned).collect(),
+            selector: ClusterSelector {
+                clusters: clusters.split_whitespace().map(str::to_owned).collect(),
+                tags: tags.split_whitespace().map(str::to_owned).collect(),
+            },
         };
         let table = [
             (grant("*", ""), true),
@@ -170,8 +173,10 @@ mod tests {
         let everywhere = [Grant::everywhere(AccessRole::Admin)];
         let one = [Grant {
             role: AccessRole::Admin,
-            clusters: vec!["vault-eu".to_owned()],
-            tags: Vec::new(),
+            selector: ClusterSelector {
+                clusters: vec!["vault-eu".to_owned()],
+                tags: Vec::new(),
+            },
         }];
         assert!(allows(&everywhere, Permission::Administer, None));
         assert!(!allows(&one, Permission::Administer, None));
