@@ -173,7 +173,7 @@ fn snapshot(change: &Change) -> AnyView {
     });
     let get = if allowed {
         view! {
-            <a class="button" href=link download=true rel="external">{words::DOWNLOAD_SNAPSHOT}</a>
+            <a class="button" href=link rel="external">{words::DOWNLOAD_SNAPSHOT}</a>
         }
         .into_any()
     } else {

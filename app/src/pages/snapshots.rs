@@ -262,8 +262,9 @@ fn download(snapshot: &SnapshotRow, tags: &[String]) -> Option<AnyView> {
     }
     let file = path(&format!("/snapshots/{}/content", segment(&snapshot.id)));
     let label = words::download_of(snapshot.cluster.as_str(), &snapshot.at.in_words());
+    // Without the attribute `download`, with which the browser would save a step-up page as the file.
     let link = view! {
-        <a class="button button-small" href=file download=true rel="external" aria-label=label>
+        <a class="button button-small" href=file rel="external" aria-label=label>
             {words::DOWNLOAD}
         </a>
     };

@@ -83,6 +83,7 @@ fn request_details(action: &ProtectedAction) -> AnyView {
             (words::TICKET, request.ticket.as_ref()),
         ],
         ProtectedAction::Approve { .. }
+        | ProtectedAction::Download { .. }
         | ProtectedAction::Passkey { .. }
         | ProtectedAction::Link { .. } => return ().into_any(),
     };
@@ -162,7 +163,21 @@ fn cancel_path(action: &ProtectedAction) -> String {
         ProtectedAction::Link { .. } => path("/access"),
         ProtectedAction::Erase { .. } => path("/access/erase"),
         ProtectedAction::Acknowledge { .. } => path("/audit/acknowledge"),
+        ProtectedAction::Download { .. } => path("/snapshots"),
     }
+}
+
+/// The identity was verified for the download at the path `link`.
+#[must_use]
+pub fn download(frame: &Frame, link: &str) -> String {
+    page(frame, words::CONFIRMED, None, || {
+        view! {
+            <p><a class="button button-primary" href=path(link)>{words::DOWNLOAD}</a></p>
+            <p class="field-hint">{words::GOOD_ONCE}</p>
+            <p><a href=path("/snapshots")>{words::BACK_TO_SNAPSHOTS}</a></p>
+        }
+        .into_any()
+    })
 }
 
 /// The challenge has expired or belongs to another session.

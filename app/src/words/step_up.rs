@@ -30,6 +30,9 @@ pub const OVER_HINT: &str =
     "It was already used, took too long, or belongs to another session. Start the action again.";
 pub const NOT_DONE: &str = "The action was rejected";
 pub const BACK_TO_CLUSTER: &str = "Back";
+pub const CONFIRMED: &str = "Your identity is confirmed";
+pub const DOWNLOAD: &str = "Download the snapshot";
+pub const BACK_TO_SNAPSHOTS: &str = "Back to snapshots";
 pub const REASON: &str = "Reason";
 pub const TICKET: &str = "Ticket";
 pub const PERSON: &str = "Person";

@@ -127,6 +127,7 @@ impl Control {
         let snapshots = Snapshots {
             core: Arc::clone(&core),
             monitor: monitor.clone(),
+            step_up: step_up.clone(),
             retention: Arc::default(),
             snapshot_table: SnapshotTable(database.clone()),
             plan: Arc::new(SnapshotPlan {

@@ -12,7 +12,11 @@ use quorate_domain::{
 };
 use quorate_object_storage::Digest;
 
-use crate::{ControlError, Core, Monitor, Operator, Result, Snapshot, monitor::ClusterMonitor};
+use crate::{
+    ControlError, Core, Monitor, Operator, Result, Snapshot, StepUp,
+    auth::step_up::{ProofId, ProtectedAction, add_evidence},
+    monitor::ClusterMonitor,
+};
 
 mod copies;
 pub(crate) mod data;
@@ -66,6 +70,7 @@ async fn digest(file: PathBuf) -> std::io::Result<Digest> {
 pub struct Snapshots {
     pub(crate) core: Arc<Core>,
     pub(crate) monitor: Monitor,
+    pub(crate) step_up: StepUp,
     pub(crate) retention: Arc<SnapshotRetention>,
     pub(crate) snapshot_table: SnapshotTable,
     pub(crate) plan: Arc<SnapshotPlan>,
@@ -118,8 +123,13 @@ impl Snapshots {
     ///
     /// # Errors
     /// `NotAllowed`, `NotFound`, `Invalid` (the file no longer matches its digest),
-    /// `AuditUnavailable`.
-    pub async fn file(&self, operator: &Operator, id: &str) -> Result<(PathBuf, ClusterName)> {
+    /// `StepUpNeeded`, `AuditUnavailable`.
+    pub async fn file(
+        &self,
+        operator: &Operator,
+        id: &str,
+        proof: Option<&ProofId>,
+    ) -> Result<(PathBuf, ClusterName)> {
         let missing = || ControlError::not_found("snapshot", id);
         let found = self.snapshot_table.by_id(id).await?;
         let seen = found
@@ -147,6 +157,11 @@ impl Snapshots {
             return Err(refuse(Some(&snapshot.cluster)).await);
         }
         let file = file.ok_or_else(missing)?;
+        let action = ProtectedAction::Download {
+            cluster: snapshot.cluster.clone(),
+            snapshot: id.to_owned(),
+        };
+        let evidence = self.step_up.require(operator, &action, proof).await?;
         let found = digest(file.clone()).await.map_err(|_| missing())?;
         if snapshot
             .sha256
@@ -166,6 +181,7 @@ impl Snapshots {
         let mut draft = Draft::access(operator, "snapshot_downloaded", text);
         draft.cluster = Some(snapshot.cluster.clone());
         draft.change = Some(snapshot.change);
+        add_evidence(&mut draft, evidence.as_ref());
         self.core.log.append(draft).await?;
         Ok((file, snapshot.cluster))
     }

@@ -14,7 +14,7 @@ use std::{
 
 use axum::{
     body::{Body, Bytes},
-    extract::{Extension, Path, State},
+    extract::{Extension, Path, Query, State, rejection::QueryRejection},
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
@@ -23,10 +23,11 @@ use futures::{
     future::{BoxFuture, ready},
     stream::once,
 };
-use quorate_app::session::Visitor;
-use quorate_control::Operator;
+use quorate_app::{base::segment, session::Visitor};
+use quorate_control::{Operator, step_up::ProofId};
 use quorate_domain::{cluster::ClusterName, permission::Permission};
 use quorate_limits::{DOWNLOAD_BYTES, DOWNLOADS, Slot, Slots};
+use serde::Deserialize;
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _},
     sync::mpsc,
@@ -34,7 +35,7 @@ use tokio::{
 };
 use tokio_stream::wrappers::ReceiverStream;
 
-use crate::http::{guards::problems::HttpError, state::Console};
+use crate::http::{guards::problems::HttpError, redirects::see_other, state::Console};
 
 /// Timeout for a client that reads nothing at all.
 const STALLED: Duration = Duration::from_secs(60);
@@ -191,14 +192,30 @@ fn too_many() -> HttpError {
     )
 }
 
-/// Downloads a snapshot for the page, by session.
+#[derive(Deserialize)]
+pub struct ProofQuery {
+    proof: Option<ProofId>,
+}
+
+/// Downloads a snapshot for the page, by session, or leads to the step-up challenge that it needs.
 pub async fn by_session(
     State(console): State<Console>,
     Extension(Visitor(visitor)): Extension<Visitor>,
     Path(id): Path<String>,
+    query: Result<Query<ProofQuery>, QueryRejection>,
 ) -> Result<Response, HttpError> {
     let operator = visitor.ok_or_else(HttpError::not_signed_in)?;
-    content(&console, &operator, &id).await
+    let proof = query.ok().and_then(|Query(query)| query.proof);
+    let response = content(&console, &operator, &id, proof.as_ref()).await;
+    if let Err(HttpError(problem)) = &response
+        && let Some(challenge) = &problem.step_up
+    {
+        return Ok(see_other(
+            &console,
+            &format!("/step-up/{}", segment(challenge)),
+        ));
+    }
+    response
 }
 
 /// The content of a snapshot as an attachment.
@@ -206,9 +223,10 @@ pub async fn content(
     console: &Console,
     operator: &Operator,
     id: &str,
+    proof: Option<&ProofId>,
 ) -> Result<Response, HttpError> {
     let slot = take_slot(console, operator).await?;
-    let (path, cluster) = console.control.snapshots.file(operator, id).await?;
+    let (path, cluster) = console.control.snapshots.file(operator, id, proof).await?;
     let opened = async {
         let file = tokio::fs::File::open(&path).await?;
         let length = file.metadata().await?.len();

@@ -41,9 +41,18 @@ pub use webauthn::{Assertion, Attestation, RelyingParty};
 /// Name of the audit action.
 const ACTION: &str = "step_up";
 
-/// ID of a proof. It is a secret of the session that received it.
-#[derive(Clone, PartialEq, Eq)]
+/// ID of a proof. It is a secret of the session that received it, and useless in any other.
+#[derive(Clone, PartialEq, Eq, serde::Deserialize)]
+#[serde(transparent)]
 pub struct ProofId(String);
+
+impl ProofId {
+    /// For the link of a download, which the browser requests after the confirmation.
+    #[must_use]
+    pub fn reveal(&self) -> &str {
+        &self.0
+    }
+}
 
 impl std::fmt::Debug for ProofId {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -262,6 +271,7 @@ fn verb_of(protected_action: &ProtectedAction) -> &'static str {
         ProtectedAction::Link { .. } => "link_created",
         ProtectedAction::Erase { .. } => "audit_person_erased",
         ProtectedAction::Acknowledge { .. } => ACKNOWLEDGED,
+        ProtectedAction::Download { .. } => "snapshot_downloaded",
     }
 }
 
@@ -274,6 +284,7 @@ fn about(draft: &mut Draft, protected_action: &ProtectedAction) {
             request,
         } => request.add_to(draft, cluster, action),
         ProtectedAction::Approve { change, .. } => draft.change = Some(change.clone()),
+        ProtectedAction::Download { cluster, .. } => draft.cluster = Some(cluster.clone()),
         ProtectedAction::Passkey { .. } | ProtectedAction::Link { .. } => {}
         ProtectedAction::Erase { reason, .. } | ProtectedAction::Acknowledge { reason } => {
             draft.reason = Some(reason.clone());

@@ -49,7 +49,7 @@ async fn every_change_writes_exactly_its_entries() {
     fixture
         .control
         .snapshots
-        .file(&fixture.ada, &snapshot)
+        .file(&fixture.ada, &snapshot, None)
         .await
         .unwrap();
     ledger
@@ -61,7 +61,7 @@ async fn every_change_writes_exactly_its_entries() {
         fixture
             .control
             .snapshots
-            .file(&vera, &snapshot)
+            .file(&vera, &snapshot, None)
             .await
             .is_err()
     );

@@ -201,7 +201,7 @@ async fn rejects_concurrent_snapshots() {
     let (file, _) = fixture
         .control
         .snapshots
-        .file(&fixture.ada, &listed[0].id)
+        .file(&fixture.ada, &listed[0].id, None)
         .await
         .unwrap();
     assert_eq!(
@@ -218,7 +218,7 @@ async fn rejects_concurrent_snapshots() {
     let error = fixture
         .control
         .snapshots
-        .file(&fixture.ada, &listed[0].id)
+        .file(&fixture.ada, &listed[0].id, None)
         .await
         .unwrap_err();
     assert!(matches!(error, ControlError::Invalid { .. }), "{error}");

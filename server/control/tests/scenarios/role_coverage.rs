@@ -419,7 +419,11 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
             .await
             .map(drop),
         "monitor.lift_override" => control.monitor.lift_override(operator, CLUSTER, "n3").await,
-        "snapshots.file" => control.snapshots.file(operator, "none").await.map(drop),
+        "snapshots.file" => control
+            .snapshots
+            .file(operator, "none", None)
+            .await
+            .map(drop),
         other => panic!("`{other}` is not tried"),
     }
 }

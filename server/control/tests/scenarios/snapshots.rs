@@ -53,12 +53,16 @@ async fn oldest_snapshots_are_removed_after_audit_entry() {
         fixture
             .control
             .snapshots
-            .file(&fixture.ada, &gone)
+            .file(&fixture.ada, &gone, None)
             .await
             .is_err()
     );
     let newest = taken[3].snapshot.clone().unwrap();
-    let file = fixture.control.snapshots.file(&fixture.ada, &newest).await;
+    let file = fixture
+        .control
+        .snapshots
+        .file(&fixture.ada, &newest, None)
+        .await;
     assert!(file.unwrap().0.is_file());
 }
 

@@ -8,6 +8,8 @@ use super::{IdentitySection, Problems, TimeSpan};
 
 /// An action in addition to the verbs: approving another person's change.
 const APPROVE: &str = "approve";
+/// Another one: downloading a snapshot.
+const DOWNLOAD: &str = "download";
 /// At least an hour: less would leave no time to notice anything.
 const LINK_WAIT_SHORTEST: u64 = 60 * 60_000;
 
@@ -48,6 +50,7 @@ impl IdentitySection {
         StepUpRules {
             verbs: section.verbs(problems),
             approvals: section.actions.iter().any(|action| action == APPROVE),
+            downloads: section.actions.iter().any(|action| action == DOWNLOAD),
             methods: section.methods(problems),
             tokens: section.tokens,
             acr_values: section.acr_values.clone(),
@@ -65,12 +68,17 @@ impl IdentitySection {
 impl StepUpSection {
     fn verbs(&self, problems: &mut Problems) -> Vec<Verb> {
         let mut verbs = Vec::new();
-        for action in self.actions.iter().filter(|action| *action != APPROVE) {
+        for action in self
+            .actions
+            .iter()
+            .filter(|action| *action != APPROVE && *action != DOWNLOAD)
+        {
             match Verb::ALL.into_iter().find(|verb| verb.as_str() == action) {
                 Some(verb) => verbs.push(verb),
                 None => {
                     let known = Verb::ALL.map(Verb::as_str).join(", ");
-                    let problem = format!("expected {known} or {APPROVE}; found \"{action}\"");
+                    let problem =
+                        format!("expected {known}, {DOWNLOAD} or {APPROVE}; found \"{action}\"");
                     problems.add("identity.step_up.actions", problem);
                 }
             }

@@ -156,6 +156,11 @@ async fn continue_action(
                 one_time_link::created(&frame, &account, &format!("{}{path}", console.origin));
             Ok(html(StatusCode::OK, &frame, page))
         }
+        Ok(Done::Download(link)) => {
+            let frame = frame(console, headers);
+            let page = pages::download(&frame, &link);
+            Ok(html(StatusCode::OK, &frame, page))
+        }
         Err(error) => {
             let HttpError(problem) = error.into();
             let frame = frame(console, headers);
@@ -172,6 +177,9 @@ enum Done {
     At(String),
     /// A secret must not be in a URL, so this is shown immediately.
     Link { account: String, secret: Secret },
+    /// The path of a file, with the proof. A redirect to it would leave the browser on the page that
+    /// asked for the password.
+    Download(String),
 }
 
 async fn perform(
@@ -203,6 +211,12 @@ async fn perform(
                 .await?;
             let account = account.clone();
             return Ok(Done::Link { account, secret });
+        }
+        ProtectedAction::Download { snapshot, .. } => {
+            let (id, proof) = (segment(snapshot), segment(proof.reveal()));
+            return Ok(Done::Download(format!(
+                "/snapshots/{id}/content?proof={proof}"
+            )));
         }
         ProtectedAction::Erase { .. } => {
             let erased = control

@@ -41,7 +41,7 @@ pub async fn content(
     Extension(operator): Extension<Operator>,
     Path(id): Path<String>,
 ) -> Result<Response, HttpError> {
-    downloads::content(&console, &operator, &id).await
+    downloads::content(&console, &operator, &id, None).await
 }
 
 pub async fn schedules(

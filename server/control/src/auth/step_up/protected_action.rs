@@ -45,6 +45,11 @@ pub enum ProtectedAction {
     },
     /// Signing the audit log again after suspected tampering.
     Acknowledge { reason: String },
+    /// Downloading a snapshot, which contains all data of its cluster.
+    Download {
+        cluster: ClusterName,
+        snapshot: String,
+    },
 }
 
 impl ProtectedAction {
@@ -83,6 +88,7 @@ impl ProtectedAction {
                 salt,
             } => json!([LABEL, "erase", subject, name, reason, salt]),
             Self::Acknowledge { reason } => json!([LABEL, "acknowledge", reason]),
+            Self::Download { cluster, snapshot } => json!([LABEL, "download", cluster, snapshot]),
         };
         Sha256::digest(text.to_string().as_bytes()).into()
     }
@@ -114,6 +120,7 @@ impl ProtectedAction {
             // Without the name: this text is recorded and would identify the person forever.
             Self::Erase { .. } => "erase a person from the audit log".to_owned(),
             Self::Acknowledge { .. } => "acknowledge a problem of the audit log".to_owned(),
+            Self::Download { cluster, .. } => format!("download a snapshot of {cluster}"),
         }
     }
 }

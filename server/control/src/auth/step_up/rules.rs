@@ -42,6 +42,8 @@ pub struct StepUpRules {
     pub verbs: Vec<Verb>,
     /// Whether approving another person's change needs a proof.
     pub approvals: bool,
+    /// Whether downloading a snapshot needs a proof.
+    pub downloads: bool,
     pub methods: Vec<Method>,
     /// Whether API tokens, which cannot prove anything, are exempt.
     pub tokens: bool,
@@ -59,6 +61,7 @@ impl Default for StepUpRules {
         Self {
             verbs: Vec::new(),
             approvals: false,
+            downloads: false,
             methods: Method::ALL.to_vec(),
             tokens: false,
             acr_values: Vec::new(),
@@ -73,7 +76,10 @@ impl StepUpRules {
         match protected_action {
             ProtectedAction::Change { action, .. } => self.verbs.contains(&action.verb()),
             ProtectedAction::Approve { .. } => self.approvals,
-            ProtectedAction::Acknowledge { .. } => self.approvals || !self.verbs.is_empty(),
+            ProtectedAction::Download { .. } => self.downloads,
+            ProtectedAction::Acknowledge { .. } => {
+                self.approvals || self.downloads || !self.verbs.is_empty()
+            }
             // Always needs a proof: a user who could add a passkey or sign in as somebody else
             // without one could then prove everything else. And an erasure is irreversible.
             ProtectedAction::Passkey { .. }
