@@ -12,6 +12,7 @@ mod groups;
 mod membership;
 mod progress;
 mod reasons;
+pub mod remote;
 mod store;
 
 pub use backends::*;

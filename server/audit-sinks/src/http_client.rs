@@ -4,10 +4,11 @@
 use std::{error::Error as _, time::Duration};
 
 use quorate_audit_log::reports::ReportFile;
+use quorate_domain::text::remote;
 use reqwest::{Body, Certificate, Client, Identity, RequestBuilder, Response, redirect::Policy};
 use tokio_util::io::ReaderStream;
 
-use crate::{CALL, CONNECT, FILE, PACE, SinkError, TlsCredentials, excerpt};
+use crate::{CALL, CONNECT, FILE, PACE, SinkError, TlsCredentials};
 
 /// Maximum length of a response that is read.
 const MAX_RESPONSE: usize = 1024 * 1024;
@@ -65,34 +66,14 @@ fn time_for(bytes: u64) -> Duration {
     FILE + Duration::from_secs(bytes / PACE)
 }
 
-/// `Ok` for 200 to 299; otherwise the status and the start of the response.
+/// `Ok` for 200 to 299; otherwise the status and a known error code, never the text of the response.
 pub async fn taken(answer: Response) -> Result<(), String> {
-    match answer.status().is_success() {
-        true => Ok(()),
-        false => described(answer, &[]).await.map(|_| ()),
-    }
-}
-
-/// The status and the start of the response, without `secrets`; `Ok` for 200 to 299.
-pub async fn described(answer: Response, secrets: &[&str]) -> Result<String, String> {
     let status = answer.status();
-    if status.is_redirection() {
-        return Err(format!(
-            "status {}: redirects are not followed",
-            status.as_u16()
-        ));
+    if status.is_success() {
+        return Ok(());
     }
-    let text = text(answer).await.unwrap_or_default();
-    let hide = |text: String, secret: &&str| text.replace(secret, "***");
-    let text = secrets.iter().fold(text, hide);
-    let described = match excerpt(text.trim(), 160) {
-        text_start if text_start.is_empty() => format!("status {}", status.as_u16()),
-        text_start => format!("status {}: {text_start}", status.as_u16()),
-    };
-    match status.is_success() {
-        true => Ok(described),
-        false => Err(described),
-    }
+    let body = text(answer).await.unwrap_or_default();
+    Err(remote::failed_response(status.as_u16(), &body))
 }
 
 /// The body as text, up to the maximum length.
@@ -116,13 +97,8 @@ pub fn words(error: &reqwest::Error) -> String {
         true => "it is unreachable",
         false => "the connection was interrupted",
     };
-    // The innermost cause is the one that an operator can fix: a certificate, a name, a port.
-    let mut cause = error.source();
-    while let Some(inner) = cause.and_then(std::error::Error::source) {
-        cause = Some(inner);
-    }
-    match cause {
-        Some(cause) => format!("{what}: {}", excerpt(&cause.to_string(), 200)),
+    match error.source() {
+        Some(cause) => format!("{what}: {}", remote::connection_cause(cause)),
         None => what.to_owned(),
     }
 }

@@ -1,7 +1,8 @@
-//! Posts small JSON documents, such as notifications, and returns what the receiver responds.
+//! Posts small JSON documents, such as notifications.
 
+use quorate_domain::text::remote;
 use quorate_drivers::Secret;
-use reqwest::{Client, header};
+use reqwest::{Client, Response, header};
 use serde_json::Value;
 use url::{Position, Url};
 
@@ -9,6 +10,7 @@ use crate::{SinkError, TlsCredentials, http_client};
 
 /// Shorter parts of a URL are no secrets.
 const SHORTEST_SECRET: usize = 12;
+const QUOTED_CHARS: usize = 160;
 
 pub struct JsonWebhook {
     client: Client,
@@ -38,19 +40,45 @@ impl JsonWebhook {
         http_client::send(request).await.map(|_| ())
     }
 
-    /// Returns the status and the start of the response.
+    /// # Errors
+    /// A status other than 200 to 299, or the reason why there is none.
+    pub async fn post(&self, document: &Value) -> Result<(), String> {
+        http_client::taken(self.send(document).await?).await
+    }
+
+    /// Like [`Self::post`], but returns the start of the response too. Only for the terminal of the
+    /// administrator who tests the receiver: the response can contain anything.
     ///
     /// # Errors
-    /// The same for a status other than 200 to 299, or the reason why there is none.
-    pub async fn post(&self, document: &Value) -> Result<String, String> {
+    /// The same text for a status other than 200 to 299, or the reason why there is none.
+    pub async fn post_and_quote(&self, document: &Value) -> Result<String, String> {
+        let response = self.send(document).await?;
+        let status = response.status();
+        if status.is_redirection() {
+            return Err(remote::failed_response(status.as_u16(), ""));
+        }
+        let text = http_client::text(response).await.unwrap_or_default();
+        let hide = |text: String, secret: &str| text.replace(secret, "***");
+        let text = self.secrets().into_iter().fold(text, hide);
+        let start: String = text.trim().chars().take(QUOTED_CHARS).collect();
+        let quoted = match start.replace(char::is_control, " ") {
+            start if start.is_empty() => format!("status {}", status.as_u16()),
+            start => format!("status {}: {start}", status.as_u16()),
+        };
+        match status.is_success() {
+            true => Ok(quoted),
+            false => Err(quoted),
+        }
+    }
+
+    async fn send(&self, document: &Value) -> Result<Response, String> {
         let request = self.client.post(self.url.clone()).json(document);
         // Minutes pass between requests, which is when servers close idle connections.
         let mut request = request.header(header::CONNECTION, "close");
         if let Some(token) = &self.token {
             request = request.bearer_auth(token.reveal());
         }
-        let response = http_client::send(request).await?;
-        http_client::described(response, &self.secrets()).await
+        http_client::send(request).await
     }
 
     /// What a response may repeat and nobody should read, for example in "Cannot POST /hooks/…".

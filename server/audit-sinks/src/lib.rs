@@ -44,11 +44,3 @@ pub struct TlsCredentials {
     /// Certificate and key.
     pub identity: Option<Secret>,
 }
-
-/// The first `max_chars` characters of a response on one line: its content is not trusted.
-fn excerpt(text: &str, max_chars: usize) -> String {
-    text.chars()
-        .take(max_chars)
-        .map(|c| if c.is_control() { ' ' } else { c })
-        .collect()
-}

@@ -20,7 +20,10 @@ use sha2::{Digest as _, Sha256};
 use time::{Duration, OffsetDateTime, format_description::well_known::Rfc3339};
 use url::Url;
 
-use crate::{SinkError, TlsCredentials, excerpt, http_client};
+use crate::{
+    SinkError, TlsCredentials,
+    http_client::{self, taken},
+};
 
 /// Maximum number of list pages to read; a page has up to 1,000 keys.
 const MAX_PAGES: usize = 50;
@@ -320,20 +323,6 @@ impl ReportRecipient for ObjectStorage {
                 .await
         })
     }
-}
-
-/// Like [`http_client::taken`], but reports only the code of the XML error.
-async fn taken(answer: reqwest::Response) -> Result<(), String> {
-    let status = answer.status();
-    if status.is_success() || status.is_redirection() {
-        return http_client::taken(answer).await;
-    }
-    let body = http_client::text(answer).await.unwrap_or_default();
-    let code = between(&body, "<Code>", "</Code>").into_iter().next();
-    Err(match code {
-        Some(code) => format!("status {}: {}", status.as_u16(), excerpt(&code, 80)),
-        None => format!("status {}", status.as_u16()),
-    })
 }
 
 /// Texts between two markers. Keys consist of plain characters, so nothing is escaped.

@@ -113,7 +113,7 @@ impl StorageSettings {
                 if let Some(file) = secret_key {
                     google = google.with_service_account_key(text(file)?);
                 }
-                Arc::new(google.build()?)
+                Arc::new(google.build().map_err(StorageError::settings)?)
             }
             "az" => {
                 let mut azure = MicrosoftAzureBuilder::from_env()
@@ -129,7 +129,7 @@ impl StorageSettings {
                 if let Some(file) = secret_key {
                     azure = azure.with_access_key(text(file)?);
                 }
-                Arc::new(azure.build()?)
+                Arc::new(azure.build().map_err(StorageError::settings)?)
             }
             _ => {
                 let mut s3 = AmazonS3Builder::from_env()
@@ -150,7 +150,7 @@ impl StorageSettings {
                 if let Some(file) = secret_key {
                     s3 = s3.with_secret_access_key(text(file)?);
                 }
-                Arc::new(s3.build()?)
+                Arc::new(s3.build().map_err(StorageError::settings)?)
             }
         };
         Ok(store)
@@ -163,7 +163,8 @@ impl StorageSettings {
             .with_timeout(REQUEST_TIMEOUT)
             .with_allow_http(self.endpoint.as_ref().is_some_and(is_plain));
         if let Some(file) = &self.ca_file {
-            for certificate in Certificate::from_pem_bundle(text(file)?.as_bytes())? {
+            let certificates = Certificate::from_pem_bundle(text(file)?.as_bytes());
+            for certificate in certificates.map_err(StorageError::settings)? {
                 options = options.with_root_certificate(certificate);
             }
         }

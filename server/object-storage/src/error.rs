@@ -1,9 +1,15 @@
-//! Why an object could not be stored or read. The texts contain no secrets.
+//! Why an object could not be stored or read. The texts contain no secrets and nothing that a
+//! storage wrote.
 
-use std::{io, path::Path};
+use std::{error::Error, io, iter::successors, path::Path};
 
-/// Issues and notifications repeat the text, and a storage may respond with a whole page.
-const LONGEST: usize = 500;
+use object_store::client::{HttpError, HttpErrorKind};
+use quorate_domain::text::remote;
+
+/// What precedes the status and the body in the text of `object_store`, whose error type is private.
+const STATUS_PREFIX: &str = "Server returned non-2xx status code: ";
+/// Where `object_store` asks for the role of the machine if there are no other credentials.
+const METADATA_HOSTS: [&str; 2] = ["169.254.169.254", "metadata.google.internal"];
 
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
@@ -30,6 +36,17 @@ impl StorageError {
         let path = path.display().to_string();
         move |source| Self::File { path, source }
     }
+
+    /// Only for errors from before the first request, because their text is kept. Without the queries of
+    /// URLs, which can contain credentials.
+    pub(crate) fn settings(error: object_store::Error) -> Self {
+        let text = error.to_string();
+        let words = text.split_whitespace().map(|word| match word.find("://") {
+            Some(_) => word.split('?').next().unwrap_or_default(),
+            None => word,
+        });
+        Self::Settings(words.collect::<Vec<_>>().join(" "))
+    }
 }
 
 impl From<object_store::Error> for StorageError {
@@ -45,25 +62,31 @@ impl From<object_store::Error> for StorageError {
     }
 }
 
-/// The error with its causes, up to a length. Without the queries of URLs, which can contain credentials.
-fn readable(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        let more = error.to_string();
-        if !text.contains(&more) {
-            text = format!("{text}: {more}");
-        }
-        cause = error.source();
+fn readable(error: &(dyn Error + 'static)) -> String {
+    let causes = || successors(Some(error), |&error| error.source());
+    let text = error.to_string();
+    if let Some((_, response)) = text.split_once(STATUS_PREFIX) {
+        let status = response.get(..3).and_then(|digits| digits.parse().ok());
+        return remote::failed_response(status.unwrap_or_default(), response);
     }
-    let words = text.split_whitespace().map(|word| match word.find("://") {
-        Some(_) => word.split('?').next().unwrap_or_default(),
-        None => word,
-    });
-    let text = words.collect::<Vec<_>>().join(" ");
-    match text.char_indices().nth(LONGEST) {
-        Some((end, _)) => format!("{}…", text.get(..end).unwrap_or_default()),
-        None => text,
+    if let Some(http) = causes().find_map(|cause| cause.downcast_ref::<HttpError>()) {
+        if METADATA_HOSTS.into_iter().any(|host| text.contains(host)) {
+            return "there are no credentials: set the key files, or give this machine a role"
+                .to_owned();
+        }
+        return match http.kind() {
+            HttpErrorKind::Timeout => "no response in time".to_owned(),
+            HttpErrorKind::Connect => {
+                format!("it is unreachable: {}", remote::connection_cause(http))
+            }
+            _ => "the connection was interrupted".to_owned(),
+        };
+    }
+    let of_system = causes().find_map(|cause| cause.downcast_ref::<io::Error>()?.raw_os_error());
+    match (of_system, remote::error_code(&text)) {
+        (Some(number), _) => io::Error::from_raw_os_error(number).to_string(),
+        (None, Some(code)) => format!("it responded with {code}"),
+        (None, None) => "unexpected response: check the URL and the endpoint".to_owned(),
     }
 }
 
@@ -71,29 +94,32 @@ fn readable(error: &dyn std::error::Error) -> String {
 mod tests {
     use super::*;
 
-    #[test]
-    fn error_text_hides_url_queries() {
-        let source = "GET https://account.example/backups?sig=secret failed: timed out".into();
-        let error = object_store::Error::Generic {
+    fn generic(source: impl Into<Box<dyn Error + Send + Sync>>) -> object_store::Error {
+        let source = source.into();
+        object_store::Error::Generic {
             store: "test",
             source,
-        };
-        let text = StorageError::from(error).to_string();
-        assert!(
-            text.contains("https://account.example/backups failed"),
-            "{text}"
-        );
+        }
+    }
+
+    #[test]
+    fn settings_error_hides_url_queries() {
+        let error = generic("cannot parse az://backups?sig=secret as a URL");
+        let text = StorageError::settings(error).to_string();
+        assert!(text.ends_with("az://backups as a URL"), "{text}");
+    }
+
+    #[test]
+    fn unknown_error_is_not_repeated() {
+        let text = StorageError::from(generic("invalid XML: <p>secret</p>")).to_string();
+        assert!(text.starts_with("unexpected response"), "{text}");
         assert!(!text.contains("secret"), "{text}");
     }
 
     #[test]
-    fn long_error_text_is_cut() {
-        let source = "<p>ä</p>".repeat(10_000).into();
-        let error = object_store::Error::Generic {
-            store: "test",
-            source,
-        };
-        let text = StorageError::from(error).to_string();
-        assert_eq!(text.chars().count(), LONGEST + 1);
+    fn system_error_keeps_its_cause() {
+        let full = || io::Error::from_raw_os_error(28);
+        let text = StorageError::from(generic(full())).to_string();
+        assert_eq!(text, full().to_string());
     }
 }

@@ -17,6 +17,7 @@ use crate::{
     console::copies::{secret, text},
 };
 
+mod chat_text;
 mod messages;
 
 use messages::Links;
@@ -109,7 +110,7 @@ impl Receiver {
             ReceiverKind::Slack => messages::test_slack(),
             ReceiverKind::Alertmanager => messages::test_alertmanager(self.settings.severity, now),
         };
-        self.client.post(&document).await
+        self.client.post_and_quote(&document).await
     }
 
     fn document(&self, notification: &Notification) -> Value {
@@ -129,7 +130,7 @@ impl NotificationReceiver for Receiver {
     fn send<'a>(&'a self, notification: &'a Notification) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async {
             let document = self.document(notification);
-            self.client.post(&document).await.map(|_response| ())
+            self.client.post(&document).await
         })
     }
 }

@@ -1,5 +1,5 @@
-//! Liveness, readiness and metrics. None of them reveals anything about clusters to anonymous
-//! callers.
+//! Liveness, readiness and metrics. None of them reveals names from the configuration to
+//! anonymous callers.
 
 use std::sync::OnceLock;
 
@@ -11,9 +11,14 @@ use axum::{
 use bytes::Bytes;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 
-use quorate_domain::audit::Source;
+use quorate_domain::{audit::Source, selector::ClusterSelector};
 
 use crate::http::{guards::problems::HttpError, rest::bearer, state::Console};
+
+/// Labels whose values are fixed in the program. Every other label may contain a name.
+const PUBLIC_LABELS: [&str; 7] = [
+    "kind", "phase", "quantile", "result", "severity", "state", "status",
+];
 
 pub async fn alive() -> &'static str {
     "ok\n"
@@ -47,7 +52,8 @@ fn not_ready(why: &str) -> Response {
     .into_response()
 }
 
-/// With an API token: also the metrics of the clusters that it may view.
+/// With an API token: also the metrics of the clusters that it may view. With a role for all
+/// clusters: also those of receivers, storages and destinations.
 ///
 /// # Errors
 /// `NotSignedIn` for a token that is not valid.
@@ -67,10 +73,15 @@ pub async fn metrics(
             .iter()
             .map(|cluster| format!("cluster=\"{}\"", cluster.name))
             .collect();
-        let text = of_clusters(&metrics.render(), &visible) + &limits();
+        let all = ClusterSelector::all();
+        let sees_all = operator.grants.iter().any(|it| it.selector.includes(&all));
+        let is_visible = |sample: &str| {
+            sees_all || is_public(sample) || visible.iter().any(|it| sample.contains(it.as_str()))
+        };
+        let text = filtered(&metrics.render(), is_visible) + &limits();
         return Ok((kind, text).into_response());
     }
-    let text = async move { Bytes::from(of_clusters(&metrics.render(), &[]) + &limits()) };
+    let text = async move { Bytes::from(filtered(&metrics.render(), is_public) + &limits()) };
     Ok((kind, console.figures.get(text).await.unwrap_or_default()).into_response())
 }
 
@@ -94,12 +105,17 @@ fn limits() -> String {
     text
 }
 
-/// Removes the metrics of all clusters except the `visible` ones, and the descriptions of metrics
-/// that are left without a sample. `visible`: their labels, like `cluster="vault-eu"`.
-fn of_clusters(text: &str, visible: &[String]) -> String {
-    let is_visible = |line: &str| {
-        !line.contains("cluster=\"") || visible.iter().any(|label| line.contains(label.as_str()))
-    };
+/// Whether a sample has only public labels.
+fn is_public(sample: &str) -> bool {
+    // Each part but the last one ends with the name of a label.
+    sample.rsplit("=\"").skip(1).all(|part| {
+        let label = part.rsplit(['{', ',']).next().unwrap_or_default();
+        PUBLIC_LABELS.contains(&label)
+    })
+}
+
+/// Removes the samples that are not visible, and the descriptions of metrics that are left without one.
+fn filtered(text: &str, is_visible: impl Fn(&str) -> bool) -> String {
     let mut shown = String::new();
     let mut description = String::new();
     for line in text.lines() {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_domain::text::remote;
 use rustls_platform_verifier::ConfigVerifierExt as _;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -50,7 +51,7 @@ impl Connector {
         let connected = connected.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
         connected.map_err(|error| match error.kind() {
             std::io::ErrorKind::TimedOut => "no response in time".to_owned(),
-            _ => format!("it is unreachable: {error}"),
+            _ => format!("it is unreachable: {}", remote::connection_cause(&error)),
         })
     }
 

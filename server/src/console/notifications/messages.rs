@@ -9,6 +9,8 @@ use quorate_domain::{health::Severity, timestamp::Timestamp};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::chat_text;
+
 /// Issues that a chat message lists.
 const LISTED: usize = 20;
 /// How long an alert lasts without being sent again: longer than a restart of Quorate.
@@ -73,7 +75,8 @@ pub fn slack(notification: &Notification, links: &Links) -> Value {
     if notification.missed > 0 {
         parts.push(notifications::missed(notification.missed));
     }
-    json!({ "text": parts.join("\n\n") })
+    // Slack would otherwise link and fetch the URLs in commands.
+    json!({ "text": parts.join("\n\n"), "parse": "none", "unfurl_links": false, "unfurl_media": false })
 }
 
 pub fn test_slack() -> Value {
@@ -87,30 +90,17 @@ fn slack_issue(issue: &NotifiedIssue, links: &Links) -> String {
             true => notifications::ended(place, &finding.text),
             false => notifications::unmonitored(place, &finding.text),
         };
-        return slack_text(&ended);
+        return chat_text::line(&ended);
     }
-    let title = slack_text(&notifications::started(finding.severity, place));
-    let mut lines = vec![format!("*{title}*"), slack_text(&finding.text)];
+    let title = chat_text::line(&notifications::started(finding.severity, place));
+    let mut lines = vec![format!("*{title}*"), chat_text::line(&finding.text)];
     if let Some(step) = finding.next_steps.first() {
-        lines.push(slack_text(&notifications::next_step(&step.text)));
-        let command = step.command.iter();
-        lines.extend(command.map(|command| format!("```{}```", slack_escaped(command))));
+        lines.push(chat_text::line(&notifications::next_step(&step.text)));
+        lines.extend(step.command.as_deref().and_then(chat_text::code_block));
     }
     let (url, label) = links.page_of(issue);
-    lines.push(format!("<{url}|{}>", slack_text(&label)));
+    lines.push(format!("<{url}|{}>", chat_text::escaped(&label)));
     lines.join("\n")
-}
-
-/// Otherwise a name that a member reports could notify a whole channel: `<!channel>` in Slack, `@channel` in
-/// Mattermost.
-fn slack_text(text: &str) -> String {
-    slack_escaped(text).replace('@', "@\u{2060}")
-}
-
-fn slack_escaped(text: &str) -> String {
-    text.replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('>', "&gt;")
 }
 
 /// All issues that exist, as Alertmanager expects it, and those that have ended.
@@ -224,9 +214,9 @@ mod tests {
         assert_eq!(
             text["text"].as_str().unwrap(),
             "*Critical: vault-eu*\n\
-             bao-2 does not respond &amp; is lost.\n\
+             bao-2 does not respond `&amp;` is lost.\n\
              Next step: Start bao-2.\n\
-             ```systemctl start &lt;bao&gt;```\n\
+             ```\nsystemctl start &lt;bao&gt;\n```\n\
              <https://raft.example/quorate/clusters/vault-eu|Open vault-eu>\n\n\
              Resolved in vault-eu: No leader\n\n\
              No longer monitored: removed. Its last issue: No leader\n\n\

@@ -2,6 +2,7 @@
 //! limited in size, redirects are not followed, and nothing in them is logged.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use quorate_domain::text::remote;
 use quorate_drivers::Secret;
 use reqwest::{
     Client, RequestBuilder, StatusCode,
@@ -16,8 +17,6 @@ use crate::identity::http;
 
 /// Maximum size of a response, in bytes.
 const MAX_SIZE: usize = 256 * 1024;
-/// Maximum length of a provider's error code in messages.
-const MAX_CODE_LENGTH: usize = 40;
 
 /// Dropped as soon as they are evaluated.
 pub struct Tokens {
@@ -123,12 +122,8 @@ fn basic(name: &str, secret: &Secret) -> String {
     format!("Basic {}", STANDARD.encode(joined))
 }
 
-/// The error code, if it has the format of the standards; anything else is not repeated.
+/// The error code, if it is a known one; anything else is not repeated.
 pub fn plain_code(code: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_lowercase() || byte == b'_';
-    if !code.is_empty() && code.len() <= MAX_CODE_LENGTH && code.bytes().all(plain) {
-        code.to_owned()
-    } else {
-        "an unknown error".to_owned()
-    }
+    let known = remote::error_code(code).filter(|known| *known == code);
+    known.unwrap_or("an unknown error").to_owned()
 }
