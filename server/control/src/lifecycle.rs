@@ -129,7 +129,7 @@ impl Control {
             schedules: settings.schedules,
             states: schedule_table.load().await?.into(),
         };
-        let snapshots = Snapshots::new(monitor.clone(), SnapshotTable(database.clone()), plan);
+        let snapshots = Snapshots::new(monitor.clone(), step_up.clone(), SnapshotTable(database.clone()), plan);
         let change_table = ChangeTable(database.clone());
         let newest = change_table.newest(ChangeCache::max_ended()).await?;
         let changes = Changes {

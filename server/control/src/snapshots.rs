@@ -15,7 +15,11 @@ use quorate_domain::{
 };
 use quorate_object_storage::Digest;
 
-use crate::{ControlError, Core, Monitor, Operator, Result, monitor::ClusterMonitor};
+use crate::{
+    ControlError, Core, Monitor, Operator, Result, StepUp,
+    auth::step_up::{ProofId, ProtectedAction, add_evidence},
+    monitor::ClusterMonitor,
+};
 
 mod copies;
 pub(crate) mod data;
@@ -75,6 +79,7 @@ async fn digest(file: PathBuf) -> std::io::Result<Digest> {
 pub struct Snapshots {
     pub(crate) core: Arc<Core>,
     pub(crate) monitor: Monitor,
+    step_up: StepUp,
     pub(crate) snapshot_table: SnapshotTable,
     pub(crate) plan: Arc<SnapshotPlan>,
     local: Arc<local::LocalFiles>,
@@ -94,12 +99,13 @@ enum Occasion {
 }
 
 impl Snapshots {
-    pub(crate) fn new(monitor: Monitor, snapshot_table: SnapshotTable, plan: SnapshotPlan) -> Self {
+    pub(crate) fn new(monitor: Monitor, step_up: StepUp, snapshot_table: SnapshotTable, plan: SnapshotPlan) -> Self {
         let names = monitor.clusters.keys().cloned();
         Self {
             core: Arc::clone(&monitor.core),
             tidying: Arc::new(names.map(|name| (name, ().into())).collect()),
             monitor,
+            step_up,
             snapshot_table,
             plan: Arc::new(plan),
             local: Arc::default(),
@@ -180,8 +186,13 @@ impl Snapshots {
     ///
     /// # Errors
     /// `NotAllowed`, `NotFound`, `Invalid` (the file no longer matches its digest),
-    /// `AuditUnavailable`.
-    pub async fn file(&self, operator: &Operator, id: &str) -> Result<(PathBuf, ClusterName)> {
+    /// `StepUpNeeded`, `AuditUnavailable`.
+    pub async fn file(
+        &self,
+        operator: &Operator,
+        id: &str,
+        proof: Option<&ProofId>,
+    ) -> Result<(PathBuf, ClusterName)> {
         let missing = || ControlError::not_found("snapshot", id);
         let found = self.snapshot_table.by_id(id).await?;
         let seen = found
@@ -209,6 +220,11 @@ impl Snapshots {
             return Err(refuse(Some(&snapshot.cluster)).await);
         }
         let file = self.file_to_hand_out(&snapshot).ok_or_else(missing)?.to_owned();
+        let action = ProtectedAction::Download {
+            cluster: snapshot.cluster.clone(),
+            snapshot: id.to_owned(),
+        };
+        let evidence = self.step_up.require(operator, &action, proof).await?;
         let found = digest(file.clone()).await.map_err(|_| missing())?;
         if snapshot.encrypted.clone().or(snapshot.content()) != Some(found) {
             return Err(ControlError::invalid(
@@ -224,6 +240,7 @@ impl Snapshots {
         let mut draft = Draft::access(operator, "snapshot_downloaded", text);
         draft.cluster = Some(snapshot.cluster.clone());
         draft.change = Some(snapshot.change);
+        add_evidence(&mut draft, evidence.as_ref());
         self.core.log.append(draft).await?;
         Ok((file, snapshot.cluster))
     }
