@@ -1,5 +1,5 @@
 //! `cargo xtask bench`: measures the release build and what people use without it, and prints the
-//! results as a Markdown table. It has no pass or fail; tests enforce the limits.
+//! results as a Markdown table. Only `lists` has a limit; tests enforce the others.
 
 mod first_build;
 mod results;
@@ -32,9 +32,10 @@ const IN_BROWSER: [(&str, &str); 10] = [
 const ENDURANCE: &str = "endurance";
 const SNAPSHOT: &str = "snapshot";
 /// Measurements outside of the browser.
-const OTHERS: [(&str, &str); 3] = [
+const OTHERS: [(&str, &str); 4] = [
     ("build", "the first `cargo xtask demo` in a new checkout"),
     ("audit", "speed of the audit log"),
+    ("lists", "processor time of lists with a year of snapshots"),
     ("agents", "what the agents cost their hosts"),
 ];
 
@@ -90,7 +91,7 @@ fn usage() -> String {
         .collect();
     format!(
         "usage: cargo xtask bench [NAME…] [--seconds N] [--runs N] [--program PATH]\n{names}\
-         Without a name: all but the last five. --seconds sets the length of each observation, \
+         Without a name: all but the last six. --seconds sets the length of each observation, \
          --runs the number of elections, --program measures a finished program."
     )
 }
@@ -115,7 +116,10 @@ fn measure(workspace: &Workspace, options: &Options, results: &Results) -> anyho
         first_build::measure(workspace, results)?;
     }
     if options.names.contains(&"audit") {
-        audit_log(workspace)?;
+        control_example(workspace, "measuring the audit log", "audit_bench")?;
+    }
+    if options.names.contains(&"lists") {
+        control_example(workspace, "measuring lists", "lists_bench")?;
     }
     if options.names.contains(&"agents") {
         agents(workspace)?;
@@ -156,16 +160,16 @@ fn measure(workspace: &Workspace, options: &Options, results: &Results) -> anyho
 }
 
 /// Prints its own results.
-fn audit_log(workspace: &Workspace) -> anyhow::Result<()> {
+fn control_example(workspace: &Workspace, doing: &str, example: &str) -> anyhow::Result<()> {
     step::run(
-        "measuring the audit log",
+        doing,
         toolchain::cargo().current_dir(workspace.root()).args([
             "run",
             "--release",
             "--package",
             "quorate-control",
             "--example",
-            "audit_bench",
+            example,
         ]),
     )
 }
