@@ -27,22 +27,49 @@ pub struct SnapshotRow {
 /// What the snapshots page shows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotOverview {
-    /// Newest first.
+    /// The last snapshots of each cluster, newest first.
     pub snapshots: Vec<SnapshotRow>,
+    /// One page of all snapshots, newest first.
+    pub page: Vec<SnapshotRow>,
+    /// The cursor of the next, older page.
+    pub next: Option<String>,
     pub schedules: Vec<ScheduleStatus>,
 }
 
-/// Snapshots and schedules of the clusters that the caller may see.
+/// Snapshots of each cluster in its trend.
+#[cfg(feature = "ssr")]
+const TREND: u32 = 14;
+#[cfg(feature = "ssr")]
+const ROWS: u32 = 100;
+
+/// Snapshots and schedules of the clusters that the caller may see. `cluster` and `after` choose the
+/// page.
 ///
 /// # Errors
-/// If nobody is signed in, or if the store cannot be read.
+/// If nobody is signed in, if the caller may not see `cluster`, or if the store cannot be read.
 #[server(name = ReadSnapshots, prefix = "/api/ui", endpoint = "snapshots", input = Json)]
-pub async fn list() -> Result<SnapshotOverview, Failure> {
+pub async fn list(
+    cluster: Option<String>,
+    after: Option<String>,
+) -> Result<SnapshotOverview, Failure> {
+    let Caller { control, operator } = Caller::from_context()?;
+    let snapshots = &control.snapshots;
+    let newest = snapshots.newest_of_each_cluster(&operator, TREND).await?;
+    let (cluster, after) = (cluster.as_deref(), after.as_deref());
+    let page = snapshots.list(&operator, cluster, after, ROWS).await?;
+    Ok(SnapshotOverview {
+        snapshots: rows(newest),
+        page: rows(page.items),
+        next: page.next,
+        schedules: control.schedules.list(&operator).await?,
+    })
+}
+
+#[cfg(feature = "ssr")]
+fn rows(snapshots: Vec<quorate_control::Snapshot>) -> Vec<SnapshotRow> {
     use quorate_control::CopyState;
 
-    let Caller { control, operator } = Caller::from_context()?;
-    let all = control.snapshots.list(&operator).await?.into_iter();
-    let rows = all.map(|snapshot| {
+    let rows = snapshots.into_iter().map(|snapshot| {
         let copies = snapshot.copies.into_iter();
         let stored = copies.filter(|copy| copy.state == CopyState::Stored);
         SnapshotRow {
@@ -57,8 +84,5 @@ pub async fn list() -> Result<SnapshotOverview, Failure> {
     });
     // A verified snapshot that is nowhere was deleted to save space.
     let is_left = |row: &SnapshotRow| row.is_file || !row.is_verified || !row.stored_in.is_empty();
-    Ok(SnapshotOverview {
-        snapshots: rows.filter(is_left).collect(),
-        schedules: control.schedules.list(&operator).await?,
-    })
+    rows.filter(is_left).collect()
 }

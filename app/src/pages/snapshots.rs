@@ -1,6 +1,7 @@
 //! The snapshots of all clusters: the newest of each, the schedules, then the older files.
 
 use leptos::prelude::*;
+use leptos_router::hooks::use_query_map;
 use quorate_domain::{
     action::{Action, Verb},
     cluster::ClusterName,
@@ -15,7 +16,7 @@ use crate::{
         self,
         snapshots::{SnapshotOverview, SnapshotRow},
     },
-    base::{path, segment},
+    base::{path, segment, with_query},
     components::{
         change_button::change_button,
         links::cluster_link,
@@ -38,7 +39,6 @@ mod schedules;
 #[cfg(all(test, feature = "ssr"))]
 mod tests;
 
-const TREND_MS: u64 = 14 * 86_400_000;
 const TAKE: Permission = Permission::Act(Verb::Snapshot);
 
 #[component]
@@ -48,7 +48,12 @@ pub fn SnapshotsPage() -> impl IntoView {
     let loading = memo(move || state.with(PageState::is_fleet_loading));
     // A snapshot ends with its change, and the list is read again.
     let running = memo(move || state.with(|state| state.navigation.running_changes));
-    let overview = Resource::new(move || running.get(), |_| api::snapshots::list());
+    let query = use_query_map();
+    let parameter = move |name: &str| query.with(|map| map.get(name));
+    let overview = Resource::new(
+        move || (running.get(), parameter("cluster"), parameter("after")),
+        |(_, cluster, after)| api::snapshots::list(cluster, after),
+    );
     let session = use_session();
     let nothing = no_cluster::sentence(session.as_ref());
     let sentence = memo(move || match overview.get() {
@@ -67,7 +72,7 @@ pub fn SnapshotsPage() -> impl IntoView {
             {move || overview.get().map(|result| match result {
                 Ok(_) if loading.get() => view! { <LoadingState/> }.into_any(),
                 Ok(_) if clusters.with(Vec::is_empty) => no_cluster::next_step(session.as_ref()),
-                Ok(overview) => clusters.with(|clusters| lists(clusters, &overview)),
+                Ok(overview) => clusters.with(|clusters| lists(clusters, &overview, parameter("cluster"))),
                 Err(failure) => view! { <ErrorState problem=failure.0/> }.into_any(),
             })}
         </Transition>
@@ -128,7 +133,8 @@ fn sentence(clusters: &[Cluster], snapshots: &[SnapshotRow]) -> (String, String)
     (statement, format!("{rest} {problems}").trim().to_owned())
 }
 
-fn lists(clusters: &[Cluster], overview: &SnapshotOverview) -> AnyView {
+/// `only` is the cluster to which the older snapshots are limited.
+fn lists(clusters: &[Cluster], overview: &SnapshotOverview, only: Option<String>) -> AnyView {
     let snapshots = &overview.snapshots;
     let first = snapshots.is_empty().then(|| {
         view! {
@@ -139,12 +145,16 @@ fn lists(clusters: &[Cluster], overview: &SnapshotOverview) -> AnyView {
         }
     });
     // The cluster replaces its own snapshots, so only files are listed as older ones.
-    let older = snapshots.iter().filter(|snapshot| {
+    let older = overview.page.iter().filter(|snapshot| {
         let newest = newest(snapshots, &snapshot.cluster);
-        snapshot.is_verified && newest.is_some_and(|newest| newest.id != snapshot.id)
+        snapshot.is_verified && newest.is_none_or(|newest| newest.id != snapshot.id)
     });
     let older: Vec<&SnapshotRow> = older.collect();
     let older = (!older.is_empty()).then(|| older_panel(clusters, &older));
+    let more = overview.next.clone().map(|next| {
+        let link = older_path(only, Some(next));
+        view! { <p><a class="button" rel="next" href=link>{words::NEXT_PAGE}</a></p> }.into_any()
+    });
     let newest = newest_table(clusters, overview);
     let missing = missing_roles(clusters);
     let schedules = schedules::panels(clusters, &overview.schedules);
@@ -154,8 +164,17 @@ fn lists(clusters: &[Cluster], overview: &SnapshotOverview) -> AnyView {
         <Panel id="newest" title=words::NEWEST>{newest} {first} {missing}</Panel>
         {schedules}
         {older}
+        {more}
     }
     .into_any()
+}
+
+/// The list of older snapshots: of one cluster or all, after a snapshot or from the start.
+fn older_path(cluster: Option<String>, after: Option<String>) -> String {
+    let mut pairs = Vec::new();
+    pairs.extend(cluster.map(|name| ("cluster", name)));
+    pairs.extend(after.map(|id| ("after", id)));
+    with_query(&path("/snapshots"), &pairs) + "#older"
 }
 
 fn newest_table(clusters: &[Cluster], overview: &SnapshotOverview) -> AnyView {
@@ -180,7 +199,7 @@ fn newest_table(clusters: &[Cluster], overview: &SnapshotOverview) -> AnyView {
                 let [taken, size, stored, check, file] = details(snapshot, &cluster.tags);
                 let check = problem.map_or(check, tag);
                 let tone = problem.map_or(Tone::Plain, |(tone, _)| tone);
-                let trend = spark(&trend(overview, snapshot), tone, None);
+                let trend = trend(overview, name, tone);
                 [link, taken, size, trend, stored, check, next, file, take]
             }
             None => {
@@ -198,12 +217,18 @@ fn tag((tone, text): (Tone, &'static str)) -> AnyView {
     view! { <Tag tone text/> }.into_any()
 }
 
-/// The sizes of the last snapshots of a cluster, oldest first.
-fn trend(overview: &SnapshotOverview, newest: &SnapshotRow) -> Vec<u64> {
-    let recent = overview.snapshots.iter().rev().filter(|snapshot| {
-        snapshot.cluster == newest.cluster && newest.at.since(snapshot.at) <= TREND_MS
-    });
-    recent.filter_map(|snapshot| snapshot.bytes).collect()
+/// The sizes of the last snapshots of a cluster, as a link to its older snapshots.
+fn trend(overview: &SnapshotOverview, cluster: &ClusterName, tone: Tone) -> AnyView {
+    let recent = overview.snapshots.iter().rev();
+    let recent = recent.filter(|snapshot| snapshot.cluster == *cluster);
+    let sizes: Vec<u64> = recent.filter_map(|snapshot| snapshot.bytes).collect();
+    if sizes.len() < 2 {
+        return ().into_any();
+    }
+    let link = older_path(Some(cluster.to_string()), None);
+    let label = format!("{}, {cluster}", words::OLDER);
+    let chart = spark(&sizes, tone, None);
+    view! { <a href=link aria-label=label>{chart}</a> }.into_any()
 }
 
 fn next_run(overview: &SnapshotOverview, cluster: &ClusterName) -> Option<Timestamp> {

@@ -54,7 +54,7 @@ pub fn problems(late: &[&str], failed: &[&str], small: &[&str]) -> String {
 pub const LATE: &str = "Late";
 pub const FAILED: &str = "Failed";
 pub const SMALL: &str = "Suspiciously small";
-pub const TREND: &str = "Trend, 14 days";
+pub const TREND: &str = "Trend, last 14";
 pub const NEXT: &str = "Next (UTC)";
 /// Next to a time that contains "UTC".
 pub const NEXT_RUN: &str = "Next";
@@ -156,6 +156,7 @@ pub fn old_snapshots(count: usize) -> String {
 
 pub const NEWEST: &str = "Newest snapshots";
 pub const OLDER: &str = "Older snapshots";
+pub const NEXT_PAGE: &str = "Show older";
 pub const CLUSTER: &str = "Cluster";
 pub const TAKEN: &str = "Taken (UTC)";
 /// Next to an age.

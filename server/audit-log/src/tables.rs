@@ -7,6 +7,7 @@ pub(crate) mod checkpoints;
 pub(crate) mod entries;
 mod migrations;
 pub(crate) mod people;
+mod period;
 pub(crate) mod removals;
 
 pub(crate) use migrations::MIGRATIONS;

@@ -114,6 +114,9 @@ enum Command {
     Snapshots {
         /// Show only snapshots of this cluster
         cluster: Option<String>,
+        /// Show the snapshots that are older than the one with this ID
+        #[arg(long, value_name = "ID")]
+        after: Option<String>,
         #[command(flatten)]
         read: ReadArgs,
     },
@@ -294,7 +297,11 @@ async fn execute(client: &Client, command: Command) -> Exit {
             change.args.storage = storage;
             change.request(client, "snapshot").await
         }
-        Command::Snapshots { cluster, read } => snapshots::list(client, cluster, &read).await,
+        Command::Snapshots {
+            cluster,
+            after,
+            read,
+        } => snapshots::list(client, cluster, after, &read).await,
         Command::Schedules(read) => snapshots::schedules(client, &read).await,
         Command::Schedule(command) => command.execute(client).await,
         Command::Approve(args) => approval::decide(client, "approve", &args).await,

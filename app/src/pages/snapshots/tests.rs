@@ -22,11 +22,12 @@ fn page(access_role: AccessRole, snapshots: &[SnapshotRow]) -> String {
     let clusters = clusters(&["blue", "green"].map(sample::healthy));
     let overview = SnapshotOverview {
         snapshots: snapshots.to_vec(),
-        schedules: Vec::new(),
+        page: snapshots.to_vec(),
+        ..SnapshotOverview::default()
     };
     html(|| {
         provide_context(Some(sample::session(access_role)));
-        lists(&clusters, &overview)
+        lists(&clusters, &overview, None)
     })
 }
 
@@ -38,7 +39,7 @@ fn newest_snapshot_of_each_cluster_comes_first() {
         snapshot("s-1", "blue", 10, true),
     ];
     let html = page(AccessRole::Admin, &snapshots);
-    let (newest, older) = html.split_once(words::OLDER).unwrap_or_default();
+    let (newest, older) = html.rsplit_once("id=\"older\"").unwrap_or_default();
     for expected in ["412 MB", words::VERIFIED, words::NOT_VERIFIED] {
         assert!(newest.contains(expected), "{expected}: {newest}");
     }
@@ -49,6 +50,18 @@ fn newest_snapshot_of_each_cluster_comes_first() {
         sentence(&clusters, &snapshots).0,
         "Both clusters have a snapshot."
     );
+}
+
+#[test]
+fn link_to_next_page_keeps_the_cluster() {
+    let clusters = clusters(&[sample::healthy("blue")]);
+    let overview = SnapshotOverview {
+        next: Some("s-1".to_owned()),
+        ..SnapshotOverview::default()
+    };
+    let html = html(|| lists(&clusters, &overview, Some("blue".to_owned())));
+    let link = "/q/snapshots?cluster=blue&amp;after=s-1#older";
+    assert!(html.contains(link), "{html}");
 }
 
 #[test]
@@ -76,11 +89,12 @@ fn schedules_show_next_run_and_pause_button() {
     let overview = SnapshotOverview {
         snapshots: vec![snapshot("s-3", "blue", 30, true)],
         schedules: vec![schedule],
+        ..SnapshotOverview::default()
     };
     let page = |access_role| {
         html(|| {
             provide_context(Some(sample::session(access_role)));
-            lists(&clusters, &overview)
+            lists(&clusters, &overview, None)
         })
     };
     let html = page(AccessRole::Operator);

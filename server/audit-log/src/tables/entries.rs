@@ -9,7 +9,7 @@ use sqlx::{
     QueryBuilder, Row as _, Sqlite, SqliteConnection, SqliteExecutor, SqlitePool, sqlite::SqliteRow,
 };
 
-use super::signed;
+use super::{period, signed};
 
 /// Maximum rows per statement; larger batches take several. Powers of two, so that few statements
 /// are prepared.
@@ -174,10 +174,9 @@ pub(crate) async fn list(
     after: u64,
     limit: u32,
 ) -> sqlx::Result<Vec<Vec<u8>>> {
-    let mut query = QueryBuilder::<Sqlite>::new("SELECT bytes FROM entries AS entry WHERE seq > ");
-    query.push_bind(signed(after));
-    narrow(&mut query, filter);
-    narrow_kind(&mut query, "entry.kind", filter);
+    let mut query = QueryBuilder::<Sqlite>::new("SELECT bytes FROM entries AS entry");
+    let (lower, upper) = period::bounds(read, filter).await?;
+    narrow_list(&mut query, filter, (lower.max(signed(after)), upper));
     if let Some(outcome) = filter.outcome {
         query
             .push(" AND entry.outcome = ")
@@ -196,26 +195,42 @@ pub(crate) async fn rows(
     limit: u32,
 ) -> sqlx::Result<Vec<(Vec<u8>, Option<Vec<u8>>)>> {
     let mut query = QueryBuilder::<Sqlite>::new(
-        "SELECT entry.bytes, answer.bytes FROM entries AS entry
-         LEFT JOIN entries AS answer ON answer.seq =
-             (SELECT MAX(seq) FROM entries WHERE intent_seq = entry.seq)
-         WHERE entry.seq < ",
+        "SELECT bytes, (SELECT bytes FROM entries WHERE intent_seq = entry.seq ORDER BY seq DESC LIMIT 1)
+         FROM entries AS entry",
     );
-    query.push_bind(before.map_or(i64::MAX, signed));
+    let (lower, upper) = period::bounds(read, filter).await?;
+    narrow_list(
+        &mut query,
+        filter,
+        (lower, upper.min(before.map_or(i64::MAX, signed))),
+    );
     if !filter.kinds.contains(&EntryKind::Outcome) {
         query.push(" AND entry.intent_seq IS NULL");
     }
-    narrow(&mut query, filter);
-    narrow_kind(&mut query, "entry.kind", filter);
     if let Some(outcome) = filter.outcome {
-        query
-            .push(" AND COALESCE(answer.outcome, entry.outcome) = ")
-            .push_bind(outcome.as_str());
+        let newest = " AND COALESCE((SELECT outcome FROM entries
+             WHERE intent_seq = entry.seq ORDER BY seq DESC LIMIT 1), entry.outcome) = ";
+        query.push(newest).push_bind(outcome.as_str());
     }
     query
         .push(" ORDER BY entry.seq DESC LIMIT ")
         .push_bind(limit);
     query.build_query_as().fetch_all(read).await
+}
+
+/// Begins the conditions of a list of the entries `lower < seq < upper`.
+fn narrow_list(query: &mut QueryBuilder<Sqlite>, filter: &Filter, (lower, upper): (i64, i64)) {
+    query.push(" WHERE seq > ").push_bind(lower);
+    query.push(" AND seq < ").push_bind(upper);
+    narrow(query, filter);
+    // The `+` keeps SQLite from the index of kinds if a narrower one applies.
+    let has_narrower_index = filter.cluster.is_some() || filter.change.is_some();
+    let kind = if has_narrower_index {
+        "+entry.kind"
+    } else {
+        "entry.kind"
+    };
+    narrow_kind(query, kind, filter);
 }
 
 /// Filters by kind and outcome of the whole row that an entry belongs to, based on the first `upto`
@@ -252,11 +267,12 @@ fn narrow_kind(query: &mut QueryBuilder<Sqlite>, kind: &'static str, filter: &Fi
 }
 
 fn narrow(query: &mut QueryBuilder<Sqlite>, filter: &Filter) {
+    // Without the `+`, SQLite may read the whole period by time, and then sort it.
     if let Some(from) = filter.from {
-        query.push(" AND entry.time >= ").push_bind(from.unix_ms());
+        query.push(" AND +entry.time >= ").push_bind(from.unix_ms());
     }
     if let Some(to) = filter.to {
-        query.push(" AND entry.time < ").push_bind(to.unix_ms());
+        query.push(" AND +entry.time < ").push_bind(to.unix_ms());
     }
     if let Some(cluster) = &filter.cluster {
         query
@@ -360,7 +376,7 @@ pub(crate) async fn open_intents(read: &SqlitePool) -> sqlx::Result<Vec<Vec<u8>>
 
 /// The intent of a change, if one was ever recorded.
 pub(crate) async fn intent_of(read: &SqlitePool, change: &str) -> sqlx::Result<Option<u64>> {
-    sqlx::query_scalar("SELECT seq FROM entries WHERE change = ? AND kind = 'intent'")
+    sqlx::query_scalar("SELECT seq FROM entries WHERE change = ? AND +kind = 'intent'")
         .bind(change)
         .fetch_optional(read)
         .await

@@ -19,9 +19,10 @@ pub(crate) const MIGRATIONS: &[&str] = &[
      ) STRICT;
      CREATE INDEX entries_by_intent ON entries (intent_seq) WHERE intent_seq IS NOT NULL;
      CREATE INDEX entries_by_change ON entries (change) WHERE change IS NOT NULL;
-     CREATE INDEX entries_by_cluster ON entries (cluster, seq) WHERE cluster IS NOT NULL;
+     CREATE INDEX entries_by_cluster ON entries (cluster, seq, kind) WHERE cluster IS NOT NULL;
      CREATE INDEX entries_by_time ON entries (time);
-     CREATE INDEX intents ON entries (seq) WHERE kind = 'intent';
+     CREATE INDEX entries_by_day ON entries (time / 86400000);
+     CREATE INDEX entries_by_kind ON entries (kind);
 
      CREATE TRIGGER entries_never_change BEFORE UPDATE ON entries
      BEGIN SELECT RAISE(ABORT, 'audit entries never change'); END;

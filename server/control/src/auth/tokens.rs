@@ -26,20 +26,23 @@ const LONGEST_LIFE: Duration = Duration::from_secs(366 * 24 * 60 * 60);
 /// Precision of "last used" in milliseconds: not every read may cause a write.
 const USE_NOTED_EVERY_MS: u64 = 60_000;
 
+/// Only the audit log shows tokens that were revoked before these.
+const LISTED_REVOKED: u32 = 100;
+
 impl Accounts {
     /// All tokens for administrators, otherwise those that `operator` created; each with its effective
-    /// grants.
+    /// grants. The most recently revoked ones follow the others.
     ///
     /// # Errors
     /// `Store`.
     pub async fn tokens(&self, operator: &Operator) -> Result<Vec<Token>> {
         let all = allows(&operator.grants, Permission::Administer, None);
-        let stored = self.token_table.list().await?;
-        let mine = stored
-            .into_iter()
-            .filter(|stored| all || stored.creator == operator.key());
+        let creator = (!all).then(|| operator.key());
+        let (table, creator) = (&self.token_table, creator.as_deref());
+        let mut listed = table.active(creator).await?;
+        listed.extend(table.revoked(creator, LISTED_REVOKED).await?);
         let mut shown = Vec::new();
-        for stored in mine {
+        for stored in listed {
             shown.push(self.with_effective_grants(stored).await?);
         }
         Ok(shown)

@@ -12,8 +12,8 @@ use crate::{ControlError, Database, Json, Page, Result};
 #[cfg(test)]
 mod tests;
 
-/// Sorts after every ID.
-const NO_CURSOR: &str = "~";
+/// The cursor before the first item: it sorts after every ID.
+pub(crate) const START: &str = "~";
 
 /// A table with the columns `id` (text that sorts by time) and `cluster`, and the index
 /// `<table>_by_cluster` on `(cluster, id)`.
@@ -55,7 +55,7 @@ impl List {
         let read = async {
             let rows = sqlx::query(AssertSqlSafe(self.page_sql()))
                 .bind(Json(clusters))
-                .bind(after.unwrap_or(NO_CURSOR))
+                .bind(after.unwrap_or(START))
                 .bind(limit + 1)
                 .fetch_all(&database.read)
                 .await?;
@@ -67,16 +67,19 @@ impl List {
         read.await.map_err(ControlError::store(self.doing))
     }
 
-    /// The newest item of each of `clusters`, newest first.
+    /// The newest `count` items of each of `clusters`, newest first.
     pub(crate) async fn newest_of_each<T>(
         &self,
         database: &Database,
         clusters: &[ClusterName],
+        count: u32,
     ) -> Result<Vec<T>>
     where
         T: for<'r> FromRow<'r, SqliteRow> + Send + Unpin,
     {
-        let newest = sqlx::query_as(AssertSqlSafe(self.newest_sql())).bind(Json(clusters));
+        let newest = sqlx::query_as(AssertSqlSafe(self.newest_sql()))
+            .bind(Json(clusters))
+            .bind(count);
         database.rows(self.doing, newest).await
     }
 
@@ -109,9 +112,10 @@ impl List {
         let (table, columns, condition) = (self.table, self.columns, self.condition);
         format!(
             "SELECT {columns} FROM {table} WHERE id IN (
-                 SELECT (SELECT id FROM {table} WHERE cluster = visible.value AND {condition}
-                         ORDER BY id DESC LIMIT 1)
-                 FROM json_each(?1) AS visible
+                 SELECT item.id FROM json_each(?1) AS visible CROSS JOIN {table} AS item
+                 WHERE item.id IN (
+                     SELECT id FROM {table} INDEXED BY {table}_by_cluster
+                     WHERE cluster = visible.value AND {condition} ORDER BY id DESC LIMIT ?2)
              ) ORDER BY id DESC"
         )
     }

@@ -48,6 +48,8 @@ pub(super) const MIGRATIONS: &[&str] = &[
          emergency TEXT
      ) STRICT;
      CREATE UNIQUE INDEX one_live_token_per_name ON tokens (name) WHERE revoked_at IS NULL;
+     CREATE INDEX tokens_by_name ON tokens (name);
+     CREATE INDEX revoked_tokens ON tokens (revoked_at, creator) WHERE revoked_at IS NOT NULL;
 
      CREATE TABLE changes (
          id TEXT PRIMARY KEY,
@@ -59,6 +61,8 @@ pub(super) const MIGRATIONS: &[&str] = &[
          approval_request TEXT
      ) STRICT;
      CREATE INDEX changes_by_cluster ON changes (cluster, id);
+     CREATE INDEX changes_by_intent ON changes (cluster, json_extract(document, '$.intent_seq'));
+     CREATE INDEX unknown_changes ON changes (id) WHERE json_extract(document, '$.state') = 'unknown';
      CREATE UNIQUE INDEX one_open_change_per_slot ON changes (cluster, slot) WHERE final = 0;
 
      CREATE TABLE idempotency (
@@ -75,7 +79,7 @@ pub(super) const MIGRATIONS: &[&str] = &[
          cluster TEXT NOT NULL,
          document TEXT NOT NULL
      ) STRICT;
-     CREATE INDEX events_by_cluster ON events (cluster, id);
+     CREATE INDEX events_by_cluster ON events (cluster, id, json_extract(document, '$.at'));
 
      CREATE TABLE clusters (
          cluster TEXT PRIMARY KEY,

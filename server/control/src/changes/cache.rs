@@ -84,8 +84,9 @@ impl ChangeCache {
     pub(crate) fn ended(
         &self,
         is_visible: impl Fn(&ClusterName) -> bool,
-        limit: usize,
+        limit: u32,
     ) -> Option<Vec<Change>> {
+        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let changes = self.changes.read();
         let found = changes
             .ended

@@ -8,7 +8,14 @@ use quorate_domain::{
 use sha2::{Digest as _, Sha256};
 
 use super::{approvals::ApprovalRequest, jobs::StepResponse};
-use crate::{ControlError, Database, Json, Result};
+use crate::{ControlError, Database, Json, Result, base::list::List};
+
+pub(crate) const ENDED: List = List {
+    table: "changes",
+    columns: "document",
+    condition: "final = 1",
+    doing: "listing changes",
+};
 
 /// The digest of the request distinguishes a repeat from another request with the same key.
 pub(crate) struct IdempotencyKey {
@@ -140,7 +147,7 @@ impl ChangeTable {
         let (high, low) = hex.split_at(8);
         let delete = sqlx::query(
             "DELETE FROM idempotency WHERE change < ?
-             AND change IN (SELECT id FROM changes WHERE final = 1)",
+             AND (SELECT final FROM changes WHERE id = change) = 1",
         )
         .bind(format!("{high}-{low}"));
         let doing = "deleting old Idempotency-Keys";
@@ -179,30 +186,13 @@ impl ChangeTable {
 
     /// Open changes with the response of their backend, oldest first.
     pub(crate) async fn open(&self) -> Result<Vec<(Change, Option<String>)>> {
-        let open =
-            sqlx::query_as("SELECT document, response FROM changes WHERE final = 0 ORDER BY id");
+        let open = sqlx::query_as(
+            "SELECT document, response FROM changes INDEXED BY one_open_change_per_slot
+             WHERE final = 0 ORDER BY id",
+        );
         let rows = self.0.rows("reading open changes", open).await?;
         let row = |(Json(change), response)| (change, response);
         Ok(rows.into_iter().map(row).collect())
-    }
-
-    /// Finished changes of these clusters, newest first, before `before` (a change ID).
-    pub(crate) async fn ended(
-        &self,
-        clusters: &[String],
-        before: Option<&str>,
-        limit: u32,
-    ) -> Result<Vec<Change>> {
-        let ended = sqlx::query_as(
-            "SELECT document FROM changes
-             WHERE final = 1 AND cluster IN (SELECT value FROM json_each(?1))
-               AND (?2 IS NULL OR id < ?2)
-             ORDER BY id DESC LIMIT ?3",
-        )
-        .bind(Json(clusters))
-        .bind(before)
-        .bind(limit);
-        self.0.documents("listing changes", ended).await
     }
 
     /// The newest finished changes of all clusters, newest first.
@@ -235,13 +225,6 @@ impl ChangeTable {
         .bind(cluster.as_str())
         .bind(i64::try_from(intent).unwrap_or(i64::MAX));
         self.0.documents("listing changes", later).await
-    }
-
-    /// Clusters that ever had a change, whether still configured or not.
-    pub(crate) async fn clusters(&self) -> Result<Vec<String>> {
-        let clusters = sqlx::query_as("SELECT DISTINCT cluster FROM changes");
-        let rows = self.0.rows("listing changes", clusters).await?;
-        Ok(rows.into_iter().map(|(cluster,)| cluster).collect())
     }
 
     /// Writes a change that waits for approval, and the data that running it later needs.

@@ -28,14 +28,18 @@ impl Snapshots {
         Ok(page.map(|row| shown(with_file(row))))
     }
 
-    /// The newest snapshot of each configured cluster that `operator` may see, newest first.
+    /// The newest `count` snapshots of each configured cluster that `operator` may see, newest first.
     ///
     /// # Errors
     /// `Store`.
-    pub async fn newest_of_each_cluster(&self, operator: &Operator) -> Result<Vec<Snapshot>> {
+    pub async fn newest_of_each_cluster(
+        &self,
+        operator: &Operator,
+        count: u32,
+    ) -> Result<Vec<Snapshot>> {
         let visible = self.monitor.visible_clusters(operator);
         let clusters: Vec<ClusterName> = visible.map(|it| it.name().clone()).collect();
-        self.newest_of_each(&clusters).await
+        self.newest_of_each(&clusters, count).await
     }
 
     /// # Errors
@@ -50,7 +54,7 @@ impl Snapshots {
     /// Sets, for each cluster, when its newest snapshot was taken.
     pub(crate) async fn load_times(&self) -> Result<()> {
         let clusters: Vec<ClusterName> = self.monitor.clusters.keys().cloned().collect();
-        for snapshot in self.newest_of_each(&clusters).await? {
+        for snapshot in self.newest_of_each(&clusters, 1).await? {
             if let Some(monitor) = self.monitor.clusters.get(&snapshot.cluster) {
                 monitor.set_last_snapshot(snapshot.at);
             }
@@ -58,9 +62,9 @@ impl Snapshots {
         Ok(())
     }
 
-    async fn newest_of_each(&self, clusters: &[ClusterName]) -> Result<Vec<Snapshot>> {
+    async fn newest_of_each(&self, clusters: &[ClusterName], count: u32) -> Result<Vec<Snapshot>> {
         let rows: Vec<Row> = SNAPSHOTS
-            .newest_of_each(&self.snapshot_table.0, clusters)
+            .newest_of_each(&self.snapshot_table.0, clusters, count)
             .await?;
         Ok(rows.into_iter().map(with_file).map(shown).collect())
     }

@@ -40,6 +40,7 @@ const READ_ONLY: &[&str] = &[
     "notifications.start",
     "notifications.start_for_tests",
     "snapshots.list",
+    "snapshots.newest_of_each_cluster",
     "snapshots.get",
     "snapshots.set_limits",
     "snapshots.repeat_copies_for_tests",

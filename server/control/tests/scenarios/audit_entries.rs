@@ -234,7 +234,7 @@ async fn reading(fixture: &Fixture) {
         .await
         .unwrap();
     control.audit_administration.holds(ada).await.unwrap();
-    control.snapshots.list(ada).await.unwrap();
+    control.snapshots.list(ada, None, None, 10).await.unwrap();
     control.accounts.list(ada).await.unwrap();
     control.accounts.tokens(ada).await.unwrap();
     control.access.sessions(ada).await.unwrap();

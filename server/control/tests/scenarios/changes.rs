@@ -194,7 +194,7 @@ async fn rejects_concurrent_snapshots() {
     let first = fixture.ended(&first).await;
     assert_ended(&first, ChangeState::Succeeded, &["verified"]);
 
-    let listed = fixture.control.snapshots.list(&fixture.ada).await.unwrap();
+    let listed = fixture.snapshots().await;
     assert_eq!(listed.len(), 1);
     assert_eq!(Some(&listed[0].id), first.snapshot.as_ref());
     assert!(listed[0].here);

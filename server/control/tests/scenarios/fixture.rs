@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, future::Future, sync::Arc, time::Duration};
 
 use quorate_control::{
     ChangeParameters, ClusterSetup, Control, ControlError, Operator, PollIntervals, SessionRecord,
-    Settings,
+    Settings, Snapshot,
 };
 use quorate_domain::{
     action::Action,
@@ -175,6 +175,12 @@ impl Fixture {
     pub async fn done(&self, action: &Action) -> Change {
         let change = self.ask(&self.ada, action).await.unwrap();
         self.ended(&change).await
+    }
+
+    /// All snapshots, newest first.
+    pub async fn snapshots(&self) -> Vec<Snapshot> {
+        let page = self.control.snapshots.list(&self.ada, None, None, 1_000);
+        page.await.unwrap().items
     }
 
     /// All entries of the audit log.

@@ -267,6 +267,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "changes.list",
             "changes.running",
             "snapshots.list",
+            "snapshots.newest_of_each_cluster",
             "snapshots.get",
             "schedules.list",
             "monitor.problems",

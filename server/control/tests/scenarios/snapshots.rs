@@ -31,7 +31,7 @@ async fn oldest_snapshots_are_removed_after_audit_entry() {
         taken.push(fixture.done(&Action::Snapshot).await);
     }
     until("two stay and two are gone", || async {
-        let listed = fixture.control.snapshots.list(&fixture.ada).await.unwrap();
+        let listed = fixture.snapshots().await;
         let here: Vec<bool> = listed.iter().map(|snapshot| snapshot.here).collect();
         (here == [true, true, false, false]).then_some(())
     })
@@ -72,7 +72,7 @@ async fn oversized_snapshot_is_kept_while_newest() {
     let first = fixture.done(&Action::Snapshot).await;
     let second = fixture.done(&Action::Snapshot).await;
     until("the first is gone", || async {
-        let listed = fixture.control.snapshots.list(&fixture.ada).await.unwrap();
+        let listed = fixture.snapshots().await;
         let here = |id: &Option<String>| {
             let of = listed.iter().find(|it| Some(&it.id) == id.as_ref());
             of.is_some_and(|it| it.here)
@@ -87,7 +87,7 @@ async fn view_shows_last_snapshot_also_after_restart() {
     let fixture = Fixture::small().await;
     assert_eq!(fixture.settled().await.last_snapshot_at, None);
     fixture.done(&Action::Snapshot).await;
-    let listed = fixture.control.snapshots.list(&fixture.ada).await.unwrap();
+    let listed = fixture.snapshots().await;
     let taken = Some(listed[0].at);
     assert_eq!(fixture.settled().await.last_snapshot_at, taken);
     let (directory, cluster) = fixture.stop().await;
@@ -135,13 +135,13 @@ pub async fn scheduled(folder: &Path) -> Fixture {
 
 /// The state of the copy of each snapshot, newest first.
 async fn copies(fixture: &Fixture) -> Vec<CopyState> {
-    let snapshots = fixture.control.snapshots.list(&fixture.ada).await.unwrap();
+    let snapshots = fixture.snapshots().await;
     let copies = snapshots.iter().flat_map(|snapshot| &snapshot.copies);
     copies.map(|copy| copy.state).collect()
 }
 
 async fn newest(fixture: &Fixture) -> Snapshot {
-    let snapshots = fixture.control.snapshots.list(&fixture.ada).await.unwrap();
+    let snapshots = fixture.snapshots().await;
     snapshots.into_iter().next().unwrap()
 }
 

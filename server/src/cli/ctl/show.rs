@@ -230,7 +230,7 @@ pub async fn audit(
 }
 
 /// The filters that are set, and the maximum number of items.
-fn query<const N: usize>(
+pub fn query<const N: usize>(
     filters: [(&'static str, Option<String>); N],
     limit: &str,
 ) -> Vec<(&'static str, String)> {

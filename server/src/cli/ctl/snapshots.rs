@@ -91,9 +91,10 @@ async fn run(client: &Client, args: &RunArgs) -> Result<Exit, Failure> {
 pub async fn list(
     client: &Client,
     cluster: Option<String>,
+    after: Option<String>,
     read: &ReadArgs,
 ) -> Result<Exit, Failure> {
-    let query: Vec<_> = cluster.map(|name| ("cluster", name)).into_iter().collect();
+    let query = show::query([("cluster", cluster), ("after", after)], "100");
     let all = client.get(&["snapshots"], &query).await?;
     Ok(show::print(read, &all, |all| {
         let heading = [
@@ -114,6 +115,12 @@ pub async fn list(
             ]
         });
         show::table(heading, rows.collect());
+        if all.pointer("/next").is_some_and(Value::is_string) {
+            let next = show::text(all, "/next");
+            output::print(format!(
+                "There are older snapshots. Add --after {next} to list them."
+            ));
+        }
     }))
 }
 

@@ -19,13 +19,11 @@ pub async fn list(
     Extension(operator): Extension<Operator>,
     request: Request,
 ) -> Result<Response, HttpError> {
-    let query = Query::of(&request, &["cluster"])?;
-    let mut snapshots = console.control.snapshots.list(&operator).await?;
-    if let Some(name) = query.text("cluster") {
-        let cluster = console.control.monitor.view_now(&operator, name)?.name;
-        snapshots.retain(|snapshot| snapshot.cluster == cluster);
-    }
-    Ok(page::whole(snapshots))
+    let query = Query::of(&request, &["cluster", "after", "limit"])?;
+    let (cluster, after) = (query.text("cluster"), query.text("after"));
+    let snapshots = &console.control.snapshots;
+    let listed = snapshots.list(&operator, cluster, after, query.limit()?);
+    Ok(page::page(listed.await?))
 }
 
 pub async fn one(

@@ -39,10 +39,28 @@ impl FromRow<'_, SqliteRow> for StoredToken {
 pub(crate) struct TokenTable(pub(crate) Database);
 
 impl TokenTable {
-    pub(crate) async fn list(&self) -> Result<Vec<StoredToken>> {
+    /// The tokens that are not revoked, by name: all, or those of one creator.
+    pub(crate) async fn active(&self, creator: Option<&str>) -> Result<Vec<StoredToken>> {
         let tokens = sqlx::query_as(
-            "SELECT * FROM tokens ORDER BY revoked_at IS NOT NULL, name, created_at",
-        );
+            "SELECT * FROM tokens INDEXED BY one_live_token_per_name
+             WHERE revoked_at IS NULL AND (?1 IS NULL OR creator = ?1) ORDER BY name",
+        )
+        .bind(creator);
+        self.0.rows("listing tokens", tokens).await
+    }
+
+    /// The `limit` tokens that were revoked last: of all creators, or of one.
+    pub(crate) async fn revoked(
+        &self,
+        creator: Option<&str>,
+        limit: u32,
+    ) -> Result<Vec<StoredToken>> {
+        let tokens = sqlx::query_as(
+            "SELECT * FROM tokens WHERE revoked_at IS NOT NULL AND (?1 IS NULL OR creator = ?1)
+             ORDER BY revoked_at DESC LIMIT ?2",
+        )
+        .bind(creator)
+        .bind(limit);
         self.0.rows("listing tokens", tokens).await
     }
 

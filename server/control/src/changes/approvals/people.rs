@@ -47,9 +47,9 @@ impl Changes {
             .map(|account| account.name);
         let now = self.core.now();
         let mut tokens = Vec::new();
-        for stored in self.access.token_table.list().await? {
+        for stored in self.access.token_table.active(None).await? {
             let token = &stored.token;
-            let live = !token.revoked && token.expires_at > now && may(&token.grants);
+            let live = token.expires_at > now && may(&token.grants);
             let mine = me.ends_with(&stored.creator) || token.id == operator.actor.subject;
             if !live || mine {
                 continue;

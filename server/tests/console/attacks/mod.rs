@@ -1,0 +1,3 @@
+//! Attacks that worked against an earlier version.
+
+mod long_lists;
