@@ -26,14 +26,18 @@ impl Snapshots {
         Ok(page.map(|row| self.shown(with_file(row))))
     }
 
-    /// The newest snapshot of each configured cluster that `operator` may see, newest first.
+    /// The newest `count` snapshots of each configured cluster that `operator` may see, newest first.
     ///
     /// # Errors
     /// `Store`.
-    pub async fn newest_of_each_cluster(&self, operator: &Operator) -> Result<Vec<Snapshot>> {
+    pub async fn newest_of_each_cluster(
+        &self,
+        operator: &Operator,
+        count: u32,
+    ) -> Result<Vec<Snapshot>> {
         let visible = self.monitor.visible_clusters(operator);
         let clusters: Vec<ClusterName> = visible.map(|it| it.name().clone()).collect();
-        self.newest_of_each(&clusters).await
+        self.newest_of_each(&clusters, count).await
     }
 
     /// # Errors
@@ -45,9 +49,9 @@ impl Snapshots {
             .ok_or_else(|| ControlError::not_found("snapshot", id))
     }
 
-    async fn newest_of_each(&self, clusters: &[ClusterName]) -> Result<Vec<Snapshot>> {
+    async fn newest_of_each(&self, clusters: &[ClusterName], count: u32) -> Result<Vec<Snapshot>> {
         let rows: Vec<Row> = SNAPSHOTS
-            .newest_of_each(&self.snapshot_table.0, clusters)
+            .newest_of_each(&self.snapshot_table.0, clusters, count)
             .await?;
         Ok(rows.into_iter().map(|row| self.shown(with_file(row))).collect())
     }

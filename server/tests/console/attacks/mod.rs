@@ -3,3 +3,6 @@
 mod downloads;
 mod foreign_text;
 mod selectors;
+//! Attacks that worked against an earlier version.
+
+mod long_lists;
