@@ -11,7 +11,7 @@ const READERS = 8;
 test("memory and processor with three clusters, and reads a second", async ({ demo, countedConsole }) => {
   const seeds = JSON.stringify([...demo.nodes.values()].filter((node) => !node.spare).map((node) => node.address));
   const clusters = ["one", "two", "three"]
-    .map((name) => `[[clusters]]\nname = "${name}"\nkind = "agent"\nseeds = ${seeds}\ntoken_file = ${JSON.stringify(demo.tokenFile)}\n`)
+    .map((name) => `[[clusters]]\nname = "${name}"\nkind = "agent"\nread_only = true\nseeds = ${seeds}\ntoken_file = ${JSON.stringify(demo.tokenFile)}\n`)
     .join("\n");
   const { server } = await countedConsole(clusters);
   await settle();

@@ -14,7 +14,7 @@ mod types;
 pub use rules::{
     access::{approval, password, permission},
     control_chars, health,
-    observe::{groups, lag, leader, participation, quorum, readiness},
+    observe::{groups, identity, lag, leader, outside_change, participation, quorum, readiness},
     planning::change,
     preflight, snapshots, view,
 };

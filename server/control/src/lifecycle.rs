@@ -58,8 +58,10 @@ impl Control {
             .accounts
             .compare_store_with_log(before.generation)
             .await?;
+        // Before the first poll, which would take the effect of an open change for one from outside.
+        let awaiting_approval = jobs::resume(&control.changes).await?;
         control.start_loops(events);
-        for waiting in jobs::resume(&control.changes).await? {
+        for waiting in awaiting_approval {
             approvals::restore(&control.changes, waiting).await?;
         }
         let (now, generation) = (control.now(), core.next_generation().await);
@@ -119,6 +121,7 @@ impl Control {
             events: Arc::new(events),
             cluster_table,
             poll_slots: Arc::default(),
+            identities: Arc::default(),
             known_problems: Arc::default(),
             failing_receivers: Arc::default(),
             reserve: Arc::clone(&database.reserve),

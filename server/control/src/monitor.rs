@@ -36,6 +36,7 @@ pub struct Monitor {
     pub(crate) events: Arc<EventLog>,
     pub(crate) cluster_table: ClusterTable,
     pub(crate) poll_slots: Arc<watch::PollSlots>,
+    pub(crate) identities: Arc<watch::Identities>,
     /// Problems of Quorate itself.
     pub(crate) known_problems: Arc<KnownProblems>,
     /// Receivers of notifications that cannot be reached.

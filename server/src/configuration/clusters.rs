@@ -91,6 +91,20 @@ impl Cluster {
         })
     }
 
+    /// Whether both entries allow changes and have a seed in common.
+    fn competes_with(&self, other: &Self) -> bool {
+        self.seeds_for_changes()
+            .any(|seed| other.seeds_for_changes().any(|it| it == seed))
+    }
+
+    /// Parsed where possible, so that the spelling of an address does not matter.
+    fn seeds_for_changes(&self) -> impl Iterator<Item = Result<Seed, &str>> {
+        let registration = &self.registration;
+        let can_change = !registration.read_only && !registration.kind.profile().is_simulated;
+        let seeds = self.access.seeds.iter().filter(move |_| can_change);
+        seeds.map(|seed| Seed::parse(seed).map_err(|_| seed.trim()))
+    }
+
     fn client_pem(&self) -> Result<Option<Secret>, String> {
         let chain = self.secret("cert_file", self.access.cert_file.as_deref())?;
         let key = self.secret("key_file", self.access.key_file.as_deref())?;
@@ -147,6 +161,14 @@ pub fn read(
         if clusters.iter().any(|other| other.name() == cluster.name()) {
             let problem = format!("\"{}\" is listed twice", cluster.name());
             problems.add(format_args!("{path}.name"), problem);
+        }
+        if let Some(other) = clusters.iter().find(|other| cluster.competes_with(other)) {
+            let problem = format!(
+                "cluster \"{}\" has one of these seeds too, and changes under two names could cost \
+                 the quorum; remove one entry, or set read_only = true in it",
+                other.name()
+            );
+            problems.add(format_args!("{path}.seeds"), problem);
         }
         clusters.push(cluster);
     }

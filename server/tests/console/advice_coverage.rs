@@ -55,7 +55,7 @@ fn findings() -> Vec<String> {
         NoAuthentication, MissingPermission, CredentialExpires, CertificateExpires,
         StoreNearlyFull, ClockSkew, DataDiffers, VersionsDiffer, LeadershipUnstable,
         RemovalScheduled, RemovedAutomatically, LocalRaftAddress, CredentialEnded,
-        MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, SourceFailed,
+        MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, RegisteredTwice, SourceFailed,
         MembershipRemembered, OverrideActive, SnapshotLate, SnapshotFails, SnapshotSmall, AuditRefuses,
         AuditCopyBehind, AuditCopyFails, AuditReportFails, DiskFull, NotificationFails,
         ClusterSplit, FormerVoterRunning, DataWentBack, MemberStarting, BackendError, EvidenceMissing,

@@ -165,6 +165,10 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     let mut add = |code, severity, statement| {
         found.push(finding(status, code, None, severity, statement));
     };
+    if status.memory.has_other_name {
+        let statement = text::registered_twice();
+        add(FindingCode::RegisteredTwice, Severity::Warning, statement);
+    }
     if !access::causes_of_silence(status).is_empty() || status.is_hidden_by_rate_limit() {
         return;
     }

@@ -2,8 +2,10 @@
 
 pub mod groups;
 pub(crate) mod history;
+pub mod identity;
 pub mod lag;
 pub mod leader;
+pub mod outside_change;
 pub mod participation;
 pub mod quorum;
 pub mod readiness;

@@ -91,6 +91,7 @@ pub enum FindingCode {
     ClusterReplaced,
     DataWentBack,
     TwoClusters,
+    RegisteredTwice,
     SourceFailed,
     MembershipRemembered,
     OverrideActive,
@@ -157,6 +158,7 @@ impl FindingCode {
             Self::ClusterReplaced => "cluster-replaced",
             Self::DataWentBack => "data-went-back",
             Self::TwoClusters => "two-clusters",
+            Self::RegisteredTwice => "registered-twice",
             Self::SourceFailed => "source-failed",
             Self::MembershipRemembered => "membership-remembered",
             Self::OverrideActive => "override-active",
@@ -188,6 +190,7 @@ impl FindingCode {
                 | Self::RateLimited
                 | Self::VersionsDiffer
                 | Self::RemovedAutomatically
+                | Self::RegisteredTwice
                 | Self::SourceFailed
                 | Self::RemovedStillRunning
                 | Self::EvenVoters

@@ -43,6 +43,8 @@ pub enum Hazard {
     OtherHistory,
     /// Several leaders take writes.
     SeveralHistories,
+    /// A change under another name could run at the same time.
+    SeveralNames,
 }
 
 impl Hazard {
@@ -85,6 +87,7 @@ impl FindingCode {
             | Self::LeadershipUnstable
             | Self::RateLimited
             | Self::TwoClusters => Hazard::Unexplained,
+            Self::RegisteredTwice => Hazard::SeveralNames,
             Self::EvidenceMissing => Hazard::MissingEvidence,
             Self::DataWentBack => Hazard::LostWrites,
             Self::FormerVoterRunning => Hazard::OldVoter,

@@ -82,6 +82,8 @@ pub struct Memory {
     /// Members that were silent or sealed and have no evidence of taking part since: when they were
     /// last observed so.
     pub away_at: BTreeMap<MemberId, Timestamp>,
+    /// Whether this Quorate may also change the cluster under another name.
+    pub has_other_name: bool,
     pub trends: Trends,
     pub history: History,
 }

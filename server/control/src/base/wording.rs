@@ -77,6 +77,13 @@ pub(crate) fn waits_for_replication(names: &[&str]) -> String {
     )
 }
 
+pub(crate) const WAITS_AFTER_OUTSIDE_CHANGE: &str =
+    "The membership was just changed outside this Quorate. Waiting to see that it stays the same.";
+
+pub(crate) fn outside_change(difference: &str) -> String {
+    format!("{difference} This Quorate did not request that.")
+}
+
 /// Describes the difference between two memberships in one sentence; `None` if there is none that
 /// matters.
 pub(crate) fn membership_changed(before: &Membership, after: &Membership) -> Option<String> {

@@ -33,6 +33,7 @@ use crate::{Result, milliseconds};
 mod assessment;
 mod history;
 mod known_addresses;
+mod other_writers;
 mod poll_slots;
 mod poll_summary;
 mod polling;
@@ -42,6 +43,7 @@ mod schedule;
 mod views;
 
 pub(crate) use known_addresses::SavedAddresses;
+pub(crate) use other_writers::Identities;
 pub(crate) use poll_slots::PollSlots;
 pub(crate) use poll_summary::PollSummary;
 pub(crate) use polling::{DISCOVERY, run, run_until};
@@ -72,6 +74,7 @@ pub(crate) struct ClusterMonitor {
     pub(crate) state: RwLock<ClusterState>,
     summary: Mutex<Option<PollSummary>>,
     last_membership: Mutex<Option<Membership>>,
+    outside_changes: other_writers::OutsideChanges,
     known_addresses: known_addresses::KnownAddresses,
     state_queue: saved_state::StateQueue,
     /// The name of the group, if this is one of a multi-group program.
@@ -132,6 +135,7 @@ impl ClusterMonitor {
             state: RwLock::new(state),
             summary: Mutex::new(known.summary),
             last_membership: Mutex::new(known.membership),
+            outside_changes: other_writers::OutsideChanges::default(),
             known_addresses,
             state_queue: saved_state::StateQueue::new(),
             group: None,

@@ -22,6 +22,7 @@ mod changes;
 mod fixture;
 mod monitoring;
 mod notifications;
+mod other_writers;
 mod overrides;
 mod passkeys;
 mod restart;

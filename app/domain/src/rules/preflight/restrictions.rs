@@ -54,6 +54,13 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             | CheckIntegrity | Compact | Disarm,
         ) => NEVER,
 
+        (
+            Hazard::SeveralNames,
+            AddLearner | Promote | Demote | Remove | Transfer | Defragment | CheckIntegrity
+            | Compact | Disarm,
+        ) => NEVER,
+        (Hazard::SeveralNames, Snapshot | AcceptCluster) => ALWAYS,
+
         (Hazard::Unavailable, Transfer | Promote) => [Refuse, Allow, Allow, Allow],
         (
             Hazard::Unavailable,
@@ -126,7 +133,7 @@ const fn reason(hazard: Hazard) -> ReasonCode {
         Hazard::DamagedData => ReasonCode::DataDiffers,
         Hazard::UnusableAddress => ReasonCode::LocalRaftAddress,
         Hazard::Unhealthy => ReasonCode::BackendUnhealthy,
-        Hazard::PoorLeader | Hazard::Unexplained => ReasonCode::OpenIssue,
+        Hazard::PoorLeader | Hazard::Unexplained | Hazard::SeveralNames => ReasonCode::OpenIssue,
         Hazard::MissingEvidence => ReasonCode::EvidenceMissing,
         Hazard::LostWrites => ReasonCode::DataWentBack,
         Hazard::OldVoter => ReasonCode::FormerVoterRunning,

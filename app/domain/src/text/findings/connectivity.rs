@@ -100,6 +100,14 @@ pub fn two_clusters(addresses: &[String]) -> Statement {
     )
 }
 
+#[must_use]
+pub fn registered_twice() -> Statement {
+    say(
+        "This cluster is also registered under another name. Changes under both names at once could cost the quorum.",
+        "Keep one [[clusters]] entry for it, or set read_only = true in the others, and restart Quorate. Its log has the names.",
+    )
+}
+
 /// `addresses`: where the new cluster responds.
 #[must_use]
 pub fn cluster_replaced(cluster_id: &str, addresses: &[String]) -> Statement {

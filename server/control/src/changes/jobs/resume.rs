@@ -86,6 +86,7 @@ fn resume_change(
 
 impl Job {
     async fn resumed(self, change: Change, response: Option<StepResponse>) -> Option<Ending> {
+        let _claim = self.monitor.claim_effect(&change.action);
         let age = Duration::from_millis(self.now().since(change.created_at));
         let timeout = Duration::from_millis(change.prepared.timeout_ms);
         let left = timeout.saturating_sub(age).max(MIN_POLL_TIME);

@@ -70,6 +70,7 @@ pub(super) async fn run(job: Job, operator: Operator, intent: Intent) -> Option<
     let target = job.changes.snapshots.target(&job);
     let step = &change.prepared.step;
     let (monitor, longest) = (&job.monitor, timeout + CALL_GRACE);
+    let _claim = monitor.claim_effect(&step.action);
     let applied = match step.action {
         Action::AcceptCluster => monitor.accept(intent, step, &target, longest).await,
         _ => monitor.client.send(intent, step, &target, longest).await,

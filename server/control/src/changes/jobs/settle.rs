@@ -57,6 +57,7 @@ async fn run(changes: Changes, change: Change) {
         let Some(monitor) = changes.monitor.monitor_of(&change.cluster, group) else {
             return;
         };
+        let _claim = monitor.claim_effect(&change.action);
         let job = Job {
             changes: changes.clone(),
             monitor,

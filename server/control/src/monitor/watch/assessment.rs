@@ -174,6 +174,10 @@ fn report_changes(
     if let (Some(old), Some(new)) = (&old, &membership)
         && let Some(text) = wording::membership_changed(old, new)
     {
+        let text = match monitor.record_outside_change(old, new) {
+            true => wording::outside_change(&text),
+            false => text,
+        };
         happened.push(EventKind::MembershipChanged { text });
     }
     let summary = PollSummary::of(view, &monitor.state.read().memory);

@@ -141,6 +141,7 @@ async fn poll(
         adjust_clock(&mut observation, began_at, now);
         let is_discovering = monitor.last_poll.borrow().is_none() && began < discovery_ends;
         if !follow_up(monitor, &observation, is_discovering) {
+            monitor.compare_identity(&service.identities, &observation, (began_at, now));
             let result = apply_observation(service, monitor, observation, now);
             monitor.schedule.lock().record(began, depth, result);
             monitor.last_poll.send_replace(Some(began));

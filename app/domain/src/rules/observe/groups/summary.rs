@@ -89,6 +89,7 @@ const fn is_about_access(code: FindingCode) -> bool {
             | FindingCode::CertificateExpires
             | FindingCode::ClockSkew
             | FindingCode::TwoClusters
+            | FindingCode::RegisteredTwice
             | FindingCode::SourceFailed
     )
 }

@@ -1,0 +1,199 @@
+//! Notices one cluster under several names. Each name has a slot of its own, so their changes could
+//! run at the same time.
+//!
+//! A clone, or an etcd cluster with the same token and URLs, has the same ID and may have the same
+//! members. Only its log shows that it is another cluster: in one cluster, a later poll never finds
+//! fewer committed entries.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::leader::{active_report, leader};
+use crate::types::{ClusterName, ClusterState, MemberId, Observation, Timestamp};
+
+/// A new leader may report an old index for this long, in milliseconds.
+const INDEX_SETTLES_MS: u64 = 3_000;
+
+/// What one poll shows of the identity of a cluster.
+#[derive(Clone, Debug)]
+pub struct ClusterIdentity {
+    cluster_id: Option<String>,
+    /// With their Raft addresses, which do not depend on how Quorate reaches them.
+    members: Vec<(MemberId, String)>,
+    /// What the leader has committed.
+    index: Option<u64>,
+    began: Timestamp,
+    ended: Timestamp,
+}
+
+impl ClusterIdentity {
+    /// `state` is that before the poll. `None` if no member reported the membership, or if nothing
+    /// real can be changed under this name.
+    #[must_use]
+    pub fn of(
+        state: &ClusterState,
+        observation: &Observation,
+        cluster_id: Option<String>,
+        (began, ended): (Timestamp, Timestamp),
+    ) -> Option<Self> {
+        let (registration, memory) = (&state.registration, &state.memory);
+        if registration.read_only
+            || registration.kind.profile().is_simulated
+            || observation.membership_remembered
+        {
+            return None;
+        }
+        let members = observation.membership.as_ref()?.members.iter();
+        let leader = leader(observation, ended);
+        let terms = memory.leader_term.zip(leader.term);
+        let is_settled = (memory.leader.is_none() || memory.leader == leader.member)
+            && terms.is_none_or(|(was, is)| was == is)
+            && memory
+                .leader_since
+                .is_none_or(|since| began.since(since) > INDEX_SETTLES_MS);
+        let mut nodes = observation.nodes.iter();
+        let node = nodes.find(|node| is_settled && Some(&node.id) == leader.member.as_ref());
+        Some(Self {
+            cluster_id,
+            members: members
+                .map(|it| (it.id.clone(), it.address.clone()))
+                .collect(),
+            index: node.and_then(active_report).and_then(|it| it.commit_index),
+            began,
+            ended,
+        })
+    }
+
+    /// One common member is enough, because the membership may change between two polls.
+    fn resembles(&self, other: &Self) -> bool {
+        self.cluster_id == other.cluster_id
+            && self.members.iter().any(|it| other.members.contains(it))
+    }
+
+    /// Whether this poll is the later one, and has found fewer entries.
+    fn is_behind(&self, other: &Self) -> bool {
+        let indexes = self.index.zip(other.index);
+        other.ended < self.began && indexes.is_some_and(|(own, earlier)| own < earlier)
+    }
+}
+
+/// The newest identity of each name.
+#[derive(Debug, Default)]
+pub struct KnownIdentities {
+    newest: BTreeMap<ClusterName, ClusterIdentity>,
+    /// Pairs that resemble each other and have different logs, in both orders.
+    different: BTreeSet<(ClusterName, ClusterName)>,
+}
+
+impl KnownIdentities {
+    pub fn record(&mut self, name: &ClusterName, mut identity: ClusterIdentity) {
+        let previous = self.newest.remove(name);
+        // After a restore, the polls from before it prove no difference.
+        if previous.as_ref().is_some_and(|it| identity.is_behind(it)) {
+            self.different
+                .retain(|(one, other)| one != name && other != name);
+        }
+        for (other, known) in &self.newest {
+            if identity.resembles(known) && identity.is_behind(known) {
+                self.different.insert((name.clone(), other.clone()));
+                self.different.insert((other.clone(), name.clone()));
+            }
+        }
+        identity.index = identity.index.or(previous.and_then(|it| it.index));
+        self.newest.insert(name.clone(), identity);
+    }
+
+    /// The other names of the cluster with this name.
+    #[must_use]
+    pub fn other_names(&self, name: &ClusterName) -> Vec<ClusterName> {
+        let Some(own) = self.newest.get(name) else {
+            return Vec::new();
+        };
+        let mut names = Vec::new();
+        for (other, known) in &self.newest {
+            if other != name
+                && own.resembles(known)
+                && !self.different.contains(&(name.clone(), other.clone()))
+            {
+                names.push(other.clone());
+            }
+        }
+        names
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+    use crate::test_cluster::TestCluster;
+
+    fn identity(cluster: &TestCluster, id: &str) -> Option<ClusterIdentity> {
+        let (id, times) = (Some(id.to_owned()), (cluster.at, cluster.at));
+        ClusterIdentity::of(&cluster.state(), &cluster.observation(), id, times)
+    }
+
+    /// A poll in this second that finds this index.
+    fn polled(second: u64, index: u64) -> ClusterIdentity {
+        let cluster = TestCluster::voters(3).indexes("n1", index, index);
+        identity(&cluster.later(second * 1_000), "c1").unwrap()
+    }
+
+    /// Whether `a` and `b` are one cluster after these polls.
+    fn is_one(polls: Vec<(&str, ClusterIdentity)>) -> bool {
+        let mut known = KnownIdentities::default();
+        for (name, identity) in polls {
+            known.record(&name.into(), identity);
+        }
+        let [a, b] = ["a", "b"].map(|name| known.other_names(&name.into()));
+        assert_eq!(a.len(), b.len());
+        !a.is_empty()
+    }
+
+    #[test]
+    fn same_id_and_members_are_one_cluster() {
+        assert!(is_one(vec![("a", polled(0, 100)), ("b", polled(1, 105))]));
+        let grown = identity(&TestCluster::voters(4), "c1").unwrap();
+        assert!(is_one(vec![("a", polled(0, 100)), ("b", grown)]));
+    }
+
+    #[test]
+    fn id_or_members_alone_prove_nothing() {
+        let other_id = identity(&TestCluster::voters(3), "c2").unwrap();
+        assert!(!is_one(vec![("a", polled(0, 100)), ("b", other_id)]));
+        let clone = TestCluster::voters(1).member("n1", |it| it.address = "10.9.0.1:1".to_owned());
+        let clone = identity(&clone, "c1").unwrap();
+        assert!(!is_one(vec![("a", polled(0, 100)), ("b", clone)]));
+    }
+
+    #[test]
+    fn different_logs_stay_different_clusters() {
+        let polls = [("a", 0, 900), ("b", 1, 100), ("a", 2, 901)];
+        let polls = polls.map(|(name, second, index)| (name, polled(second, index)));
+        assert!(!is_one(polls.into()));
+    }
+
+    #[test]
+    fn overlapping_polls_prove_no_difference() {
+        assert!(is_one(vec![("a", polled(0, 101)), ("b", polled(0, 100))]));
+    }
+
+    #[test]
+    fn restored_cluster_is_still_one_cluster() {
+        let polls = [("a", 0, 900), ("b", 1, 900), ("b", 2, 100), ("a", 3, 100)];
+        let polls = polls.map(|(name, second, index)| (name, polled(second, index)));
+        assert!(is_one(polls.into()));
+    }
+
+    #[test]
+    fn index_of_new_leader_is_ignored() {
+        let mut cluster = TestCluster::voters(3);
+        cluster.memory.leader = Some("n2".into());
+        assert_eq!(identity(&cluster, "c1").unwrap().index, None);
+    }
+
+    #[test]
+    fn read_only_name_does_not_count() {
+        assert!(identity(&TestCluster::voters(3).read_only(), "c1").is_none());
+    }
+}

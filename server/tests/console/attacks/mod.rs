@@ -1,0 +1,3 @@
+//! Attacks on the program.
+
+mod two_names;

@@ -1,0 +1,3 @@
+//! Attacks that need a real cluster.
+
+mod two_consoles;
