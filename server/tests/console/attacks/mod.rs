@@ -6,3 +6,6 @@ mod selectors;
 //! Attacks that worked against an earlier version.
 
 mod long_lists;
+//! Attacks on the program.
+
+mod two_names;
