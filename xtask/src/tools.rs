@@ -26,7 +26,7 @@ const QUICK: [Tool; 1] = [(
     },
 )];
 
-const DEFAULT: [Tool; 4] = [
+const DEFAULT: [Tool; 5] = [
     (
         "bao",
         Source::Pip {
@@ -49,10 +49,11 @@ const DEFAULT: [Tool; 4] = [
             sha256: "9267bfd6eaa3b3c0fd8278f28cca98b8f63c8593b1ab02b309aad26043445288",
         },
     ),
+    ("libfaketime", debian(&["libfaketime"], "")),
     ("rsyslog", debian(&["rsyslog", "rsyslog-gnutls"], "")),
 ];
 
-const FULL: [Tool; 10] = [
+const FULL: [Tool; 9] = [
     ("etcd-3.4", debian(&["etcd-server"], "usr/bin/etcd")),
     ("etcdctl-3.4", debian(&["etcd-client"], "usr/bin/etcdctl")),
     (
@@ -87,7 +88,6 @@ const FULL: [Tool; 10] = [
             sha256: "3b807f754028a8c3df7e3f3abc88c441b33dc6d85601ec14faaca91b106a448a",
         },
     ),
-    ("libfaketime", debian(&["libfaketime"], "")),
     ("prometheus", debian(&["prometheus"], "")),
     ("alertmanager", debian(&["prometheus-alertmanager"], "")),
     (

@@ -10,6 +10,7 @@ pub mod contract;
 pub mod dns;
 pub mod dragonboat;
 pub mod etcd;
+pub mod fake_clock;
 pub mod hashicorp_raft;
 pub mod holding_proxy;
 pub mod kubeadm;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_domain::health::{FindingCode, Severity};
 use quorate_drivers::connect;
 use quorate_test_support::{
-    contract::checks::apply_until_accepted, openraft::processes::Processes, tools,
+    contract::checks::apply_until_accepted, fake_clock::FakeClock, openraft::processes::Processes,
 };
 use rustix::process::Signal;
 
@@ -92,21 +92,13 @@ async fn cause_agent_is_frozen() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cause_clock_of_one_member_is_wrong() {
-    let folder = format!("usr/lib/{}-linux-gnu/faketime", std::env::consts::ARCH);
-    let library = tools::path("libfaketime")
-        .join(folder)
-        .join("libfaketimeMT.so.1");
-    assert!(library.is_file(), "{} is missing", library.display());
+    let clock = FakeClock::ahead_by(90);
     let mut cluster = Processes::start(3).await;
     let seeds = cluster.ids().map(|id| cluster.url(id)).collect();
     let mut watched = WatchedCluster::new(driver(seeds));
     watched.assert_no_findings().await;
     cluster.kill(2);
-    cluster.environment = vec![
-        ("LD_PRELOAD", library.to_str().unwrap().to_owned()),
-        ("FAKETIME", "+90s".to_owned()),
-        ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
-    ];
+    cluster.environment = clock.environment();
     cluster.revive().await;
     let first = watched
         .until_first_finding(FindingCode::ClockSkew, 60)
