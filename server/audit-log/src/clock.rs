@@ -1,15 +1,17 @@
-//! Wall time that never runs backwards.
+//! The time of the machine, and its jumps.
 
 use std::{
     path::Path,
-    sync::atomic::{AtomicI64, Ordering},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
+use parking_lot::Mutex;
 use quorate_domain::timestamp::Timestamp;
 
-/// How far ahead the wall clock may run before this clock follows it, in milliseconds.
+/// How far the wall clock may differ before this clock follows it, in milliseconds.
 const FOLLOW_AFTER_MS: i64 = 1_000;
+/// Maximum number of jumps that wait to be recorded. Further ones are added to the last.
+const MAX_JUMPS: usize = 16;
 
 /// systemd's time daemon touches this file whenever it synchronizes with a server
 /// (systemd-timesyncd.service(8)). The state of other daemons is only available from the kernel,
@@ -18,18 +20,17 @@ const SYNCHRONIZED: &str = "/run/systemd/timesync/synchronized";
 /// Three times the longest poll interval of this daemon, which is 2,048 s.
 const MAX_SYNC_AGE: Duration = Duration::from_secs(3 * 2_048);
 
-/// Wall time at the start plus a monotonic clock.
-///
-/// Ignores a wall clock that is set back, so that ages and the order of audit entries stay correct.
-/// Follows a wall clock that is more than a second ahead: the monotonic clock stops while a machine
-/// sleeps, and sessions and tokens must expire in wall time.
+/// Runs with the monotonic clock, and follows the wall clock when that differs by more than a second,
+/// in either direction. So its time can go back: the order of audit entries is their number.
 pub struct Clock {
     started: Instant,
-    /// Wall milliseconds at `started`; only ever grows.
-    base: AtomicI64,
-    /// Offset of the wall clock from its expected value when a jump was last reported.
-    reported_offset: AtomicI64,
-    start_wall_ms: i64,
+    state: Mutex<State>,
+}
+
+struct State {
+    /// Wall milliseconds at `started`, by the current setting of the wall clock.
+    base: i64,
+    jumps: Vec<i64>,
 }
 
 impl Default for Clock {
@@ -41,18 +42,18 @@ impl Default for Clock {
 impl Clock {
     #[must_use]
     pub fn new() -> Self {
-        let start_wall_ms = wall();
         Self {
             started: Instant::now(),
-            base: AtomicI64::new(start_wall_ms),
-            reported_offset: AtomicI64::new(0),
-            start_wall_ms,
+            state: Mutex::new(State {
+                base: wall(),
+                jumps: Vec::new(),
+            }),
         }
     }
 
     #[must_use]
     pub fn now(&self) -> Timestamp {
-        self.at(wall())
+        self.follow(wall)
     }
 
     /// Milliseconds since this clock was created, independent of the wall clock.
@@ -65,34 +66,30 @@ impl Clock {
         synced_by(Path::new(SYNCHRONIZED), SystemTime::now())
     }
 
-    /// By how many milliseconds the wall clock jumped since the last call, if by more than a
-    /// second. A machine that slept cannot be distinguished from one whose clock was set ahead.
+    /// The jumps of the wall clock since the last call, in milliseconds, oldest first. A machine that
+    /// slept cannot be distinguished from one whose clock was set ahead.
     #[must_use]
-    pub fn jumped(&self) -> Option<i64> {
-        self.jumped_to(wall())
+    pub fn take_jumps(&self) -> Vec<i64> {
+        self.follow(wall);
+        std::mem::take(&mut self.state.lock().jumps)
     }
 
-    fn jumped_to(&self, wall: i64) -> Option<i64> {
-        let elapsed = i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX);
-        let offset = wall
-            .saturating_sub(self.start_wall_ms)
-            .saturating_sub(elapsed);
-        let by = offset.saturating_sub(self.reported_offset.load(Ordering::Relaxed));
-        (by.saturating_abs() > FOLLOW_AFTER_MS).then(|| {
-            self.reported_offset.store(offset, Ordering::Relaxed);
-            by
-        })
-    }
-
-    fn at(&self, wall: i64) -> Timestamp {
-        let elapsed = i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX);
-        let ours = self.base.load(Ordering::Relaxed).saturating_add(elapsed);
-        if wall.saturating_sub(ours) <= FOLLOW_AFTER_MS {
+    fn follow(&self, read_wall: impl FnOnce() -> i64) -> Timestamp {
+        let elapsed = || i64::try_from(self.running_ms()).unwrap_or(i64::MAX);
+        let mut state = self.state.lock();
+        // Two readings, because a thread that is suspended between the clocks has seen no jump.
+        let earliest = state.base.saturating_add(elapsed());
+        let wall = read_wall();
+        let ours = state.base.saturating_add(elapsed());
+        let by = wall.saturating_sub(wall.clamp(earliest, ours));
+        if by.saturating_abs() <= FOLLOW_AFTER_MS {
             return Timestamp::from_unix_ms(ours);
         }
-        self.base
-            .fetch_max(wall.saturating_sub(elapsed), Ordering::Relaxed);
-        Timestamp::from_unix_ms(wall)
+        state.base = state.base.saturating_add(by);
+        let is_full = state.jumps.len() >= MAX_JUMPS;
+        let merged = if is_full { state.jumps.pop() } else { None };
+        state.jumps.push(by.saturating_add(merged.unwrap_or(0)));
+        Timestamp::from_unix_ms(ours.saturating_add(by))
     }
 }
 
@@ -118,20 +115,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ignores_wall_clock_set_back() {
+    fn ignores_small_step_back() {
         let clock = Clock::new();
         let before = clock.now();
-        assert!(clock.at(wall() - 3_600_000) >= before);
+        assert!(clock.follow(|| wall() - 300) >= before);
+        assert!(clock.take_jumps().is_empty());
     }
 
     #[test]
-    fn reports_clock_jump_once() {
-        let clock = Clock::new();
-        assert_eq!(clock.jumped(), None);
-        let back = clock.jumped_to(wall() - 3_600_000).unwrap();
-        assert!((-3_600_100..=-3_599_900).contains(&back), "{back}");
-        assert_eq!(clock.jumped_to(wall() - 3_600_000), None);
-        assert!(clock.jumped().unwrap() > 3_599_900);
+    fn returns_with_wall_clock_and_reports_both_jumps() {
+        for minutes in [60_i64, -60] {
+            let clock = Clock::new();
+            let in_minutes = |ms: i64| (ms + 30_000).div_euclid(60_000);
+            let moved = clock.follow(|| wall() + minutes * 60_000);
+            assert_eq!(in_minutes(moved.unix_ms() - wall()), minutes);
+            assert_eq!(in_minutes(clock.now().unix_ms() - wall()), 0);
+            let jumps: Vec<i64> = clock.take_jumps().into_iter().map(in_minutes).collect();
+            assert_eq!(jumps, [minutes, -minutes]);
+            assert!(clock.take_jumps().is_empty());
+        }
     }
 
     #[test]
@@ -148,13 +150,5 @@ mod tests {
         assert_eq!(later(6_145), Some(false));
         let before = touched - Duration::from_secs(1);
         assert_eq!(synced_by(&file, before), Some(false));
-    }
-
-    #[test]
-    fn follows_wall_clock_that_is_far_ahead() {
-        let clock = Clock::new();
-        let ahead = wall() + 3_600_000;
-        assert_eq!(clock.at(ahead).unix_ms(), ahead);
-        assert!(clock.now().unix_ms() >= ahead);
     }
 }

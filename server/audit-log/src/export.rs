@@ -323,7 +323,8 @@ mod tests {
             keep_days: 400,
             archive_dir: None,
         };
-        let gone = retention::remove_old(&log, &retention, test_log::after_retention(&log));
+        let permit = test_log::after_retention(&log);
+        let gone = retention::remove_old(&log, &retention, &permit);
         assert_eq!(gone.await.unwrap(), Some(512));
         (log, before, stored)
     }

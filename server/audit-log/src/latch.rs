@@ -110,22 +110,24 @@ impl LatchFile {
 
     /// If this fails, the latch still works in memory.
     fn write(&self, latch: &Latch) {
-        let written = || {
-            let part = self.path.with_extension(format!("{}", std::process::id()));
-            let mut file = OpenOptions::new()
-                .write(true)
-                .create(true)
-                .truncate(true)
-                .mode(0o600)
-                .open(&part)?;
-            file.write_all(&serde_json::to_vec(latch)?)?;
-            file.sync_all()?;
-            std::fs::rename(&part, &self.path)
-        };
-        if let Err(error) = written() {
+        if let Err(error) = write_json(&self.path, latch) {
             tracing::error!(%error, "{} cannot be written", self.path.display());
         }
     }
+}
+
+/// Replaces a private file atomically.
+pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> std::io::Result<()> {
+    let part = path.with_extension(format!("{}", std::process::id()));
+    let mut file = OpenOptions::new()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(0o600)
+        .open(&part)?;
+    file.write_all(&serde_json::to_vec(value)?)?;
+    file.sync_all()?;
+    std::fs::rename(&part, path)
 }
 
 /// An unreadable file keeps the latch set.

@@ -25,6 +25,7 @@ mod check;
 pub mod clock;
 mod copied;
 pub mod copies;
+mod deletion;
 mod draft;
 pub mod erasure;
 mod error;
@@ -55,6 +56,7 @@ mod writer;
 
 pub use beginning::{PreviousRun, Signatures};
 pub use copied::verify_copied_entries;
+pub use deletion::DeletionPermit;
 pub use draft::{Draft, console, nobody};
 pub use error::LogError;
 pub use intents::Intent;
@@ -63,6 +65,7 @@ pub use trouble::describe;
 pub use verification::{people, verify_log};
 
 use clock::Clock;
+use deletion::ClockCheck;
 use keys::KeyFile;
 use sealing::IdentityKeys;
 use shared::Shared;
@@ -95,6 +98,7 @@ pub struct Log {
     read: SqlitePool,
     keys: KeyFile,
     shared: Arc<Shared>,
+    clock_check: Arc<ClockCheck>,
     /// Status of scheduled reports.
     reports: reports::ReportStatuses,
     /// Status of deliveries to recipients.
@@ -139,6 +143,8 @@ impl Log {
         for (name, size, at) in checkpoints::copies(&read).await.map_err(opening)? {
             shared.copied_before(&name, size, at);
         }
+        let clock_check = ClockCheck::open(directory, Arc::clone(&clock), &read).await;
+        let clock_check = Arc::new(clock_check.map_err(opening)?);
         let keys = KeyFile::of(directory);
         shared.set_file(writer::identity(&file));
         let (grown, growing) = watch::channel(0);
@@ -169,6 +175,7 @@ impl Log {
             read,
             keys,
             shared,
+            clock_check,
             reports: reports::ReportStatuses::default(),
             deliveries: reports::DeliveryStatuses::default(),
             data_dir: directory.to_owned(),
@@ -261,18 +268,23 @@ impl Log {
         self.order(|reply| Order::LimitPages { pages, reply }).await
     }
 
-    /// The suspected tampering that an administrator has to acknowledge, as a sentence.
+    /// What an administrator has to acknowledge next, as a sentence: suspected tampering, then an
+    /// implausible clock.
     #[must_use]
     pub fn suspicion(&self) -> Option<String> {
-        self.shared.latch().map(|latch| format!("{latch}."))
+        let tampering = self.shared.latch().map(|latch| format!("{latch}."));
+        tampering.or_else(|| self.clock_check.suspicion())
     }
 
-    /// Acknowledges suspected tampering: `draft` is the first entry that is signed again. `None` if
-    /// there is nothing to acknowledge.
+    /// Acknowledges [`Log::suspicion`]. After tampering, `draft` is the first entry that is signed
+    /// again. `None` if there is nothing to acknowledge.
     ///
     /// # Errors
-    /// `Unavailable`.
+    /// `Unavailable`, `File`.
     pub async fn acknowledge(&self, draft: Draft) -> Result<Option<Entry>, LogError> {
+        if self.shared.latch().is_none() {
+            return self.confirm_clock(draft).await;
+        }
         let draft = Box::new(draft);
         self.order(|reply| Order::Acknowledge { draft, reply })
             .await

@@ -28,6 +28,7 @@ impl Log {
             None => self.shared.unavailable_reason().map(log_unavailable),
         };
         let mut findings: Vec<LogFinding> = refused.into_iter().collect();
+        findings.extend(self.clock_check.doubt().map(clock_unconfirmed));
         let newest = self.shared.newest.borrow().as_ref().map(|it| it.size);
         let copies = self.shared.failing_copies(newest.unwrap_or(0), now);
         findings.extend(copies.into_iter().map(copy_finding));
@@ -60,6 +61,15 @@ fn suspected_tampering(latch: &Latch) -> LogFinding {
         severity: Severity::Critical,
         text: text::AUDIT_DOUBTED.to_owned(),
         why: text::audit_doubted_fix(&latch.found(), &latch.since.in_words()),
+    }
+}
+
+fn clock_unconfirmed((expected, now): (Timestamp, Timestamp)) -> LogFinding {
+    LogFinding {
+        code: FindingCode::ClockUnconfirmed,
+        severity: Severity::Warning,
+        text: text::CLOCK_UNCONFIRMED.to_owned(),
+        why: text::clock_unconfirmed_fix(expected, now),
     }
 }
 

@@ -136,6 +136,10 @@ async fn create_due_report(
     plan: &ReportPlan,
     states: &mut ReportStates,
 ) -> Option<String> {
+    // The report would get the name of an earlier one, and replace it in the storage.
+    if log.clock_check.is_behind() {
+        return None;
+    }
     let due = plan.timing.previous(log.now())?;
     let Some(made) = states.of(&plan.name) else {
         // The first report is due at the next scheduled time; the plan does not cover the time

@@ -20,13 +20,15 @@ use serde_json::{Value, json};
 
 use super::{Draft, Log, writer::Order};
 use crate::{
-    LogError,
+    DeletionPermit, LogError,
     export::{Export, Format},
     tables::{checkpoints, removals},
 };
 
 /// How often to check whether entries are old enough.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60 * 60);
+/// How often to ask for a permit while there is none.
+const PERMIT_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause between two blocks, in which others can write.
 const PAUSE: Duration = Duration::from_millis(20);
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -44,7 +46,7 @@ pub fn start(log: &Log, retention: Retention) {
     log.tasks.loops.spawn(run(log.clone(), retention));
 }
 
-/// Removes entries that are too old at `now`: completes an interrupted removal, then records and
+/// Removes entries that are too old by `permit`: completes an interrupted removal, then records and
 /// runs a new one. Returns the last removed entry.
 ///
 /// # Errors
@@ -53,10 +55,10 @@ pub fn start(log: &Log, retention: Retention) {
 pub async fn remove_old(
     log: &Log,
     retention: &Retention,
-    now: Timestamp,
+    permit: &DeletionPermit,
 ) -> Result<Option<u64>, LogError> {
     log.remove_blocks().await?;
-    let Some(upto) = log.removable(retention, now).await? else {
+    let Some(upto) = log.removable(retention, permit.now()).await? else {
         return Ok(None);
     };
     let mut sent = json!({ "keep_days": retention.keep_days });
@@ -173,9 +175,17 @@ fn deliver(path: &Path, mut export: Export) -> std::io::Result<()> {
 }
 
 async fn run(log: Log, retention: Retention) {
-    let mut failing = false;
+    let (mut failing, mut pause) = (false, Duration::ZERO);
     loop {
-        let removed = remove_old(&log, &retention, log.now()).await;
+        tokio::select! {
+            () = log.tasks.stopping.cancelled() => return,
+            () = tokio::time::sleep(pause) => {}
+        }
+        let Some(permit) = log.deletion_permit() else {
+            pause = PERMIT_INTERVAL;
+            continue;
+        };
+        let removed = remove_old(&log, &retention, &permit).await;
         if let Err(error) = &removed {
             tracing::error!(%error, "cannot remove old entries of the audit log");
             if !failing {
@@ -186,10 +196,7 @@ async fn run(log: Log, retention: Retention) {
             }
         }
         failing = removed.is_err();
-        tokio::select! {
-            () = log.tasks.stopping.cancelled() => return,
-            () = tokio::time::sleep(CHECK_INTERVAL) => {}
-        }
+        pause = CHECK_INTERVAL;
     }
 }
 
@@ -221,7 +228,7 @@ mod tests {
         let intent = intent.await.unwrap();
         assert_eq!(intent.seq(), 301);
         fill(&log, 400).await;
-        let upto = log.removable(&RETENTION, after_retention(&log)).await;
+        let upto = log.removable(&RETENTION, after_retention(&log).now()).await;
         assert_eq!(upto.unwrap(), Some(256));
         let mut outcome = Draft::console("promote", "Done.");
         outcome.kind = EntryKind::Outcome;
@@ -230,10 +237,10 @@ mod tests {
         log.append(outcome).await.unwrap();
         fill(&log, 10).await;
         // Its outcome is entry 702, in an incomplete block.
-        let upto = log.removable(&RETENTION, after_retention(&log)).await;
+        let upto = log.removable(&RETENTION, after_retention(&log).now()).await;
         assert_eq!(upto.unwrap(), Some(256));
         fill(&log, 80).await;
-        let upto = log.removable(&RETENTION, after_retention(&log)).await;
+        let upto = log.removable(&RETENTION, after_retention(&log).now()).await;
         assert_eq!(upto.unwrap(), Some(768));
     }
 
@@ -291,7 +298,7 @@ mod tests {
         assert_eq!(report.removed.map(|it| it.upto), Some(256));
         let log = open(directory.path()).await;
         fill(&log, 1).await;
-        let none = remove_old(&log, &RETENTION, log.now()).await;
+        let none = remove_old(&log, &RETENTION, &log.deletion_permit().unwrap()).await;
         assert_eq!(none.unwrap(), None, "nothing more than was declared");
         let report = verify_log(directory.path(), TrustedInputs::default())
             .await

@@ -81,7 +81,7 @@ impl CopyState {
     fn lag(&mut self, signed: u64, now: Timestamp) -> Lag {
         self.behind_since = match self.behind_since {
             _ if self.reaches >= signed => None,
-            Some((size, at)) if self.reaches < size => Some((size, at)),
+            Some((size, at)) if self.reaches < size => Some((size, at.min(now))),
             _ => Some((signed, now)),
         };
         Lag {
@@ -251,7 +251,9 @@ impl Shared {
     /// Whether to record that `reader` reads the log: once per `again_ms`.
     pub(super) fn is_new_reader(&self, reader: String, now: Timestamp, again_ms: u64) -> bool {
         self.state(|state| {
-            state.readers.retain(|_, at| now.since(*at) < again_ms);
+            state
+                .readers
+                .retain(|_, at| at.unix_ms().abs_diff(now.unix_ms()) < again_ms);
             let is_known = state.readers.contains_key(&reader);
             if !is_known {
                 state.readers.insert(reader, now);

@@ -7,11 +7,10 @@ use quorate_database::Reserve;
 use quorate_domain::{
     audit::{Actor, AuthMethod, Source},
     operator::Operator,
-    timestamp::Timestamp,
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::{Draft, Log, clock::Clock};
+use crate::{DeletionPermit, Draft, Log, clock::Clock};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -39,9 +38,10 @@ pub(crate) fn operator() -> Operator {
     }
 }
 
-/// A time at which the retention of every entry has ended.
-pub(crate) fn after_retention(log: &Log) -> Timestamp {
-    log.now().plus_ms(401 * DAY_MS)
+/// A permit for a time at which the retention of every entry has ended.
+pub(crate) fn after_retention(log: &Log) -> DeletionPermit {
+    let later = log.now().plus_ms(401 * DAY_MS);
+    log.deletion_permit().unwrap().moved_to(later)
 }
 
 pub(crate) async fn fill(log: &Log, count: u32) {

@@ -12,7 +12,6 @@ use quorate_domain::{
     audit::{AuthMethod, Entry, Filter, LogStatus, Row},
     cluster::ClusterName,
     permission::Permission,
-    timestamp::Timestamp,
 };
 
 use crate::{
@@ -206,15 +205,6 @@ impl AuditLog {
     /// Starts removing old entries according to `retention`.
     pub fn start_retention(&self, retention: Retention) {
         retention::start(&self.core.log, retention);
-    }
-
-    /// Removes entries that are too old at `now`. Returns the last removed entry.
-    ///
-    /// # Errors
-    /// `AuditUnavailable` if it cannot be recorded or the log was tampered with, `File` if the
-    /// archive cannot be written, `Store`.
-    pub async fn remove_old(&self, retention: &Retention, now: Timestamp) -> Result<Option<u64>> {
-        Ok(retention::remove_old(&self.core.log, retention, now).await?)
     }
 
     /// Records that `operator` reads the log, at most four times an hour per session or token and part

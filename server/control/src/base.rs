@@ -40,7 +40,7 @@ pub(crate) struct Core {
 }
 
 impl Core {
-    /// Never runs backwards: wall clock at start plus a monotonic clock.
+    /// The time of the machine. It goes back when the clock is set back.
     pub(crate) fn now(&self) -> Timestamp {
         self.clock.now()
     }

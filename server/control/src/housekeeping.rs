@@ -2,15 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_audit_log::Draft;
+use quorate_audit_log::{DeletionPermit, Draft};
 
 use crate::{Control, Core};
 
 const EVERY: Duration = Duration::from_secs(10 * 60);
 /// How often the whole audit log is read and compared with its hashes.
 const CHECK_EVERY: Duration = Duration::from_secs(24 * 60 * 60);
-/// How often the wall clock is compared with the monotonic one.
-const CLOCK_EVERY: Duration = Duration::from_secs(5);
+/// How often jumps of the clock are recorded.
+const CLOCK_EVERY: Duration = Duration::from_secs(1);
 /// How long a repeated request with an Idempotency-Key is recognized: 30 days.
 const KEYS_KEPT_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 /// Groups are kept longer than any token can live that was created on the user's last day.
@@ -18,21 +18,31 @@ const GROUPS_KEPT_MS: u64 = 368 * 24 * 60 * 60 * 1_000;
 
 pub(crate) async fn run(control: Control) {
     while control.core.wait_unless_stopping(EVERY).await {
-        if let Err(error) = control.sessions.delete_expired().await {
-            tracing::warn!(%error, "cannot remove expired sessions");
-        }
-        let before = control.now().minus_ms(KEYS_KEPT_MS);
-        if let Err(error) = control.changes.change_table.delete_old_keys(before).await {
-            tracing::warn!(%error, "cannot remove old Idempotency-Keys");
-        }
-        let away = control.now().minus_ms(GROUPS_KEPT_MS);
-        let users = &control.access.external_user_table;
-        if let Err(error) = users.delete_inactive(away).await {
-            tracing::warn!(%error, "cannot remove the groups of inactive users");
+        control.core.log.save_checked_time().await;
+        if let Some(permit) = control.core.log.deletion_permit() {
+            delete_expired(&control, &permit).await;
         }
         if let Err(error) = control.snapshots.prune().await {
             tracing::warn!(%error, "cannot remove old snapshots");
         }
+    }
+}
+
+async fn delete_expired(control: &Control, permit: &DeletionPermit) {
+    if let Err(error) = control.sessions.delete_expired(permit).await {
+        tracing::warn!(%error, "cannot remove expired sessions");
+    }
+    if let Err(error) = control.sign_in.link_table.delete_old(permit).await {
+        tracing::warn!(%error, "cannot remove old one-time links");
+    }
+    let before = permit.now().minus_ms(KEYS_KEPT_MS);
+    if let Err(error) = control.changes.change_table.delete_old_keys(before).await {
+        tracing::warn!(%error, "cannot remove old Idempotency-Keys");
+    }
+    let away = permit.now().minus_ms(GROUPS_KEPT_MS);
+    let users = &control.access.external_user_table;
+    if let Err(error) = users.delete_inactive(away).await {
+        tracing::warn!(%error, "cannot remove the groups of inactive users");
     }
 }
 
@@ -54,17 +64,16 @@ pub(crate) async fn check_log(core: Arc<Core>) {
 /// Audits jumps of the wall clock, because times before and after a jump cannot be compared.
 pub(crate) async fn watch_clock(core: Arc<Core>) {
     while core.wait_unless_stopping(CLOCK_EVERY).await {
-        let Some(by) = core.clock.jumped() else {
-            continue;
-        };
-        let seconds = by / 1_000;
-        let text = format!(
-            "The clock of this machine jumped by {seconds} s: it was set, or the machine was suspended."
-        );
-        let mut draft = Draft::console("clock_set", text);
-        draft.seen = serde_json::json!({ "by_ms": by });
-        if let Err(error) = core.log.append(draft).await {
-            tracing::error!(%error, "cannot record that the clock was set");
+        for by in core.clock.take_jumps() {
+            let seconds = by / 1_000;
+            let text = format!(
+                "The clock of this machine jumped by {seconds} s: it was set, or the machine was suspended."
+            );
+            let mut draft = Draft::console("clock_set", text);
+            draft.seen = serde_json::json!({ "by_ms": by });
+            if let Err(error) = core.log.append(draft).await {
+                tracing::error!(%error, "cannot record that the clock was set");
+            }
         }
     }
 }

@@ -133,7 +133,7 @@ impl Control {
         self.read_only
     }
 
-    /// Never runs backwards: wall clock at start plus a monotonic clock.
+    /// The time of the machine. It goes back when the clock is set back.
     #[must_use]
     pub fn now(&self) -> Timestamp {
         self.core.now()

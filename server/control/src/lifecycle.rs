@@ -193,7 +193,7 @@ impl Control {
     fn start_loops(&self, events: events::StoreQueue) {
         let (core, monitor) = (&self.core, &self.monitor);
         let event_log = Arc::downgrade(&monitor.events);
-        tokio::spawn(events::write_queued(event_log, events));
+        tokio::spawn(events::write_queued(event_log, core.log.clone(), events));
         for cluster in monitor.clusters.values() {
             let polling = watch::run(monitor.clone(), Arc::clone(cluster));
             core.loops.spawn(polling);

@@ -3,10 +3,15 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_audit_log::{Draft, console};
-use quorate_domain::audit::{AuthMethod, EntryKind, Source};
+use quorate_audit_log::{Draft, console, retention};
+use quorate_domain::{
+    audit::{AuthMethod, EntryKind, Source},
+    timestamp::Timestamp,
+};
 
-use crate::{AuditLog, Changes, NotificationReceiver, Notifications, Result, Schedules, Snapshots};
+use crate::{
+    AuditLog, Changes, NotificationReceiver, Notifications, Result, Retention, Schedules, Snapshots,
+};
 
 impl AuditLog {
     /// Writes one entry as a use case would.
@@ -19,6 +24,19 @@ impl AuditLog {
         actor.means = AuthMethod::Token;
         let draft = Draft::new(EntryKind::Console, "rehearsed", actor, source, text);
         Ok(self.core.log.append(draft).await?.seq)
+    }
+
+    /// Removes entries that are too old at `now`, if deleting is permitted. Returns the last removed
+    /// entry.
+    ///
+    /// # Errors
+    /// `AuditUnavailable`, `File` if the archive cannot be written, `Store`.
+    pub async fn remove_old(&self, retention: &Retention, now: Timestamp) -> Result<Option<u64>> {
+        let log = &self.core.log;
+        let Some(permit) = log.deletion_permit() else {
+            return Ok(None);
+        };
+        Ok(retention::remove_old(log, retention, &permit.moved_to(now)).await?)
     }
 
     /// Limits the log's file to `pages` pages of 4 KiB, to simulate a full disk until the process

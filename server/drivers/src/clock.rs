@@ -1,24 +1,12 @@
-//! Timestamps that never run backwards within a process: the wall clock is read once, and a
-//! monotonic clock continues from there.
+//! The time of the machine. Drivers date their reports with it, so that they stay comparable with
+//! the time of the services when the clock is set.
 
-use std::{
-    sync::OnceLock,
-    time::{Instant, SystemTime, UNIX_EPOCH},
-};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use quorate_domain::timestamp::Timestamp;
 
-static START: OnceLock<(Instant, Timestamp)> = OnceLock::new();
-
 #[must_use]
 pub fn now() -> Timestamp {
-    let (start, wall) = START.get_or_init(|| (Instant::now(), wall_clock()));
-    let passed = start.elapsed().as_millis();
-    wall.plus_ms(u64::try_from(passed).unwrap_or(u64::MAX))
-}
-
-/// The time of the machine's clock now, which may have been set since the start.
-pub(crate) fn wall_clock() -> Timestamp {
     let since = SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default();

@@ -61,7 +61,7 @@ enum Command {
     /// Manage holds, which exempt entries from retention
     #[command(subcommand)]
     Hold(privacy::HoldCommand),
-    /// Acknowledge that the log was truncated, changed or replaced, so that signing resumes
+    /// Acknowledge that the log was truncated, changed or replaced, or confirm the clock after a jump
     Acknowledge {
         /// What happened, and what you checked
         #[arg(long, value_name = "TEXT")]
@@ -146,10 +146,7 @@ impl Command {
             Command::Acknowledge { reason } => {
                 let administration = &control.audit_administration;
                 let entry = administration.acknowledge(operator, &reason).await?;
-                output::print(format!(
-                    "acknowledged in entry {}; the log is signed again",
-                    entry.seq
-                ));
+                output::print(format!("acknowledged in entry {}", entry.seq));
             }
             Command::Prove { seq, out } => {
                 let (proof, entry) = control.audit_log.proof(operator, seq).await?;

@@ -53,7 +53,7 @@ fn findings() -> Vec<String> {
         MemberNotReplicating, MemberUnconfirmed, ToleranceNone, EvenVoters, JointConfiguration, RoleChangePending,
         RemovedStillRunning, LeftOutside, ViewsDiffer, BackendUnhealthy, BackendAlarm, PlainHttp,
         NoAuthentication, MissingPermission, CredentialExpires, CertificateExpires,
-        StoreNearlyFull, ClockSkew, DataDiffers, VersionsDiffer, LeadershipUnstable,
+        StoreNearlyFull, ClockSkew, ClockUnconfirmed, DataDiffers, VersionsDiffer, LeadershipUnstable,
         RemovalScheduled, RemovedAutomatically, LocalRaftAddress, CredentialEnded,
         MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, SourceFailed,
         MembershipRemembered, OverrideActive, SnapshotLate, SnapshotFails, SnapshotSmall, AuditRefuses,

@@ -30,6 +30,9 @@ const OBSERVED_MS: u64 = 5_000;
 /// How long the tolerance history is kept, in milliseconds.
 const TOLERANCE_KEPT_MS: u64 = 24 * 3_600_000;
 
+/// A poll that is dated further ahead was made before the clock was set back, in milliseconds.
+const CLOCK_STEP_MS: u64 = 5_000;
+
 /// Merges a new observation into the history. Pure: `(previous, observation, overrides, now) ->
 /// next`.
 #[must_use]
@@ -82,6 +85,35 @@ pub fn remember(
 }
 
 impl Memory {
+    /// After the clock was set back, starts again as after a restart. Otherwise, a grace period that
+    /// began in the future would hide a failure until that time comes.
+    #[must_use]
+    pub fn without_future(mut self, now: Timestamp) -> Self {
+        if let Some(suspected) = &mut self.history.suspected {
+            suspected.at = suspected.at.min(now);
+        }
+        if let Some(split) = &mut self.history.split {
+            split.since = split.since.min(now);
+        }
+        let polled_at = self.polled_at;
+        if polled_at.is_none_or(|at| at.since(now) <= CLOCK_STEP_MS) {
+            return self;
+        }
+        self.tolerance_history.retain(|(at, _)| *at <= now);
+        let trends = &mut self.trends;
+        trends.leader_changes.retain(|at| *at <= now);
+        trends.automatic_removals.retain(|_, at| *at <= now);
+        trends.versions_differ_since = trends.versions_differ_since.map(|at| at.min(now));
+        Self {
+            history: self.history,
+            trends: self.trends,
+            last_snapshot_at: self.last_snapshot_at,
+            snapshots: self.snapshots,
+            tolerance_history: self.tolerance_history,
+            ..Self::default()
+        }
+    }
+
     fn record_report(&mut self, node: &NodeReport) {
         let id = node.id.clone();
         if node.is_down() {

@@ -1,6 +1,8 @@
 //! Problems of Quorate itself, in addition to those of the clusters it monitors. External
 //! destinations appear by their configured names, because every signed-in user can read this.
 
+use crate::types::Timestamp;
+
 pub const AUDIT_REFUSES: &str =
     "The audit log cannot be written. Changes are disabled: nothing is sent to any cluster.";
 pub const AUDIT_DOUBTED: &str =
@@ -10,6 +12,21 @@ pub const AUDIT_DOUBTED: &str =
 pub fn audit_doubted_fix(found: &str, since: &str) -> String {
     format!(
         "Found on {since}: {found}. Compare the log with its external copies (`quorate audit verify`) and restore it from a backup if possible. Then acknowledge this on the Audit page or with `quorate audit acknowledge` to enable changes again."
+    )
+}
+pub const CLOCK_UNCONFIRMED: &str = "The clock of Quorate's machine has jumped, or Quorate was stopped for a long time. Quorate deletes no old snapshots or records.";
+#[must_use]
+pub fn clock_differs(expected: Timestamp, now: Timestamp) -> String {
+    let direction = if now > expected { "later" } else { "earlier" };
+    let difference = super::figures::duration(now.unix_ms().abs_diff(expected.unix_ms()));
+    let day = now.day();
+    format!("The clock shows {day}, which is {difference} {direction} than Quorate expects.")
+}
+#[must_use]
+pub fn clock_unconfirmed_fix(expected: Timestamp, now: Timestamp) -> String {
+    format!(
+        "{} If the clock is wrong, set it. If it is right, confirm it with `quorate audit acknowledge` on that machine.",
+        clock_differs(expected, now)
     )
 }
 pub const DISK_FULL: &str = "The disk with Quorate's data is full. Changes are disabled. Sign-in and emergency access still work.";

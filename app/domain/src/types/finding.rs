@@ -101,6 +101,7 @@ pub enum FindingCode {
     AuditCopyBehind,
     AuditCopyFails,
     AuditReportFails,
+    ClockUnconfirmed,
     DiskFull,
     NotificationFails,
 }
@@ -167,6 +168,7 @@ impl FindingCode {
             Self::AuditCopyBehind => "audit-copy-behind",
             Self::AuditCopyFails => "audit-copy-fails",
             Self::AuditReportFails => "audit-report-fails",
+            Self::ClockUnconfirmed => "clock-unconfirmed",
             Self::DiskFull => "disk-full",
             Self::NotificationFails => "notification-fails",
         }
@@ -199,6 +201,7 @@ impl FindingCode {
                 | Self::AuditCopyBehind
                 | Self::AuditCopyFails
                 | Self::AuditReportFails
+                | Self::ClockUnconfirmed
                 | Self::DiskFull
                 | Self::NotificationFails
         )

@@ -119,6 +119,7 @@ impl FindingCode {
             | Self::AuditCopyBehind
             | Self::AuditCopyFails
             | Self::AuditReportFails
+            | Self::ClockUnconfirmed
             | Self::DiskFull
             | Self::NotificationFails => return None,
         })

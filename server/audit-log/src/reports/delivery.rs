@@ -78,7 +78,6 @@ async fn deliver_queued(
 ) -> Result<(), String> {
     let found = outbox::read(&log.data_dir, recipient.name()).await;
     let found = found.map_err(|error| super::error_chain(&error))?;
-    let oldest = log.now().minus_ms(GIVE_UP_AFTER_MS);
     status.waiting = u64::try_from(found.waiting.len()).unwrap_or(u64::MAX);
     status.set_aside = found.quarantined;
     for (folder, why) in found.broken {
@@ -87,7 +86,8 @@ async fn deliver_queued(
     let mut failed = None;
     for delivery in attempts.in_order(found.waiting) {
         let folder = delivery.folder().to_path_buf();
-        if delivery.due < oldest {
+        let permit = log.deletion_permit();
+        if permit.is_some_and(|permit| permit.now().since(delivery.due) > GIVE_UP_AFTER_MS) {
             give_up(log, recipient, delivery).await?;
         } else {
             let facts = sent(recipient, &delivery);

@@ -4,7 +4,10 @@
 //! entry by entry, and is verified offline without the rest. When it is full, Quorate must still be
 //! able to read and to store sessions.
 
-use quorate_domain::audit::{Entry, EntryKind, Filter, Outcome};
+use quorate_domain::{
+    audit::{Entry, EntryKind, Filter, Outcome},
+    timestamp::Timestamp,
+};
 use sqlx::{
     QueryBuilder, Row as _, Sqlite, SqliteConnection, SqliteExecutor, SqlitePool, sqlite::SqliteRow,
 };
@@ -325,6 +328,15 @@ pub(crate) async fn size(read: impl SqliteExecutor<'_>) -> sqlx::Result<u64> {
     sqlx::query_scalar("SELECT COALESCE(MAX(seq), 0) FROM entries")
         .fetch_one(read)
         .await
+}
+
+/// Time of the last entry, if there is one.
+pub(crate) async fn last_time(read: &SqlitePool) -> sqlx::Result<Option<Timestamp>> {
+    let time: Option<i64> =
+        sqlx::query_scalar("SELECT time FROM entries ORDER BY seq DESC LIMIT 1")
+            .fetch_optional(read)
+            .await?;
+    Ok(time.map(Timestamp::from_unix_ms))
 }
 
 /// Exact bytes of the newest startup or shutdown entry.

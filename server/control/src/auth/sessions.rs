@@ -3,11 +3,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_audit_log::Draft;
+use quorate_audit_log::{DeletionPermit, Draft};
 use quorate_domain::{
     permission::{Permission, allows},
     timestamp::Timestamp,
 };
+use quorate_schedule::was_clock_wrong;
 use tokio::time::Instant;
 
 use super::{
@@ -69,8 +70,8 @@ impl Sessions {
         let Some(stored) = self.table.by_hash(hash).await? else {
             return Ok(None);
         };
-        if self.ends_at(&stored) <= now {
-            self.table.delete(hash).await?;
+        // Its row stays for housekeeping: the clock may be wrong.
+        if !self.is_open(&stored, now) {
             return Ok(None);
         }
         let interval = USE_NOTED_EVERY_MS.min(milliseconds(self.idle) / 4);
@@ -92,7 +93,7 @@ impl Sessions {
     pub async fn is_valid(&self, hash: &str) -> Result<bool> {
         let now = self.core.now();
         let found = self.table.by_hash(hash).await?;
-        Ok(found.is_some_and(|stored| self.ends_at(&stored) > now))
+        Ok(found.is_some_and(|stored| self.is_open(&stored, now)))
     }
 
     /// Ends this id so that the session can continue under a new one. Returns the session's record
@@ -176,15 +177,20 @@ impl Sessions {
     pub(crate) async fn has_open(&self, account: &str) -> Result<bool> {
         let now = self.core.now();
         let stored = self.table.list(Some(account)).await?;
-        Ok(stored.iter().any(|stored| self.ends_at(stored) > now))
+        Ok(stored.iter().any(|stored| self.is_open(stored, now)))
     }
 
     /// Removes expired sessions.
-    pub(crate) async fn delete_expired(&self) -> Result<()> {
-        let now = self.core.now();
+    pub(crate) async fn delete_expired(&self, permit: &DeletionPermit) -> Result<()> {
+        let now = permit.now();
         let idle = now.minus_ms(milliseconds(self.idle));
         let absolute = now.minus_ms(milliseconds(self.absolute));
         self.table.delete_expired(now, idle, absolute).await
+    }
+
+    /// A session that began while the clock was ahead would outlast its lifetime.
+    fn is_open(&self, stored: &StoredSession, now: Timestamp) -> bool {
+        self.ends_at(stored) > now && !was_clock_wrong(stored.created_at, now)
     }
 
     fn ends_at(&self, stored: &StoredSession) -> Timestamp {
@@ -230,7 +236,7 @@ impl Access {
         let stored = self.sessions.table.list(account).await?;
         let live = stored
             .into_iter()
-            .filter(|stored| self.sessions.ends_at(stored) > now);
+            .filter(|stored| self.sessions.is_open(stored, now));
         Ok(live
             .map(|stored| {
                 let account = stored.record.account.as_deref().unwrap_or_default();

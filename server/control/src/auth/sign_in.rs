@@ -3,7 +3,10 @@
 use std::{sync::Arc, time::Instant};
 
 use quorate_audit_log::{Draft, nobody};
-use quorate_domain::audit::{Actor, AuthMethod, EntryKind, Outcome, Source};
+use quorate_domain::{
+    audit::{Actor, AuthMethod, EntryKind, Outcome, Source},
+    timestamp::Timestamp,
+};
 use quorate_drivers::Secret;
 
 use super::{
@@ -273,8 +276,10 @@ impl SignIn {
         origin: &str,
     ) -> Result<PasswordCheck> {
         let (throttle, origin) = (&self.throttle, &network(origin));
+        // A clock that is set must neither end a wait nor extend it.
+        let running = Timestamp::default().plus_ms(self.core.clock.running_ms());
         let failures = throttle
-            .take(account, origin, self.core.now())
+            .take(account, origin, running)
             .map_err(|seconds| ControlError::Throttled { seconds })?;
         // Addresses are cheap, but a known browser or a session cannot be forged.
         let is_known = origin.starts_with(BROWSER) || origin.starts_with(SESSION);

@@ -12,6 +12,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_audit_log::Log;
 use quorate_domain::{
     cluster::ClusterName,
     event::{Event, EventKind},
@@ -229,7 +230,7 @@ fn event_count(events: &[Event]) -> u64 {
 }
 
 /// Writes queued events to the store until the log is dropped.
-pub(crate) async fn write_queued(log: Weak<EventLog>, mut waiting: StoreQueue) {
+pub(crate) async fn write_queued(log: Weak<EventLog>, audit_log: Log, mut waiting: StoreQueue) {
     let mut since = BTreeMap::new();
     while let Some(order) = waiting.recv().await {
         let events = match order {
@@ -246,6 +247,9 @@ pub(crate) async fn write_queued(log: Weak<EventLog>, mut waiting: StoreQueue) {
         log.count_written(event_count(&events), added.is_ok());
         if let Err(error) = added {
             tracing::warn!(%error, "cannot store events");
+            continue;
+        }
+        if audit_log.deletion_permit().is_none() {
             continue;
         }
         let pruned = prune(&log.table, &events, &mut since).await;

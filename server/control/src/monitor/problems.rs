@@ -34,7 +34,10 @@ impl KnownProblems {
             let same = |(_, it): &&(Timestamp, LogFinding)| {
                 it.code == finding.code && it.text == finding.text
             };
-            known.iter().find(same).map_or(now, |(since, _)| *since)
+            known
+                .iter()
+                .find(same)
+                .map_or(now, |(since, _)| now.min(*since))
         };
         let renewed: Vec<_> = findings.into_iter().map(|it| (since(&it), it)).collect();
         known.clone_from(&renewed);

@@ -101,8 +101,9 @@ impl ReceiverState {
         now: Timestamp,
     ) {
         let mut missing: VecDeque<TrackedIssue> = std::mem::take(&mut self.issues).into();
-        // If the clock was ahead before a restart, ends would be reported only when this time comes.
+        // If the clock was ahead, starts and ends would be reported only when this time comes.
         for tracked in &mut missing {
+            tracked.started_at = tracked.started_at.min(now);
             let ended_at = tracked.issue.ended_at;
             tracked.issue.ended_at = ended_at.map(|ended_at| ended_at.min(now));
         }

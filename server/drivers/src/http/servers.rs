@@ -80,7 +80,7 @@ impl KnownServers {
         let shown = response.extensions().get::<reqwest::tls::TlsInfo>();
         let certificate = shown.and_then(reqwest::tls::TlsInfo::peer_certificate);
         let expires = certificate.and_then(certificate_end);
-        let offset = clock_offset(response.headers(), clock::wall_clock(), elapsed);
+        let offset = clock_offset(response.headers(), clock::now(), elapsed);
         self.update(origin, |server| {
             if is_new || server.certificate_expires.is_none() {
                 server.certificate_expires = expires;
@@ -168,7 +168,7 @@ impl Server {
 
 /// Whether a certificate is in its last 30 days.
 pub(crate) fn ends_soon(expires: Timestamp) -> bool {
-    expires.since(clock::wall_clock()) < Thresholds::default().certificate_warn_ms
+    expires.since(clock::now()) < Thresholds::default().certificate_warn_ms
 }
 
 /// The end of a certificate (DER); `None` if it is malformed.

@@ -2,6 +2,7 @@
 
 use quorate_domain::timestamp::Timestamp;
 
+use super::links::latest_expiry;
 use crate::{ControlError, Database, Result};
 
 #[derive(Clone)]
@@ -33,11 +34,12 @@ impl BreakGlassTable {
     ) -> Result<Option<(String, String)>> {
         sqlx::query_as(
             "UPDATE break_glass SET used_at = ?1
-             WHERE hash = ?2 AND used_at IS NULL AND expires_at > ?1
+             WHERE hash = ?2 AND used_at IS NULL AND expires_at > ?1 AND expires_at <= ?3
              RETURNING made_by, reason",
         )
         .bind(now.unix_ms())
         .bind(hash)
+        .bind(latest_expiry(now))
         .fetch_optional(&self.0.write)
         .await
         .map_err(ControlError::store("using a break-glass link"))

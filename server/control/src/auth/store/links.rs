@@ -1,6 +1,7 @@
 //! Rows of one-time sign-in links. Used links stay for a while: the person who created the link may
 //! know a password that was set through it.
 
+use quorate_audit_log::DeletionPermit;
 use quorate_domain::timestamp::Timestamp;
 use sqlx::{FromRow, Row as _, SqliteConnection, sqlite::SqliteRow};
 
@@ -62,6 +63,11 @@ pub(super) async fn end(connection: &mut SqliteConnection, account: &str) -> sql
         .map(|_| ())
 }
 
+/// A link that expires later was created while the clock was ahead, and would outlast its lifetime.
+pub(super) fn latest_expiry(now: Timestamp) -> i64 {
+    now.plus_ms(2 * LINK_LIFE_MS).unix_ms()
+}
+
 #[derive(Clone)]
 pub(crate) struct LinkTable(pub(crate) Database);
 
@@ -76,10 +82,6 @@ impl LinkTable {
     ) -> Result<bool> {
         let write = async {
             let mut transaction = self.0.begin().await?;
-            sqlx::query("DELETE FROM links WHERE MAX(expires_at, COALESCE(used_at, 0)) < ?")
-                .bind(now.minus_ms(LINK_WAIT_LONGEST).unix_ms())
-                .execute(&mut *transaction)
-                .await?;
             end(&mut transaction, account).await?;
             let added = insert(&mut transaction, account, hash, made_by, now).await?;
             transaction.commit().await.map(|()| added)
@@ -87,6 +89,14 @@ impl LinkTable {
         write
             .await
             .map_err(ControlError::store("adding a one-time link"))
+    }
+
+    /// Deletes the links that no rule needs any more.
+    pub(crate) async fn delete_old(&self, permit: &DeletionPermit) -> Result<()> {
+        let delete =
+            sqlx::query("DELETE FROM links WHERE MAX(expires_at, COALESCE(used_at, 0)) < ?")
+                .bind(permit.now().minus_ms(LINK_WAIT_LONGEST).unix_ms());
+        self.0.execute("deleting old one-time links", delete).await
     }
 
     /// The account of a link that can still be used.
@@ -98,10 +108,11 @@ impl LinkTable {
         let account = sqlx::query_as(
             "SELECT accounts.* FROM links JOIN accounts ON accounts.id = links.account
              WHERE links.hash = ? AND links.used_at IS NULL AND links.expires_at > ?
-                 AND accounts.disabled = 0",
+                 AND links.expires_at <= ? AND accounts.disabled = 0",
         )
         .bind(hash)
-        .bind(now.unix_ms());
+        .bind(now.unix_ms())
+        .bind(latest_expiry(now));
         self.0.row("reading a one-time link", account).await
     }
 
@@ -109,11 +120,12 @@ impl LinkTable {
     pub(crate) async fn use_up(&self, hash: &str, now: Timestamp) -> Result<bool> {
         let update = sqlx::query(
             "UPDATE links SET used_at = ?2, expires_at = ?3
-             WHERE hash = ?1 AND used_at IS NULL AND expires_at > ?2",
+             WHERE hash = ?1 AND used_at IS NULL AND expires_at > ?2 AND expires_at <= ?4",
         )
         .bind(hash)
         .bind(now.unix_ms())
-        .bind(now.plus_ms(LINK_LIFE_MS).unix_ms());
+        .bind(now.plus_ms(LINK_LIFE_MS).unix_ms())
+        .bind(latest_expiry(now));
         self.0.changes_row("using a one-time link", update).await
     }
 
@@ -121,10 +133,11 @@ impl LinkTable {
     pub(crate) async fn has_recent_sign_in(&self, account: &str, now: Timestamp) -> Result<bool> {
         sqlx::query_scalar(
             "SELECT EXISTS (SELECT 1 FROM links
-                 WHERE account = ? AND used_at IS NOT NULL AND expires_at > ?)",
+                 WHERE account = ? AND used_at IS NOT NULL AND expires_at > ? AND expires_at <= ?)",
         )
         .bind(account)
         .bind(now.unix_ms())
+        .bind(latest_expiry(now))
         .fetch_one(&self.0.read)
         .await
         .map_err(ControlError::store("reading one-time links"))

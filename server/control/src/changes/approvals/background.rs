@@ -8,7 +8,9 @@ use quorate_domain::{
     approval::{self, Stage},
     audit::{Entry, Filter, Outcome},
     job::{Change, ChangeState},
+    timestamp::Timestamp,
 };
+use quorate_schedule::was_clock_wrong;
 
 use super::is_waiting_for_approval;
 use crate::{Changes, Result, changes::jobs};
@@ -46,13 +48,19 @@ pub(crate) async fn restore(changes: &Changes, mut change: Change) -> Result<()>
     Ok(())
 }
 
+/// A change that was requested while the clock was ahead would outlast its deadline.
+fn is_late(change: &Change, now: Timestamp) -> bool {
+    let until = change.approvals.as_ref().map(|it| it.until);
+    until.is_some_and(|until| until <= now || was_clock_wrong(change.created_at, now))
+}
+
 impl Changes {
     /// Takes the lock, because somebody may be deciding on the change.
     async fn check_waiting(&self, change: &Change) -> Result<()> {
-        let Some(approvals) = &change.approvals else {
+        if change.approvals.is_none() {
             return Ok(());
-        };
-        let late = approvals.until <= self.core.now();
+        }
+        let late = is_late(change, self.core.now());
         if !late && Stage::of(change.state) != Stage::Approved {
             return Ok(());
         }
@@ -67,9 +75,7 @@ impl Changes {
         if !is_waiting_for_approval(&change) {
             return Ok(());
         }
-        let until = change.approvals.as_ref().map(|it| it.until);
-        let late = until.is_some_and(|until| until <= self.core.now());
-        if late {
+        if is_late(&change, self.core.now()) {
             self.end_expired(&monitor, change).await.map(|_| ())
         } else if Stage::of(change.state) == Stage::Approved {
             self.begin_approved(&monitor, change).await.map(|_| ())

@@ -52,7 +52,9 @@ async fn run(changes: Changes, change: Change) {
         Some(_) => GROUP_PAUSE,
         None => CLUSTER_PAUSE,
     };
-    while core.now().since(ended_at) < attributable_ms(&change.prepared.expectation) {
+    // In both directions, because the clock may have been set back.
+    let distance_ms = || core.now().unix_ms().abs_diff(ended_at.unix_ms());
+    while distance_ms() < attributable_ms(&change.prepared.expectation) {
         let group = change.group.as_deref();
         let Some(monitor) = changes.monitor.monitor_of(&change.cluster, group) else {
             return;

@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeSet, sync::PoisonError};
 
+use quorate_audit_log::DeletionPermit;
 use quorate_domain::{
     cluster::Membership,
     event::EventKind,
@@ -37,11 +38,12 @@ pub(super) fn apply_observation(
     let has_noted_problem = observation.notes.iter().any(is_problem);
     let is_missing = |note: &Note| matches!(note, Note::MissingPermission { .. });
     let lacks_permission = observation.notes.iter().any(is_missing);
+    let permit = service.core.log.deletion_permit();
     let Assessment {
         view,
         membership,
         has_new_addresses,
-    } = assess(monitor, observation, now);
+    } = assess(monitor, observation, permit.as_ref(), now);
     if monitor.group.is_none() {
         cluster_metrics::update(&view);
     }
@@ -54,6 +56,7 @@ pub(super) fn apply_observation(
 pub(super) fn assess(
     monitor: &ClusterMonitor,
     mut observation: Observation,
+    permit: Option<&DeletionPermit>,
     now: Timestamp,
 ) -> Assessment {
     let fleet = monitor.client.groups();
@@ -83,9 +86,9 @@ pub(super) fn assess(
         monitor.state_queue.drop_overrides(ended_overrides(
             &mut state.overrides,
             membership.as_ref(),
-            now,
+            permit,
         ));
-        let previous = std::mem::take(&mut state.memory);
+        let previous = std::mem::take(&mut state.memory).without_future(now);
         state.memory = remember(
             previous,
             &monitor.registration,
@@ -148,10 +151,11 @@ const fn is_problem(note: &Note) -> bool {
 fn ended_overrides(
     overrides: &mut Vec<Override>,
     reported: Option<&Membership>,
-    now: Timestamp,
+    permit: Option<&DeletionPermit>,
 ) -> Vec<Override> {
     let is_over = |set: &mut Override| {
-        set.until <= now || reported.is_some_and(|reported| reported.member(&set.member).is_none())
+        permit.is_some_and(|permit| set.until <= permit.now())
+            || reported.is_some_and(|reported| reported.member(&set.member).is_none())
     };
     overrides.extract_if(.., is_over).collect()
 }

@@ -189,7 +189,7 @@ impl ClusterMonitor {
             return None;
         }
         let now = observation.taken_at;
-        let assessment = assess(self, observation, now);
+        let assessment = assess(self, observation, None, now);
         if assessment.membership.is_some() {
             *self.last_membership.lock() = assessment.membership;
         }

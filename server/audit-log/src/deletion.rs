@@ -1,0 +1,172 @@
+//! The one rule for deleting by age or retention: it needs a [`DeletionPermit`]. There is none while the
+//! clock is implausible, or while the history of the log is in doubt.
+//!
+//! The checked time is a file next to the log. The times of entries cannot replace it: an idle console
+//! writes none, and a start on a wrong clock would vouch for the next start.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+use quorate_domain::{audit::Entry, text, timestamp::Timestamp};
+use serde_json::json;
+use sqlx::SqlitePool;
+
+use crate::{Draft, Log, LogError, clock::Clock, latch::write_json, tables::entries};
+
+mod checked_time;
+
+use checked_time::CheckedTime;
+
+const FILE: &str = "checked-time.json";
+
+/// Allows deleting by age or retention. Ask for a new one for each run.
+#[derive(Debug)]
+pub struct DeletionPermit {
+    now: Timestamp,
+}
+
+impl DeletionPermit {
+    /// The time that retention must use. After downtime or a jump it lags behind the clock for a
+    /// while, so records may be newer.
+    #[must_use]
+    pub const fn now(&self) -> Timestamp {
+        self.now
+    }
+
+    /// The same permit at another time, for tests of long retention periods.
+    #[cfg(any(test, feature = "test-hooks"))]
+    #[must_use]
+    pub const fn moved_to(mut self, now: Timestamp) -> Self {
+        self.now = now;
+        self
+    }
+}
+
+/// Compares the clock with the checked time.
+pub(crate) struct ClockCheck {
+    path: PathBuf,
+    clock: Arc<Clock>,
+    /// The checked time, and [`Clock::running_ms`] at that time.
+    state: Mutex<(CheckedTime, u64)>,
+}
+
+impl ClockCheck {
+    /// Call it before anything is written. Without a saved time, the last entry has the checked time.
+    pub(crate) async fn open(
+        directory: &Path,
+        clock: Arc<Clock>,
+        read: &SqlitePool,
+    ) -> sqlx::Result<Self> {
+        let path = directory.join(FILE);
+        let checked = match read_saved(&path) {
+            Some(saved) => saved,
+            None => {
+                let last = entries::last_time(read).await?;
+                let checked = CheckedTime(last.unwrap_or_else(|| clock.now()));
+                save(&path, checked);
+                checked
+            }
+        };
+        let state = Mutex::new((checked, clock.running_ms()));
+        Ok(Self { path, clock, state })
+    }
+
+    /// The checked time and the time of the clock.
+    fn check(&self) -> (CheckedTime, Timestamp) {
+        let mut state = self.state.lock();
+        let (now, running_ms) = (self.clock.now(), self.clock.running_ms());
+        let mut checked = state.0.after(running_ms.saturating_sub(state.1), now);
+        if !checked.is_plausible(now) {
+            // A command next to the server may have confirmed the clock.
+            let confirmed = read_saved(&self.path).filter(|saved| saved.is_plausible(now));
+            checked = confirmed.unwrap_or(checked);
+        }
+        *state = (checked, running_ms);
+        (checked, now)
+    }
+
+    /// The expected time and the time of the clock, if that is implausible.
+    pub(crate) fn doubt(&self) -> Option<(Timestamp, Timestamp)> {
+        let (checked, now) = self.check();
+        (!checked.is_plausible(now)).then_some((checked.0, now))
+    }
+
+    /// The doubt as a sentence.
+    pub(crate) fn suspicion(&self) -> Option<String> {
+        let (expected, now) = self.doubt()?;
+        Some(text::clock_differs(expected, now))
+    }
+
+    /// Whether the clock is implausibly early.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.doubt().is_some_and(|(expected, now)| now < expected)
+    }
+}
+
+fn read_saved(path: &Path) -> Option<CheckedTime> {
+    let saved = serde_json::from_slice(&std::fs::read(path).ok()?);
+    saved.ok().map(CheckedTime)
+}
+
+/// If this fails, the next start finds an older time, which deletes less.
+fn save(path: &Path, checked: CheckedTime) {
+    if let Err(error) = write_json(path, &checked.0) {
+        tracing::error!(%error, "{} cannot be written", path.display());
+    }
+}
+
+impl Log {
+    /// `None` while the clock is implausible, or while tampering or a restore is not acknowledged.
+    #[must_use]
+    pub fn deletion_permit(&self) -> Option<DeletionPermit> {
+        let (checked, now) = self.clock_check.check();
+        let now = checked.for_deleting(now)?;
+        let is_trusted = self.shared.latch().is_none();
+        is_trusted.then_some(DeletionPermit { now })
+    }
+
+    /// Saves the checked time for the next start. The server calls this regularly.
+    pub async fn save_checked_time(&self) {
+        let check = Arc::clone(&self.clock_check);
+        let saving = tokio::task::spawn_blocking(move || save(&check.path, check.check().0));
+        if let Err(error) = saving.await {
+            tracing::error!(%error, "cannot save the checked time");
+        }
+    }
+
+    /// Records `draft`, and accepts the time of its entry as correct. `None` if the clock is plausible.
+    pub(crate) async fn confirm_clock(&self, mut draft: Draft) -> Result<Option<Entry>, LogError> {
+        let check = &self.clock_check;
+        let Some((expected, _)) = check.doubt() else {
+            return Ok(None);
+        };
+        draft.sent = json!({ "expected_time": expected });
+        let entry = self.append(draft).await?;
+        write_json(&check.path, &entry.time).map_err(LogError::file(&check.path))?;
+        *check.state.lock() = (CheckedTime(entry.time), check.clock.running_ms());
+        Ok(Some(entry))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use crate::test_log::{fill, open};
+
+    #[tokio::test]
+    async fn restored_state_gets_no_permit_until_acknowledged() {
+        let directory = tempfile::tempdir().unwrap();
+        let log = open(directory.path()).await;
+        fill(&log, 1).await;
+        assert!(log.deletion_permit().is_some());
+        log.report_outdated_store();
+        assert!(log.deletion_permit().is_none());
+        let draft = crate::Draft::console("audit_acknowledged", "Restored.");
+        log.acknowledge(draft).await.unwrap().unwrap();
+        assert!(log.deletion_permit().is_some());
+    }
+}

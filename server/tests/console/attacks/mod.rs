@@ -1,0 +1,3 @@
+//! Attacks and accidents, played against the real program.
+
+mod wrong_clock;
