@@ -104,6 +104,7 @@ pub enum FindingCode {
     AuditCopyBehind,
     AuditCopyFails,
     AuditReportFails,
+    ClockUnconfirmed,
     DiskFull,
     NotificationFails,
 }
@@ -172,6 +173,7 @@ impl FindingCode {
             Self::AuditCopyBehind => "audit-copy-behind",
             Self::AuditCopyFails => "audit-copy-fails",
             Self::AuditReportFails => "audit-report-fails",
+            Self::ClockUnconfirmed => "clock-unconfirmed",
             Self::DiskFull => "disk-full",
             Self::NotificationFails => "notification-fails",
         }
@@ -206,6 +208,7 @@ impl FindingCode {
                 | Self::AuditCopyBehind
                 | Self::AuditCopyFails
                 | Self::AuditReportFails
+                | Self::ClockUnconfirmed
                 | Self::DiskFull
                 | Self::NotificationFails
         )

@@ -122,6 +122,7 @@ impl FindingCode {
             | Self::AuditCopyBehind
             | Self::AuditCopyFails
             | Self::AuditReportFails
+            | Self::ClockUnconfirmed
             | Self::DiskFull
             | Self::NotificationFails => return None,
         })

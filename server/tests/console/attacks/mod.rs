@@ -9,3 +9,6 @@ mod long_lists;
 //! Attacks on the program.
 
 mod two_names;
+//! Attacks and accidents, played against the real program.
+
+mod wrong_clock;
