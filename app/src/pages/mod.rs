@@ -20,6 +20,8 @@ pub mod sign_in;
 pub mod snapshots;
 #[cfg(feature = "ssr")]
 pub mod step_up;
+#[cfg(feature = "ssr")]
+pub mod suspended;
 
 use lazy_pages::{Overview, Record, or_out_of_date};
 

@@ -9,6 +9,7 @@ pub const ACKNOWLEDGE: &str = "Acknowledge and continue";
 pub const AFTERWARDS: &str = "The log is then marked as incomplete. If its file is damaged, Quorate keeps it in \
     the data directory as audit-aside-… and starts a new log.";
 pub const NOTHING: &str = "Nothing to acknowledge. The audit log works normally.";
+pub const SUSPENDED: &str = "Access is suspended";
 pub const BACK: &str = "Back to the audit log";
 
 /// Why nothing was changed, by the code in the URL.

@@ -7,26 +7,25 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
-use quorate_audit_verify::{
-    checkpoint::{Checkpoint, Signed},
-    tree::{BLOCK, BLOCK_LEVEL, Frontier, Hash},
-};
 use quorate_domain::timestamp::Timestamp;
 
-use super::{Draft, Log, trouble::Trouble};
-use crate::{
-    LogError,
-    tables::{acknowledgements, checkpoints, entries, removals},
-};
+use super::Log;
+use crate::LogError;
 
+mod comparison;
 mod copy_loop;
 mod file;
 mod lag;
 
+use comparison::Comparison;
+pub use comparison::NewestCopy;
+pub(crate) use comparison::entry_of_evidence;
 pub use file::FileSink;
 
 /// Timeout of one delivery.
 const COPY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum number of entries in one delivery.
+const MAX_ENTRIES: u32 = 500;
 /// Default lag time after which Quorate raises an alarm for a copy.
 pub(super) const ALARM_AFTER: Duration = Duration::from_secs(60);
 
@@ -118,14 +117,14 @@ pub trait AuditSink: Send + Sync {
     /// not acknowledge. The error is a readable reason without secrets.
     fn store<'a>(&'a self, delivery: &'a CopyDelivery) -> BoxFuture<'a, Result<(), String>>;
 
-    /// The newest checkpoint that the destination has, if it can report it. `log` is the log's name
-    /// (empty before the first signature) and `size` the number of entries in it.
-    fn newest_checkpoint<'a>(
+    /// What the destination received last. `log` is the log's name (empty before the first
+    /// signature). Deliveries that start before entry `from` need not be searched.
+    fn newest<'a>(
         &'a self,
         _log: &'a str,
-        _size: u64,
-    ) -> BoxFuture<'a, Result<Option<String>, String>> {
-        Box::pin(async { Ok(None) })
+        _from: u64,
+    ) -> BoxFuture<'a, Result<NewestCopy, String>> {
+        Box::pin(async { Ok(NewestCopy::WriteOnly) })
     }
 }
 
@@ -156,170 +155,4 @@ pub async fn start(audit: &Log, destinations: Vec<Arc<dyn AuditSink>>) -> Result
         }
     }
     Ok(())
-}
-
-impl Log {
-    /// Compares the log with what the destination already has, and decides whether to copy to it.
-    async fn compare(&self, destination: &dyn AuditSink) -> Result<Comparison, LogError> {
-        let (audit, now, settings) = (self, self.now(), destination.settings());
-        let have = entries::size(&audit.read).await?;
-        let copied = audit.shared.reaches(&settings.name);
-        if copied > have {
-            let why = format!("it has already received entry {copied}, but the log ends at {have}");
-            audit.report_mismatch(destination, why, None);
-            return Ok(Comparison::Unknown(NOT_ACKNOWLEDGED.to_owned()));
-        }
-        let log = audit.name();
-        let note = destination.newest_checkpoint(log.as_deref().unwrap_or_default(), have);
-        let note = tokio::time::timeout(COPY_TIMEOUT, note).await;
-        let note = match note.unwrap_or_else(|_| Err("no response in time".to_owned())) {
-            Ok(Some(note)) => note,
-            Ok(None) => return Ok(Comparison::Agrees),
-            Err(error) => {
-                let failed = Err(error.clone());
-                audit.shared.copied(&settings.name, failed, now);
-                return Ok(Comparison::Unknown(error));
-            }
-        };
-        match audit.check_note(&note).await? {
-            Verdict::Agrees(size) => {
-                if settings.kind == CopyKind::Checkpoints {
-                    audit.shared.copied(&settings.name, Ok(size), now);
-                }
-            }
-            Verdict::Foreign(why) => {
-                let failed = Err(why.clone());
-                audit.shared.copied(&settings.name, failed, now);
-                let text = format!("Copying to {} has stopped: {why}.", settings.name);
-                let draft = Draft::console("audit_copy_failed", text);
-                audit.append_or_warn(draft).await;
-                return Ok(Comparison::Never);
-            }
-            // The destination is evidence of the tampering, so nothing is added to it.
-            Verdict::Disagrees(why) => {
-                audit.report_mismatch(destination, why, Some(note));
-                return Ok(Comparison::Unknown(NOT_ACKNOWLEDGED.to_owned()));
-            }
-            Verdict::Acknowledged => {}
-        }
-        Ok(Comparison::Agrees)
-    }
-}
-
-/// Result of comparing the log with a destination.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Comparison {
-    /// No contradiction, or nothing to compare.
-    Agrees,
-    /// The comparison is not possible yet, with the reason. It is repeated before the destination
-    /// receives anything.
-    Unknown(String),
-    /// The destination belongs to another log and must not receive anything.
-    Never,
-}
-
-/// Why nothing is copied while tampering is suspected.
-const NOT_ACKNOWLEDGED: &str = "an administrator must first acknowledge the suspected tampering";
-
-enum Verdict {
-    Agrees(u64),
-    /// It contradicts the log, but an administrator has acknowledged that.
-    Acknowledged,
-    /// Not a checkpoint of this log.
-    Foreign(String),
-    Disagrees(String),
-}
-
-impl Log {
-    fn report_mismatch(&self, destination: &dyn AuditSink, why: String, note: Option<String>) {
-        let name = destination.settings().name.clone();
-        self.shared
-            .report_tampering(&Trouble::CopyDiffers { name, why }, note);
-    }
-
-    /// Compares the log with the checkpoint saved in `quorate.db`.
-    ///
-    /// # Errors
-    /// `Read`.
-    pub async fn verify_saved_checkpoint(&self, remembered: &str) -> Result<(), LogError> {
-        let Ok(signed) = Signed::parse(remembered) else {
-            return Ok(());
-        };
-        if let Some(trouble) = self.contradiction(&signed.checkpoint).await?
-            && !self.is_acknowledged(remembered).await?
-        {
-            self.shared
-                .report_tampering(&trouble, Some(remembered.to_owned()));
-        }
-        Ok(())
-    }
-
-    /// How the log contradicts one of its own signed checkpoints; `None` if it does not.
-    async fn contradiction(&self, checkpoint: &Checkpoint) -> sqlx::Result<Option<Trouble>> {
-        let (have, signed) = (entries::size(&self.read).await?, checkpoint.size);
-        if signed > have {
-            return Ok(Some(Trouble::Truncated { have, signed }));
-        }
-        let same = self.root_at(signed).await? == Some(checkpoint.root);
-        Ok((!same).then_some(Trouble::Changed { size: signed }))
-    }
-
-    /// Whether an administrator has acknowledged that this checkpoint contradicts the log.
-    async fn is_acknowledged(&self, evidence: &str) -> sqlx::Result<bool> {
-        let all = acknowledgements::all(&self.read).await?;
-        Ok(all.iter().any(|it| it.covers(evidence)))
-    }
-
-    /// The root hash of the tree over the first `size` entries.
-    async fn root_at(&self, size: u64) -> sqlx::Result<Option<Hash>> {
-        let mut frontier = Frontier::default();
-        for block in checkpoints::blocks(&self.read, size / BLOCK).await? {
-            if frontier.append_subtree(BLOCK_LEVEL, block).is_err() {
-                return Ok(None);
-            }
-        }
-        for leaf in removals::leaves_of(&self.read, frontier.size(), size).await? {
-            frontier.append(leaf);
-        }
-        Ok((frontier.size() == size).then(|| frontier.root()))
-    }
-
-    /// The log's name, once it has a signing key.
-    fn name(&self) -> Option<String> {
-        let newest = self.shared.newest.borrow().clone();
-        let signed = newest.and_then(|stored| stored.note.lines().next().map(str::to_owned));
-        signed.or_else(|| {
-            let keys = self.keys.read().ok()?;
-            keys.first().map(|key| key.public().key().name.clone())
-        })
-    }
-
-    async fn check_note(&self, note: &str) -> Result<Verdict, LogError> {
-        let Ok(signed) = Signed::parse(note) else {
-            return Ok(Verdict::Foreign(
-                "it contains something else than checkpoints".to_owned(),
-            ));
-        };
-        let checkpoint = signed.checkpoint;
-        if self.name().is_none_or(|origin| origin != checkpoint.origin) {
-            let why = format!(
-                "it contains checkpoints of another log, {}",
-                checkpoint.origin
-            );
-            return Ok(Verdict::Foreign(why));
-        }
-        let Some(trouble) = self.contradiction(&checkpoint).await? else {
-            return Ok(Verdict::Agrees(checkpoint.size));
-        };
-        if self.is_acknowledged(note).await? {
-            return Ok(Verdict::Acknowledged);
-        }
-        let size = checkpoint.size;
-        Ok(Verdict::Disagrees(match trouble {
-            Trouble::Truncated { have, .. } => {
-                format!("it reaches entry {size}, but the log ends at {have}")
-            }
-            _ => format!("it has other content for the first {size} entries"),
-        }))
-    }
 }

@@ -27,6 +27,8 @@ pub(crate) struct Latch {
     pub(crate) found: BTreeMap<String, String>,
     /// Signed checkpoints that the log should agree with, and blocks that were changed.
     pub(crate) evidence: BTreeSet<String>,
+    /// Whether `quorate.db` is from an earlier time. Then all access is suspended.
+    pub(crate) is_restore: bool,
 }
 
 impl Latch {
@@ -39,9 +41,17 @@ impl Latch {
 
 impl std::fmt::Display for Latch {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let until = match self.is_restore {
+            true => {
+                "All access is suspended until an administrator runs `quorate audit acknowledge` on the server"
+            }
+            false => {
+                "New changes are disabled until an administrator acknowledges this on the Audit page or with `quorate audit acknowledge`"
+            }
+        };
         write!(
             f,
-            "{}. Found on {}. New changes are disabled until an administrator acknowledges this on the Audit page or with `quorate audit acknowledge`",
+            "{}. Found on {}. {until}",
             self.found(),
             self.since.in_words()
         )
@@ -80,7 +90,7 @@ impl LatchFile {
     pub(super) fn add(
         &self,
         location: &str,
-        found: String,
+        (found, is_restore): (String, bool),
         evidence: impl IntoIterator<Item = String>,
         now: Timestamp,
     ) {
@@ -89,7 +99,9 @@ impl LatchFile {
             since: now,
             found: BTreeMap::new(),
             evidence: BTreeSet::new(),
+            is_restore,
         });
+        latch.is_restore |= is_restore;
         latch.found.entry(location.to_owned()).or_insert(found);
         latch.evidence.extend(evidence);
         if before.as_ref() != Some(&latch) {
@@ -134,6 +146,7 @@ fn read(bytes: &[u8]) -> Latch {
         since: Timestamp::from_unix_ms(0),
         found: BTreeMap::from([(FILE.to_owned(), format!("{FILE} cannot be read"))]),
         evidence: BTreeSet::new(),
+        is_restore: true,
     })
 }
 
@@ -149,15 +162,20 @@ mod tests {
         let latch = LatchFile::of(directory.path());
         assert_eq!(latch.get(), None);
         let now = Timestamp::from_unix_ms(7);
-        latch.add("log", "it is shorter".to_owned(), ["a".to_owned()], now);
+        latch.add(
+            "log",
+            ("it is shorter".to_owned(), true),
+            ["a".to_owned()],
+            now,
+        );
         latch.add(
             "copy",
-            "it differs".to_owned(),
+            ("it differs".to_owned(), false),
             ["b".to_owned()],
             now.plus_ms(9),
         );
         let restarted = LatchFile::of(directory.path()).get().unwrap();
-        assert_eq!(restarted.since, now);
+        assert_eq!((restarted.since, restarted.is_restore), (now, true));
         assert_eq!((restarted.found.len(), restarted.evidence.len()), (2, 2));
         std::fs::remove_file(&latch.path).unwrap();
         assert_eq!(latch.get(), Some(restarted));

@@ -66,7 +66,11 @@ use clock::Clock;
 use keys::KeyFile;
 use sealing::IdentityKeys;
 use shared::Shared;
-use tables::checkpoints::{self, StoredCheckpoint};
+use tables::{
+    acknowledgements,
+    checkpoints::{self, StoredCheckpoint},
+};
+use trouble::Trouble;
 use writer::{IntentClock, LogFiles, Order, Reply, Signing, Writer};
 
 const AUDIT_FILE: &str = "quorate-audit.db";
@@ -125,6 +129,16 @@ impl Log {
             true => Signing::AtOnce,
             false => Signing::EverySecond,
         };
+        let keys = KeyFile::of(directory);
+        // The log's file is created before its first key, also by another process.
+        let has_key = keys.read().is_ok_and(|keys| !keys.is_empty());
+        let is_missing = match std::fs::metadata(&file) {
+            Ok(found) => found.len() == 0,
+            Err(error) => error.kind() == std::io::ErrorKind::NotFound,
+        };
+        if has_key && is_missing {
+            shared.report_tampering(&Trouble::LogMissing, None);
+        }
         let write = writer::open_first(&file, signing, &shared).await;
         let write = write.map_err(opening)?;
         let current = Arc::clone(&shared);
@@ -139,7 +153,6 @@ impl Log {
         for (name, size, at) in checkpoints::copies(&read).await.map_err(opening)? {
             shared.copied_before(&name, size, at);
         }
-        let keys = KeyFile::of(directory);
         shared.set_file(writer::identity(&file));
         let (grown, growing) = watch::channel(0);
         if !is_command {
@@ -267,15 +280,47 @@ impl Log {
         self.shared.latch().map(|latch| format!("{latch}."))
     }
 
+    /// Whether `quorate.db` is from an earlier time, and nobody has acknowledged that yet.
+    pub async fn has_unconfirmed_restore(&self) -> bool {
+        let Some(latch) = self.shared.latch().filter(|latch| latch.is_restore) else {
+            return false;
+        };
+        let all = acknowledgements::all(&self.read).await.unwrap_or_default();
+        if !all.iter().any(|it| it.since == latch.since) {
+            return true;
+        }
+        // A command has acknowledged it. The writer releases the latch when it next uses the log.
+        let _shown_in_status = self.probe().await;
+        false
+    }
+
+    /// Whether suspected tampering was acknowledged after entry `seq`.
+    ///
+    /// # Errors
+    /// `Read`.
+    pub async fn has_acknowledgement_after(&self, seq: u64) -> Result<bool, LogError> {
+        let all = acknowledgements::all(&self.read).await?;
+        Ok(all.iter().any(|it| it.entry > seq))
+    }
+
     /// Acknowledges suspected tampering: `draft` is the first entry that is signed again. `None` if
-    /// there is nothing to acknowledge.
+    /// there is nothing to acknowledge. `has_lock`: no other process serves this log, so a new one
+    /// may replace it.
     ///
     /// # Errors
     /// `Unavailable`.
-    pub async fn acknowledge(&self, draft: Draft) -> Result<Option<Entry>, LogError> {
+    pub async fn acknowledge(
+        &self,
+        draft: Draft,
+        has_lock: bool,
+    ) -> Result<Option<Entry>, LogError> {
         let draft = Box::new(draft);
-        self.order(|reply| Order::Acknowledge { draft, reply })
-            .await
+        self.order(|reply| Order::Acknowledge {
+            draft,
+            has_lock,
+            reply,
+        })
+        .await
     }
 
     /// Sets the version of the role mapping (the start of its digest) that entries record.

@@ -55,11 +55,16 @@ impl Log {
 }
 
 fn suspected_tampering(latch: &Latch) -> LogFinding {
+    let (found, since) = (latch.found(), latch.since.in_words());
+    let (what, why) = match latch.is_restore {
+        true => (text::DATA_RESTORED, text::data_restored_fix(&found, &since)),
+        false => (text::AUDIT_DOUBTED, text::audit_doubted_fix(&found, &since)),
+    };
     LogFinding {
         code: FindingCode::AuditRefuses,
         severity: Severity::Critical,
-        text: text::AUDIT_DOUBTED.to_owned(),
-        why: text::audit_doubted_fix(&latch.found(), &latch.since.in_words()),
+        text: what.to_owned(),
+        why,
     }
 }
 

@@ -23,7 +23,18 @@ pub(crate) enum Trouble {
     #[error("the log file was replaced or deleted while Quorate was running")]
     Replaced,
     #[error("the external copy ({name}) does not match the log: {why}")]
-    CopyDiffers { name: String, why: String },
+    CopyDiffers {
+        name: String,
+        why: String,
+        /// Whether `quorate.db` does not know the missing entries either.
+        is_store_behind: bool,
+    },
+    #[error("the signing key audit.key exists, but its log quorate-audit.db is missing")]
+    LogMissing,
+    #[error(
+        "the log contradicts its own signatures, so a new log must start. Stop Quorate, run this command again, and start Quorate"
+    )]
+    NeedsNewLog,
     #[error("the log file is damaged")]
     Damaged,
     #[error(
@@ -48,12 +59,26 @@ impl Trouble {
         }
     }
 
+    /// Whether this shows that `quorate.db` is from an earlier time, with the access of that time.
+    pub(super) const fn is_restore(&self) -> bool {
+        matches!(
+            self,
+            Self::OlderStore
+                | Self::CopyDiffers {
+                    is_store_behind: true,
+                    ..
+                }
+        )
+    }
+
     /// Where a sign of tampering was found; `None` for all other problems.
     pub(super) fn tampering_location(&self) -> Option<&str> {
         match self {
-            Self::Truncated { .. } | Self::Changed { .. } | Self::Replaced | Self::Damaged => {
-                Some("log")
-            }
+            Self::Truncated { .. }
+            | Self::Changed { .. }
+            | Self::Replaced
+            | Self::Damaged
+            | Self::LogMissing => Some("log"),
             Self::OlderStore => Some("quorate.db"),
             Self::CopyDiffers { name, .. } => Some(name),
             _ => None,

@@ -189,8 +189,12 @@ impl Writer {
             } => {
                 let _gone = reply.send(self.hold(&change, *draft).await);
             }
-            Order::Acknowledge { draft, reply } => {
-                let _gone = reply.send(self.acknowledge(&draft).await);
+            Order::Acknowledge {
+                draft,
+                has_lock,
+                reply,
+            } => {
+                let _gone = reply.send(self.acknowledge(&draft, has_lock).await);
             }
             Order::Copied { name, size, reply } => {
                 let _gone = reply.send(self.copied(&name, size).await);

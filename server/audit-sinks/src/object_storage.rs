@@ -11,7 +11,7 @@ use object_store::{
 };
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_audit_log::{
-    copies::{AuditSink, CopyDelivery, CopyKind, DeliveryContent, SinkSettings},
+    copies::{AuditSink, CopyDelivery, CopyKind, DeliveryContent, NewestCopy, SinkSettings},
     reports::{ReportFile, ReportRecipient},
 };
 use quorate_drivers::Secret;
@@ -106,6 +106,17 @@ impl ObjectStorage {
         }
     }
 
+    /// Whether the access key can only write, so that this copy cannot reveal a restore.
+    pub async fn is_write_only(&self) -> bool {
+        let read = async {
+            if let Some((_, key)) = self.list(&self.settings.prefix, "").await?.first() {
+                self.get(key).await?;
+            }
+            Ok::<(), Refused>(())
+        };
+        matches!(read.await, Err(Refused::NotAllowed))
+    }
+
     /// A signed request, for a body with this digest.
     fn call(
         &self,
@@ -198,60 +209,77 @@ impl ObjectStorage {
         }
     }
 
-    /// One page of keys that begin with `prefix`, after the key `after`.
-    async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, Refused> {
+    /// One page of keys that begin with `prefix`, after the key `after`, as (time of upload, key).
+    async fn list(&self, prefix: &str, after: &str) -> Result<Vec<(String, String)>, Refused> {
         let query = format!(
             "list-type=2&prefix={}&start-after={}",
             utf8_percent_encode(prefix, RESERVED),
             utf8_percent_encode(after, RESERVED)
         );
         let request = self.call(Method::GET, "", &query, &[], digest(b""));
-        let answer = http_client::send(request?).await?;
-        if answer.status() == StatusCode::FORBIDDEN {
-            return Err(Refused::NotAllowed);
-        }
-        if !answer.status().is_success() {
-            let failed = taken(answer).await.err().unwrap_or_default();
-            return Err(Refused::Failed(failed));
-        }
-        Ok(between(
+        let answer = successful(http_client::send(request?).await?).await?;
+        let objects = between(
             &http_client::text(answer).await?,
-            "<Key>",
-            "</Key>",
-        ))
+            "<Contents>",
+            "</Contents>",
+        );
+        let listed = objects.iter().filter_map(|object| {
+            let time = between(object, "<LastModified>", "</LastModified>").pop();
+            Some((
+                time.unwrap_or_default(),
+                between(object, "<Key>", "</Key>").pop()?,
+            ))
+        });
+        Ok(listed.collect())
     }
 
-    /// The last checkpoint of `size` entries or more.
-    async fn newest(&self, log: &str, size: u64) -> Result<Option<String>, Refused> {
-        let folder = format!("{}{}/checkpoints/", self.settings.prefix, plain(log));
-        let mut after = format!("{folder}{size:020}");
-        let mut newest = None;
+    async fn get(&self, key: &str) -> Result<reqwest::Response, Refused> {
+        let request = self.call(Method::GET, key, "", &[], digest(b""))?;
+        successful(http_client::send(request).await?).await
+    }
+
+    /// The delivery that was uploaded last. After an acknowledged restore, that is not the one with
+    /// the highest number: the lost entries remain in the storage.
+    async fn last_upload(&self, log: &str, from: u64) -> Result<NewestCopy, Refused> {
+        let kind = self.settings.sink.kind;
+        let what = match kind {
+            CopyKind::Checkpoints => "checkpoints",
+            CopyKind::Entries => "entries",
+        };
+        let folder = format!("{}{}/{what}/", self.settings.prefix, plain(log));
+        let mut after = format!("{folder}{from:020}");
+        let mut newest: Option<(String, String)> = None;
         for _ in 0..MAX_PAGES {
-            let keys = self.list(&folder, &after).await?;
-            let Some(last) = keys.into_iter().max() else {
+            let objects = self.list(&folder, &after).await?;
+            let Some(last) = objects.iter().map(|(_, key)| key).max() else {
                 break;
             };
-            after.clone_from(&last);
-            newest = Some(last);
+            after.clone_from(last);
+            newest = newest.max(objects.into_iter().max());
         }
-        let Some(key) = newest.filter(|key| key.starts_with(&folder)) else {
-            return Ok(None);
+        let Some((_, key)) = newest.filter(|(_, key)| key.starts_with(&folder)) else {
+            return Ok(NewestCopy::Empty);
         };
-        let request = self.call(Method::GET, &key, "", &[], digest(b""))?;
-        let answer = http_client::send(request).await?;
-        match answer.status() {
-            StatusCode::FORBIDDEN => Err(Refused::NotAllowed),
-            status if status.is_success() => Ok(Some(http_client::text(answer).await?)),
-            _ => Err(Refused::Failed(
-                taken(answer).await.err().unwrap_or_default(),
-            )),
+        let text = http_client::text(self.get(&key).await?).await?;
+        match kind {
+            CopyKind::Checkpoints => Ok(NewestCopy::Checkpoint(text)),
+            CopyKind::Entries => NewestCopy::last_entry(&text)
+                .ok_or_else(|| Refused::Failed("its newest object contains no entry".to_owned())),
         }
+    }
+}
+
+async fn successful(answer: reqwest::Response) -> Result<reqwest::Response, Refused> {
+    match answer.status() {
+        StatusCode::FORBIDDEN => Err(Refused::NotAllowed),
+        status if status.is_success() => Ok(answer),
+        _ => Err(taken(answer).await.err().unwrap_or_default().into()),
     }
 }
 
 /// Why a read failed.
 enum Refused {
-    /// Expected for a write-only key, which is a good choice; it returns no data.
+    /// Expected for a write-only key, which cannot reveal a restore.
     NotAllowed,
     Failed(String),
 }
@@ -287,18 +315,11 @@ impl AuditSink for ObjectStorage {
         })
     }
 
-    fn newest_checkpoint<'a>(
-        &'a self,
-        log: &'a str,
-        size: u64,
-    ) -> BoxFuture<'a, Result<Option<String>, String>> {
-        if self.settings.sink.kind == CopyKind::Entries || log.is_empty() {
-            return Box::pin(async { Ok(None) });
-        }
+    fn newest<'a>(&'a self, log: &'a str, from: u64) -> BoxFuture<'a, Result<NewestCopy, String>> {
         Box::pin(async move {
-            match self.newest(log, size).await {
+            match self.last_upload(log, from).await {
                 Ok(newest) => Ok(newest),
-                Err(Refused::NotAllowed) => Ok(None),
+                Err(Refused::NotAllowed) => Ok(NewestCopy::WriteOnly),
                 Err(Refused::Failed(why)) => Err(why),
             }
         })

@@ -66,7 +66,9 @@ pub use notify::{
     Notification, NotificationReceiver, Notifications, NotifiedIssue, ReceiverSettings,
 };
 pub use quorate_audit_log::{
-    copies::{AuditSink, CopyDelivery, CopyKind, DeliveryContent, FileSink, SinkSettings},
+    copies::{
+        AuditSink, CopyDelivery, CopyKind, DeliveryContent, FileSink, NewestCopy, SinkSettings,
+    },
     erasure::{Erasure, ErasurePreview},
     export::{Export, Format},
     holds::Hold,

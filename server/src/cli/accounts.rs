@@ -85,7 +85,7 @@ fn print_link(link: &str) {
     output::print(link);
 }
 
-fn list(accounts: &[quorate_control::Account], json: bool) {
+pub(super) fn list(accounts: &[quorate_control::Account], json: bool) {
     if json {
         return output::json(&accounts);
     }

@@ -24,6 +24,7 @@ use super::{
 };
 use crate::cli::exit::Exit;
 
+mod acknowledge;
 mod privacy;
 mod verify;
 
@@ -61,12 +62,8 @@ enum Command {
     /// Manage holds, which exempt entries from retention
     #[command(subcommand)]
     Hold(privacy::HoldCommand),
-    /// Acknowledge that the log was truncated, changed or replaced, so that signing resumes
-    Acknowledge {
-        /// What happened, and what you checked
-        #[arg(long, value_name = "TEXT")]
-        reason: String,
-    },
+    /// Acknowledge a restore, or that the log was truncated, changed or replaced, so that access and signing resume
+    Acknowledge(acknowledge::Acknowledge),
 }
 
 #[derive(Debug, Args)]
@@ -143,14 +140,7 @@ impl Command {
             Command::Erase(erase) => return erase.execute(control).await,
             Command::Hold(hold) => hold.execute(control).await?,
             Command::Verify(_) | Command::Read(_) => {}
-            Command::Acknowledge { reason } => {
-                let administration = &control.audit_administration;
-                let entry = administration.acknowledge(operator, &reason).await?;
-                output::print(format!(
-                    "acknowledged in entry {}; the log is signed again",
-                    entry.seq
-                ));
-            }
+            Command::Acknowledge(acknowledge) => acknowledge.execute(&instance).await?,
             Command::Prove { seq, out } => {
                 let (proof, entry) = control.audit_log.proof(operator, seq).await?;
                 write_new(&out, proof.as_bytes())?;

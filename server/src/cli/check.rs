@@ -66,6 +66,14 @@ async fn check(configuration: Configuration) -> anyhow::Result<Exit> {
     }
     problems += unreachable_storages(&configuration).await;
     let mut warnings = 0;
+    for (name, why) in
+        copies::blind_to_restore(&configuration.copies, &configuration.data_dir).await
+    {
+        warnings += 1;
+        output::print(format!(
+            "warn  audit.copies  {name} cannot reveal a restore of the data directory: {why}.\n      That needs a copy in a file on another disk, or in object storage that Quorate can read."
+        ));
+    }
     if let Some(error) = diagnoses.saved_state_error {
         warnings += 1;
         let why = anyhow::Error::from(error);

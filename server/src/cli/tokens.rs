@@ -83,7 +83,7 @@ impl Command {
     }
 }
 
-fn list(tokens: &[quorate_control::Token], json: bool) {
+pub(super) fn list(tokens: &[quorate_control::Token], json: bool) {
     if json {
         return output::json(&tokens);
     }

@@ -116,6 +116,37 @@ pub async fn diagnose(copies: &[Destination]) -> Vec<(String, Result<(), String>
     futures::future::join_all(copies.iter().map(one)).await
 }
 
+/// The copies that cannot reveal a restore of `data_dir`: the name of each, and the reason.
+pub async fn blind_to_restore(
+    copies: &[Destination],
+    data_dir: &Path,
+) -> Vec<(String, &'static str)> {
+    let mut blind = Vec::new();
+    for destination in copies.iter().filter(|it| it.what != CopyContent::Reports) {
+        let why = match (&destination.to, client(destination)) {
+            (Target::File(path), _) if is_inside(path, data_dir) => "it is in the data directory",
+            (_, Ok(DestinationClient::Webhook(_) | DestinationClient::Syslog(_))) => {
+                "Quorate cannot read it back"
+            }
+            (_, Ok(DestinationClient::ObjectStorage(objects))) => {
+                if !objects.is_write_only().await {
+                    continue;
+                }
+                "its access key cannot list and read objects"
+            }
+            _ => continue,
+        };
+        blind.push((destination.name.clone(), why));
+    }
+    blind
+}
+
+fn is_inside(file: &Path, folder: &Path) -> bool {
+    let resolved = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let parent = file.parent().map(resolved);
+    parent.is_some_and(|parent| parent.starts_with(resolved(folder)))
+}
+
 fn client(destination: &Destination) -> anyhow::Result<DestinationClient> {
     let sink = sink_settings(destination);
     let tls = tls(&destination.certificates)?;
@@ -211,12 +242,16 @@ pub fn text(path: &Path) -> anyhow::Result<String> {
     std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
 }
 
-/// Whether the file can be appended to. Does not create a missing file.
+/// Whether the file can be read and appended to. Does not create a missing file.
 fn writable(to: &Target) -> Result<(), String> {
     let Target::File(path) = to else {
         return Ok(());
     };
-    match std::fs::OpenOptions::new().append(true).open(path) {
+    match std::fs::OpenOptions::new()
+        .read(true)
+        .append(true)
+        .open(path)
+    {
         Ok(_) => Ok(()),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
             let folder = path.parent().filter(|folder| folder.as_os_str() != "");

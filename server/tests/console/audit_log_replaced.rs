@@ -109,6 +109,42 @@ async fn assert_changes_blocked(console: &Running, token: &str, copy: Option<(&P
     }
 }
 
+/// Checks that the token can neither read, nor change, nor end the suspension.
+pub async fn assert_suspended(console: &Running, token: &str) {
+    let sent = console.cluster.sent().len();
+    let read = console.get("/api/v1/clusters").bearer_auth(token).send();
+    let read = read.await.unwrap();
+    for (status, problem) in [
+        (read.status().as_u16(), json(read).await),
+        post(
+            console,
+            token,
+            ACKNOWLEDGE,
+            &body!({ "reason": "trust me" }),
+        )
+        .await,
+        change(console, token).await,
+    ] {
+        assert_eq!(
+            (status, &problem["code"]),
+            (401, &body!("access-suspended"))
+        );
+        let hint = problem["hint"].as_str().unwrap();
+        assert!(hint.contains("quorate audit acknowledge"), "{hint}");
+    }
+    assert_eq!(console.cluster.sent().len(), sent);
+}
+
+/// Runs `quorate audit acknowledge`, and returns what it prints.
+pub fn acknowledge_on_server(console: &Running, options: &[&str]) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    command.args(["audit", "acknowledge"]).args(options);
+    command.arg("--data").arg(console.data.path().join("data"));
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
 async fn acknowledge(console: &Running, token: &str) {
     let viewer = console.token(AccessRole::Viewer).await;
     let acknowledgement = body!({ "reason": "restored from the backup of monday" });
@@ -270,12 +306,14 @@ async fn external_copy_reveals_replaced_log_and_store() {
     }
     let copied = std::fs::read_to_string(&file).unwrap();
     let console = Running::on(stopped, |settings| settings.copies = copies(&file)).await;
-    assert_changes_blocked(&console, &token, Some((&file, &copied))).await;
+    assert_suspended(&console, &token).await;
     // The next start detects it without reading the copy.
     let stopped = console.stopped().await;
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), copied);
     let console = Running::on(stopped, |_| {}).await;
-    assert_changes_blocked(&console, &token, None).await;
-    acknowledge(&console, &token).await;
+    assert_suspended(&console, &token).await;
+    acknowledge_on_server(&console, &["--reason", "a test"]);
+    assert_eq!(change(&console, &token).await.0, 202);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -309,9 +347,6 @@ async fn page_and_command_line_can_acknowledge() {
     std::fs::rename(now, data.join("quorate-audit.db")).unwrap();
     let console = Running::on(stopped, |_| {}).await;
     assert_eq!(change(&console, &token).await.0, 503);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    command.args(["audit", "acknowledge", "--reason", "a test", "--data"]);
-    let output = command.arg(&data).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
+    acknowledge_on_server(&console, &["--reason", "a test"]);
     assert_eq!(change(&console, &token).await.0, 202);
 }

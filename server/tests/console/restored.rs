@@ -5,9 +5,8 @@ use std::time::Duration;
 use quorate_control::everywhere;
 use quorate_domain::permission::AccessRole;
 use quorate_test_support::console::{Form as _, Running, cookie};
-use serde_json::json as body;
 
-use crate::audit_log_replaced::change;
+use crate::audit_log_replaced::{acknowledge_on_server, assert_suspended, change};
 
 const PASSWORD: &str = "kelp violin tundra";
 
@@ -69,6 +68,12 @@ async fn restored_database_revives_no_access_and_blocks_changes() {
 
     let console = Running::on(stopped, |_| {}).await;
     let get = |token: &str| console.get("/api/v1/clusters").bearer_auth(token).send();
+    assert_suspended(&console, &token).await;
+    let output = acknowledge_on_server(&console, &["--reason", "the disk was replaced"]);
+    assert!(
+        output.contains("quorate.db is older than the log"),
+        "{output}"
+    );
     assert_eq!(get(&leaked).await.unwrap().status(), 401);
     assert_eq!(get(&token).await.unwrap().status(), 200);
     assert!(can_sign_in(&console, "admin-1").await);
@@ -79,16 +84,6 @@ async fn restored_database_revives_no_access_and_blocks_changes() {
     let page = console.get("/").header("cookie", &stale).send();
     assert_eq!(page.await.unwrap().status(), 303, "its session has ended");
 
-    let (status, problem) = change(&console, &token).await;
-    assert_eq!(status, 503);
-    let hint = problem["hint"].as_str().unwrap();
-    assert!(hint.contains("quorate.db is older than the log"), "{hint}");
-    let acknowledged = console
-        .call("POST", "/api/v1/audit/acknowledge")
-        .bearer_auth(&token)
-        .json(&body!({ "reason": "the disk was replaced" }))
-        .send();
-    assert_eq!(acknowledged.await.unwrap().status(), 200);
     assert_eq!(change(&console, &token).await.0, 202);
     // The log itself is intact, so the next start reports nothing.
     let console = Running::on(console.stopped().await, |_| {}).await;

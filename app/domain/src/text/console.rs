@@ -12,6 +12,13 @@ pub fn audit_doubted_fix(found: &str, since: &str) -> String {
         "Found on {since}: {found}. Compare the log with its external copies (`quorate audit verify`) and restore it from a backup if possible. Then acknowledge this on the Audit page or with `quorate audit acknowledge` to enable changes again."
     )
 }
+pub const DATA_RESTORED: &str = "Quorate's data was restored from an earlier state. All sign-ins, sessions and tokens are suspended.";
+pub const CONFIRM_RESTORE: &str = "On the server, run `quorate audit acknowledge --dry-run` to list the accounts and tokens that become valid again. Revoke those that were removed since the backup. Then run `quorate audit acknowledge --reason TEXT`.";
+/// `found` is a clause, `since` a time in words.
+#[must_use]
+pub fn data_restored_fix(found: &str, since: &str) -> String {
+    format!("Found on {since}: {found}. {CONFIRM_RESTORE}")
+}
 pub const DISK_FULL: &str = "The disk with Quorate's data is full. Changes are disabled. Sign-in and emergency access still work.";
 /// `wanted` is in bytes.
 #[must_use]

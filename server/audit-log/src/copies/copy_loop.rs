@@ -4,8 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use super::{
-    AuditSink, COPY_TIMEOUT, Comparison, CopyDelivery, CopyKind, DeliveryContent, Log,
-    NOT_ACKNOWLEDGED,
+    AuditSink, COPY_TIMEOUT, Comparison, CopyDelivery, CopyKind, DeliveryContent, Log, MAX_ENTRIES,
 };
 use crate::{
     Draft, LogError,
@@ -18,8 +17,7 @@ const COPY_WAIT: Duration = Duration::from_secs(3);
 /// First pause after a failed copy; it doubles up to the maximum.
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(30);
-/// Maximum size of one delivery: entries, and their bytes.
-const MAX_ENTRIES: u32 = 500;
+/// Maximum size of the entries of one delivery.
 const MAX_BYTES: usize = 512 * 1024;
 
 /// Copies everything that is newly signed, until shortly after Quorate stops.
@@ -47,11 +45,13 @@ async fn copy(audit: &Log, destination: &dyn AuditSink, comparison: Comparison) 
         let stopping = audit.tasks.last_copies.is_cancelled();
         let mut stored = newest.borrow_and_update().clone();
         if audit.shared.latch().is_some() {
-            // While tampering is suspected, no destination receives anything. Afterwards it is
-            // compared again.
-            let comparison = Comparison::Unknown(NOT_ACKNOWLEDGED.to_owned());
+            // While tampering is suspected, no destination receives anything.
+            let comparison = progress.comparison.clone();
             (progress, stored) = (CopyProgress::start(audit, destination, comparison), None);
         }
+        // After an acknowledgement, the log may continue at an earlier entry.
+        let reaches = audit.shared.reaches(&destination.settings().name);
+        progress.upto = progress.upto.min(reaches);
         let lacks = stored.filter(|stored| stored.size > progress.upto);
         if let Some(stored) = lacks {
             progress.deliver(audit, destination, &stored).await;
@@ -105,21 +105,21 @@ impl CopyProgress {
         stored: &StoredCheckpoint,
     ) {
         let name = &destination.settings().name;
-        if let Comparison::Unknown(_) = self.comparison {
+        if self.comparison != Comparison::Agrees {
             self.comparison = audit.compare(destination).await.unwrap_or_else(unreadable);
         }
         let delivery = next_delivery(audit, destination.settings().kind, self.upto, stored).await;
         let result = match (&self.comparison, delivery) {
             (Comparison::Never, _) => return,
             (Comparison::Unknown(why), _) => Err(why.clone()),
-            (Comparison::Agrees, Ok(delivery)) => {
+            (_, Ok(delivery)) => {
                 let stored_copy =
                     tokio::time::timeout(COPY_TIMEOUT, destination.store(&delivery)).await;
                 let stored_copy =
                     stored_copy.unwrap_or_else(|_| Err("no response in time".to_owned()));
                 stored_copy.map(|()| delivery.size)
             }
-            (Comparison::Agrees, Err(error)) => Err(format!("the log cannot be read: {error}")),
+            (_, Err(error)) => Err(format!("the log cannot be read: {error}")),
         };
         audit.shared.copied(name, result.clone(), audit.now());
         self.record_transition(
@@ -131,7 +131,10 @@ impl CopyProgress {
         .await;
         match result {
             Ok(size) => {
-                (self.upto, self.pause) = (size, None);
+                if self.comparison == (Comparison::Unchecked { has_lost: true }) {
+                    record_loss(audit, name).await;
+                }
+                (self.comparison, self.upto, self.pause) = (Comparison::Agrees, size, None);
                 save_progress(audit, name, size).await;
             }
             Err(_) => {
@@ -171,6 +174,16 @@ impl CopyProgress {
         self.failing = error.is_some();
         audit.append_or_warn(draft).await;
     }
+}
+
+/// Not an alarm, because log rotation and lifecycle rules empty copies too.
+async fn record_loss(audit: &Log, name: &str) {
+    let text = format!(
+        "The copy to {name} has lost what it received earlier, so Quorate could not check whether the data directory was restored."
+    );
+    tracing::warn!("{text}");
+    let draft = Draft::console("audit_copy_failed", text);
+    audit.append_or_warn(draft).await;
 }
 
 fn unreadable(error: LogError) -> Comparison {

@@ -8,7 +8,7 @@ use std::{
 
 use futures::future::BoxFuture;
 
-use super::{AuditSink, CopyDelivery, CopyKind, DeliveryContent, SinkSettings};
+use super::{AuditSink, CopyDelivery, CopyKind, DeliveryContent, NewestCopy, SinkSettings};
 
 /// A file on another disk or a network share.
 pub struct FileSink {
@@ -45,16 +45,19 @@ impl AuditSink for FileSink {
         Box::pin(blocking(move || append(&path, &bytes)))
     }
 
-    fn newest_checkpoint<'a>(
+    fn newest<'a>(
         &'a self,
         _log: &'a str,
-        _size: u64,
-    ) -> BoxFuture<'a, Result<Option<String>, String>> {
-        let path = self.path.clone();
-        match self.settings.kind {
-            CopyKind::Checkpoints => Box::pin(blocking(move || last_note(&path))),
-            CopyKind::Entries => Box::pin(async { Ok(None) }),
-        }
+        _from: u64,
+    ) -> BoxFuture<'a, Result<NewestCopy, String>> {
+        let (path, kind) = (self.path.clone(), self.settings.kind);
+        Box::pin(blocking(move || {
+            let newest = match kind {
+                CopyKind::Checkpoints => last_record(&path, last_of)?.map(NewestCopy::Checkpoint),
+                CopyKind::Entries => last_record(&path, |text, _| NewestCopy::last_entry(text))?,
+            };
+            Ok(newest.unwrap_or(NewestCopy::Empty))
+        }))
     }
 }
 
@@ -84,11 +87,16 @@ fn append(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
 /// How much of a file's end is read first; a note is much shorter.
 const TAIL: u64 = 64 * 1024;
 
-/// The last complete note in the file. Ignores a partial one that a crash left after it.
-fn last_note(path: &Path) -> std::io::Result<Option<String>> {
+/// The last complete record in the file. `find` searches its end, like [`last_of`], and ignores a
+/// partial record that a crash left.
+fn last_record<T>(path: &Path, find: fn(&str, bool) -> Option<T>) -> std::io::Result<Option<T>> {
     let mut file = match std::fs::File::open(path) {
         Ok(file) => file,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        // Without its folder, the file may be on a share that is not mounted yet.
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+            let folder = path.parent().filter(|folder| folder.as_os_str() != "");
+            return std::fs::metadata(folder.unwrap_or(Path::new("."))).map(|_| None);
+        }
         Err(error) => return Err(error),
     };
     let length = file.metadata()?.len();
@@ -99,7 +107,7 @@ fn last_note(path: &Path) -> std::io::Result<Option<String>> {
         let mut bytes = Vec::new();
         (&mut file).take(tail).read_to_end(&mut bytes)?;
         let text = String::from_utf8_lossy(&bytes);
-        let found = last_of(&text, from > 0);
+        let found = find(&text, from > 0);
         if found.is_some() || from == 0 {
             return Ok(found);
         }
@@ -136,6 +144,21 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
+
+    fn last_note(path: &Path) -> std::io::Result<Option<String>> {
+        last_record(path, last_of)
+    }
+
+    #[test]
+    fn finds_long_last_entry_before_partial_one() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("entries");
+        let long = format!("{{\"seq\":2,\"text\":\"{}\"}}", "x".repeat(200_000));
+        std::fs::write(&path, format!("{{\"seq\":1}}\n{long}\n{{\"seq\":3,\"te")).unwrap();
+        let found = last_record(&path, |text, _| NewestCopy::last_entry(text));
+        let hash = quorate_audit_verify::tree::leaf(long.as_bytes());
+        assert_eq!(found.unwrap(), Some(NewestCopy::Entry(2, hash)));
+    }
 
     fn note(size: u32) -> String {
         format!("example.com/log\n{size}\nroot{size}\n\n\u{2014} example.com/log key{size}\n")

@@ -6,9 +6,10 @@ use serde_json::{Value, json};
 use sqlx::{Connection as _, SqliteConnection};
 use tokio::time::Instant;
 
-use super::{Signing, Writer};
+use super::Writer;
 use crate::{
     Draft,
+    copies::entry_of_evidence,
     latch::Latch,
     tables::{
         acknowledgements::{self, Acknowledgement, EVIDENCE, evidence_digest},
@@ -20,16 +21,23 @@ use crate::{
 
 impl Writer {
     /// Returns `None` if no tampering is suspected. A file that contradicts itself is kept as
-    /// evidence and a new log starts. A command leaves this to the server, which may have the file
-    /// open.
-    pub(super) async fn acknowledge(&mut self, draft: &Draft) -> sqlx::Result<Option<Entry>> {
+    /// evidence and a new log starts. That needs the lock of the data directory, because a server
+    /// may have the file open.
+    pub(super) async fn acknowledge(
+        &mut self,
+        draft: &Draft,
+        has_lock: bool,
+    ) -> sqlx::Result<Option<Entry>> {
         let Some(latch) = self.shared.latch() else {
             return Ok(None);
         };
         let mut done = self.try_acknowledge(&latch, draft).await;
         let contradicts = done.as_ref().err().and_then(Trouble::of);
         let contradicts = contradicts.is_some_and(|trouble| trouble.tampering_location().is_some());
-        if contradicts && self.signing == Signing::EverySecond {
+        if contradicts {
+            if !has_lock {
+                return Err(Trouble::NeedsNewLog.into());
+            }
             self.start_new_log().await?;
             done = self.try_acknowledge(&latch, draft).await;
         }
@@ -61,9 +69,9 @@ impl Writer {
             "since": latch.since,
             "found": latch.found.values().collect::<Vec<_>>(),
             (EVIDENCE): evidence_digest(&latch.evidence)?,
-            "gap": lost.as_ref().map_or(Value::Null, |lost| json!({
-                "signed": lost.checkpoint.size,
-                "root": lost.checkpoint.root.to_string(),
+            "gap": lost.as_ref().map_or(Value::Null, |(size, root)| json!({
+                "signed": size,
+                "root": root,
                 "found": found,
             })),
         });
@@ -90,19 +98,22 @@ impl Writer {
     }
 }
 
-/// The newest checkpoint from before, local or external, that does not belong to the current log.
-async fn lost(connection: &mut SqliteConnection, latch: &Latch) -> sqlx::Result<Option<Signed>> {
-    let mut lost: Option<Signed> = None;
-    for note in &latch.evidence {
-        let Ok(signed) = Signed::parse(note) else {
+/// The newest checkpoint or copied entry from before that does not belong to the current log: its
+/// size, and the root hash of a checkpoint.
+async fn lost(
+    connection: &mut SqliteConnection,
+    latch: &Latch,
+) -> sqlx::Result<Option<(u64, Option<String>)>> {
+    let mut lost = Vec::new();
+    for evidence in &latch.evidence {
+        let Ok(Signed { checkpoint, .. }) = Signed::parse(evidence) else {
+            lost.extend(entry_of_evidence(evidence).map(|seq| (seq, None)));
             continue;
         };
-        let size = signed.checkpoint.size;
-        let stored = checkpoints::of_size(&mut *connection, size).await?;
-        let is_local = stored.is_some_and(|stored| stored.covers_same_entries(note));
-        if !is_local && lost.as_ref().is_none_or(|it| it.checkpoint.size < size) {
-            lost = Some(signed);
+        let stored = checkpoints::of_size(&mut *connection, checkpoint.size).await?;
+        if !stored.is_some_and(|stored| stored.covers_same_entries(evidence)) {
+            lost.push((checkpoint.size, Some(checkpoint.root.to_string())));
         }
     }
-    Ok(lost)
+    Ok(lost.into_iter().max())
 }

@@ -60,6 +60,7 @@ pub(crate) enum Order {
     /// Records that an administrator acknowledges suspected tampering, and signs the log again.
     /// Replies `None` if there is nothing to acknowledge.
     Acknowledge {
+        has_lock: bool,
         draft: Box<Draft>,
         reply: Reply<Option<Entry>>,
     },

@@ -2,7 +2,7 @@
 //! with AWS's own library.
 
 use quorate_audit_log::{
-    copies::{AuditSink as _, CopyDelivery, DeliveryContent, SinkSettings},
+    copies::{AuditSink as _, CopyDelivery, CopyKind, DeliveryContent, NewestCopy, SinkSettings},
     reports::{ReportFile, ReportRecipient as _},
 };
 use quorate_audit_sinks::{Lock, LockMode, ObjectStorage, ObjectStorageSettings, TlsCredentials};
@@ -60,7 +60,7 @@ async fn objects_are_stored_once_under_descriptive_keys() {
     let objects = ObjectStorage::new(store.settings("audit")).unwrap();
     objects.diagnose().await.unwrap();
     let log = "quorate-audit/test";
-    assert_eq!(objects.newest_checkpoint(log, 0).await.unwrap(), None);
+    assert_eq!(objects.newest(log, 0).await.unwrap(), NewestCopy::Empty);
     for size in [9, 7, 10] {
         let note = format!("the note over {size}\n");
         objects.store(&checkpoint(size, &note)).await.unwrap();
@@ -75,11 +75,14 @@ async fn objects_are_stored_once_under_descriptive_keys() {
         .await
         .unwrap_err();
     assert!(other.contains("it is a different one"), "{other}");
-    let newest = objects.newest_checkpoint(log, 8).await.unwrap();
-    assert_eq!(newest.as_deref(), Some("the note over 10\n"));
+    let newest = objects.newest(log, 8).await.unwrap();
     assert_eq!(
-        objects.newest_checkpoint(log, 11).await.unwrap(),
-        None,
+        newest,
+        NewestCopy::Checkpoint("the note over 10\n".to_owned())
+    );
+    assert_eq!(
+        objects.newest(log, 11).await.unwrap(),
+        NewestCopy::Empty,
         "none reaches as far"
     );
 
@@ -88,6 +91,16 @@ async fn objects_are_stored_once_under_descriptive_keys() {
         ..checkpoint(8, "")
     };
     objects.store(&entries).await.unwrap();
+    let mut of_entries = store.settings("audit");
+    of_entries.sink.kind = CopyKind::Entries;
+    let of_entries = ObjectStorage::new(of_entries).unwrap();
+    let newest = of_entries.newest(log, 0).await.unwrap();
+    assert_eq!(Some(newest), NewestCopy::last_entry("{\"seq\":8}"));
+    // After a restore, the log continues at a lower number. Upload times count whole seconds.
+    tokio::time::sleep(std::time::Duration::from_millis(1_100)).await;
+    objects.store(&checkpoint(8, "restored\n")).await.unwrap();
+    let newest = objects.newest(log, 0).await.unwrap();
+    assert_eq!(newest, NewestCopy::Checkpoint("restored\n".to_owned()));
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("report");
     std::fs::write(&path, b"a report").unwrap();
@@ -116,7 +129,11 @@ async fn objects_are_stored_once_under_descriptive_keys() {
     assert!(error.contains("403"), "{error}");
     assert!(!error.contains("not the secret"), "{error}");
     // A write-only key returns no data, which is not an error.
-    assert_eq!(stranger.newest_checkpoint(log, 0).await.unwrap(), None);
+    assert_eq!(
+        stranger.newest(log, 0).await.unwrap(),
+        NewestCopy::WriteOnly
+    );
+    assert!(stranger.is_write_only().await && !objects.is_write_only().await);
     let missing = ObjectStorage::new(store.settings("nowhere")).unwrap();
     let error = missing.store(&checkpoint(7, "x\n")).await.unwrap_err();
     assert!(

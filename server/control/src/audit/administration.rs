@@ -5,11 +5,15 @@ use std::sync::Arc;
 
 use quorate_audit_log::{Draft, erasure, holds, signing_keys};
 use quorate_audit_verify::verify::ACKNOWLEDGED;
-use quorate_domain::{audit::Entry, timestamp::Timestamp};
+use quorate_domain::{
+    audit::{AuthMethod, Entry},
+    timestamp::Timestamp,
+};
 
 use crate::{
     Access, ControlError, Core, Erasure, ErasurePreview, Hold, Operator, Result, StepUp,
     auth::step_up::{ProofId, ProtectedAction, add_evidence},
+    base::database,
     secrets,
 };
 
@@ -37,8 +41,10 @@ impl AuditAdministration {
     }
 
     /// Acknowledges suspected tampering. The entry about it is the first one that is signed again.
+    /// After a restore, this ends all sessions and one-time links.
     ///
     /// # Errors
+    /// `Suspended` after a restore, except on the command line;
     /// `NotAllowed` without the administrator role, `Invalid` without a reason or if there is
     /// nothing to acknowledge, `StepUpNeeded`, `AuditUnavailable`.
     pub async fn acknowledge(&self, operator: &Operator, reason: &str) -> Result<Entry> {
@@ -90,7 +96,14 @@ impl AuditAdministration {
         let mut draft = Draft::access(operator, ACKNOWLEDGED, text);
         draft.reason = Some(reason.clone());
         add_evidence(&mut draft, proved.as_ref());
-        let entry = self.core.log.acknowledge(draft).await?;
+        if self.core.log.has_unconfirmed_restore().await {
+            self.core.anchor.end_sessions_and_links().await?;
+        }
+        // A command gets the lock only if no server runs.
+        let is_command = operator.actor.means == AuthMethod::CommandLine;
+        let lock = is_command.then(|| database::lock(&self.core.data_dir));
+        let has_lock = !matches!(lock, Some(Err(_)));
+        let entry = self.core.log.acknowledge(draft, has_lock).await?;
         let entry = entry.ok_or_else(nothing_to_acknowledge)?;
         self.core.save_checkpoint().await;
         self.core.tick();

@@ -48,6 +48,12 @@ pub struct Access {
 impl Access {
     /// The current grants of `operator`; `None` once their session, account or token has ended.
     pub(crate) async fn current_grants(&self, operator: &Operator) -> Result<Option<Vec<Grant>>> {
+        if !matches!(
+            operator.actor.means,
+            AuthMethod::CommandLine | AuthMethod::Console
+        ) {
+            self.require_not_suspended().await?;
+        }
         if let Some(session) = &operator.session
             && !self.sessions.is_valid_or_rotated(session).await?
         {

@@ -3,6 +3,10 @@
 //!
 //! An earlier `quorate.db` would bring back accounts, tokens and passkeys that were removed since.
 //! Before anyone can sign in, these removals are applied again from the log.
+//!
+//! The log may have been restored too, so after any restore all access is suspended until somebody
+//! confirms it on the server. That includes external users: the configuration with their roles is
+//! part of a backup.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +14,7 @@ use quorate_audit_log::Draft;
 use quorate_audit_verify::checkpoint::Signed;
 use quorate_domain::{audit::Entry, permission::Grant, timestamp::Timestamp};
 
-use crate::{Accounts, Result};
+use crate::{Access, Accounts, ControlError, Result};
 
 /// Maximum time between the audit entry of a new password and the password in the store.
 const SET_WITHIN_MS: u64 = 60_000;
@@ -22,6 +26,19 @@ struct AccountHistory {
     grants: Option<Vec<Grant>>,
     /// When the newest password was set.
     password: Option<Timestamp>,
+}
+
+impl Access {
+    /// Refuses callers from outside the server until a restore is confirmed.
+    ///
+    /// # Errors
+    /// `Suspended`.
+    pub async fn require_not_suspended(&self) -> Result<()> {
+        match self.core.log.has_unconfirmed_restore().await {
+            true => Err(ControlError::Suspended),
+            false => Ok(()),
+        }
+    }
 }
 
 impl Accounts {

@@ -53,22 +53,22 @@ impl AnchorTable {
     /// Call this if the store is older than the log: invalidates all sessions and links of that
     /// time, and updates the counter.
     pub(crate) async fn catch_up(&self, generation: u64) -> Result<()> {
-        let write = async {
-            let mut transaction = self.0.begin().await?;
-            sqlx::raw_sql(
-                "DELETE FROM sessions; DELETE FROM links; DELETE FROM break_glass WHERE used_at IS NULL",
-            )
-            .execute(&mut *transaction)
-            .await?;
-            sqlx::query("UPDATE log_anchor SET generation = ?")
-                .bind(signed(generation))
-                .execute(&mut *transaction)
-                .await?;
-            transaction.commit().await
-        };
-        write
-            .await
-            .map_err(ControlError::store("ending old sessions"))
+        self.end_sessions_and_links().await?;
+        let update = sqlx::query("UPDATE log_anchor SET generation = ?").bind(signed(generation));
+        self.0.execute("counting starts and stops", update).await
+    }
+
+    /// Nobody can know which sessions and links of a restored store had ended since.
+    pub(crate) async fn end_sessions_and_links(&self) -> Result<()> {
+        for statement in [
+            "DELETE FROM sessions",
+            "DELETE FROM links WHERE used_at IS NULL",
+            "DELETE FROM break_glass WHERE used_at IS NULL",
+        ] {
+            let delete = sqlx::query(statement);
+            self.0.execute("ending old sessions", delete).await?;
+        }
+        Ok(())
     }
 }
 

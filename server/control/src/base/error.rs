@@ -1,7 +1,7 @@
 //! Errors of the use cases, and their translation to the public problem format.
 
 use quorate_audit_log::LogError;
-use quorate_domain::{job::ChangeState, preflight::Check, problem::Problem};
+use quorate_domain::{job::ChangeState, preflight::Check, problem::Problem, text::CONFIRM_RESTORE};
 
 /// The result of a use case.
 pub type Result<T, E = ControlError> = std::result::Result<T, E>;
@@ -10,6 +10,8 @@ pub type Result<T, E = ControlError> = std::result::Result<T, E>;
 pub enum ControlError {
     #[error("not signed in")]
     NotSignedIn,
+    #[error("access is suspended, because Quorate's data was restored from an earlier state")]
+    Suspended,
     #[error("the name or password is wrong")]
     SignInFailed,
     #[error("too many attempts; try again in {seconds} s")]
@@ -111,6 +113,11 @@ impl ControlError {
                 401,
                 "not-signed-in",
                 "Sign in, or send a valid API token.".to_owned(),
+            ),
+            Self::Suspended => (
+                401,
+                "access-suspended",
+                format!("An administrator must confirm the restore. {CONFIRM_RESTORE}"),
             ),
             Self::SignInFailed => (
                 401,

@@ -12,7 +12,7 @@ use std::{
 use futures::future::BoxFuture;
 use quorate_audit_verify::external_copies::ExternalCopies;
 use quorate_control::{
-    AuditSink, CopyDelivery, CopyKind, DeliveryContent, FileSink, SinkSettings,
+    AuditSink, CopyDelivery, CopyKind, DeliveryContent, FileSink, NewestCopy, SinkSettings,
     verify_copied_entries, verify_log,
 };
 use quorate_domain::{
@@ -32,7 +32,7 @@ struct TestDestination {
     does: Arc<AtomicU8>,
     given: Arc<Mutex<Vec<CopyDelivery>>>,
     /// What it reports as its content.
-    kept: Mutex<Result<Option<String>, String>>,
+    kept: Mutex<Result<NewestCopy, String>>,
 }
 
 impl TestDestination {
@@ -45,7 +45,7 @@ impl TestDestination {
             settings,
             does: Arc::clone(&does),
             given: Arc::default(),
-            kept: Mutex::new(Ok(None)),
+            kept: Mutex::new(Ok(NewestCopy::Empty)),
         };
         (Arc::new(destination), does)
     }
@@ -78,11 +78,11 @@ impl AuditSink for TestDestination {
         })
     }
 
-    fn newest_checkpoint<'a>(
+    fn newest<'a>(
         &'a self,
         _log: &'a str,
-        _size: u64,
-    ) -> BoxFuture<'a, Result<Option<String>, String>> {
+        _from: u64,
+    ) -> BoxFuture<'a, Result<NewestCopy, String>> {
         let kept = self.kept.lock().unwrap().clone();
         Box::pin(async { kept })
     }
@@ -279,7 +279,7 @@ async fn copy_is_not_written_before_its_content_is_read() {
     })
     .await;
     assert!(destination.given.lock().unwrap().is_empty());
-    *destination.kept.lock().unwrap() = Ok(None);
+    *destination.kept.lock().unwrap() = Ok(NewestCopy::Empty);
     wait_until_synced(&fixture).await;
     assert!(!destination.given.lock().unwrap().is_empty());
 }

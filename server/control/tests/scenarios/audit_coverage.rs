@@ -55,6 +55,7 @@ const READ_ONLY: &[&str] = &[
     "access.external_operator",
     "access.save_groups",
     "access.current_operator",
+    "access.require_not_suspended",
     "access.person",
     "access.reported_groups",
     "sessions.insert",

@@ -197,6 +197,30 @@ async fn refuses_to_write_to_log_that_contradicts_checkpoint() {
     }
 }
 
+/// After a restore only the command can acknowledge, so it must cope with every state of the log.
+#[tokio::test]
+async fn command_replaces_contradicting_log_only_without_server() {
+    let (directory, cluster) = with_entries(40).await.stop().await;
+    attack(directory.path(), "DELETE FROM entries WHERE seq > 20").await;
+    let fixture = Fixture::again(directory, cluster).await;
+    let acknowledge = async |data: &Path| {
+        let command = Control::offline(data.to_owned()).await.unwrap();
+        let operator = command.access.command_line_operator();
+        let administration = &command.audit_administration;
+        administration.acknowledge(&operator, "a test").await
+    };
+    let refused = acknowledge(fixture.directory.path()).await.unwrap_err();
+    let hint = refused.problem().hint;
+    assert!(hint.contains("Stop Quorate"), "{hint}");
+    let (directory, cluster) = fixture.stop().await;
+    until("the server has released its lock", || async {
+        acknowledge(directory.path()).await.ok()
+    })
+    .await;
+    let fixture = Fixture::again(directory, cluster).await;
+    fixture.control.ready().await.unwrap();
+}
+
 #[tokio::test]
 async fn entry_changed_at_runtime_is_detected_by_next_start() {
     let fixture = with_entries(600).await;

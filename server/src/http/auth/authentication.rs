@@ -5,11 +5,11 @@ mod modes;
 
 use axum::{
     extract::{Request, State},
-    http::{Method, header},
+    http::{Method, StatusCode, header},
     middleware::Next,
     response::Response,
 };
-use quorate_app::session::Visitor;
+use quorate_app::{pages::suspended, session::Visitor};
 use quorate_control::{BreakGlassSession, Operator};
 use quorate_domain::audit::{AuthMethod, Source};
 use serde_json::Value;
@@ -21,6 +21,7 @@ use crate::{
         guards::problems::HttpError,
         listening::Usage,
         state::Console,
+        static_pages::{frame, html},
     },
     identity::{IdentityHeaders, ProviderUser},
 };
@@ -70,6 +71,14 @@ pub async fn authenticate(
     mut request: Request,
     next: Next,
 ) -> Result<Response, HttpError> {
+    if let Err(error) = console.control.access.require_not_suspended().await {
+        if !accepts_html(&request) {
+            return Err(error.into());
+        }
+        let frame = frame(&console, request.headers());
+        let page = suspended::notice(&frame);
+        return Ok(html(StatusCode::SERVICE_UNAVAILABLE, &frame, page));
+    }
     let session = request.extensions().get::<Session>().cloned();
     let repeated = session_rotation::repeat_request(&console, session.as_ref(), request.uri());
     if let Some(redirect) = repeated.await? {
@@ -147,9 +156,13 @@ fn source_with_session(request: &mut Request, hash: Option<&str>) -> Source {
 }
 
 fn is_page(request: &Request) -> bool {
+    *request.method() == Method::GET && accepts_html(request)
+}
+
+fn accepts_html(request: &Request) -> bool {
     let accepts = request.headers().get(header::ACCEPT);
     let accepts = accepts.and_then(|accepts| accepts.to_str().ok());
-    *request.method() == Method::GET && accepts.is_some_and(|text| text.contains("text/html"))
+    accepts.is_some_and(|text| text.contains("text/html"))
 }
 
 fn is_stream(request: &Request) -> bool {

@@ -246,6 +246,7 @@ async fn current_operator(
     ends: Instant,
 ) -> Result<Operator, End> {
     let control = &console.control;
+    control.access.require_not_suspended().await?;
     let operator = match identity {
         StreamIdentity::Asserted { presented, hash } => {
             return asserted_operator(console, presented, hash.as_deref(), source, ends).await;

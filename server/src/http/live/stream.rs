@@ -37,7 +37,7 @@ pub enum End {
 impl From<ControlError> for End {
     fn from(error: ControlError) -> Self {
         match error {
-            ControlError::NotSignedIn => Self::SignedOut,
+            ControlError::NotSignedIn | ControlError::Suspended => Self::SignedOut,
             _ => Self::Broken,
         }
     }

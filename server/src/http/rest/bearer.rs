@@ -38,12 +38,13 @@ pub async fn authenticate(
 /// The operator of the token in `Authorization`.
 ///
 /// # Errors
-/// `NotSignedIn` without a valid token.
+/// `NotSignedIn` without a valid token, `Suspended` after a restore.
 pub async fn operator(
     console: &Console,
     headers: &HeaderMap,
     source: Source,
 ) -> Result<Operator, HttpError> {
+    console.control.access.require_not_suspended().await?;
     match break_glass::is_break_glass(console) {
         true => break_glass::by_bearer(console, headers, source).await,
         false => by_api_token(console, headers, source).await,

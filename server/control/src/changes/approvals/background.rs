@@ -19,6 +19,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Runs until Quorate stops.
 pub(crate) async fn run(changes: Changes) {
     while changes.core.wait_unless_stopping(CHECK_INTERVAL).await {
+        if changes.core.log.has_unconfirmed_restore().await {
+            continue;
+        }
         for change in changes.cache.open(|_| true) {
             if is_waiting_for_approval(&change)
                 && let Err(error) = changes.check_waiting(&change).await

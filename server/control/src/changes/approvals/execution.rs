@@ -94,6 +94,12 @@ impl Changes {
             let why = "The requester no longer has permission for this change.".to_owned();
             return Ok(Some(StartObstacle::ForGood(vec![why])));
         }
+        // A restored request may have been denied, cancelled or carried out since.
+        let requested = change.approvals.as_ref().and_then(|it| it.seq).unwrap_or(0);
+        if self.core.log.has_acknowledgement_after(requested).await? {
+            let why = "Quorate's data was restored, or its audit log was changed.".to_owned();
+            return Ok(Some(StartObstacle::ForGood(vec![why])));
+        }
         // The configuration may have changed since, and may require more approvals now.
         let demand = self.approval_demand(monitor, change.action.verb());
         let demanded = demand.map_or(0, |it| it.approvals);

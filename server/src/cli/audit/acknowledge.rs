@@ -1,0 +1,63 @@
+//! `quorate audit acknowledge`: the only way to confirm a restore, because it needs no credential
+//! from the restored data.
+
+use clap::Args;
+
+use crate::cli::{accounts, instance::Instance, output, tokens};
+
+#[derive(Debug, Args)]
+pub struct Acknowledge {
+    /// What happened, and what you checked
+    #[arg(long, value_name = "TEXT", required_unless_present = "dry_run")]
+    reason: Option<String>,
+    /// Only show the problem, and the accounts and tokens that become valid again after a restore
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl Acknowledge {
+    pub async fn execute(self, instance: &Instance) -> anyhow::Result<()> {
+        let (control, operator) = (&instance.control, &instance.operator);
+        let administration = &control.audit_administration;
+        let is_restore = control.access.require_not_suspended().await.is_err();
+        match administration.suspicion(operator).await? {
+            Some(suspicion) => output::print(output::plain(&format!("Problem: {suspicion}"))),
+            None if self.dry_run => output::print("There is nothing to acknowledge."),
+            None => {}
+        }
+        if is_restore {
+            print_restored_access(instance).await?;
+        }
+        if self.dry_run {
+            return Ok(());
+        }
+        let reason = self.reason.unwrap_or_default();
+        let entry = administration.acknowledge(operator, &reason).await?;
+        output::print(format!(
+            "acknowledged in entry {}; the log is signed again",
+            entry.seq
+        ));
+        Ok(())
+    }
+}
+
+async fn print_restored_access(instance: &Instance) -> anyhow::Result<()> {
+    let (control, operator) = (&instance.control, &instance.operator);
+    let mut enabled = control.accounts.list(operator).await?;
+    enabled.retain(|account| !account.disabled);
+    output::print(format!(
+        "\nAccounts that become valid again, with their restored roles, passwords and passkeys: {}",
+        enabled.len()
+    ));
+    accounts::list(&enabled, false);
+    let mut valid = control.accounts.tokens(operator).await?;
+    valid.retain(|token| !token.revoked && token.expires_at > control.now());
+    output::print(format!("\nTokens that become valid again: {}", valid.len()));
+    tokens::list(&valid, false);
+    output::print(
+        "\nRemove access with `quorate user disable NAME` and `quorate token revoke NAME`. \
+         Users of a sign-on provider get the roles of the current configuration. \
+         Sessions and one-time links end. Changes that wait for approval must be requested again.",
+    );
+    Ok(())
+}

@@ -1,0 +1,3 @@
+//! Attacks that worked against an earlier version.
+
+mod restored_data;

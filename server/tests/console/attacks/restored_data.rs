@@ -1,0 +1,266 @@
+//! The whole data directory is restored from a backup, with access that was removed since.
+
+use std::{path::Path, process::Command, sync::Arc, time::Duration};
+
+use quorate::console::Settings;
+use quorate_control::{CopyKind, FileSink, SinkSettings, everywhere};
+use quorate_domain::{action::Verb, approval::Rule, permission::AccessRole};
+use quorate_test_support::console::{Form as _, Running, cookie, json, until};
+use serde_json::{Value, json as body};
+
+use crate::{
+    audit_log_replaced::{acknowledge_on_server, assert_suspended, change},
+    program::Site,
+};
+
+const KINDS: [CopyKind; 2] = [CopyKind::Entries, CopyKind::Checkpoints];
+const PASSWORD: &str = "kelp violin tundra";
+const BACK_UP: usize = 0;
+const RESTORE: usize = 1;
+const REVIEW: usize = 2;
+const CONFIRM: usize = 3;
+
+/// Runs a block of commands from the documentation, with the paths of the console in `folder`.
+/// The test itself starts and stops the console.
+fn run_documented(block: usize, folder: &Path) -> String {
+    let page = include_str!("../../../../docs/operations.md");
+    let (_, section) = page.split_once("## Back up and restore").unwrap();
+    let commands = section.split("```sh\n").nth(block + 1).unwrap();
+    let (commands, _) = commands.split_once("```").unwrap();
+    let (data, etc) = (folder.join("data"), folder.join("etc"));
+    std::fs::create_dir_all(&etc).unwrap();
+    let commands = commands
+        .replace("/var/lib/quorate", data.to_str().unwrap())
+        .replace("/etc/quorate", etc.to_str().unwrap());
+    let script = format!(
+        "sudo() {{ \"$@\"; }}\nsystemctl() {{ :; }}\n\
+         quorate() {{ \"$PROGRAM\" \"$@\" --data \"$DATA\"; }}\n{commands}"
+    );
+    let mut shell = Command::new("sh");
+    shell.args(["-ec", &script]).current_dir(folder);
+    shell.env("PROGRAM", env!("CARGO_BIN_EXE_quorate"));
+    let output = shell.env("DATA", &data).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// With a copy in `file`, and one approval for each promotion.
+fn copying(file: &Path, kind: CopyKind) -> impl Fn(&mut Settings) + Copy {
+    move |settings: &mut Settings| {
+        let mut sink = SinkSettings::new("share");
+        sink.kind = kind;
+        settings.copies = vec![Arc::new(FileSink::with(file.to_owned(), sink))];
+        settings.approvals.rules = vec![Rule {
+            clusters: vec!["*".to_owned()],
+            tags: Vec::new(),
+            actions: vec![Verb::Promote],
+            approvals: 1,
+            expires_after_ms: 3_600_000,
+            execute_within_ms: 3_600_000,
+        }];
+    }
+}
+
+/// Backs up, lets the console run with `meanwhile`, and restores the backup after `before_start`.
+async fn restored(
+    console: Running,
+    configure: impl Fn(&mut Settings) + Copy,
+    meanwhile: impl AsyncFnOnce(&Running),
+    before_start: impl FnOnce(&Path),
+) -> Running {
+    let stopped = console.stopped().await;
+    run_documented(BACK_UP, stopped.0.path());
+    let console = Running::on(stopped, configure).await;
+    meanwhile(&console).await;
+    let stopped = console.stopped().await;
+    run_documented(RESTORE, stopped.0.path());
+    before_start(&stopped.0.path().join("data"));
+    Running::on(stopped, configure).await
+}
+
+async fn post(console: &Running, token: &str, path: &str, body: &Value) -> Value {
+    let request = console.call("POST", &format!("/api/v1{path}")).json(body);
+    let response = request.bearer_auth(token).send().await.unwrap();
+    assert!(response.status().is_success(), "{}", json(response).await);
+    json(response).await
+}
+
+async fn read_status(console: &Running, token: &str) -> u16 {
+    let request = console.get("/api/v1/clusters").bearer_auth(token);
+    request.send().await.unwrap().status().as_u16()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_suspends_access_until_confirmed_on_server() {
+    for kind in KINDS {
+        let share = tempfile::tempdir().unwrap();
+        let file = share.path().join("copy");
+        let configure = copying(&file, kind);
+        let console = Running::with(configure).await;
+        let machine = console.control.access.command_line_operator();
+        let token = console.token(AccessRole::Admin).await;
+        let (grants, life) = (everywhere(&[AccessRole::Admin]), Duration::from_secs(3_600));
+        let accounts = &console.control.accounts;
+        let made = accounts.create_token(&machine, "old-deploy", grants, life);
+        let leaked = made.await.unwrap().1.reveal().to_owned();
+        let unused_link = console.account("admin-1", AccessRole::Admin).await;
+        let link = console.account("former-admin", AccessRole::Admin).await;
+        let session = cookie(&console.enter(&link).await);
+        let set = console.post("/password").header("cookie", &session);
+        set.form(&[("new", PASSWORD)]).send().await.unwrap();
+        let viewer = console.session(AccessRole::Viewer).await;
+        let remove_access = async |console: &Running| {
+            let accounts = &console.control.accounts;
+            accounts.revoke_token(&machine, "old-deploy").await.unwrap();
+            let disabled = accounts.disable(&machine, "former-admin", true);
+            disabled.await.unwrap();
+        };
+        let console = restored(console, configure, remove_access, |_| {}).await;
+
+        let copied = std::fs::read_to_string(&file).unwrap();
+        assert_suspended(&console, &leaked).await;
+        let console = Running::on(console.stopped().await, configure).await;
+        assert_suspended(&console, &leaked).await;
+        let password = [("name", "former-admin"), ("password", PASSWORD)];
+        let reason = [("reason", "trust me")];
+        for request in [
+            console.get("/"),
+            console.post("/audit/acknowledge").form(&reason),
+            console.post("/sign-in").form(&password),
+            console
+                .post(&format!("/sign-in/link/{unused_link}"))
+                .form(&[]),
+        ] {
+            let request = request.header("cookie", &session);
+            let page = request.header("accept", "text/html").send().await.unwrap();
+            assert_eq!(page.status(), 503);
+            let html = page.text().await.unwrap();
+            assert!(html.contains("quorate audit acknowledge"), "{html}");
+        }
+
+        let listed = run_documented(REVIEW, console.data.path());
+        for name in ["old-deploy", "former-admin", "admin-token"] {
+            assert!(listed.contains(name), "{listed}");
+        }
+        assert_suspended(&console, &token).await;
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), copied);
+        run_documented(CONFIRM, console.data.path());
+        assert_eq!(read_status(&console, &leaked).await, 401);
+        assert_eq!(change(&console, &token).await.0, 202);
+        for request in [
+            console.get("/").header("cookie", &viewer),
+            console.post("/sign-in").form(&password),
+            console
+                .post(&format!("/sign-in/link/{unused_link}"))
+                .form(&[]),
+        ] {
+            let response = request.send().await.unwrap();
+            let to = response.headers()["location"].to_str().unwrap();
+            assert!(to.starts_with("/sign-in"), "{to}");
+        }
+        let status = console.control.audit_log.status(&machine).await.unwrap();
+        assert!(status.incomplete_before.is_some(), "the gap is on record");
+
+        let console = Running::on(console.stopped().await, configure).await;
+        assert_eq!(read_status(&console, &token).await, 200);
+        assert_ne!(std::fs::read_to_string(&file).unwrap(), copied);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_is_noticed_when_copy_returns() {
+    for kind in KINDS {
+        let machine = tempfile::tempdir().unwrap();
+        let (share, away) = (machine.path().join("share"), machine.path().join("away"));
+        std::fs::create_dir(&share).unwrap();
+        let file = share.join("copy");
+        let configure = copying(&file, kind);
+        let console = Running::with(configure).await;
+        let token = console.token(AccessRole::Admin).await;
+        let unmount = |_: &Path| std::fs::rename(&share, &away).unwrap();
+        let console = restored(console, configure, async |_| {}, unmount).await;
+        // The restored log grows past the end of its copy.
+        for number in 0..5 {
+            let name = format!("user-{number}");
+            console.account(&name, AccessRole::Viewer).await;
+        }
+        assert_eq!(read_status(&console, &token).await, 200);
+        let copied = std::fs::read_to_string(away.join("copy")).unwrap();
+        std::fs::rename(&away, &share).unwrap();
+        until("the restore is noticed", async || {
+            read_status(&console, &token).await != 200
+        })
+        .await;
+        assert_suspended(&console, &token).await;
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), copied);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restored_request_for_approval_never_starts() {
+    let share = tempfile::tempdir().unwrap();
+    let file = share.path().join("copy");
+    let configure = copying(&file, CopyKind::Entries);
+    let console = Running::with(configure).await;
+    let operator = console.token(AccessRole::Operator).await;
+    let approver = console.token(AccessRole::Approver).await;
+    let mut request = body!({ "action": "promote", "member": "n4" });
+    let preview = post(&console, &operator, "/clusters/sim/preview", &request).await;
+    request["fingerprint"] = preview["fingerprint"].clone();
+    request["reason"] = body!("capacity");
+    let waiting = post(&console, &operator, "/clusters/sim/changes", &request).await;
+    let path = format!("/changes/{}", waiting["id"].as_str().unwrap());
+    let deny = async |console: &Running| {
+        let reason = body!({ "reason": "wrong member" });
+        post(console, &approver, &format!("{path}/deny"), &reason).await;
+    };
+    let console = restored(console, configure, deny, |_| {}).await;
+    acknowledge_on_server(&console, &["--reason", "a test"]);
+    let ended = post(&console, &approver, &format!("{path}/approve"), &body!({})).await;
+    let outcome = ended["outcome"].as_str().unwrap_or_default();
+    assert!(outcome.contains("restored"), "{ended}");
+    assert!(console.cluster.sent().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn key_without_its_log_blocks_changes() {
+    let stopped = Running::start().await.stopped().await;
+    for name in ["quorate.db", "quorate-audit.db"] {
+        let file = stopped.0.path().join("data").join(name);
+        std::fs::remove_file(&file).unwrap();
+        for ending in ["db-wal", "db-shm"] {
+            let _may_be_missing = std::fs::remove_file(file.with_extension(ending));
+        }
+    }
+    let console = Running::on(stopped, |_| {}).await;
+    let token = console.token(AccessRole::Admin).await;
+    let console = Running::on(console.stopped().await, |_| {}).await;
+    let (status, problem) = change(&console, &token).await;
+    let hint = problem["hint"].as_str().unwrap_or_default();
+    assert_eq!(status, 503, "{problem}");
+    assert!(hint.contains("quorate-audit.db is missing"), "{hint}");
+    assert!(console.cluster.sent().is_empty());
+    acknowledge_on_server(&console, &["--reason", "the disk was lost"]);
+    assert_eq!(change(&console, &token).await.0, 202);
+}
+
+#[test]
+fn check_names_copies_that_cannot_reveal_restore() {
+    let share = tempfile::tempdir().unwrap();
+    let site = Site::new("");
+    let mut text = std::fs::read_to_string(site.configuration()).unwrap();
+    for (name, folder) in [("inside", site.data()), ("share", share.path().to_owned())] {
+        let path = folder.join("copy");
+        text += &format!("[[audit.copies]]\nname = {name:?}\nto = \"file\"\npath = {path:?}\n");
+    }
+    text += "[[audit.copies]]\nname = \"hook\"\nto = \"webhook\"\nurl = \"http://127.0.0.1:1/\"\n";
+    std::fs::write(site.configuration(), text).unwrap();
+    let mut check = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    check.args(["check", "--config"]).arg(site.configuration());
+    let output = check.output().unwrap();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    for (name, is_blind) in [("inside", true), ("hook", true), ("share", false)] {
+        let warning = format!("{name} cannot reveal a restore");
+        assert_eq!(printed.contains(&warning), is_blind, "{output:?}");
+    }
+}
