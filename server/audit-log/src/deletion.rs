@@ -166,7 +166,7 @@ mod tests {
         log.report_outdated_store();
         assert!(log.deletion_permit().is_none());
         let draft = crate::Draft::console("audit_acknowledged", "Restored.");
-        log.acknowledge(draft).await.unwrap().unwrap();
+        log.acknowledge(draft, true).await.unwrap().unwrap();
         assert!(log.deletion_permit().is_some());
     }
 }

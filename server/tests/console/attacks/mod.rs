@@ -12,3 +12,6 @@ mod two_names;
 //! Attacks and accidents, played against the real program.
 
 mod wrong_clock;
+//! Attacks that worked against an earlier version.
+
+mod restored_data;
