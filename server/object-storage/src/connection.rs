@@ -13,11 +13,10 @@ use object_store::{
     aws::{AmazonS3Builder, Checksum},
     azure::MicrosoftAzureBuilder,
     gcp::GoogleCloudStorageBuilder,
-    local::LocalFileSystem,
 };
 use url::Url;
 
-use crate::{Storage, StorageError};
+use crate::{Storage, StorageError, folder::Folder};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// For one part of an object, not for all of it.
@@ -69,12 +68,12 @@ impl StorageSettings {
             .map_err(|error| StorageError::Settings(error.to_string()))?;
         if self.url.scheme() == "file" {
             let folder = self.folder()?;
-            let store = LocalFileSystem::new_with_prefix(&folder)?.with_fsync(true);
-            return Ok(Storage::new(Arc::new(store), "".into(), Some(folder)));
+            let store = Folder::open(&folder).map_err(StorageError::file(&folder))?;
+            return Ok(Storage::new(Arc::new(store), "".into()));
         }
         // Fails only if the provider is installed already.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        Ok(Storage::new(self.cloud()?, root, None))
+        Ok(Storage::new(self.cloud()?, root))
     }
 
     /// The folder of a local storage. It is not created: it may be a disk that is not mounted.

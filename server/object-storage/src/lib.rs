@@ -8,6 +8,7 @@ mod connection;
 mod digest;
 mod encryption;
 mod error;
+mod folder;
 mod objects;
 mod snapshots;
 mod source;

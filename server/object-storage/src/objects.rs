@@ -1,6 +1,6 @@
 //! Objects of any kind: upload, verify, download, list, delete.
 
-use std::{fs, path::PathBuf, sync::Arc};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::TryStreamExt as _;
@@ -26,17 +26,11 @@ pub struct Storage {
     store: Arc<dyn ObjectStore>,
     /// Prefix of all objects.
     root: Path,
-    /// The folder of a local storage.
-    folder: Option<PathBuf>,
 }
 
 impl Storage {
-    pub(crate) fn new(store: Arc<dyn ObjectStore>, root: Path, folder: Option<PathBuf>) -> Self {
-        Self {
-            store,
-            root,
-            folder,
-        }
+    pub(crate) fn new(store: Arc<dyn ObjectStore>, root: Path) -> Self {
+        Self { store, root }
     }
 
     /// Uploads a file and reads it back.
@@ -56,7 +50,6 @@ impl Storage {
         check: impl FnOnce(&Digest) -> Result<(), StorageError>,
     ) -> Result<Digest, StorageError> {
         let object = self.object(name);
-        self.remove_interrupted(&object);
         let upload = self.store.put_multipart(&object).await?;
         let mut upload = WriteMultipart::new_with_chunk_size(upload, PART_BYTES);
         let sent = match send(source, &mut upload, check).await {
@@ -158,24 +151,6 @@ impl Storage {
     fn object(&self, name: &str) -> Path {
         let parts = name.split('/').map(Into::into);
         self.root.parts().chain(parts).collect()
-    }
-
-    /// Deletes what an interrupted upload of this object left in a local folder. Cloud providers delete
-    /// such parts by a lifecycle rule.
-    fn remove_interrupted(&self, object: &Path) {
-        let Some(path) = self.folder.as_ref().map(|it| it.join(object.as_ref())) else {
-            return;
-        };
-        let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
-            return;
-        };
-        let prefix = format!("{}#", name.to_string_lossy());
-        for file in fs::read_dir(folder).into_iter().flatten().flatten() {
-            if file.file_name().to_string_lossy().starts_with(&prefix) {
-                // A file that stays only takes space.
-                let _ = fs::remove_file(file.path());
-            }
-        }
     }
 }
 

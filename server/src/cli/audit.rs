@@ -125,10 +125,10 @@ enum KeyCommand {
 impl Audit {
     pub fn run(self) -> Exit {
         if let Command::Verify(verify) = self.command {
-            return super::wait_for(verify.execute());
+            return verify.run();
         }
         if let Command::Read(read) = self.command {
-            return super::wait_for(read.execute());
+            return read.run();
         }
         self.instance_args
             .run(|instance| self.command.execute(instance))

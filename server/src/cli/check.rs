@@ -30,10 +30,8 @@ impl Check {
             Err(error) => return output::misconfigured(&error),
         };
         // Root could read tokens and keys that the service cannot read.
-        match privileges::become_owner(&configuration.data_dir) {
-            Ok(()) => super::wait_for(check(configuration)),
-            Err(error) => output::failed(&error),
-        }
+        let data_dir = configuration.data_dir.clone();
+        privileges::run_as_owner(&data_dir, privileges::Root::Kept, check(configuration))
     }
 }
 

@@ -24,7 +24,7 @@ use quorate_drivers::{Connection, Secret};
 use tokio::{net::TcpListener, sync::mpsc};
 use tokio_util::sync::CancellationToken;
 
-use super::{output, signals};
+use super::{output, privileges, signals};
 use crate::{
     cli::{exit::Exit, logs},
     configuration::{Listen, TimeSpan},
@@ -66,7 +66,8 @@ pub struct Demo {
 impl Demo {
     pub fn run(self) -> Exit {
         logs::start(self.log_format);
-        super::wait_for(self.start())
+        let data_dir = self.data.clone();
+        privileges::run_as_owner(&data_dir, privileges::Root::GivenUp, self.start())
     }
 
     async fn start(self) -> anyhow::Result<Exit> {
@@ -221,6 +222,7 @@ pub struct DemoNode {
 impl DemoNode {
     pub fn run(self) -> Exit {
         logs::start(logs::LogFormat::Text);
+        let data_dir = self.dir.clone();
         let options = NodeOptions {
             dir: self.dir,
             listen: self.listen,
@@ -231,7 +233,7 @@ impl DemoNode {
             parent: self.parent,
             agent: true,
         };
-        super::wait_for(async {
+        privileges::run_as_owner(&data_dir, privileges::Root::GivenUp, async {
             node::run(options).await?;
             Ok(Exit::Done)
         })

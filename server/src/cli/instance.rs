@@ -57,13 +57,11 @@ impl InstanceArgs {
                 );
             }
         };
-        let location = location.and_then(|location| {
-            privileges::become_owner(&location.data_dir)?;
-            Ok(location)
-        });
         match location {
             Ok(location) => {
-                super::wait_for(async { command(Instance::open(location).await?).await })
+                let data_dir = location.data_dir.clone();
+                let work = async { command(Instance::open(location).await?).await };
+                privileges::run_as_owner(&data_dir, privileges::Root::Kept, work)
             }
             Err(error) => output::failed(&error),
         }

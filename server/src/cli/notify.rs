@@ -46,10 +46,8 @@ impl Notify {
             return output::misused(&format!("there is no receiver \"{name}\"; {names}"));
         };
         // Root could read secrets that the service cannot read.
-        match privileges::become_owner(&configuration.data_dir) {
-            Ok(()) => super::wait_for(send_test(receiver)),
-            Err(error) => output::failed(&error),
-        }
+        let root = privileges::Root::Kept;
+        privileges::run_as_owner(&configuration.data_dir, root, send_test(receiver))
     }
 }
 

@@ -2,7 +2,11 @@
 //! service can then use all files that they create, and a link that it has planted there cannot lead
 //! root to other files.
 
-use std::{fs, io, os::unix::fs::MetadataExt as _, path::Path};
+use std::{
+    fs, io,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+};
 
 use anyhow::Context as _;
 use rustix::{
@@ -10,32 +14,96 @@ use rustix::{
     thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid},
 };
 
+use super::{exit::Exit, output};
+
 /// The real and the saved user of a thread stay root, for `as_caller`.
 const KEEP: Option<Uid> = None;
 
-/// If the caller is root, continues as the owner of `data_dir`. Linux changes the user of a single
-/// thread, so call this before others start: they inherit it.
-///
-/// # Errors
-/// If the system refuses, for example in a container without `CAP_SETUID`.
-pub fn become_owner(data_dir: &Path) -> anyhow::Result<()> {
-    match fs::metadata(data_dir) {
-        Ok(found) if geteuid().is_root() && found.uid() != 0 => {
-            become_user(found.uid(), found.gid())
-                .with_context(|| format!("cannot act as the owner of {}", data_dir.display()))
-        }
-        _ => Ok(()),
+/// Whether a command can become root again.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Root {
+    /// For `as_caller`.
+    Kept,
+    /// For servers.
+    GivenUp,
+}
+
+/// Runs an async command that uses `data_dir`; if the caller is root, as the owner of the directory.
+/// Linux changes the user of a single thread, so call this before others start: they inherit it.
+pub fn run_as_owner(
+    data_dir: &Path,
+    root: Root,
+    work: impl Future<Output = anyhow::Result<Exit>>,
+) -> Exit {
+    match become_owner(data_dir, root) {
+        Ok(()) => super::wait_for(work),
+        Err(error) => output::failed(&error),
     }
 }
 
-fn become_user(user: u32, group: u32) -> io::Result<()> {
+/// For commands that otherwise act as their caller: runs `read` on a thread that is the owner of
+/// `data_dir`.
+///
+/// # Errors
+/// Those of `read`, or if root must not or cannot become the owner.
+pub fn read_as_owner<T: Send>(
+    data_dir: &Path,
+    read: impl FnOnce() -> anyhow::Result<T> + Send,
+) -> anyhow::Result<T> {
+    let read = || become_owner(data_dir, Root::GivenUp).and_then(|()| read());
+    let read = std::thread::scope(|scope| scope.spawn(read).join());
+    read.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+fn become_owner(data_dir: &Path, root: Root) -> anyhow::Result<()> {
+    if !geteuid().is_root() {
+        return Ok(());
+    }
+    match owner(data_dir)? {
+        (0, _) => Ok(()),
+        (user, group) => become_user(user, group, root)
+            .with_context(|| format!("cannot act as the owner of {}", data_dir.display())),
+    }
+}
+
+/// The user and group of `data_dir`, or of the folder in which it will be created. Fails if another
+/// user could choose the files that this user opens.
+fn owner(data_dir: &Path) -> anyhow::Result<(u32, u32)> {
+    // With a trailing slash, the system would follow a link at the end.
+    let given: PathBuf = std::path::absolute(data_dir)?.components().collect();
+    let real = given.ancestors().find_map(|path| path.canonicalize().ok());
+    let real = real.with_context(|| format!("cannot find {}", data_dir.display()))?;
+    let directory = fs::metadata(&real)?;
+    let owner = directory.uid();
+    let inside = fs::read_dir(&given).into_iter().flatten().flatten();
+    let above = given.ancestors().chain(real.ancestors());
+    let paths = above.map(Path::to_path_buf);
+    for path in paths.chain(inside.map(|entry| entry.path())) {
+        let Ok(found) = fs::symlink_metadata(&path) else {
+            continue;
+        };
+        let is_foreign = ![0, owner].contains(&found.uid());
+        anyhow::ensure!(
+            !(is_foreign && (owner == 0 || found.is_symlink())),
+            "root does not use {}, because another user ({}) owns {} and could redirect it to other files. Give the data directory and its files to one user, and run the command as that user",
+            data_dir.display(),
+            found.uid(),
+            path.display()
+        );
+    }
+    Ok((owner, directory.gid()))
+}
+
+fn become_user(user: u32, group: u32, root: Root) -> io::Result<()> {
     let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
     let mut groups = other_groups(user, &read("/etc/passwd"), &read("/etc/group"));
     let group = Gid::from_raw(group);
     groups.push(group);
     set_thread_groups(&groups)?;
     set_thread_res_gid(group, group, group)?;
-    set_thread_res_uid(KEEP, Uid::from_raw(user), KEEP)?;
+    let user = Uid::from_raw(user);
+    let others = (root == Root::GivenUp).then_some(user);
+    set_thread_res_uid(others, user, others)?;
     Ok(())
 }
 

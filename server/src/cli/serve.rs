@@ -6,7 +6,7 @@ use clap::Args;
 use quorate_control::ClusterSetup;
 use quorate_drivers::Driver;
 
-use super::{INSTALLED_CONFIGURATION, output, service_manager, signals};
+use super::{INSTALLED_CONFIGURATION, output, privileges, service_manager, signals};
 use crate::{
     cli::{exit::Exit, logs},
     configuration::{self, Configuration, ConfigurationError},
@@ -35,7 +35,10 @@ impl Serve {
         }
         logs::start(self.log_format);
         match Configuration::read(&self.config) {
-            Ok(configuration) => super::wait_for(serve(configuration)),
+            Ok(configuration) => {
+                let data_dir = configuration.data_dir.clone();
+                privileges::run_as_owner(&data_dir, privileges::Root::GivenUp, serve(configuration))
+            }
             Err(error) => output::misconfigured(&error),
         }
     }

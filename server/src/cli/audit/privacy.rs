@@ -12,7 +12,7 @@ use quorate_audit_verify::{
 use quorate_control::{Control, Hold, audit_people};
 use quorate_domain::timestamp::Timestamp;
 
-use crate::cli::{exit::Exit, output};
+use crate::cli::{exit::Exit, output, privileges, wait_for};
 
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
@@ -135,12 +135,21 @@ pub struct Read {
 }
 
 impl Read {
-    pub async fn execute(self) -> anyhow::Result<Exit> {
+    pub fn run(self) -> Exit {
+        match &self.people {
+            Some(data_dir) => {
+                privileges::run_as_owner(data_dir, privileges::Root::Kept, self.execute())
+            }
+            None => wait_for(self.execute()),
+        }
+    }
+
+    async fn execute(&self) -> anyhow::Result<Exit> {
         let more = match &self.people {
             Some(directory) => audit_people(directory).await?,
             None => People::default(),
         };
-        let file = std::fs::File::open(&self.bundle)
+        let file = privileges::as_caller(|| std::fs::File::open(&self.bundle))
             .with_context(|| format!("cannot open {}", self.bundle.display()))?;
         match verify::read(file, &more, std::io::stdout().lock()) {
             Ok(()) => Ok(Exit::Done),

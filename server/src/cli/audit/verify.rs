@@ -19,7 +19,7 @@ use quorate_audit_verify::{
 };
 
 use super::entry_of;
-use crate::cli::{exit::Exit, output};
+use crate::cli::{exit::Exit, output, privileges};
 
 mod package;
 
@@ -40,21 +40,41 @@ pub struct Verify {
 }
 
 impl Verify {
-    pub async fn execute(self) -> anyhow::Result<Exit> {
+    pub fn run(self) -> Exit {
+        if self.what.is_dir() {
+            let work = self.check_directory();
+            return privileges::run_as_owner(&self.what, privileges::Root::Kept, work);
+        }
+        let checked = self.check_file();
+        checked.unwrap_or_else(|error| output::failed(&error))
+    }
+
+    fn trusted(&self) -> anyhow::Result<(Vec<VerifierKey>, ExternalCopies)> {
         let keys = self.keys()?;
         let mut copies = ExternalCopies::default();
         for path in &self.checkpoints {
             read_copies(path, &mut copies)?;
         }
+        Ok((keys, copies))
+    }
+
+    async fn check_directory(&self) -> anyhow::Result<Exit> {
+        let (keys, copies) = privileges::as_caller(|| Ok(self.trusted()))??;
         let known = TrustedInputs {
             keys: &keys,
             outside: &copies.checkpoints,
         };
-        if self.what.is_dir() {
-            let mut report = quorate_control::verify_log(&self.what, known).await?;
-            quorate_control::verify_copied_entries(&self.what, &copies, &mut report).await?;
-            return Ok(print_report(&report));
-        }
+        let mut report = quorate_control::verify_log(&self.what, known).await?;
+        quorate_control::verify_copied_entries(&self.what, &copies, &mut report).await?;
+        Ok(print_report(&report))
+    }
+
+    fn check_file(&self) -> anyhow::Result<Exit> {
+        let (keys, copies) = self.trusted()?;
+        let known = TrustedInputs {
+            keys: &keys,
+            outside: &copies.checkpoints,
+        };
         anyhow::ensure!(
             copies.entries.is_empty(),
             "copies of entries can only be compared with a data directory"
