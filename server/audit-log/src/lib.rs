@@ -251,6 +251,15 @@ impl Log {
         self.order(|reply| Order::Probe { reply }).await
     }
 
+    /// Notices entries that commands have written, and a file that was deleted or replaced. Without
+    /// this, the server notices them only when it writes.
+    ///
+    /// # Errors
+    /// `Unavailable`, which is also a finding.
+    pub async fn follow(&self) -> Result<(), LogError> {
+        self.order(|reply| Order::Follow { reply }).await
+    }
+
     /// Test hook: limits the log's file to `pages` pages of 4 KiB, to simulate a full disk until
     /// the process ends.
     ///

@@ -70,9 +70,7 @@ impl From<Trouble> for sqlx::Error {
 /// SQLite's primary result codes that people can do something about.
 const READ_ONLY: u32 = 8;
 const INPUT_OUTPUT: u32 = 10;
-const CORRUPT: u32 = 11;
 const FULL: u32 = 13;
-const NOT_A_DATABASE: u32 = 26;
 
 fn code(error: &sqlx::Error) -> Option<u32> {
     let code = error.as_database_error()?.code()?;
@@ -81,8 +79,7 @@ fn code(error: &sqlx::Error) -> Option<u32> {
 
 /// Whether the file is no longer a valid log.
 pub(super) fn is_damage(error: &sqlx::Error) -> bool {
-    matches!(code(error), Some(CORRUPT | NOT_A_DATABASE))
-        || Trouble::of(error) == Some(&Trouble::Damaged)
+    quorate_database::is_damage(error) || Trouble::of(error) == Some(&Trouble::Damaged)
 }
 
 /// Readable text for an error of the log.
@@ -97,7 +94,7 @@ pub fn describe(error: &sqlx::Error) -> String {
             Some(FULL) => "The disk with the audit log is full.".to_owned(),
             Some(READ_ONLY) => "The audit log file is read-only.".to_owned(),
             Some(INPUT_OUTPUT) => "The disk with the audit log reports errors.".to_owned(),
-            Some(CORRUPT | NOT_A_DATABASE) => "The audit log file is damaged.".to_owned(),
+            _ if is_damage(error) => "The audit log file is damaged.".to_owned(),
             _ => sentence(database.message()),
         },
         sqlx::Error::PoolTimedOut => {

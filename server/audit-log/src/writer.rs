@@ -151,6 +151,9 @@ impl Writer {
             Order::Probe { reply } => {
                 let _gone = reply.send(self.probe().await);
             }
+            Order::Follow { reply } => {
+                let _gone = reply.send(self.follow().await);
+            }
             Order::LimitPages { pages, reply } => {
                 self.pages = Some(pages);
                 self.connection = None;

@@ -12,6 +12,7 @@ use crate::{ControlError, Result};
 
 pub(crate) mod anchor;
 pub(crate) mod data;
+pub(crate) mod data_files;
 pub(crate) mod database;
 pub(crate) mod error;
 pub(crate) mod refusals;
@@ -35,8 +36,7 @@ pub(crate) struct Core {
     pub(crate) stopping: CancellationToken,
     /// Poll loops and housekeeping; they end as soon as Quorate stops.
     pub(crate) loops: TaskTracker,
-    /// Held by the server, but not by commands that run next to it.
-    pub(crate) _lock: Option<std::fs::File>,
+    pub(crate) files: data_files::DataFiles,
 }
 
 impl Core {

@@ -9,6 +9,8 @@ use crate::{Control, Core};
 const EVERY: Duration = Duration::from_secs(10 * 60);
 /// How often the whole audit log is read and compared with its hashes.
 const CHECK_EVERY: Duration = Duration::from_secs(24 * 60 * 60);
+/// How often the audit log is checked for entries of commands.
+const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 /// How often the wall clock is compared with the monotonic one.
 const CLOCK_EVERY: Duration = Duration::from_secs(5);
 /// How long a repeated request with an Idempotency-Key is recognized: 30 days.
@@ -18,6 +20,9 @@ const GROUPS_KEPT_MS: u64 = 368 * 24 * 60 * 60 * 1_000;
 
 pub(crate) async fn run(control: Control) {
     while control.core.wait_unless_stopping(EVERY).await {
+        if let Err(error) = control.core.files.check(&control.database).await {
+            tracing::error!(%error, "cannot use quorate.db");
+        }
         if let Err(error) = control.sessions.delete_expired().await {
             tracing::warn!(%error, "cannot remove expired sessions");
         }
@@ -33,6 +38,13 @@ pub(crate) async fn run(control: Control) {
         if let Err(error) = control.snapshots.prune().await {
             tracing::warn!(%error, "cannot remove old snapshots");
         }
+    }
+}
+
+/// Keeps an idle server up to date with what other processes do to the audit log.
+pub(crate) async fn follow_log(core: Arc<Core>) {
+    while core.wait_unless_stopping(FOLLOW_EVERY).await {
+        let _reported_as_finding = core.log.follow().await;
     }
 }
 

@@ -25,6 +25,7 @@ mod settings;
 mod snapshots;
 #[cfg(feature = "test-hooks")]
 mod test_hooks;
+mod unreadable;
 
 pub use audit::{AuditLog, administration::AuditAdministration};
 pub use auth::{
@@ -119,11 +120,12 @@ impl std::ops::Deref for Control {
 }
 
 impl Control {
-    /// Checks that store and audit log can be written.
+    /// Checks that sign-in can read its data, and that store and audit log can be written.
     ///
     /// # Errors
-    /// `Store`, `AuditUnavailable`.
+    /// `File`, `Store`, `StoreDamaged`, `AuditUnavailable`.
     pub async fn ready(&self) -> Result<()> {
+        self.core.files.check(&self.database).await?;
         self.database.probe().await?;
         Ok(self.core.log.probe().await?)
     }

@@ -7,8 +7,9 @@ use tokio::sync::watch::Sender;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    Access, Accounts, AuditAdministration, AuditLog, Changes, Control, Core, Database, Monitor,
-    Notifications, Result, Schedules, Services, Sessions, Settings, SignIn, Snapshots, StepUp,
+    Access, Accounts, AuditAdministration, AuditLog, Changes, Control, ControlError, Core,
+    Database, Monitor, Notifications, Result, Schedules, Services, Sessions, Settings, SignIn,
+    Snapshots, StepUp,
     auth::{
         passwords::Passwords,
         store::{
@@ -18,6 +19,7 @@ use crate::{
     },
     base::{
         anchor::{self, AnchorTable},
+        data_files::DataFiles,
         database, refusals,
     },
     changes::{approvals, cache::ChangeCache, jobs, store::ChangeTable},
@@ -34,6 +36,7 @@ use crate::{
         self, SnapshotPlan, schedules,
         store::{ScheduleTable, SnapshotTable},
     },
+    unreadable,
 };
 
 /// How long stopping waits for running changes.
@@ -84,12 +87,29 @@ impl Control {
     /// # Errors
     /// `File`, `Store`, `AuditUnavailable`.
     pub async fn offline(data_dir: PathBuf) -> Result<Self> {
-        let (control, _no_events) = Self::open(Settings::offline(data_dir), None).await?;
+        let open = || Self::open(Settings::offline(data_dir.clone()), None);
+        let mut opened = open().await;
+        // Checking all rows takes too long for every command.
+        if matches!(
+            opened,
+            Err(ControlError::Store {
+                source: sqlx::Error::ColumnDecode { .. },
+                ..
+            })
+        ) {
+            unreadable::set_aside(&Database::open(&data_dir).await?, &data_dir).await?;
+            opened = open().await;
+        }
+        let (control, _no_events) = opened?;
         Ok(control)
     }
 
     async fn open(settings: Settings, lock: Option<File>) -> Result<(Self, events::StoreQueue)> {
         let database = Database::open(&settings.data_dir).await?;
+        if lock.is_some() {
+            database.check().await?;
+            unreadable::set_aside(&database, &settings.data_dir).await?;
+        }
         let core = open_core(settings.data_dir, &database, lock).await?;
         let sessions = Sessions {
             core: Arc::clone(&core),
@@ -206,6 +226,7 @@ impl Control {
         core.loops
             .spawn(housekeeping::watch_clock(Arc::clone(core)));
         core.loops.spawn(housekeeping::check_log(Arc::clone(core)));
+        core.loops.spawn(housekeeping::follow_log(Arc::clone(core)));
         core.loops.spawn(self.snapshots.clone().repeat_copies());
         core.loops.spawn(schedules::run(self.schedules.clone()));
     }
@@ -273,12 +294,12 @@ async fn open_core(
         clock,
         log,
         anchor,
+        files: DataFiles::watch(&data_dir, lock)?,
         data_dir,
         refusals: refusals::Refusals::default(),
         tick: Sender::new(0),
         stopping,
         loops: TaskTracker::new(),
-        _lock: lock,
     }))
 }
 

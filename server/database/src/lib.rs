@@ -64,6 +64,16 @@ pub async fn probe(connection: &mut SqliteConnection) -> sqlx::Result<()> {
     transaction.commit().await
 }
 
+/// Whether SQLite has found that the file is damaged or not a database.
+#[must_use]
+pub fn is_damage(error: &sqlx::Error) -> bool {
+    const CORRUPT: u32 = 11;
+    const NOT_A_DATABASE: u32 = 26;
+    let code = error.as_database_error().and_then(|error| error.code());
+    let code = code.and_then(|code| code.parse::<u32>().ok());
+    code.is_some_and(|code| matches!(code & 0xff, CORRUPT | NOT_A_DATABASE))
+}
+
 /// Options of a connection that writes durably; creates the file if needed.
 #[must_use]
 pub fn options(file: &Path) -> SqliteConnectOptions {

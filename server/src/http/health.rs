@@ -33,7 +33,7 @@ pub async fn ready(State(console): State<Console>) -> Response {
     match console.readiness.get(probe).await {
         Some(true) if !console.closing.is_cancelled() => "ready\n".into_response(),
         Some(true) => not_ready("stopping"),
-        _ => not_ready("the store or the audit log cannot be written"),
+        _ => not_ready("the store or the audit log cannot be used"),
     }
 }
 

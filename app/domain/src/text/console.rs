@@ -21,6 +21,21 @@ pub fn disk_full_fix(wanted: u64) -> String {
         "Free {wanted} MB on the disk with the data directory, or enlarge the disk. Quorate then accepts changes again without a restart."
     )
 }
+pub const DATABASE_DAMAGED: &str = "The database quorate.db is damaged. Sign-in may fail.";
+pub const DATABASE_FIX: &str = "Stop Quorate, and restore the data directory from a backup. Without a backup, run `mv quorate.db* \"$(mktemp -d damaged-XXXXXX)\"` in the data directory, start Quorate, run `quorate audit acknowledge --reason \"quorate.db was lost\"`, and create the accounts and tokens again. The audit log stays.";
+pub const LOCK_FILE_FIX: &str =
+    "Check that no second Quorate process uses the data directory, then restart Quorate.";
+#[must_use]
+pub fn data_file_replaced(file: &str) -> String {
+    format!("The file {file} was deleted or replaced while Quorate was running.")
+}
+pub const ROWS_UNREADABLE: &str = "Quorate skipped unreadable rows of its database. Saved history, changes or roles may be missing.";
+#[must_use]
+pub fn unreadable_rows_fix(file: &str) -> String {
+    format!(
+        "Check the disk, and read the skipped rows in {file} in the data directory. Then delete that file."
+    )
+}
 /// For users who may not read the log, instead of the reason.
 pub const AUDIT_ASK: &str = "Ask an administrator or auditor for the cause.";
 

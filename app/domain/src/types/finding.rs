@@ -102,6 +102,8 @@ pub enum FindingCode {
     AuditCopyFails,
     AuditReportFails,
     DiskFull,
+    DataDamaged,
+    DataFileReplaced,
     NotificationFails,
 }
 
@@ -168,6 +170,8 @@ impl FindingCode {
             Self::AuditCopyFails => "audit-copy-fails",
             Self::AuditReportFails => "audit-report-fails",
             Self::DiskFull => "disk-full",
+            Self::DataDamaged => "data-damaged",
+            Self::DataFileReplaced => "data-file-replaced",
             Self::NotificationFails => "notification-fails",
         }
     }
@@ -200,6 +204,8 @@ impl FindingCode {
                 | Self::AuditCopyFails
                 | Self::AuditReportFails
                 | Self::DiskFull
+                | Self::DataDamaged
+                | Self::DataFileReplaced
                 | Self::NotificationFails
         )
     }

@@ -120,6 +120,8 @@ impl FindingCode {
             | Self::AuditCopyFails
             | Self::AuditReportFails
             | Self::DiskFull
+            | Self::DataDamaged
+            | Self::DataFileReplaced
             | Self::NotificationFails => return None,
         })
     }

@@ -41,6 +41,26 @@ impl Writer {
         probed
     }
 
+    /// Has the log signed if its size is not that of this process's newest checkpoint. Signing reads
+    /// the entries of other processes, reports missing ones, and starts the copies.
+    pub(super) async fn follow(&mut self) -> sqlx::Result<()> {
+        let size = self.size_on_disk().await;
+        let size = size.inspect_err(|error| self.shared.set_last_result(Some(error)))?;
+        let signed = self.shared.newest.borrow().as_ref().map_or(0, |it| it.size);
+        if size != signed && self.sign_at.is_none() && self.shared.latch().is_none() {
+            self.sign_at = Some(tokio::time::Instant::now());
+            self.grown.send_replace(size);
+        }
+        Ok(())
+    }
+
+    async fn size_on_disk(&mut self) -> sqlx::Result<u64> {
+        let mut connection = self.connected().await?;
+        let size = tables::entries::size(&mut connection).await;
+        self.put_back(connection, size.is_ok()).await;
+        size
+    }
+
     /// Checks that the log matches its signature and accepts a row.
     async fn probe_on(&mut self, connection: &mut SqliteConnection) -> sqlx::Result<()> {
         let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;

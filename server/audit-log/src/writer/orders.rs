@@ -25,6 +25,10 @@ pub(crate) enum Order {
         pages: u32,
         reply: Reply<()>,
     },
+    /// Notices what other processes did to the file.
+    Follow {
+        reply: Reply<()>,
+    },
     /// Signs a checkpoint over all entries.
     Sign {
         reply: Reply<Option<StoredCheckpoint>>,

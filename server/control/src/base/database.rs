@@ -32,9 +32,21 @@ use sqlx::{
 use super::schema::MIGRATIONS;
 use crate::{ControlError, Result};
 
-const STORE_FILE: &str = "quorate.db";
+pub(super) const STORE_FILE: &str = "quorate.db";
 const WRITE_AHEAD_FILE: &str = "quorate.db-wal";
-const LOCK_FILE: &str = "quorate.lock";
+pub(super) const LOCK_FILE: &str = "quorate.lock";
+/// Small enough to be checked often.
+const SIGN_IN_TABLES: [&str; 7] = [
+    "accounts",
+    "links",
+    "sessions",
+    "tokens",
+    "passkeys",
+    "break_glass",
+    "external_users",
+];
+const CHECKING: &str = "checking quorate.db";
+const CHECK_ALL_PAGES: &str = "PRAGMA quick_check(1)";
 
 /// A statement with its values that returns no rows.
 type Statement = Query<'static, Sqlite, SqliteArguments>;
@@ -97,6 +109,30 @@ impl Database {
         write
             .await
             .map_err(ControlError::store("writing a probe row"))
+    }
+
+    /// Reads the whole file.
+    pub(crate) async fn check(&self) -> Result<()> {
+        let connection = self.read.acquire().await;
+        let mut connection = connection.map_err(ControlError::store(CHECKING))?;
+        require_intact(&mut connection, CHECK_ALL_PAGES.to_owned()).await?;
+        drop(connection);
+        self.check_sign_in_tables().await
+    }
+
+    /// Reads the tables that sign-in needs from the disk, and compares them with their indexes.
+    pub(crate) async fn check_sign_in_tables(&self) -> Result<()> {
+        let connection = self.read.acquire().await;
+        let mut connection = connection.map_err(ControlError::store(CHECKING))?;
+        // Cached pages would hide the damage.
+        sqlx::query("PRAGMA shrink_memory")
+            .execute(&mut *connection)
+            .await
+            .map_err(ControlError::store(CHECKING))?;
+        for table in SIGN_IN_TABLES {
+            require_intact(&mut connection, format!("PRAGMA integrity_check({table})")).await?;
+        }
+        Ok(())
     }
 
     pub(crate) async fn close(&self) {
@@ -162,6 +198,19 @@ impl Database {
     }
 }
 
+/// Runs one of SQLite's integrity checks.
+async fn require_intact(connection: &mut SqliteConnection, check: String) -> Result<()> {
+    let found = sqlx::query_scalar::<_, String>(sqlx::AssertSqlSafe(check))
+        .fetch_one(connection)
+        .await
+        .map_err(ControlError::store(CHECKING))?;
+    if found == "ok" {
+        return Ok(());
+    }
+    let found = found.lines().last().unwrap_or_default().to_owned();
+    Err(ControlError::StoreDamaged { found })
+}
+
 /// A connection for a short read that neither creates nor migrates the store; `None` if there is none.
 pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<SqliteConnection>> {
     let exists = |file: &Path| file.try_exists().map_err(ControlError::file(file));
@@ -178,9 +227,9 @@ pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<Sqli
         .immutable(is_closed)
         .busy_timeout(BUSY_TIMEOUT);
     let connection = SqliteConnection::connect_with(&options).await;
-    connection
-        .map(Some)
-        .map_err(ControlError::store("opening quorate.db"))
+    let mut connection = connection.map_err(ControlError::store("opening quorate.db"))?;
+    require_intact(&mut connection, CHECK_ALL_PAGES.to_owned()).await?;
+    Ok(Some(connection))
 }
 
 /// Locks the directory while the server runs: two servers in one directory would apply changes

@@ -61,6 +61,12 @@ pub enum ControlError {
         #[source]
         source: sqlx::Error,
     },
+    /// `found` is the report of SQLite.
+    #[error(
+        "quorate.db is damaged ({found}). {}",
+        quorate_domain::text::DATABASE_FIX
+    )]
+    StoreDamaged { found: String },
     #[error("cannot use {path}")]
     File {
         path: String,
@@ -97,6 +103,7 @@ impl ControlError {
                 .iter()
                 .find(|check| check.level == quorate_domain::preflight::Level::Refuse)
                 .map_or_else(|| self.to_string(), |check| check.text.clone()),
+            Self::StoreDamaged { .. } => "the database of Quorate is damaged".to_owned(),
             Self::File { .. } => "a file of Quorate cannot be used".to_owned(),
             Self::AlreadyRunning { .. } => {
                 "another Quorate process uses this data directory".to_owned()
@@ -201,7 +208,7 @@ impl ControlError {
                     quorate_audit_log::describe(source)
                 ),
             ),
-            Self::Store { .. } => (
+            Self::Store { .. } | Self::StoreDamaged { .. } => (
                 503,
                 "store-unavailable",
                 "Check disk and permissions of the data directory; the log has the cause."
@@ -229,7 +236,12 @@ impl ControlError {
 
     /// Wraps an error of the store while `doing`, for `map_err`.
     pub(crate) fn store(doing: &'static str) -> impl FnOnce(sqlx::Error) -> Self {
-        move |source| Self::Store { doing, source }
+        move |source| match quorate_database::is_damage(&source) {
+            true => Self::StoreDamaged {
+                found: source.to_string(),
+            },
+            false => Self::Store { doing, source },
+        }
     }
 
     pub(crate) fn file(path: &std::path::Path) -> impl FnOnce(std::io::Error) -> Self {

@@ -118,6 +118,7 @@ impl Monitor {
         let now = self.core.now();
         let mut findings = self.core.log.findings(now);
         findings.extend(self.reserve.is_in_use().then(disk_full));
+        findings.extend(self.core.files.findings());
         findings.extend(self.failing_receivers.findings());
         self.known_problems.update(findings, now)
     }

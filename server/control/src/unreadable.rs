@@ -1,0 +1,133 @@
+//! Moves JSON documents that cannot be read from the store to a file next to it. One such row would
+//! fail every query that meets it, and an open change would keep its slot forever.
+
+use std::{
+    collections::BTreeMap,
+    fs::OpenOptions,
+    io::{self, Write as _},
+    os::unix::fs::OpenOptionsExt as _,
+    path::Path,
+};
+
+use futures::TryStreamExt as _;
+use quorate_domain::{
+    cluster::Membership, event::Event, health::Override, job::Change, permission::Grant,
+};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use sqlx::AssertSqlSafe;
+
+use crate::{
+    ControlError, Database, Json, Result,
+    base::data_files::UNREADABLE_FILE,
+    changes::{approvals::ApprovalRequest, jobs::StepResponse},
+    monitor::watch::{PollSummary, SavedAddresses},
+    notify::ReceiverState,
+    snapshots::ScheduleState,
+};
+
+const DOING: &str = "checking the saved rows";
+
+struct Column {
+    table: &'static str,
+    name: &'static str,
+    /// The SQL value that replaces an unreadable one; `None` deletes the row.
+    replacement: Option<&'static str>,
+    is_readable: fn(&[u8]) -> bool,
+}
+
+const DELETE_ROW: Option<&str> = None;
+const UNKNOWN: Option<&str> = Some("NULL");
+const NO_ROLES: Option<&str> = Some("'[]'");
+
+const COLUMNS: &[Column] = &[
+    column::<Vec<Grant>>("accounts", "grants", NO_ROLES),
+    column::<Vec<Grant>>("tokens", "grants", NO_ROLES),
+    column::<BTreeMap<String, Value>>("sessions", "data", DELETE_ROW),
+    column::<Vec<String>>("external_users", "member_of", DELETE_ROW),
+    column::<Change>("changes", "document", DELETE_ROW),
+    column::<StepResponse>("changes", "response", UNKNOWN),
+    column::<ApprovalRequest>("changes", "approval_request", UNKNOWN),
+    column::<Event>("events", "document", DELETE_ROW),
+    column::<Membership>("clusters", "membership", UNKNOWN),
+    column::<PollSummary>("clusters", "summary", UNKNOWN),
+    column::<SavedAddresses>("clusters", "addresses", UNKNOWN),
+    column::<Override>("overrides", "document", DELETE_ROW),
+    column::<ReceiverState>("notification_receivers", "state", DELETE_ROW),
+    column::<ScheduleState>("schedules", "state", DELETE_ROW),
+];
+
+const fn column<T: DeserializeOwned>(
+    table: &'static str,
+    name: &'static str,
+    replacement: Option<&'static str>,
+) -> Column {
+    Column {
+        table,
+        name,
+        replacement,
+        is_readable: is_readable::<T>,
+    }
+}
+
+fn is_readable<T: DeserializeOwned>(bytes: &[u8]) -> bool {
+    str::from_utf8(bytes).is_ok_and(|text| serde_json::from_str::<T>(text).is_ok())
+}
+
+pub(crate) async fn set_aside(database: &Database, directory: &Path) -> Result<()> {
+    let file = directory.join(UNREADABLE_FILE);
+    for column in COLUMNS {
+        let values = column.unreadable(database).await;
+        let values = values.map_err(ControlError::store(DOING))?;
+        if values.is_empty() {
+            continue;
+        }
+        let (table, rows) = (column.table, values.len());
+        tracing::error!(table, rows, "moving unreadable rows to {UNREADABLE_FILE}");
+        let saved = column.save(&file, &values);
+        saved.map_err(ControlError::file(&file))?;
+        column.remove(database, &values).await?;
+    }
+    Ok(())
+}
+
+impl Column {
+    async fn unreadable(&self, database: &Database) -> sqlx::Result<Vec<Vec<u8>>> {
+        let (table, name) = (self.table, self.name);
+        let select = format!("SELECT CAST({name} AS BLOB) FROM {table} WHERE {name} IS NOT NULL");
+        let select = sqlx::query_scalar::<_, Vec<u8>>(AssertSqlSafe(select));
+        let (mut values, mut unreadable) = (select.fetch(&database.read), Vec::new());
+        while let Some(value) = values.try_next().await? {
+            if !(self.is_readable)(&value) {
+                unreadable.push(value);
+            }
+        }
+        Ok(unreadable)
+    }
+
+    fn save(&self, file: &Path, values: &[Vec<u8>]) -> io::Result<()> {
+        let mut options = OpenOptions::new();
+        let mut file = options.create(true).append(true).mode(0o600).open(file)?;
+        for value in values {
+            let value = String::from_utf8_lossy(value);
+            let line = json!({ "table": self.table, "column": self.name, "value": value });
+            file.write_all(format!("{line}\n").as_bytes())?;
+        }
+        file.sync_all()
+    }
+
+    async fn remove(&self, database: &Database, values: &[Vec<u8>]) -> Result<()> {
+        let (table, name) = (self.table, self.name);
+        let change = match self.replacement {
+            Some(value) => format!("UPDATE {table} SET {name} = {value}"),
+            None => format!("DELETE FROM {table}"),
+        };
+        let change = format!("{change} WHERE hex({name}) IN (SELECT value FROM json_each(?))");
+        let values: Vec<String> = values
+            .iter()
+            .map(|value| value.iter().map(|byte| format!("{byte:02X}")).collect())
+            .collect();
+        let change = sqlx::query(AssertSqlSafe(change)).bind(Json(values));
+        database.execute(DOING, change).await
+    }
+}
