@@ -58,6 +58,7 @@ fn findings() -> Vec<String> {
         MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, SourceFailed,
         MembershipRemembered, OverrideActive, SnapshotLate, SnapshotFails, SnapshotSmall, AuditRefuses,
         AuditCopyBehind, AuditCopyFails, AuditReportFails, DiskFull, NotificationFails,
+        DataDamaged, DataFileReplaced,
         ClusterSplit, FormerVoterRunning, DataWentBack, MemberStarting, BackendError, EvidenceMissing,
     );
     let codes = all.iter().map(|(_, code)| code.as_str());

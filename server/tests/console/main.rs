@@ -6,6 +6,7 @@ mod advice_coverage;
 mod approvals;
 mod assertions;
 mod assets;
+mod attacks;
 mod audit_coverage;
 mod audit_killed;
 mod audit_log;

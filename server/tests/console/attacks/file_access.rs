@@ -1,0 +1,186 @@
+//! Another user of the machine plants links, or reads what root has created.
+
+use std::{
+    fs::{self, Permissions},
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink},
+    path::Path,
+    process::Command,
+};
+
+use quorate_object_storage::StorageSettings;
+use url::Url;
+
+use crate::program::Site;
+
+const SECRET: &str = "the content of another file";
+
+fn set_mode(path: &Path, mode: u32) {
+    fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
+}
+
+#[test]
+fn documented_backup_is_private() {
+    let docs = include_str!("../../../../docs/operations.md");
+    let (_, section) = docs.split_once("## Back up and restore").unwrap();
+    let (_, commands) = section.split_once("```sh\n").unwrap();
+    let (commands, _) = commands.split_once("```").unwrap();
+    let commands = commands
+        .replace("/etc/quorate", "etc")
+        .replace("/var/lib/quorate", "data");
+    let script = format!("umask 022\nsudo() {{ \"$@\"; }}\nsystemctl() {{ :; }}\n{commands}");
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["etc", "data"] {
+        fs::create_dir(folder.path().join(name)).unwrap();
+    }
+    let archive = folder.path().join("quorate-backup.tar.gz");
+    // The second backup replaces an archive that everybody can read.
+    for _ in 0..2 {
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", &script]).current_dir(folder.path());
+        let output = shell.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let found = fs::metadata(&archive).unwrap();
+        assert_eq!(found.mode() & 0o077, 0);
+        assert!(found.len() > 0);
+        set_mode(&archive, 0o644);
+    }
+}
+
+#[tokio::test]
+async fn storage_follows_no_links() {
+    const OBJECT: &str = "snapshots/blue/1.json";
+    for link in ["snapshots", "snapshots/blue", OBJECT] {
+        let folder = tempfile::tempdir().unwrap();
+        let [inside, outside, upload] = ["in", "out", "upload"].map(|it| folder.path().join(it));
+        fs::create_dir_all(outside.join("snapshots/blue")).unwrap();
+        fs::write(outside.join(OBJECT), SECRET).unwrap();
+        fs::write(&upload, "new").unwrap();
+        fs::create_dir_all(inside.join(link).parent().unwrap()).unwrap();
+        let plant = || {
+            let _missing = fs::remove_file(inside.join(link));
+            symlink(outside.join(link), inside.join(link)).unwrap();
+        };
+        let settings = StorageSettings {
+            name: "local".to_owned(),
+            url: Url::from_directory_path(&inside).unwrap(),
+            endpoint: None,
+            region: None,
+            access_key_file: None,
+            secret_key_file: None,
+            ca_file: None,
+        };
+        let storage = settings.connect().unwrap();
+
+        plant();
+        let error = storage.digest(OBJECT).await.unwrap_err().to_string();
+        assert!(error.contains("symbolic link"), "{link}: {error}");
+        let listed = storage.snapshots().await.unwrap_or_default();
+        assert!(listed.is_empty(), "{link}");
+        // A link in place of the object is itself replaced or deleted.
+        let uploaded = storage.upload(OBJECT, &upload).await;
+        assert_eq!(uploaded.is_ok(), link == OBJECT, "{link}");
+        plant();
+        let deleted = storage.delete(OBJECT).await;
+        assert_eq!(deleted.is_ok(), link == OBJECT, "{link}");
+        assert_eq!(fs::read_to_string(outside.join(OBJECT)).unwrap(), SECRET);
+        let files = fs::read_dir(outside.join("snapshots/blue")).unwrap();
+        assert_eq!(files.count(), 1, "{link}");
+    }
+}
+
+mod needs_root {
+    use std::os::unix::fs::lchown;
+
+    use super::*;
+
+    const OWNER: u32 = 4242;
+
+    fn give_away(path: &Path) {
+        lchown(path, Some(OWNER), Some(OWNER)).expect("Only root can give files away.");
+    }
+
+    /// A site whose data directory belongs to another user.
+    fn foreign_site() -> Site {
+        let site = Site::new("");
+        set_mode(site.data().parent().unwrap(), 0o755);
+        fs::create_dir(site.data()).unwrap();
+        give_away(&site.data());
+        site
+    }
+
+    /// Runs each kind of command that opens the data directory. All must fail; returns their errors.
+    fn errors_of_commands(site: &Site) -> Vec<String> {
+        let (data, configuration) = (site.data(), site.configuration());
+        let (data, configuration) = (data.to_str().unwrap(), configuration.to_str().unwrap());
+        let commands: [&[&str]; 4] = [
+            &["serve", "--config", configuration],
+            &["token", "list", "--data", data],
+            &["audit", "verify", data],
+            &["audit", "read", configuration, "--people", data],
+        ];
+        let run = |arguments: &[&str]| {
+            let mut command = Command::new("timeout");
+            command.args(["20", env!("CARGO_BIN_EXE_quorate")]);
+            let output = command.args(arguments).output().unwrap();
+            assert_eq!(output.status.code(), Some(1), "{arguments:?}: {output:?}");
+            String::from_utf8(output.stderr).unwrap()
+        };
+        commands.into_iter().map(run).collect()
+    }
+
+    #[test]
+    fn root_writes_through_no_link_of_the_owner() {
+        let site = foreign_site();
+        let victim = site.configuration().with_file_name("victim");
+        fs::write(&victim, SECRET).unwrap();
+        set_mode(&victim, 0o644);
+        for name in ["quorate.lock", "quorate.db", "quorate-audit.db", "address"] {
+            symlink(&victim, site.data().join(name)).unwrap();
+            give_away(&site.data().join(name));
+        }
+        errors_of_commands(&site);
+        assert_eq!(fs::read_to_string(&victim).unwrap(), SECRET);
+        assert_eq!(fs::metadata(&victim).unwrap().mode() & 0o777, 0o644);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn server_gives_up_root() {
+        let site = foreign_site();
+        let pid = site.configuration().with_file_name("pid");
+        let _program = site.start(&format!("echo $$ > {pid:?}")).await;
+        let pid = fs::read_to_string(pid).unwrap();
+        let status = fs::read_to_string(format!("/proc/{}/status", pid.trim())).unwrap();
+        let users = format!("Uid:\t{OWNER}\t{OWNER}\t{OWNER}\t{OWNER}\n");
+        assert!(status.contains(&users), "{status}");
+        for (path, _) in site.modes() {
+            assert_eq!(fs::metadata(&path).unwrap().uid(), OWNER, "{path:?}");
+        }
+    }
+
+    #[test]
+    fn root_refuses_directory_that_another_user_can_redirect() {
+        let attacks: [fn(&Path, &Path); 3] = [
+            |data, of_root| {
+                symlink(of_root, data).unwrap();
+                give_away(data);
+            },
+            |data, _| {
+                fs::create_dir(data).unwrap();
+                give_away(data.parent().unwrap());
+            },
+            |data, of_root| {
+                fs::create_dir(data).unwrap();
+                symlink(of_root.join("new"), data.join("address")).unwrap();
+                give_away(&data.join("address"));
+            },
+        ];
+        for attack in attacks {
+            let (site, of_root) = (Site::new(""), tempfile::tempdir().unwrap());
+            attack(&site.data(), of_root.path());
+            for error in errors_of_commands(&site) {
+                assert!(error.contains("root does not use"), "{error}");
+            }
+            assert_eq!(fs::read_dir(of_root.path()).unwrap().count(), 0);
+        }
+    }
+}
