@@ -11,6 +11,8 @@ const EVERY: Duration = Duration::from_secs(10 * 60);
 const CHECK_EVERY: Duration = Duration::from_secs(24 * 60 * 60);
 /// How often jumps of the clock are recorded.
 const CLOCK_EVERY: Duration = Duration::from_secs(1);
+/// How often the audit log is checked for entries of commands.
+const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 /// How long a repeated request with an Idempotency-Key is recognized: 30 days.
 const KEYS_KEPT_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 /// Groups are kept longer than any token can live that was created on the user's last day.
@@ -18,6 +20,9 @@ const GROUPS_KEPT_MS: u64 = 368 * 24 * 60 * 60 * 1_000;
 
 pub(crate) async fn run(control: Control) {
     while control.core.wait_unless_stopping(EVERY).await {
+        if let Err(error) = control.core.files.check(&control.database).await {
+            tracing::error!(%error, "cannot use quorate.db");
+        }
         control.core.log.save_checked_time().await;
         if let Some(permit) = control.core.log.deletion_permit() {
             delete_expired(&control, &permit).await;
@@ -40,6 +45,13 @@ async fn delete_expired(control: &Control, permit: &DeletionPermit) {
     let users = &control.access.external_user_table;
     if let Err(error) = users.delete_inactive(away).await {
         tracing::warn!(%error, "cannot remove the groups of inactive users");
+    }
+}
+
+/// Keeps an idle server up to date with what other processes do to the audit log.
+pub(crate) async fn follow_log(core: Arc<Core>) {
+    while core.wait_unless_stopping(FOLLOW_EVERY).await {
+        let _reported_as_finding = core.log.follow().await;
     }
 }
 

@@ -58,6 +58,7 @@ fn findings() -> Vec<String> {
         MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, RegisteredTwice, SourceFailed,
         MembershipRemembered, OverrideActive, SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, AuditRefuses,
         AuditCopyBehind, AuditCopyFails, AuditReportFails, DiskFull, NotificationFails,
+        DataDamaged, DataFileReplaced,
         ClusterSplit, FormerVoterRunning, DataWentBack, MemberStarting, BackendError, EvidenceMissing,
     );
     let codes = all.iter().map(|(_, code)| code.as_str());

@@ -106,6 +106,8 @@ pub enum FindingCode {
     AuditReportFails,
     ClockUnconfirmed,
     DiskFull,
+    DataDamaged,
+    DataFileReplaced,
     NotificationFails,
 }
 
@@ -175,6 +177,8 @@ impl FindingCode {
             Self::AuditReportFails => "audit-report-fails",
             Self::ClockUnconfirmed => "clock-unconfirmed",
             Self::DiskFull => "disk-full",
+            Self::DataDamaged => "data-damaged",
+            Self::DataFileReplaced => "data-file-replaced",
             Self::NotificationFails => "notification-fails",
         }
     }
@@ -210,6 +214,8 @@ impl FindingCode {
                 | Self::AuditReportFails
                 | Self::ClockUnconfirmed
                 | Self::DiskFull
+                | Self::DataDamaged
+                | Self::DataFileReplaced
                 | Self::NotificationFails
         )
     }

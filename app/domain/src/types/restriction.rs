@@ -124,6 +124,8 @@ impl FindingCode {
             | Self::AuditReportFails
             | Self::ClockUnconfirmed
             | Self::DiskFull
+            | Self::DataDamaged
+            | Self::DataFileReplaced
             | Self::NotificationFails => return None,
         })
     }

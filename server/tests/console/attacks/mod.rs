@@ -15,3 +15,7 @@ mod wrong_clock;
 //! Attacks that worked against an earlier version.
 
 mod restored_data;
+//! Attacks and accidents, played against the program.
+
+mod data_files;
+mod file_access;
