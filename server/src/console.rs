@@ -148,7 +148,7 @@ impl Application {
         };
         let metrics = health::recorder();
         let data_dir = settings.data_dir.clone();
-        let control = Control::start(quorate_control::Settings {
+        let services = quorate_control::Settings {
             data_dir: settings.data_dir,
             read_only: settings.read_only,
             clusters: settings.clusters,
@@ -160,14 +160,14 @@ impl Application {
             schedules: settings.schedules,
             role_mapping: settings.identity.role_mapping().cloned(),
             configuration: settings.configuration,
-        })
-        .await
-        .context("cannot open the data directory")?;
+        };
+        let control = Control::start_with_copies(services, settings.copies)
+            .await
+            .context("cannot open the data directory")?;
         control.step_up.set_rules(StepUpRules {
             site: RelyingParty::of(&external),
             ..settings.step_up
         });
-        control.audit_log.start_copies(settings.copies).await?;
         control
             .audit_log
             .start_reports(settings.reports, settings.recipients);

@@ -9,7 +9,7 @@ use server_fn::codec::Json;
 use super::Caller;
 use super::Failure;
 
-/// A snapshot that still exists.
+/// A snapshot that exists, or should.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotRow {
     pub id: String,
@@ -18,10 +18,23 @@ pub struct SnapshotRow {
     pub bytes: Option<u64>,
     /// Quorate has the file.
     pub is_file: bool,
-    /// Quorate has verified it. Otherwise the cluster keeps the snapshot.
-    pub is_verified: bool,
+    pub check: SnapshotCheck,
     /// The storages that have a copy.
     pub stored_in: Vec<String>,
+}
+
+/// What Quorate knows about the content of a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SnapshotCheck {
+    Verified,
+    /// The cluster keeps the snapshot, so Quorate cannot read it.
+    InCluster,
+    /// Verified, and of an earlier history.
+    Held,
+    /// No key of this installation has signed it.
+    Foreign,
+    /// A copy is missing or damaged.
+    Lost,
 }
 
 /// What the snapshots page shows.
@@ -34,6 +47,8 @@ pub struct SnapshotOverview {
     /// The cursor of the next, older page.
     pub next: Option<String>,
     pub schedules: Vec<ScheduleStatus>,
+    /// For each earlier history, a sentence and the command that releases its snapshots.
+    pub held: Vec<(String, String)>,
 }
 
 /// Snapshots of each cluster in its trend.
@@ -52,15 +67,24 @@ pub async fn list(
     cluster: Option<String>,
     after: Option<String>,
 ) -> Result<SnapshotOverview, Failure> {
+    use quorate_domain::text;
+
     let Caller { control, operator } = Caller::from_context()?;
     let snapshots = &control.snapshots;
-    let newest = snapshots.newest_of_each_cluster(&operator, TREND).await?;
+    let mut newest = snapshots.newest_of_each_cluster(&operator, TREND).await?;
+    newest.retain(|snapshot| snapshot.exists() && !snapshot.foreign);
+    let held = snapshots.held(&operator).into_iter().map(|held| {
+        let (cluster, at) = (held.cluster.as_str(), held.newest_at.in_words());
+        let sentence = text::snapshots_held(cluster, held.count, &at);
+        (sentence, text::release_command(cluster, &held.history))
+    });
     let (cluster, after) = (cluster.as_deref(), after.as_deref());
     let page = snapshots.list(&operator, cluster, after, ROWS).await?;
     Ok(SnapshotOverview {
         snapshots: rows(newest),
         page: rows(page.items),
         next: page.next,
+        held: held.collect(),
         schedules: control.schedules.list(&operator).await?,
     })
 }
@@ -69,20 +93,27 @@ pub async fn list(
 fn rows(snapshots: Vec<quorate_control::Snapshot>) -> Vec<SnapshotRow> {
     use quorate_control::CopyState;
 
-    let rows = snapshots.into_iter().map(|snapshot| {
+    let rows = snapshots.into_iter().filter_map(|snapshot| {
+        let check = match &snapshot {
+            it if it.foreign => SnapshotCheck::Foreign,
+            it if it.copies.iter().any(|copy| copy.state.is_lost()) => SnapshotCheck::Lost,
+            // Retention has deleted it.
+            it if !it.exists() => return None,
+            it if it.held => SnapshotCheck::Held,
+            it if it.sha256.is_some() => SnapshotCheck::Verified,
+            _ => SnapshotCheck::InCluster,
+        };
         let copies = snapshot.copies.into_iter();
         let stored = copies.filter(|copy| copy.state == CopyState::Stored);
-        SnapshotRow {
+        Some(SnapshotRow {
             id: snapshot.id,
             cluster: snapshot.cluster,
             at: snapshot.at,
             bytes: snapshot.bytes,
             is_file: snapshot.here,
-            is_verified: snapshot.sha256.is_some(),
+            check,
             stored_in: stored.map(|copy| copy.storage).collect(),
-        }
+        })
     });
-    // A verified snapshot that is nowhere was deleted to save space.
-    let is_left = |row: &SnapshotRow| row.is_file || !row.is_verified || !row.stored_in.is_empty();
-    rows.filter(is_left).collect()
+    rows.collect()
 }

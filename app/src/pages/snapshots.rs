@@ -14,7 +14,7 @@ use quorate_domain::{
 use crate::{
     api::{
         self,
-        snapshots::{SnapshotOverview, SnapshotRow},
+        snapshots::{SnapshotCheck, SnapshotOverview, SnapshotRow},
     },
     base::{path, segment, with_query},
     components::{
@@ -105,6 +105,7 @@ const fn problem_tag(code: FindingCode) -> Option<(Tone, &'static str)> {
         FindingCode::SnapshotLate => Some((Tone::Warn, words::LATE)),
         FindingCode::SnapshotFails => Some((Tone::Bad, words::FAILED)),
         FindingCode::SnapshotSmall => Some((Tone::Bad, words::SMALL)),
+        FindingCode::SnapshotLost => Some((Tone::Bad, words::LOST)),
         _ => None,
     }
 }
@@ -120,15 +121,18 @@ fn sentence(clusters: &[Cluster], snapshots: &[SnapshotRow]) -> (String, String)
         .filter(|name| newest(snapshots, name).is_none())
         .map(ClusterName::as_str)
         .collect();
-    let with = |code: FindingCode| -> Vec<&str> {
+    let with = |code: FindingCode| {
         let clusters = clusters.iter().filter(|it| it.problem == Some(code));
-        clusters.map(|cluster| cluster.name.as_str()).collect()
+        let label = problem_tag(code).map_or("", |(_, label)| label);
+        (label, clusters.map(|it| it.name.as_str()).collect())
     };
-    let problems = words::problems(
-        &with(FindingCode::SnapshotLate),
-        &with(FindingCode::SnapshotFails),
-        &with(FindingCode::SnapshotSmall),
-    );
+    let codes = [
+        FindingCode::SnapshotLate,
+        FindingCode::SnapshotFails,
+        FindingCode::SnapshotSmall,
+        FindingCode::SnapshotLost,
+    ];
+    let problems = words::problems(&codes.map(with));
     let (statement, rest) = words::sentence(clusters.len(), &missing);
     (statement, format!("{rest} {problems}").trim().to_owned())
 }
@@ -136,18 +140,19 @@ fn sentence(clusters: &[Cluster], snapshots: &[SnapshotRow]) -> (String, String)
 /// `only` is the cluster to which the older snapshots are limited.
 fn lists(clusters: &[Cluster], overview: &SnapshotOverview, only: Option<String>) -> AnyView {
     let snapshots = &overview.snapshots;
-    let first = snapshots.is_empty().then(|| {
-        view! {
-            <p class="panel-body">
-                {words::FIRST}
-                <code class="step-command">{words::COMMAND}</code>
-            </p>
-        }
-    });
+    let first = snapshots
+        .is_empty()
+        .then(|| with_command(words::FIRST, words::COMMAND));
+    let held = overview
+        .held
+        .iter()
+        .map(|(text, command)| with_command(text, command));
+    let held: Vec<AnyView> = held.collect();
     // The cluster replaces its own snapshots, so only files are listed as older ones.
     let older = overview.page.iter().filter(|snapshot| {
         let newest = newest(snapshots, &snapshot.cluster);
-        snapshot.is_verified && newest.is_none_or(|newest| newest.id != snapshot.id)
+        snapshot.check != SnapshotCheck::InCluster
+            && newest.is_none_or(|newest| newest.id != snapshot.id)
     });
     let older: Vec<&SnapshotRow> = older.collect();
     let older = (!older.is_empty()).then(|| older_panel(clusters, &older));
@@ -161,12 +166,18 @@ fn lists(clusters: &[Cluster], overview: &SnapshotOverview, only: Option<String>
     let schedules =
         (!schedules.is_empty()).then(|| view! { <div class="panels">{schedules}</div> }.into_any());
     view! {
-        <Panel id="newest" title=words::NEWEST>{newest} {first} {missing}</Panel>
+        <Panel id="newest" title=words::NEWEST>{newest} {first} {held} {missing}</Panel>
         {schedules}
         {older}
         {more}
     }
     .into_any()
+}
+
+fn with_command(text: &str, command: &str) -> AnyView {
+    let (text, command) = (text.to_owned(), command.to_owned());
+    view! { <p class="panel-body">{text} <code class="step-command">{command}</code></p> }
+        .into_any()
 }
 
 /// The list of older snapshots: of one cluster or all, after a snapshot or from the start.
@@ -266,15 +277,22 @@ fn details(snapshot: &SnapshotRow, tags: &[String]) -> [AnyView; 5] {
         {moment(at)}
         <p class="under whole">{move || figures::ago(now.get().since(at))}</p>
     };
-    let check = match snapshot.is_verified {
-        true => (Tone::Ok, words::VERIFIED),
-        false => (Tone::Plain, words::NOT_VERIFIED),
+    let check = match snapshot.check {
+        SnapshotCheck::Verified => (Tone::Ok, words::VERIFIED),
+        SnapshotCheck::InCluster => (Tone::Plain, words::NOT_VERIFIED),
+        SnapshotCheck::Held => (Tone::Plain, words::HELD),
+        SnapshotCheck::Foreign => (Tone::Warn, words::FOREIGN),
+        SnapshotCheck::Lost => (Tone::Bad, words::LOST),
+    };
+    let place = match snapshot.check {
+        SnapshotCheck::InCluster => words::IN_THE_CLUSTER.to_owned(),
+        _ => words::places(snapshot.is_file, &snapshot.stored_in),
     };
     let file = snapshot.is_file.then(|| download(snapshot, tags)).flatten();
     [
         taken.into_any(),
         snapshot.bytes.map(words::size).into_any(),
-        words::places(snapshot.is_verified, &snapshot.stored_in).into_any(),
+        place.into_any(),
         tag(check),
         file.into_any(),
     ]

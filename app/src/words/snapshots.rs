@@ -42,9 +42,8 @@ pub const COMMAND: &str = "quorate ctl snapshot CLUSTER --reason 'first snapshot
 
 /// What is wrong with the snapshots of which clusters.
 #[must_use]
-pub fn problems(late: &[&str], failed: &[&str], small: &[&str]) -> String {
-    let of = [(LATE, late), (FAILED, failed), (SMALL, small)];
-    let sentences = of
+pub fn problems(clusters_by_label: &[(&str, Vec<&str>)]) -> String {
+    let sentences = clusters_by_label
         .iter()
         .filter(|(_, names)| !names.is_empty())
         .map(|(label, names)| format!("{label}: {}.", names.join(", ")));
@@ -53,6 +52,9 @@ pub fn problems(late: &[&str], failed: &[&str], small: &[&str]) -> String {
 
 pub const LATE: &str = "Late";
 pub const FAILED: &str = "Failed";
+pub const LOST: &str = "Copy lost";
+pub const HELD: &str = "Earlier history";
+pub const FOREIGN: &str = "Unknown key";
 pub const SMALL: &str = "Suspiciously small";
 pub const TREND: &str = "Trend, last 14";
 pub const NEXT: &str = "Next (UTC)";
@@ -136,13 +138,13 @@ pub fn storages(names: &[String], encrypted: bool) -> String {
     }
 }
 
-/// Where a snapshot is. Quorate has the file of a verified one unless only storages are left.
+/// Where a snapshot is: its storages, or else the server.
 #[must_use]
-pub fn places(is_verified: bool, stored_in: &[String]) -> String {
-    match (is_verified, stored_in) {
-        (false, _) => IN_THE_CLUSTER.to_owned(),
+pub fn places(is_file: bool, stored_in: &[String]) -> String {
+    match (is_file, stored_in) {
+        (false, []) => "Nowhere".to_owned(),
         (true, []) => ON_THIS_SERVER.to_owned(),
-        (true, names) => names.join(", "),
+        (_, names) => names.join(", "),
     }
 }
 
@@ -219,7 +221,7 @@ mod tests {
             "backups, encrypted"
         );
         assert_eq!(
-            problems(&["a"], &[], &["b", "c"]),
+            problems(&[(LATE, vec!["a"]), (FAILED, vec![]), (SMALL, vec!["b", "c"])]),
             "Late: a. Suspiciously small: b, c."
         );
     }

@@ -67,6 +67,7 @@ pub use notify::{
     Notification, NotificationReceiver, Notifications, NotifiedIssue, ReceiverSettings,
 };
 pub use quorate_audit_log::{
+    clock::Clock,
     copies::{
         AuditSink, CopyDelivery, CopyKind, DeliveryContent, FileSink, NewestCopy, SinkSettings,
     },
@@ -76,6 +77,7 @@ pub use quorate_audit_log::{
     people as audit_people,
     reports::{ReportFile, ReportPlan, ReportRecipient},
     retention::Retention,
+    signing_keys::trusted_in as installation_keys,
     verify_copied_entries, verify_log,
 };
 pub use quorate_audit_report::Language;
@@ -84,7 +86,7 @@ pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;
 pub use settings::Settings;
 pub use snapshots::{
-    SnapshotLimits, SnapshotSchedule, Snapshots,
+    HeldSnapshots, SnapshotLimits, SnapshotSchedule, Snapshots,
     data::{CopyState, Snapshot, SnapshotCopy},
     schedules::{Schedules, StartedRun},
 };

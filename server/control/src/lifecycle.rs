@@ -7,9 +7,9 @@ use tokio::sync::watch::Sender;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    Access, Accounts, AuditAdministration, AuditLog, Changes, Control, ControlError, Core,
-    Database, Monitor, Notifications, Result, Schedules, Services, Sessions, Settings, SignIn,
-    Snapshots, StepUp,
+    Access, Accounts, AuditAdministration, AuditLog, AuditSink, Changes, Control, ControlError,
+    Core, Database, Monitor, Notifications, Result, Schedules, Services, Sessions, Settings,
+    SignIn, Snapshots, StepUp,
     auth::{
         passwords::Passwords,
         store::{
@@ -52,6 +52,27 @@ impl Control {
     /// `AlreadyRunning`, `File`, `Store`, `AuditUnavailable`, and `Invalid` for a `join_allowed`
     /// entry that is neither an address nor a network.
     pub async fn start(settings: Settings) -> Result<Self> {
+        let control = Self::start_watching(settings).await?;
+        control.start_acting();
+        Ok(control)
+    }
+
+    /// Like [`Control::start`], and copies the audit log to `copies`. They are compared with the log before
+    /// Quorate changes or deletes anything, because they may reveal a restore.
+    ///
+    /// # Errors
+    /// As for [`Control::start`].
+    pub async fn start_with_copies(
+        settings: Settings,
+        copies: Vec<Arc<dyn AuditSink>>,
+    ) -> Result<Self> {
+        let control = Self::start_watching(settings).await?;
+        control.audit_log.start_copies(copies).await?;
+        control.start_acting();
+        Ok(control)
+    }
+
+    async fn start_watching(settings: Settings) -> Result<Self> {
         let lock = database::lock(&settings.data_dir)?;
         let configuration = settings.configuration.clone();
         let (control, events) = Self::open(settings, Some(lock)).await?;
@@ -152,7 +173,12 @@ impl Control {
             schedules: settings.schedules,
             states: schedule_table.load().await?.into(),
         };
-        let snapshots = Snapshots::new(monitor.clone(), step_up.clone(), SnapshotTable(database.clone()), plan);
+        let snapshots = Snapshots::new(
+            monitor.clone(),
+            step_up.clone(),
+            SnapshotTable(database.clone()),
+            plan,
+        );
         let change_table = ChangeTable(database.clone());
         let newest = change_table.newest(ChangeCache::max_ended()).await?;
         let changes = Changes {
@@ -216,7 +242,6 @@ impl Control {
             core.loops.spawn(polling);
         }
         core.loops.spawn(housekeeping::run(self.clone()));
-        core.loops.spawn(approvals::run(self.changes.clone()));
         core.loops.spawn(problems::watch(monitor.clone()));
         core.loops.spawn(refusals::summarize(Arc::clone(core)));
         core.loops.spawn(anchor::save_checkpoints(Arc::clone(core)));
@@ -224,8 +249,14 @@ impl Control {
             .spawn(housekeeping::watch_clock(Arc::clone(core)));
         core.loops.spawn(housekeeping::check_log(Arc::clone(core)));
         core.loops.spawn(housekeeping::follow_log(Arc::clone(core)));
-        core.loops.spawn(self.snapshots.clone().run());
-        core.loops.spawn(schedules::run(self.schedules.clone()));
+    }
+
+    /// Starts the loops that begin changes and delete snapshots.
+    fn start_acting(&self) {
+        let loops = &self.core.loops;
+        loops.spawn(approvals::run(self.changes.clone()));
+        loops.spawn(self.snapshots.clone().run());
+        loops.spawn(schedules::run(self.schedules.clone()));
     }
 
     /// Stops polling and waits until the outcomes of running steps are recorded. Changes that are

@@ -34,6 +34,7 @@ pub(crate) mod schedules;
 mod status;
 pub(crate) mod store;
 
+pub use histories::HeldSnapshots;
 pub use local::SnapshotLimits;
 pub use plan::SnapshotSchedule;
 pub(crate) use plan::{ScheduleState, SnapshotPlan};
@@ -99,7 +100,12 @@ enum Occasion {
 }
 
 impl Snapshots {
-    pub(crate) fn new(monitor: Monitor, step_up: StepUp, snapshot_table: SnapshotTable, plan: SnapshotPlan) -> Self {
+    pub(crate) fn new(
+        monitor: Monitor,
+        step_up: StepUp,
+        snapshot_table: SnapshotTable,
+        plan: SnapshotPlan,
+    ) -> Self {
         let names = monitor.clusters.keys().cloned();
         Self {
             core: Arc::clone(&monitor.core),
@@ -173,11 +179,15 @@ impl Snapshots {
                 && let Some(permit) = self.core.log.deletion_permit()
             {
                 let snapshots = table.of_cluster(cluster).await?;
-                self.delete_expired(&snapshots, (&settings.name, &storage), &permit).await?;
+                self.delete_expired(&snapshots, (&settings.name, &storage), &permit)
+                    .await?;
             }
         }
         match self.core.log.deletion_permit() {
-            Some(permit) => self.delete_excess_files(&table.of_cluster(cluster).await?, &permit).await,
+            Some(permit) => {
+                self.delete_excess_files(&table.of_cluster(cluster).await?, &permit)
+                    .await
+            }
             None => Ok(()),
         }
     }
@@ -195,8 +205,8 @@ impl Snapshots {
     ) -> Result<(PathBuf, ClusterName)> {
         let missing = || ControlError::not_found("snapshot", id);
         let found = self.snapshot_table.by_id(id).await?;
-        let seen = found
-            .filter(|snapshot| self.is_allowed(operator, Permission::View, &snapshot.cluster));
+        let seen =
+            found.filter(|snapshot| self.is_allowed(operator, Permission::View, &snapshot.cluster));
         let download = Permission::DownloadSnapshot;
         let anywhere = operator
             .grants
@@ -219,7 +229,10 @@ impl Snapshots {
         if !self.is_allowed(operator, download, &snapshot.cluster) {
             return Err(refuse(Some(&snapshot.cluster)).await);
         }
-        let file = self.file_to_hand_out(&snapshot).ok_or_else(missing)?.to_owned();
+        let file = self
+            .file_to_hand_out(&snapshot)
+            .ok_or_else(missing)?
+            .to_owned();
         let action = ProtectedAction::Download {
             cluster: snapshot.cluster.clone(),
             snapshot: id.to_owned(),

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use sqlx::AssertSqlSafe;
 
 use crate::{
-    ControlError, Database, Json, Result,
+    ControlError, Database, Json, Result, Snapshot,
     base::data_files::UNREADABLE_FILE,
     changes::{approvals::ApprovalRequest, jobs::StepResponse},
     monitor::watch::{PollSummary, SavedAddresses},
@@ -54,6 +54,7 @@ const COLUMNS: &[Column] = &[
     column::<SavedAddresses>("clusters", "addresses", UNKNOWN),
     column::<Override>("overrides", "document", DELETE_ROW),
     column::<ReceiverState>("notification_receivers", "state", DELETE_ROW),
+    column::<Snapshot>("snapshots", "document", DELETE_ROW),
     column::<ScheduleState>("schedules", "state", DELETE_ROW),
 ];
 

@@ -102,7 +102,12 @@ impl Folder {
                 FileType::Directory => listing.common_prefixes.push(location),
                 FileType::RegularFile => {
                     let size = found.st_size.unsigned_abs();
-                    listing.objects.push(meta(location, size));
+                    // Unlike the time of modification, the owner of a file cannot set this one.
+                    let changed = format!("{}.{}", found.st_ctime, found.st_ctime_nsec);
+                    listing.objects.push(ObjectMeta {
+                        e_tag: Some(changed),
+                        ..meta(location, size)
+                    });
                 }
                 _ => {}
             }

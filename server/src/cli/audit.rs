@@ -28,6 +28,8 @@ mod acknowledge;
 mod privacy;
 mod verify;
 
+pub use verify::public_keys;
+
 #[derive(Debug, Args)]
 pub struct Audit {
     #[command(subcommand)]

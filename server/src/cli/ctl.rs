@@ -120,6 +120,8 @@ enum Command {
         #[command(flatten)]
         read: ReadArgs,
     },
+    /// Let retention delete the snapshots from before a cluster was restored or rebuilt
+    ReleaseSnapshots(snapshots::ReleaseArgs),
     /// List snapshot schedules
     Schedules(ReadArgs),
     /// Run, pause or resume a snapshot schedule
@@ -302,6 +304,7 @@ async fn execute(client: &Client, command: Command) -> Exit {
             after,
             read,
         } => snapshots::list(client, cluster, after, &read).await,
+        Command::ReleaseSnapshots(args) => args.execute(client).await,
         Command::Schedules(read) => snapshots::schedules(client, &read).await,
         Command::Schedule(command) => command.execute(client).await,
         Command::Approve(args) => approval::decide(client, "approve", &args).await,

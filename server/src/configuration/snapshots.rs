@@ -68,6 +68,19 @@ impl SnapshotsSection {
             }
             schedules.extend(section.schedule(&path, clusters, storages, problems));
         }
+        for cluster in clusters {
+            let own = schedules
+                .iter()
+                .filter(|it| cluster.is_selected_by(&it.selector));
+            let valid = own.filter(|it| Recipients::parse(it.encrypt_to.clone()).is_ok());
+            let keys = valid.flat_map(|schedule| schedule.encrypt_to.clone());
+            if let Err(problem) = Recipients::parse(keys.collect()) {
+                let name = cluster.name();
+                let problem =
+                    format!("all keys in encrypt_to of \"{name}\" apply together: {problem}");
+                problems.add(format_args!("snapshots.schedules"), problem);
+            }
+        }
         schedules
     }
 }

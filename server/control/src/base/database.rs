@@ -49,7 +49,7 @@ const CHECKING: &str = "checking quorate.db";
 const CHECK_ALL_PAGES: &str = "PRAGMA quick_check(1)";
 
 /// A statement with its values that returns no rows.
-type Statement = Query<'static, Sqlite, SqliteArguments>;
+pub(crate) type Statement = Query<'static, Sqlite, SqliteArguments>;
 /// A statement with its values that returns rows of type `T`.
 type Selection<'q, T> = QueryAs<'q, Sqlite, T, SqliteArguments>;
 

@@ -34,7 +34,9 @@ impl Snapshots {
     }
 
     async fn store(&self, snapshot: &Snapshot, storage: &str) -> Result<(), String> {
-        let mut storages = self.plan.storages_for(self.monitor.scope(&snapshot.cluster));
+        let mut storages = self
+            .plan
+            .storages_for(self.monitor.scope(&snapshot.cluster));
         let settings = storages.find(|settings| settings.name == storage);
         let settings = settings.ok_or("the storage is no longer configured for this cluster")?;
         let source = self.file_to_hand_out(snapshot).zip(snapshot.manifest());

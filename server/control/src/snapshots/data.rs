@@ -3,7 +3,10 @@
 use std::path::PathBuf;
 
 use quorate_domain::{
-    cluster::ClusterName, job::ChangeId, snapshots::{PastSnapshot, SnapshotOrigin}, timestamp::Timestamp,
+    cluster::ClusterName,
+    job::ChangeId,
+    snapshots::{PastSnapshot, SnapshotOrigin},
+    timestamp::Timestamp,
 };
 use quorate_object_storage::{Digest, Manifest, Signature, StoredSnapshot};
 use serde::{Deserialize, Serialize};
@@ -11,7 +14,10 @@ use serde::{Deserialize, Serialize};
 /// A snapshot that Quorate took, or found in a storage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[expect(clippy::struct_excessive_bools, reason = "independent fields of the REST API")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent fields of the REST API"
+)]
 pub struct Snapshot {
     pub id: String,
     pub cluster: ClusterName,
@@ -88,7 +94,13 @@ impl SnapshotCopy {
 
 impl Snapshot {
     /// A snapshot that only a storage has. Anybody may have written the texts of a foreign one.
-    pub(crate) fn found(StoredSnapshot { manifest, signature, .. }: StoredSnapshot) -> Self {
+    pub(crate) fn found(
+        StoredSnapshot {
+            manifest,
+            signature,
+            ..
+        }: StoredSnapshot,
+    ) -> Self {
         let foreign = signature != Signature::Valid;
         Self {
             change: ChangeId(manifest.id.clone()),

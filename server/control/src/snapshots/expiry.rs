@@ -126,7 +126,9 @@ impl Snapshots {
                 }
             }
         };
-        table.update_copies(&[(&snapshot.id, after.clone())]).await?;
+        table
+            .update_copies(&[(&snapshot.id, after.clone())])
+            .await?;
         let draft = match (&after.error, is_first) {
             (Some(error), true) => failed_deletion(snapshot, name, error),
             (None, false) => deletion(snapshot, name),

@@ -2,10 +2,13 @@
 
 use quorate_audit_log::{Draft, escape};
 use quorate_domain::{
+    cluster::ClusterName,
     permission::Permission,
     snapshots::{SnapshotOrigin, continued_history},
+    timestamp::Timestamp,
 };
 use quorate_drivers::SnapshotReceipt;
+use serde::Serialize;
 use serde_json::json;
 
 use crate::{ControlError, Operator, Result, Snapshot, Snapshots, changes::jobs::Job};
@@ -13,6 +16,41 @@ use crate::{ControlError, Operator, Result, Snapshot, Snapshots, changes::jobs::
 const RELEASED: &str = "snapshots_released";
 /// In characters.
 const MAX_REASON: usize = 500;
+
+/// The snapshots of an earlier history, which stay until an administrator releases them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct HeldSnapshots {
+    pub cluster: ClusterName,
+    pub history: String,
+    pub count: u64,
+    /// The ID and the time of the newest one.
+    pub newest: String,
+    pub newest_at: Timestamp,
+}
+
+impl HeldSnapshots {
+    /// `snapshots`: of one cluster, newest first.
+    pub(super) fn of(snapshots: &[Snapshot]) -> Vec<Self> {
+        let present = snapshots.iter().find_map(Snapshot::history);
+        let mut all: Vec<Self> = Vec::new();
+        for snapshot in snapshots.iter().filter(|it| it.exists() && !it.released) {
+            let Some(history) = snapshot.history().filter(|it| Some(*it) != present) else {
+                continue;
+            };
+            match all.iter_mut().find(|held| held.history == history) {
+                Some(held) => held.count += 1,
+                None => all.push(Self {
+                    cluster: snapshot.cluster.clone(),
+                    history: history.to_owned(),
+                    count: 1,
+                    newest: snapshot.id.clone(),
+                    newest_at: snapshot.at,
+                }),
+            }
+        }
+        all
+    }
+}
 
 impl Snapshots {
     /// The origin of a new snapshot, and whether it ends a history with earlier ones.
@@ -25,7 +63,7 @@ impl Snapshots {
             let state = job.monitor.state.read();
             let mut nodes = state.observation.iter().flat_map(|it| &it.nodes);
             let node = nodes.find(|node| Some(&node.id.0) == receipt.member.as_ref());
-            let version = node.and_then(|node| node.report()?.version.clone());
+            let version = node.and_then(|node| node.says.as_ref()?.version.clone());
             let common = state.observation.as_ref().and_then(|it| it.version.clone());
             SnapshotOrigin {
                 kind: Some(job.monitor.registration.kind),
@@ -48,52 +86,50 @@ impl Snapshots {
         Ok((origin, continued.is_none()))
     }
 
-    /// Lets snapshots of the present history displace those of an earlier one. Returns how many of those
-    /// exist. With `reason: None`, it only checks.
+    /// The held snapshots of the clusters that `operator` may see.
+    #[must_use]
+    pub fn held(&self, operator: &Operator) -> Vec<HeldSnapshots> {
+        let summaries = self.summaries.lock();
+        let visible = self.monitor.visible_clusters(operator);
+        let visible = visible.filter_map(|monitor| summaries.get(monitor.name()));
+        visible.flat_map(|summary| summary.held.clone()).collect()
+    }
+
+    /// Lets snapshots of the present history displace those of an earlier one.
     ///
     /// # Errors
-    /// `NotAllowed`, `NotFound`, `Invalid` for the present history and for a bad reason, `AuditUnavailable`,
-    /// `Store`.
+    /// `NotAllowed`, `NotFound` unless snapshots of this history are held, `Invalid` for a bad reason,
+    /// `AuditUnavailable`, `Store`.
     pub async fn release(
         &self,
         operator: &Operator,
         (cluster, history): (&str, &str),
-        reason: Option<&str>,
-    ) -> Result<usize> {
+        reason: &str,
+    ) -> Result<HeldSnapshots> {
         let monitor = self.monitor.visible(operator, cluster)?;
         let needed = (Permission::ReleaseSnapshots, Some(monitor.name()));
         let permitted = self.monitor.require_permission(operator, needed, RELEASED);
         permitted.await?;
-        let snapshots = self.reliable(monitor.name()).await?;
-        if snapshots.iter().find_map(Snapshot::history) == Some(history) {
-            return Err(ControlError::invalid(
-                "this is the present history of the cluster",
-                "Only earlier histories are held. The rules of retention apply to this one already.",
-            ));
-        }
-        let held = snapshots.iter().filter(|it| it.history() == Some(history));
-        let count = held.filter(|snapshot| snapshot.exists()).count();
-        if count == 0 {
-            return Err(ControlError::not_found("history", history));
-        }
-        let Some(reason) = reason.map(str::trim) else {
-            return Ok(count);
-        };
+        let held = HeldSnapshots::of(&self.reliable(monitor.name()).await?);
+        let held = held.into_iter().find(|held| held.history == history);
+        let held = held.ok_or_else(|| ControlError::not_found("earlier history", history))?;
+        let reason = reason.trim();
         if reason.is_empty() {
             let hint = "Give a short reason for the release.";
             return Err(ControlError::invalid("a reason is missing", hint));
         }
         escape::readable("reason", reason, MAX_REASON)?;
-        let text = format!("Released the snapshots of an earlier history of {cluster} for deletion.");
+        let text =
+            format!("Released the snapshots of an earlier history of {cluster} for deletion.");
         let mut draft = Draft::access(operator, RELEASED, text);
         draft.cluster = Some(monitor.name().clone());
         draft.reason = Some(reason.to_owned());
-        draft.sent = json!({ "history": history, "snapshots": count });
+        draft.sent = json!({ "history": history, "snapshots": held.count });
         let (table, name) = (self.snapshot_table.clone(), monitor.name().clone());
         let history = history.to_owned();
         let act = async move { table.release(&name, &history).await };
         self.core.recorded(draft, act).await?;
         self.update_status(monitor).await?;
-        Ok(count)
+        Ok(held)
     }
 }

@@ -68,7 +68,9 @@ impl Snapshots {
             now: self.core.now(),
         };
         let mut differences = inventory.compare(&rows, &listed).await;
-        let rules = self.plan.keep_rules(self.monitor.scope(cluster), inventory.name);
+        let rules = self
+            .plan
+            .keep_rules(self.monitor.scope(cluster), inventory.name);
         inventory.add_missing(&rows, &listed, rules.is_empty(), &mut differences);
         self.record(cluster, inventory.name, &differences).await;
         let table = &self.snapshot_table;
@@ -84,7 +86,12 @@ impl Snapshots {
         let lost: Vec<&str> = lost.map(|(id, _)| *id).collect();
         let found: Vec<&str> = differences.found.iter().map(|it| it.id.as_str()).collect();
         for (action, ids, what, outcome) in [
-            ("snapshots_lost", lost, "missing or damaged", Outcome::Failed),
+            (
+                "snapshots_lost",
+                lost,
+                "missing or damaged",
+                Outcome::Failed,
+            ),
             ("snapshots_found", found, "newly found", Outcome::Succeeded),
         ] {
             if ids.is_empty() {
@@ -216,12 +223,17 @@ impl Inventory<'_> {
         differences: &mut Differences<'a>,
     ) {
         let listed: BTreeSet<&str> = listed.keys().map(|name| name.id.as_str()).collect();
-        let copies = rows.iter().filter_map(|row| Some((row, row.copy(self.name)?)));
-        let copies = copies.filter(|it| matches!(it.1.state, CopyState::Stored | CopyState::Damaged));
+        let copies = rows
+            .iter()
+            .filter_map(|row| Some((row, row.copy(self.name)?)));
+        let copies =
+            copies.filter(|it| matches!(it.1.state, CopyState::Stored | CopyState::Damaged));
         let (present, absent): (Vec<_>, Vec<_>) =
             copies.partition(|(row, _)| listed.contains(row.id.as_str()));
         // One that was stored a moment ago does not show that the storage has kept anything.
-        let kept = present.iter().filter(|(row, copy)| !row.foreign && copy.fingerprint.is_some());
+        let kept = present
+            .iter()
+            .filter(|(row, copy)| !row.foreign && copy.fingerprint.is_some());
         let oldest_kept = kept.map(|(row, _)| &row.id).min();
         for (row, copy) in absent {
             let is_expired = expires_itself && oldest_kept.is_some_and(|it| row.id < *it);

@@ -1,9 +1,6 @@
 //! Receives the snapshot of a change: its file, its row and its first copies.
 
-use std::{
-    path::PathBuf,
-    sync::Arc,
-};
+use std::{path::PathBuf, sync::Arc};
 
 use async_trait::async_trait;
 use quorate_database::free_bytes;
@@ -15,7 +12,8 @@ use quorate_drivers::{Exchange, SnapshotReceipt, SnapshotTarget};
 use quorate_object_storage::Digest;
 
 use super::{
-    DIRECTORY, Occasion, copies::describe_copies, digest, plan::distinct_names, schedules::schedule_of,
+    DIRECTORY, Occasion, copies::describe_copies, digest, plan::distinct_names,
+    schedules::schedule_of,
 };
 use crate::{
     Result, Snapshot, SnapshotCopy, Snapshots,
@@ -69,7 +67,9 @@ impl SnapshotKeeper for Snapshots {
         };
         job.monitor.state.write().memory.last_snapshot_at = Some(snapshot.at);
         let (snapshots, monitor) = (self.clone(), Arc::clone(&job.monitor));
-        job.changes.jobs.spawn(async move { snapshots.tidy(&monitor, Occasion::NewSnapshot).await });
+        job.changes
+            .jobs
+            .spawn(async move { snapshots.tidy(&monitor, Occasion::NewSnapshot).await });
         let note = if begins_history { NEW_HISTORY } else { "" };
         let mut ending = Ending::succeeded(describe(&snapshot) + note).with(exchange);
         ending.snapshot = Some(snapshot.id);
@@ -113,7 +113,11 @@ impl Snapshots {
     }
 
     /// Lists, encrypts and copies a snapshot. Also returns whether it ends a history with earlier ones.
-    async fn store_snapshot(&self, job: &Job, receipt: SnapshotReceipt) -> Result<(Snapshot, bool)> {
+    async fn store_snapshot(
+        &self,
+        job: &Job,
+        receipt: SnapshotReceipt,
+    ) -> Result<(Snapshot, bool)> {
         // After a restart, the file may have been encrypted already.
         let (mut snapshot, begins_history) = match self.snapshot_table.by_id(&job.id.0).await? {
             Some(listed) => (listed, false),

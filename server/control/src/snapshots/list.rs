@@ -53,16 +53,20 @@ impl Snapshots {
         let rows: Vec<Row> = SNAPSHOTS
             .newest_of_each(&self.snapshot_table.0, clusters, count)
             .await?;
-        Ok(rows.into_iter().map(|row| self.shown(with_file(row))).collect())
+        Ok(rows
+            .into_iter()
+            .map(|row| self.shown(with_file(row)))
+            .collect())
     }
 
     fn shown(&self, mut snapshot: Snapshot) -> Snapshot {
         let summaries = self.summaries.lock();
-        let newest = summaries.get(&snapshot.cluster).and_then(|it| it.history.as_deref());
-        // The ID of a history is that of its first snapshot.
-        let is_earlier = snapshot.history().zip(newest).is_some_and(|(own, newest)| own < newest);
-        snapshot.held = is_earlier && !snapshot.released && snapshot.exists();
+        let mut held = summaries
+            .get(&snapshot.cluster)
+            .into_iter()
+            .flat_map(|it| &it.held);
+        snapshot.held =
+            snapshot.exists() && held.any(|it| Some(it.history.as_str()) == snapshot.history());
         snapshot
     }
 }
-

@@ -127,7 +127,10 @@ impl Snapshots {
         let is_forgotten = |snapshot: &&Snapshot| {
             let mut states = snapshot.copies.iter().map(|copy| copy.state);
             let is_left = states.any(|state| {
-                matches!(state, CopyState::Stored | CopyState::Deleting | CopyState::Damaged)
+                matches!(
+                    state,
+                    CopyState::Stored | CopyState::Deleting | CopyState::Damaged
+                )
             });
             !is_left && !snapshot.here && permit.now().since(snapshot.at) > LISTED_MS
         };

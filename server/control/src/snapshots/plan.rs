@@ -101,7 +101,12 @@ impl SnapshotPlan {
     }
 
     /// Checks the storages that a request for a snapshot names. Those of other clusters seem not to exist.
-    pub(crate) fn check_storage(&self, names: &[String], cluster: Scope<'_>, kind: Kind) -> Result<()> {
+    pub(crate) fn check_storage(
+        &self,
+        names: &[String],
+        cluster: Scope<'_>,
+        kind: Kind,
+    ) -> Result<()> {
         if kind.profile().keeps_snapshots && !names.is_empty() {
             let problem = format!(
                 "snapshots of {} stay in the cluster, so they cannot be stored elsewhere",

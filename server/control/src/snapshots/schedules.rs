@@ -101,7 +101,9 @@ impl Schedules {
                 tags: schedule.selector.tags.clone(),
                 clusters,
                 storage: schedule.storage.clone(),
-                encrypted: self.clusters(schedule).all(|it| !self.plan().encrypt_to(it.scope()).is_empty()),
+                encrypted: self
+                    .clusters(schedule)
+                    .all(|it| !self.plan().encrypt_to(it.scope()).is_empty()),
                 keep: schedule.keep,
                 alert_after_ms: schedule.alert_after_ms,
                 paused: state.is_paused,

@@ -9,7 +9,10 @@ use quorate_domain::{
     cluster::ClusterName, health::SnapshotStatus, snapshots::COMPARED_SIZES, timestamp::Timestamp,
 };
 
-use crate::{CopyState, Result, Snapshot, SnapshotSchedule, Snapshots, monitor::ClusterMonitor};
+use crate::{
+    CopyState, HeldSnapshots, Result, Snapshot, SnapshotSchedule, Snapshots,
+    monitor::ClusterMonitor,
+};
 
 /// A first failure is repeated after a minute, and not worth an alarm.
 const REPORTED_ATTEMPTS: u32 = 2;
@@ -19,8 +22,7 @@ const LOST_REPORTED_MS: u64 = 3 * 24 * 3_600_000;
 /// What requests need to know of all snapshots of a cluster.
 #[derive(Default)]
 pub(crate) struct Summary {
-    /// Of the newest snapshot.
-    pub(super) history: Option<String>,
+    pub(super) held: Vec<HeldSnapshots>,
     /// The IDs that the next run of each schedule deletes.
     pub(super) to_delete: BTreeMap<String, Vec<String>>,
 }
@@ -59,12 +61,15 @@ impl Snapshots {
             status.failure = storages.iter().find_map(|it| failed_copy(&snapshots, it));
         }
         let schedules = self.plan.covering(monitor.scope());
-        let to_delete = schedules.map(|it| (it.name.clone(), self.deleted_by_next_run(it, &snapshots)));
+        let to_delete =
+            schedules.map(|it| (it.name.clone(), self.deleted_by_next_run(it, &snapshots)));
         let summary = Summary {
-            history: snapshots.iter().find_map(Snapshot::history).map(str::to_owned),
+            held: HeldSnapshots::of(&snapshots),
             to_delete: to_delete.collect(),
         };
-        self.summaries.lock().insert(monitor.name().clone(), summary);
+        self.summaries
+            .lock()
+            .insert(monitor.name().clone(), summary);
         {
             let memory = &mut monitor.state.write().memory;
             memory.snapshots = status;

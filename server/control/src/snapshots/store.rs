@@ -1,11 +1,17 @@
 //! Rows of the snapshots that Quorate created, and what it remembers of each schedule.
 
-use std::{collections::BTreeMap, path::{Path, PathBuf}};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use quorate_domain::cluster::ClusterName;
 
 use super::ScheduleState;
-use crate::{ControlError, Database, Json, Result, Snapshot, SnapshotCopy, base::{database::Statement, list::List}};
+use crate::{
+    ControlError, Database, Json, Result, Snapshot, SnapshotCopy,
+    base::{database::Statement, list::List},
+};
 
 #[derive(Clone)]
 pub(crate) struct SnapshotTable(pub(crate) Database);
@@ -45,7 +51,8 @@ impl SnapshotTable {
             .bind(file_of(snapshot))
             .bind(Json(snapshot))
         });
-        self.execute_all("adding snapshots", inserts.collect()).await
+        self.execute_all("adding snapshots", inserts.collect())
+            .await
     }
 
     /// Saves which file a snapshot has on this machine, and whether that is encrypted.
@@ -74,7 +81,8 @@ impl SnapshotTable {
             .bind(Json(copy))
             .bind(*id)
         });
-        self.execute_all("updating snapshots", updates.collect()).await
+        self.execute_all("updating snapshots", updates.collect())
+            .await
     }
 
     pub(crate) async fn release(&self, cluster: &ClusterName, history: &str) -> Result<()> {

@@ -50,7 +50,7 @@ impl Verify {
     }
 
     fn trusted(&self) -> anyhow::Result<(Vec<VerifierKey>, ExternalCopies)> {
-        let keys = self.keys()?;
+        let keys = public_keys(&self.keys)?;
         let mut copies = ExternalCopies::default();
         for path in &self.checkpoints {
             read_copies(path, &mut copies)?;
@@ -92,24 +92,6 @@ impl Verify {
             return self.manifest(&keys);
         }
         Ok(bundle(file, known))
-    }
-
-    fn keys(&self) -> anyhow::Result<Vec<VerifierKey>> {
-        let mut keys = Vec::new();
-        for key in &self.keys {
-            match VerifierKey::parse(key.trim()) {
-                Ok(key) => keys.push(key),
-                Err(_) => {
-                    let some = verifier_keys(&text(Path::new(key))?);
-                    keys.extend(some.with_context(|| format!("{key} contains no public key"))?);
-                }
-            }
-        }
-        anyhow::ensure!(
-            self.keys.is_empty() || !keys.is_empty(),
-            "the given files contain no public key"
-        );
-        Ok(keys)
     }
 
     fn proof(&self, keys: &[VerifierKey]) -> anyhow::Result<Exit> {
@@ -242,4 +224,23 @@ fn print_report(report: &Report) -> Exit {
         true => Exit::Done,
         false => Exit::Failed,
     }
+}
+
+/// Each argument is a public key, or a file of such keys.
+pub fn public_keys(arguments: &[String]) -> anyhow::Result<Vec<VerifierKey>> {
+    let mut keys = Vec::new();
+    for key in arguments {
+        match VerifierKey::parse(key.trim()) {
+            Ok(key) => keys.push(key),
+            Err(_) => {
+                let some = verifier_keys(&text(Path::new(key))?);
+                keys.extend(some.with_context(|| format!("{key} contains no public key"))?);
+            }
+        }
+    }
+    anyhow::ensure!(
+        arguments.is_empty() || !keys.is_empty(),
+        "the given files contain no public key"
+    );
+    Ok(keys)
 }

@@ -239,7 +239,7 @@ fn is_refused(preview: &Value) -> bool {
 }
 
 /// Asks on the terminal; fails without one.
-fn confirmed() -> Result<bool, Failure> {
+pub fn confirmed() -> Result<bool, Failure> {
     if !std::io::stdin().is_terminal() {
         let text = "cannot ask for confirmation without a terminal; add --yes".to_owned();
         return Err(Failure::Ended(Exit::Usage, text));

@@ -1,12 +1,12 @@
 //! `quorate ctl snapshots`, `schedules` and `schedule`.
 
 use clap::{Args, Subcommand};
-use quorate_domain::text::{listed, size};
+use quorate_domain::text::{self, listed, size};
 use serde_json::{Value, json};
 
 use super::{
     ReadArgs,
-    change::wait_for_change,
+    change::{confirmed, wait_for_change},
     client::{Client, Failure},
     show,
 };
@@ -41,6 +41,70 @@ pub struct RunArgs {
 pub struct NameArgs {
     /// Name of the schedule
     name: String,
+}
+
+#[derive(Debug, Args)]
+pub struct ReleaseArgs {
+    /// Name of the cluster
+    cluster: String,
+    /// ID of the earlier history, from `quorate ctl snapshots`
+    history: String,
+    /// Reason for the audit log
+    #[arg(long, value_name = "TEXT", required_unless_present = "dry_run")]
+    reason: Option<String>,
+    /// Only show which snapshots are held
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+}
+
+impl ReleaseArgs {
+    pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
+        let all = held(client, Some(&self.cluster)).await?;
+        let Some((_, sentence, _)) = all.iter().find(|held| held.0 == self.history) else {
+            let text = format!(
+                "no snapshots of this history are held; `quorate ctl snapshots {}` lists those that are",
+                self.cluster
+            );
+            return Err(Failure::Ended(Exit::Failed, text));
+        };
+        output::print(sentence);
+        if self.dry_run {
+            return Ok(Exit::Done);
+        }
+        if !self.yes && !confirmed()? {
+            return Err(Failure::Ended(
+                Exit::Failed,
+                "nothing was released".to_owned(),
+            ));
+        }
+        let body = json!({ "history": self.history, "reason": self.reason });
+        let path = ["clusters", &self.cluster, "snapshots", "release"];
+        client.post(&path, &body, None).await?;
+        output::print(
+            "Released. Newer snapshots now displace them as the rules of retention allow.",
+        );
+        Ok(Exit::Done)
+    }
+}
+
+/// The ID of each earlier history, a sentence about its snapshots, and the command that releases them.
+async fn held(
+    client: &Client,
+    only: Option<&str>,
+) -> Result<Vec<(String, String, String)>, Failure> {
+    let all = client.get(&["held-snapshots"], &[]).await?;
+    let held = show::list(&all, "/items").iter().filter_map(|held| {
+        let [cluster, history, at] =
+            ["/cluster", "/history", "/newest_at"].map(|it| show::text(held, it));
+        let sentence = text::snapshots_held(&cluster, held.get("count")?.as_u64()?, &at);
+        let command = text::release_command(&cluster, &history);
+        only.is_none_or(|only| only == cluster)
+            .then_some((history, sentence, command))
+    });
+    Ok(held.collect())
 }
 
 impl ScheduleCommand {
@@ -94,6 +158,7 @@ pub async fn list(
     after: Option<String>,
     read: &ReadArgs,
 ) -> Result<Exit, Failure> {
+    let held = held(client, cluster.as_deref()).await?;
     let query = show::query([("cluster", cluster), ("after", after)], "100");
     let all = client.get(&["snapshots"], &query).await?;
     Ok(show::print(read, &all, |all| {
@@ -102,15 +167,13 @@ pub async fn list(
         ];
         let rows = show::list(all, "/items").iter().map(|snapshot| {
             let bytes = snapshot.pointer("/bytes").and_then(Value::as_u64);
-            // Quorate cannot read a snapshot that the cluster keeps itself.
-            let is_verified = snapshot.pointer("/sha256").is_some_and(Value::is_string);
             vec![
                 show::text(snapshot, "/cluster"),
                 show::text(snapshot, "/at"),
                 show::text(snapshot, "/index"),
                 bytes.map_or("-".to_owned(), size),
                 places(snapshot),
-                if is_verified { "yes" } else { "no" }.to_owned(),
+                verified(snapshot).to_owned(),
                 show::text(snapshot, "/id"),
             ]
         });
@@ -121,10 +184,24 @@ pub async fn list(
                 "There are older snapshots. Add --after {next} to list them."
             ));
         }
+        for (_, sentence, command) in &held {
+            output::print(format!("\n{sentence}\n  {command}"));
+        }
     }))
 }
 
-/// Where a snapshot is complete. `pending` follows a storage that does not have it yet.
+fn verified(snapshot: &Value) -> &'static str {
+    if snapshot.pointer("/foreign") == Some(&Value::Bool(true)) {
+        return "unknown key";
+    }
+    // Quorate cannot read a snapshot that the cluster keeps itself.
+    match snapshot.pointer("/sha256").is_some_and(Value::is_string) {
+        true => "yes",
+        false => "no",
+    }
+}
+
+/// Where a snapshot is complete. The state follows a storage that should have it too.
 fn places(snapshot: &Value) -> String {
     let is_here = snapshot.pointer("/here") == Some(&Value::Bool(true));
     let here = is_here.then(|| "server".to_owned());
@@ -132,7 +209,7 @@ fn places(snapshot: &Value) -> String {
         let storage = show::text(copy, "/storage");
         match show::text(copy, "/state").as_str() {
             "stored" => Some(storage),
-            "pending" => Some(format!("{storage} (pending)")),
+            state @ ("pending" | "missing" | "damaged") => Some(format!("{storage} ({state})")),
             _ => None,
         }
     });

@@ -59,6 +59,11 @@ fn authenticated_routes() -> Vec<Route> {
         Route::get("/snapshots", get(snapshots::list)),
         Route::get("/snapshots/{id}", get(snapshots::one)),
         Route::get("/snapshots/{id}/content", get(snapshots::content)),
+        Route::get("/held-snapshots", get(snapshots::held)),
+        Route::post(
+            "/clusters/{name}/snapshots/release",
+            post(snapshots::release),
+        ),
         Route::get("/schedules", get(snapshots::schedules)),
         Route::post("/schedules/{name}/run", post(snapshots::run)),
         Route::post("/schedules/{name}/pause", set_paused(true)),

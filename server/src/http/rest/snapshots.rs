@@ -5,7 +5,7 @@ use axum::{
     extract::{Extension, Path, Request, State},
     response::Response,
 };
-use quorate_control::{Operator, Snapshot};
+use quorate_control::{HeldSnapshots, Operator, Snapshot};
 use serde_json::{Value, json};
 
 use super::{
@@ -40,6 +40,33 @@ pub async fn content(
     Path(id): Path<String>,
 ) -> Result<Response, HttpError> {
     downloads::content(&console, &operator, &id, None).await
+}
+
+pub async fn held(
+    State(console): State<Console>,
+    Extension(operator): Extension<Operator>,
+    request: Request,
+) -> Result<Response, HttpError> {
+    Query::of(&request, &[])?;
+    Ok(page::whole(console.control.snapshots.held(&operator)))
+}
+
+pub async fn release(
+    State(console): State<Console>,
+    Extension(operator): Extension<Operator>,
+    Path(name): Path<String>,
+    request: Request,
+) -> Result<Json<HeldSnapshots>, HttpError> {
+    let mut fields = Fields::of(request).await?;
+    let history = fields.text("history")?.unwrap_or_default();
+    let reason = fields.text("reason")?.unwrap_or_default();
+    fields.end(&["history", "reason"])?;
+    let snapshots = &console.control.snapshots;
+    Ok(Json(
+        snapshots
+            .release(&operator, (&name, &history), &reason)
+            .await?,
+    ))
 }
 
 pub async fn schedules(

@@ -47,3 +47,18 @@ pub fn snapshot_waits_for_leader() -> String {
 pub fn snapshot_waits(trouble: &str) -> String {
     format!("It waits until the leader is healthy: {trouble}")
 }
+
+/// `newest_at`: a time in words.
+#[must_use]
+pub fn snapshots_held(cluster: &str, count: u64, newest_at: &str) -> String {
+    let snapshots = if count == 1 { "snapshot" } else { "snapshots" };
+    format!(
+        "{cluster} has {count} {snapshots} from before it was restored or rebuilt, the newest from {newest_at}. \
+         Quorate keeps such snapshots until an administrator releases them."
+    )
+}
+
+#[must_use]
+pub fn release_command(cluster: &str, history: &str) -> String {
+    format!("quorate ctl release-snapshots {cluster} {history} --reason 'no longer needed'")
+}

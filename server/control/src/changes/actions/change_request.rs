@@ -130,7 +130,9 @@ impl ChangeRequest {
         validate_request(&self.request)?;
         if let (Some(storage), Some(monitor)) = (&self.request.storage, &found) {
             let kind = monitor.registration.kind;
-            self.changes.snapshots.check_storage(storage, monitor.scope(), kind)?;
+            self.changes
+                .snapshots
+                .check_storage(storage, monitor.scope(), kind)?;
         }
         found.ok_or_else(|| ControlError::not_found("cluster", self.cluster.as_str()))?;
         let (cluster, group) = (self.cluster.as_str(), self.request.group.as_deref());
@@ -318,7 +320,7 @@ impl ChangeRequest {
         let title = preview.title.strip_suffix(&suffix);
         let title = title.unwrap_or(&preview.title);
         Change {
-            id: ChangeId(Uuid::now_v7().to_string()),
+            id: new_change_id(),
             cluster: self.cluster.clone(),
             group: self.request.group.clone(),
             action: self.action.clone(),
@@ -357,4 +359,10 @@ fn check_refusals(checks: &[Check]) -> Result<()> {
     Err(ControlError::Refused {
         checks: checks.to_vec(),
     })
+}
+
+/// Lists sort by it. `Uuid::now_v7` would stay ahead after the clock has returned from a jump.
+fn new_change_id() -> ChangeId {
+    let context = uuid::ContextV7::new().with_additional_precision();
+    ChangeId(Uuid::new_v7(uuid::Timestamp::now(context)).to_string())
 }

@@ -1,0 +1,153 @@
+//! `quorate snapshot fetch`.
+
+use std::path::PathBuf;
+
+use anyhow::{Context as _, bail};
+use clap::Args;
+use quorate_control::Clock;
+use quorate_object_storage::{Manifest, Signature, StoredSnapshot};
+
+use super::source::{Source, SourceArgs};
+use crate::cli::{exit::Exit, output};
+
+const LATEST: &str = "latest";
+/// Manifests that are compared to find the latest snapshot.
+const COMPARED: usize = 100;
+/// By how much the clocks of two machines may differ.
+const CLOCK_TOLERANCE_MS: u64 = 3_600_000;
+
+#[derive(Debug, Args)]
+pub struct Fetch {
+    /// ID of the snapshot, from `quorate snapshot list`, or `latest`
+    #[arg(value_name = "ID|latest")]
+    id: String,
+    /// Name of the cluster; `latest` needs it if the storage has several
+    #[arg(long, value_name = "NAME")]
+    cluster: Option<String>,
+    /// New file for the snapshot
+    #[arg(long, value_name = "FILE")]
+    out: PathBuf,
+    /// File with the secret key of age. Without it, an encrypted snapshot stays encrypted
+    #[arg(long, value_name = "FILE")]
+    identity: Option<PathBuf>,
+    #[command(flatten)]
+    source: SourceArgs,
+}
+
+impl Fetch {
+    pub async fn run(self) -> anyhow::Result<Exit> {
+        let mut source = self.source.open(self.cluster.as_deref()).await?;
+        let id = match self.id.as_str() {
+            LATEST => latest(&source).await?,
+            id => id.to_owned(),
+        };
+        source.listed.retain(|listed| listed.name.id == id);
+        let mut problem = None;
+        // If a copy is damaged, another storage may have the snapshot too.
+        for (listed, stored) in source.read(&source.listed).await {
+            let fetch = async {
+                let (stored, identity) = (stored?, self.identity.as_deref());
+                let fetched = listed.storage.fetch_snapshot(&stored, identity, &self.out);
+                fetched.await.map(|()| stored)
+            };
+            let context =
+                || output::plain(&format!("cannot fetch {id} from {}", listed.storage_name));
+            if let Some(earlier) = problem.take() {
+                output::print_error(format!("warning: {earlier:#}"));
+            }
+            match fetch.await.with_context(context) {
+                Ok(stored) => return Ok(self.report(&stored)),
+                Err(error) => problem = Some(error),
+            }
+        }
+        Err(problem.unwrap_or_else(|| {
+            anyhow::anyhow!(
+                "there is no complete snapshot {id}; `quorate snapshot list` shows those that exist"
+            )
+        }))
+    }
+
+    fn report(&self, stored: &StoredSnapshot) -> Exit {
+        let Manifest {
+            id,
+            cluster,
+            at,
+            origin,
+            encrypted,
+            ..
+        } = &stored.manifest;
+        let signature = match stored.signature {
+            Signature::Valid => "signature valid",
+            Signature::Unchecked | Signature::UnknownKey => "origin unchecked",
+        };
+        let facts = [
+            ("cluster ID", &origin.cluster_id),
+            ("version", &origin.version),
+            ("seal", &origin.seal),
+        ];
+        let facts = facts
+            .iter()
+            .filter_map(|(label, value)| Some(format!(", {label} {}", value.as_ref()?)));
+        let (at, facts) = (at.in_words(), facts.collect::<String>());
+        output::print(output::plain(&format!("{id} of {cluster}, taken {at}")));
+        output::print(output::plain(&format!("  {signature}{facts}")));
+        if encrypted.is_some() && self.identity.is_none() {
+            let file = self.out.display();
+            output::print(format!("{file}: encrypted; `age --decrypt` decrypts it"));
+            return Exit::Done;
+        }
+        super::verify(&self.out)
+    }
+}
+
+/// The ID of the latest snapshot that passes the check of its signature. Warns of each newer one that does not.
+async fn latest(source: &Source) -> anyhow::Result<String> {
+    if !source.is_complete {
+        bail!(
+            "a storage that cannot be listed may have a later snapshot; choose another one with --storage"
+        );
+    }
+    let mut clusters = source.listed.iter().map(|listed| &listed.name.cluster);
+    let Some(cluster) = clusters.next() else {
+        bail!("the storage has no such snapshots");
+    };
+    if clusters.any(|other| other != cluster) {
+        bail!("the storage has snapshots of several clusters; choose one with --cluster");
+    }
+    let now = Clock::new().now().plus_ms(CLOCK_TOLERANCE_MS);
+    let (mut good, mut skipped) = (Vec::<Manifest>::new(), 0_u64);
+    for chunk in source.listed.chunks(COMPARED) {
+        for (_, stored) in source.read(chunk).await {
+            match stored {
+                Ok(it) if it.signature != Signature::UnknownKey => good.push(it.manifest),
+                _ => skipped += u64::from(good.is_empty()),
+            }
+        }
+        if good.iter().any(|manifest| manifest.at <= now) {
+            break;
+        }
+    }
+    // One from the future was taken on a wrong clock. Within a history, the index shows the true order.
+    let newest = good.iter().max_by_key(|it| (it.at <= now, it.at)).context(
+        "no snapshot is complete and signed by a trusted key. If another installation took them, give its \
+         public key with --key",
+    )?;
+    let (same, earlier): (Vec<_>, Vec<_>) = good
+        .iter()
+        .partition(|it| it.origin.history == newest.origin.history);
+    let latest = same.into_iter().max_by_key(|it| (it.index, it.at));
+    if skipped > 0 {
+        output::print_error(format!(
+            "warning: skipped newer snapshots that are damaged or not signed by a trusted key: {skipped}. \
+             `quorate snapshot list` shows them"
+        ));
+    }
+    if let Some(earlier) = earlier.first() {
+        output::print_error(output::plain(&format!(
+            "warning: the cluster was restored or rebuilt. The last snapshot before that is {}, taken {}",
+            earlier.id,
+            earlier.at.in_words()
+        )));
+    }
+    Ok(latest.unwrap_or(newest).id.clone())
+}

@@ -1,0 +1,109 @@
+//! `quorate snapshot list`.
+
+use clap::Args;
+use quorate_domain::text::size;
+use quorate_object_storage::{Signature, StorageError, StoredSnapshot};
+use serde_json::{Value, json};
+
+use super::source::{Listed, SourceArgs};
+use crate::cli::{exit::Exit, output};
+
+#[derive(Debug, Args)]
+pub struct List {
+    /// Only the snapshots of this cluster
+    cluster: Option<String>,
+    /// How many to show
+    #[arg(long, value_name = "COUNT", default_value_t = 100)]
+    limit: usize,
+    /// Print the list as JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    source: SourceArgs,
+}
+
+type Read<'a> = (&'a Listed, Result<StoredSnapshot, StorageError>);
+
+impl List {
+    pub async fn run(self) -> anyhow::Result<Exit> {
+        let source = self.source.open(self.cluster.as_deref()).await?;
+        let all = &source.listed;
+        let read = source.read(all.get(..self.limit).unwrap_or(all)).await;
+        if self.json {
+            let items: Vec<Value> = read.iter().map(item).collect();
+            output::json(&json!({ "items": items, "total": all.len() }));
+        } else if all.is_empty() && source.is_complete {
+            output::print("The storage has no such snapshots.");
+        } else if !all.is_empty() {
+            print_table(&read);
+            if all.len() > read.len() {
+                output::print(format!("Add --limit {} to list all.", all.len()));
+            }
+        }
+        Ok(if source.is_complete {
+            Exit::Done
+        } else {
+            Exit::Failed
+        })
+    }
+}
+
+fn item((listed, read): &Read<'_>) -> Value {
+    let stored = read.as_ref().ok();
+    json!({
+        "id": listed.name.id,
+        "cluster": listed.name.cluster,
+        "storage": listed.storage_name,
+        "signature": stored.map(|it| it.signature),
+        "manifest": stored.map(|it| &it.manifest),
+        "error": read.as_ref().err().map(ToString::to_string),
+    })
+}
+
+fn print_table(read: &[Read<'_>]) {
+    let heading = [
+        "TAKEN",
+        "CLUSTER",
+        "SIZE",
+        "INDEX",
+        "CLUSTER ID",
+        "HISTORY",
+        "SIGNATURE",
+        "STORAGE",
+        "ID",
+    ];
+    let mut rows = vec![heading.map(str::to_owned).to_vec()];
+    for (listed, read) in read {
+        let manifest = read.as_ref().ok().map(|it| &it.manifest);
+        let signature = match read.as_ref().map(|it| it.signature) {
+            Ok(Signature::Valid) => "valid",
+            Ok(Signature::UnknownKey) => "UNKNOWN KEY",
+            Ok(Signature::Unchecked) => "unchecked",
+            Err(StorageError::Changed(_) | StorageError::NotFound(_)) => "DAMAGED",
+            Err(_) => "UNREADABLE",
+        };
+        let cells = [
+            manifest.map(|it| it.at.to_string()),
+            Some(listed.name.cluster.clone()),
+            manifest.map(|it| size(it.content.bytes)),
+            manifest.and_then(|it| it.index).map(|it| it.to_string()),
+            manifest.and_then(|it| it.origin.cluster_id.clone()),
+            // The end of an ID is its random part.
+            manifest.and_then(|it| it.origin.history.rsplit('-').next().map(str::to_owned)),
+            Some(signature.to_owned()),
+            Some(listed.storage_name.clone()),
+            Some(listed.name.id.clone()),
+        ];
+        let cells = cells.map(|cell| output::plain(cell.as_deref().unwrap_or("-")));
+        rows.push(cells.to_vec());
+    }
+    output::table(&rows);
+    for (listed, read) in read {
+        if let Err(error) = read {
+            let (id, storage) = (&listed.name.id, &listed.storage_name);
+            output::print_error(output::plain(&format!(
+                "warning: {id} in {storage}: {error}"
+            )));
+        }
+    }
+}

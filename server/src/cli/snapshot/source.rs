@@ -1,0 +1,129 @@
+//! The storages that a command reads, and the keys that it trusts.
+
+use std::{
+    cmp::Reverse,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use anyhow::Context as _;
+use clap::Args;
+use futures::StreamExt as _;
+use quorate_audit_verify::note::VerifierKey;
+use quorate_control::installation_keys;
+use quorate_object_storage::{SnapshotName, Storage, StorageError, StoredSnapshot};
+
+use crate::{
+    cli::{INSTALLED_CONFIGURATION, audit::public_keys, output, privileges},
+    configuration::Configuration,
+};
+
+/// Manifests that are read at the same time.
+const PARALLEL_READS: usize = 8;
+
+#[derive(Debug, Args)]
+pub struct SourceArgs {
+    /// Configuration file with the storage
+    #[arg(long, value_name = "FILE", default_value = INSTALLED_CONFIGURATION)]
+    config: PathBuf,
+    /// Only this storage. Default: all
+    #[arg(long, value_name = "NAME")]
+    storage: Option<String>,
+    /// Public key that has signed the snapshots, or a file of such keys. Default: those of this installation
+    #[arg(long = "key", value_name = "KEYS")]
+    keys: Vec<String>,
+    /// Do not check who has signed the snapshots
+    #[arg(long, conflicts_with = "keys")]
+    no_key: bool,
+}
+
+/// A snapshot in one storage.
+pub struct Listed {
+    pub storage_name: String,
+    pub storage: Arc<Storage>,
+    pub name: SnapshotName,
+}
+
+/// What the storages have.
+pub struct Source {
+    /// Newest first.
+    pub listed: Vec<Listed>,
+    /// Whether each storage could be listed.
+    pub is_complete: bool,
+    keys: Vec<VerifierKey>,
+}
+
+impl SourceArgs {
+    /// A storage that is not available is reported, and does not hide the others.
+    pub async fn open(&self, cluster: Option<&str>) -> anyhow::Result<Source> {
+        let configuration = Configuration::read(&self.config)?;
+        let mut storages = configuration.storage;
+        storages.retain(|it| self.storage.as_ref().is_none_or(|only| it.name == *only));
+        anyhow::ensure!(
+            !storages.is_empty(),
+            "{} has no such [[storage]] block",
+            self.config.display()
+        );
+        let mut source = Source {
+            listed: Vec::new(),
+            is_complete: true,
+            keys: self.keys(&configuration.data_dir)?,
+        };
+        if source.keys.is_empty() {
+            output::print_error(
+                "warning: the origin is unchecked: anybody who can write to the storage may have replaced \
+                 these snapshots. Give Quorate's public key with --key",
+            );
+        }
+        for settings in storages {
+            let listing = async {
+                let storage = Arc::new(settings.connect()?);
+                Ok::<_, StorageError>((storage.snapshots(cluster).await?, storage))
+            };
+            match listing.await.with_context(|| settings.name.clone()) {
+                Ok((names, storage)) => {
+                    source.listed.extend(names.into_keys().map(|name| Listed {
+                        storage_name: settings.name.clone(),
+                        storage: Arc::clone(&storage),
+                        name,
+                    }))
+                }
+                Err(error) => {
+                    output::failed(&error);
+                    source.is_complete = false;
+                }
+            }
+        }
+        source.listed.sort_by_key(|it| Reverse(it.name.clone()));
+        Ok(source)
+    }
+
+    fn keys(&self, data_dir: &Path) -> anyhow::Result<Vec<VerifierKey>> {
+        if self.no_key || !self.keys.is_empty() {
+            return public_keys(&self.keys);
+        }
+        let read = || {
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()?;
+            Ok(runtime.block_on(installation_keys(data_dir))?)
+        };
+        let keys = match data_dir.try_exists() {
+            Ok(false) => Ok(Vec::new()),
+            _ => privileges::read_as_owner(data_dir, read),
+        };
+        keys.context("cannot read the keys of this installation; use sudo, or give --key")
+    }
+}
+
+impl Source {
+    /// Reads and checks the manifests of these snapshots.
+    pub async fn read<'a>(
+        &self,
+        listed: &'a [Listed],
+    ) -> Vec<(&'a Listed, Result<StoredSnapshot, StorageError>)> {
+        let read = async |it: &'a Listed| (it, it.storage.snapshot(&it.name, &self.keys).await);
+        let reads = futures::stream::iter(listed).map(read);
+        reads.buffered(PARALLEL_READS).collect().await
+    }
+}
