@@ -60,6 +60,12 @@ impl HttpError {
             "Search Quorate's log for this request_id.",
         )
     }
+
+    /// The complete response, for guards that run outside [`shape`].
+    pub fn into_document(mut self, request_id: &str) -> Response {
+        request_id.clone_into(&mut self.0.request_id);
+        write(self.clone().into_response(), &self.0)
+    }
 }
 
 impl From<ControlError> for HttpError {

@@ -10,7 +10,7 @@ use axum::{
     extract::{ConnectInfo, Request, State},
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header},
     middleware::Next,
-    response::{IntoResponse, Response},
+    response::Response,
 };
 use futures::FutureExt as _;
 use quorate_domain::audit::{Assurance, Source};
@@ -43,9 +43,9 @@ pub async fn receive(State(console): State<Console>, mut request: Request, next:
         Ok(Ok(response)) => response,
         Ok(Err(_)) => {
             tracing::error!(request_id = id, %method, path, "a request's handler panicked");
-            HttpError::internal().into_response()
+            HttpError::internal().into_document(&id)
         }
-        Err(_) => timed_out(),
+        Err(_) => timed_out().into_document(&id),
     };
     if let Ok(id) = HeaderValue::from_str(&id) {
         response.headers_mut().insert(REQUEST_ID, id);
@@ -86,14 +86,13 @@ fn record_request(id: &str, method: &str, path: &str, status: StatusCode, took: 
     }
 }
 
-fn timed_out() -> Response {
+fn timed_out() -> HttpError {
     HttpError::new(
         StatusCode::GATEWAY_TIMEOUT,
         "timed-out",
         "Quorate did not finish this request in time.",
         "If this was a change, check the list of changes before you try again.",
     )
-    .into_response()
 }
 
 /// HTTP/2 may split cookies into several headers (RFC 9113, 8.2.3), but later code reads only one.
@@ -143,6 +142,16 @@ pub fn path_for_log(path: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn timeout_response_is_a_problem_document() {
+        let response = timed_out().into_document("abc");
+        assert_eq!(response.status(), StatusCode::GATEWAY_TIMEOUT);
+        let body = axum::body::to_bytes(response.into_body(), 4_096).await;
+        let problem: serde_json::Value = serde_json::from_slice(&body.unwrap()).unwrap();
+        assert_eq!(problem["code"], "timed-out");
+        assert_eq!(problem["request_id"], "abc");
+    }
 
     #[test]
     fn joins_separate_cookie_headers() {
