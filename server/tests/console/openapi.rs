@@ -1,10 +1,14 @@
-//! The OpenAPI description matches the routes.
+//! The OpenAPI description matches the routes, their parameters and their responses. `real/api_fuzzing` also
+//! compares the bodies with their schemas.
 
 use std::collections::BTreeSet;
 
 use quorate_domain::permission::AccessRole;
 use quorate_test_support::console::{Running, json, until};
+use reqwest::{RequestBuilder, Response};
 use serde_json::Value;
+
+use crate::examples::{self, ExistingIds};
 
 #[test]
 fn openapi_and_routes_match() {
@@ -37,6 +41,138 @@ fn every_openapi_reference_resolves() {
         .filter(|pointer| document.pointer(pointer).is_none())
         .collect();
     assert!(broken.is_empty(), "{broken:?}");
+}
+
+/// The description of a route below `/api/v1`.
+fn operation(method: &str, route: &str) -> Value {
+    quorate::http::rest::document()["paths"][route][method.to_lowercase()].clone()
+}
+
+/// The names of an operation's parameters in the path or in the query.
+fn parameters(operation: &Value, location: &str) -> BTreeSet<String> {
+    let all = operation["parameters"].as_array().into_iter().flatten();
+    all.filter(|it| it["in"] == location)
+        .map(|it| it["name"].as_str().unwrap().to_owned())
+        .collect()
+}
+
+#[test]
+fn openapi_describes_every_path_parameter() {
+    for (method, route) in quorate::http::rest::listed() {
+        let routed: BTreeSet<String> = route
+            .split('/')
+            .filter_map(|it| Some(it.strip_prefix('{')?.strip_suffix('}')?.to_owned()))
+            .collect();
+        let described = parameters(&operation(method, route), "path");
+        assert_eq!(described, routed, "{method} {route}");
+    }
+}
+
+/// The address of a route with this name or ID for each of its parameters.
+fn path_with(route: &str, value: &str) -> String {
+    let segments = route.split('/');
+    let segments = segments.map(|it| if it.starts_with('{') { value } else { it });
+    format!("/api/v1{}", segments.collect::<Vec<_>>().join("/"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn openapi_describes_every_query_parameter() {
+    let console = Running::start().await;
+    let token = console.token(AccessRole::Admin).await;
+    for (method, route) in quorate::http::rest::listed() {
+        // A route that reads its query refuses an unknown parameter, and lists the known ones.
+        let request = console.call(method, &format!("{}?unknown=1", path_with(route, "none")));
+        let problem = json(request.bearer_auth(&token).send().await.unwrap()).await;
+        let hint = problem["hint"].as_str().unwrap_or_default();
+        let known: BTreeSet<String> = hint
+            .strip_prefix("Known parameters are: ")
+            .into_iter()
+            .flat_map(|list| list.trim_end_matches('.').split(", "))
+            .map(str::to_owned)
+            .collect();
+        let described = parameters(&operation(method, route), "query");
+        assert_eq!(described, known, "{method} {route}");
+    }
+}
+
+#[test]
+fn openapi_describes_every_status_of_access_table() {
+    let table = examples::table(include_str!("access.txt"));
+    for (method, route) in quorate::http::rest::listed() {
+        let responses = &operation(method, route)["responses"];
+        for status in &table[&(method.to_owned(), format!("/api/v1{route}"))] {
+            assert!(responses[status].is_object(), "{method} {route}: {status}");
+        }
+        // Every request can time out.
+        assert!(responses["5XX"].is_object(), "{method} {route}");
+    }
+}
+
+/// Fails unless the operation describes the status and the media type of the response.
+async fn assert_described(method: &str, route: &str, response: Response) {
+    let status = response.status();
+    let mut described = operation(method, route)["responses"][status.as_str()].clone();
+    assert!(described.is_object(), "{method} {route}: {status}");
+    if described["$ref"].is_string() {
+        described = quorate::http::rest::document()["components"]["responses"]["Problem"].clone();
+    }
+    let media_type = response.headers().get("content-type");
+    let media_type = media_type.and_then(|it| it.to_str().unwrap().split(';').next());
+    let is_described = match media_type {
+        Some(media_type) => described["content"][media_type].is_object(),
+        None => described["content"].is_null(),
+    };
+    assert!(is_described, "{method} {route}: {status} {media_type:?}");
+    // A download keeps its slot until it is read.
+    if media_type != Some("text/event-stream") {
+        response.bytes().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn openapi_describes_statuses_and_media_types() {
+    let console = Running::start().await;
+    let existing = ExistingIds::make(&console).await;
+    let token = console.token(AccessRole::Admin).await;
+    for (method, route) in quorate::http::rest::listed() {
+        let full_route = format!("/api/v1{route}");
+        let example = examples::of(&console, &existing, method, &full_route, "openapi").await;
+        let example = example.unwrap();
+        let call = |path: &str| console.call(method, path).bearer_auth(&token);
+        let with_body = |request: RequestBuilder| match &example.json {
+            Some(body) => request.json(body),
+            None => request,
+        };
+        let path = example.path.as_str();
+        let requests = [
+            with_body(call(path)),
+            with_body(console.call(method, path)),
+            with_body(call(&path_with(route, "none"))),
+            with_body(call(&format!("{path}?twice=1&twice=2"))),
+            with_body(call(&format!("{path}?cluster=none"))),
+            call(path).body("no media type"),
+            call(path).json("no object"),
+            call(path).json(&"too long ".repeat(10_000)),
+        ];
+        for request in requests {
+            assert_described(method, route, request.send().await.unwrap()).await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn openapi_describes_every_export_format() {
+    let console = Running::start().await;
+    let token = console.token(AccessRole::Admin).await;
+    let export = operation("POST", "/audit/exports");
+    let fields = &export["requestBody"]["content"]["application/json"]["schema"]["properties"];
+    for format in fields["format"]["enum"].as_array().unwrap() {
+        let request = console.call("POST", "/api/v1/audit/exports");
+        let request = request.json(&serde_json::json!({ "format": format }));
+        let response = request.bearer_auth(&token).send().await.unwrap();
+        assert_eq!(response.status(), 200, "{format}");
+        assert_described("POST", "/audit/exports", response).await;
+    }
 }
 
 /// Collects fields of `value` that the schema with this name lacks.

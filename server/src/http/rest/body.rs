@@ -49,6 +49,10 @@ impl Fields {
         }
     }
 
+    pub fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
     /// A text, if the field is present and not null.
     ///
     /// # Errors
@@ -85,10 +89,10 @@ impl Fields {
     pub fn number(&mut self, name: &str) -> Result<Option<u64>, HttpError> {
         match self.0.remove(name) {
             None | Some(Value::Null) => Ok(None),
-            Some(value) => value.as_u64().map(Some).ok_or_else(|| {
+            Some(value) => whole_number(&value).map(Some).ok_or_else(|| {
                 HttpError::malformed(
                     format!("`{name}` must be a whole number."),
-                    "Remove the quotes.",
+                    "Use 0 or more, without quotes.",
                 )
             }),
         }
@@ -114,6 +118,13 @@ impl Fields {
             )),
         }
     }
+}
+
+/// In JSON Schema, `5.0` is an integer too.
+fn whole_number(value: &Value) -> Option<u64> {
+    value
+        .as_u64()
+        .or_else(|| value.as_f64()?.to_string().parse().ok())
 }
 
 /// An object, and the first duplicate field name: parsers differ on which of two values counts, and
@@ -150,5 +161,19 @@ impl<'de> Visitor<'de> for ObjectVisitor {
             object.fields.insert(name, value);
         }
         Ok(object)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::whole_number;
+
+    #[test]
+    fn whole_number_may_have_zero_fraction() {
+        let values = [json!(5), json!(5.0), json!(5.5), json!(-5), json!("5")];
+        let numbers = values.map(|value| whole_number(&value));
+        assert_eq!(numbers, [Some(5), Some(5), None, None, None]);
     }
 }

@@ -148,7 +148,7 @@ fn action(fields: &mut Fields) -> Result<Action, HttpError> {
                 HttpError::malformed("`member` is missing.", "Give the ID or name of the member.")
             })
     };
-    Ok(match verb {
+    let action = match verb {
         Verb::AddLearner => Action::AddLearner {
             address: fields.text("address")?.ok_or_else(|| {
                 HttpError::malformed(
@@ -176,7 +176,14 @@ fn action(fields: &mut Fields) -> Result<Action, HttpError> {
         Verb::Compact => Action::Compact,
         Verb::Disarm => Action::Disarm,
         Verb::AcceptCluster => Action::AcceptCluster,
-    })
+    };
+    match ["member", "address"].into_iter().find(|it| fields.has(it)) {
+        None => Ok(action),
+        Some(field) => Err(HttpError::malformed(
+            format!("The action `{name}` takes no `{field}`."),
+            "Remove this field.",
+        )),
+    }
 }
 
 fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, HttpError> {
