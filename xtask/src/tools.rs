@@ -52,7 +52,7 @@ const DEFAULT: [Tool; 4] = [
     ("rsyslog", debian(&["rsyslog", "rsyslog-gnutls"], "")),
 ];
 
-const FULL: [Tool; 10] = [
+const FULL: [Tool; 11] = [
     ("etcd-3.4", debian(&["etcd-server"], "usr/bin/etcd")),
     ("etcdctl-3.4", debian(&["etcd-client"], "usr/bin/etcdctl")),
     (
@@ -85,6 +85,13 @@ const FULL: [Tool; 10] = [
             package: "traefik",
             version: "3.7.1",
             sha256: "3b807f754028a8c3df7e3f3abc88c441b33dc6d85601ec14faaca91b106a448a",
+        },
+    ),
+    (
+        "schemathesis",
+        Source::Pip {
+            requirements: "schemathesis.txt",
+            path: "",
         },
     ),
     ("libfaketime", debian(&["libfaketime"], "")),

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod advice;
+mod api_fuzzing;
 mod bad_day;
 mod etcd;
 mod hashicorp_raft;

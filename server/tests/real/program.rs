@@ -17,8 +17,9 @@ pub struct Program {
     http: reqwest::Client,
     /// Holds the configuration and the files that it names.
     pub dir: TempDir,
-    address: String,
-    token: String,
+    pub address: String,
+    /// The token of an administrator.
+    pub token: String,
 }
 
 /// Runs a subcommand of `quorate` until it exits.

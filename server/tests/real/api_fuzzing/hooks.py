@@ -1,0 +1,102 @@
+"""Gives Schemathesis what it cannot guess: the names, IDs and revisions of the running server."""
+
+import itertools
+import os
+import random
+import time
+from datetime import datetime, timedelta, timezone
+
+import requests
+import schemathesis
+from schemathesis.openapi.checks import RejectedPositiveData
+
+API = os.environ["QUORATE_URL"] + "/api/v1"
+CLUSTER = "real"
+SCHEDULE = "yearly"
+CHANGES = "/clusters/{name}/changes"
+OVERRIDES = "/clusters/{name}/overrides"
+
+# Reasons to refuse a request that matches its schema, because they depend on the state of the server or
+# on the meaning of a text. `malformed` is never one of them.
+REFUSALS = {
+    # Unsafe changes, addresses outside `join_allowed`, and texts with invisible characters.
+    CHANGES: {"invalid", "refused", "address-not-allowed", "idempotency-key-reused"},
+    "/clusters/{name}/preview": {"invalid", "address-not-allowed"},
+    # `until` is relative to the current time.
+    OVERRIDES: {"invalid"},
+    # The digest must be that of the change.
+    "/changes/{id}/cancel": {"invalid"},
+    # An intact log has nothing to acknowledge.
+    "/audit/acknowledge": {"invalid"},
+    # `size` must be that of a checkpoint.
+    "/audit/exports": {"invalid"},
+}
+
+choices = random.Random(1)
+keys = itertools.count()
+
+
+def get(path):
+    headers = {"Authorization": "Bearer " + os.environ["QUORATE_TOKEN"]}
+    response = requests.get(API + path, headers=headers, timeout=70)
+    response.raise_for_status()
+    return response.json()
+
+
+def is_example(case):
+    return case.meta.phase.name.value == "examples"
+
+
+def wait_until_idle():
+    """A change that is running would make the revision of the next one stale."""
+    while any(it["state"] in ("queued", "running") for it in get("/changes")["items"]):
+        time.sleep(0.1)
+
+
+def use_real_path(case):
+    parameters = case.path_parameters
+    collection = case.path.split("/")[1]
+    if "name" in parameters:
+        parameters["name"] = SCHEDULE if collection == "schedules" else CLUSTER
+    if "id" in parameters and (items := get(f"/{collection}")["items"]):
+        parameters["id"] = choices.choice(items[:5])["id"]
+    if "seq" in parameters:
+        parameters["seq"] = choices.randint(1, 3)
+
+
+def use_real_body(case):
+    wait_until_idle()
+    body = case.body
+    view = get(f"/clusters/{CLUSTER}")
+    body.pop("group", None)
+    if body.get("member") and not is_example(case):
+        body["member"] = choices.choice(view["members"])["name"]
+    if "reason" in body:
+        body["reason"] = "generated"
+    if case.path == OVERRIDES:
+        body["until"] = (datetime.now(timezone.utc) + timedelta(hours=1)).isoformat()
+    if case.path == CHANGES:
+        for name in ("fingerprint", "storage", "ticket"):
+            body.pop(name, None)
+        body["revision"] = view["revision"]
+        case.headers["Idempotency-Key"] = f"key-{next(keys)}"
+
+
+@schemathesis.hook
+def before_call(context, case, kwargs):
+    """Points three of four requests at things that exist. Invalid parts of a request stay as they are."""
+    if case.meta is None or (not is_example(case) and choices.random() < 0.25):
+        return
+    invalid = {part.value for part, it in case.meta.components.items() if it.mode.is_negative}
+    if "path" not in invalid:
+        use_real_path(case)
+    is_valid = case.meta.generation.mode.is_positive
+    if is_valid and case.path.startswith("/clusters/") and isinstance(case.body, dict):
+        use_real_body(case)
+
+
+@schemathesis.hook
+def filter_failure(context, failure, case, response):
+    if not isinstance(failure, RejectedPositiveData):
+        return True
+    return response.json()["code"] not in REFUSALS.get(case.path, ())
