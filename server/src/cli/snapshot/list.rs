@@ -56,6 +56,8 @@ fn item((listed, read): &Read<'_>) -> Value {
         "storage": listed.storage_name,
         "signature": stored.map(|it| it.signature),
         "manifest": stored.map(|it| &it.manifest),
+        // Unknown: Quorate runs no restore tests yet.
+        "last_restore_test": null,
         "error": read.as_ref().err().map(ToString::to_string),
     })
 }
@@ -68,7 +70,7 @@ fn print_table(read: &[Read<'_>]) {
         "INDEX",
         "CLUSTER ID",
         "HISTORY",
-        "SIGNATURE",
+        "SIGNATURE", "RESTORE TEST",
         "STORAGE",
         "ID",
     ];
@@ -91,6 +93,7 @@ fn print_table(read: &[Read<'_>]) {
             // The end of an ID is its random part.
             manifest.and_then(|it| it.origin.history.rsplit('-').next().map(str::to_owned)),
             Some(signature.to_owned()),
+            None,
             Some(listed.storage_name.clone()),
             Some(listed.name.id.clone()),
         ];
