@@ -172,7 +172,7 @@ pub struct Exchange {
 pub struct Receipt {
     pub exchange: Exchange,
     /// Only for a snapshot.
-    pub snapshot: Option<SnapshotReceipt>,
+    pub snapshot: Option<Box<SnapshotReceipt>>,
     /// The ID that the backend gave to a new member, if it reports one.
     pub member: Option<quorate_domain::cluster::MemberId>,
     /// The backend will apply the change later, in its own loop.

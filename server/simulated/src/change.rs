@@ -186,14 +186,14 @@ async fn snapshot(
         member: member.map(|id| id.0),
         seal: None,
     };
-    accepted(sent, None, deferred, Some(receipt))
+    accepted(sent, None, deferred, Some(Box::new(receipt)))
 }
 
 fn accepted(
     sent: Value,
     member: Option<MemberId>,
     deferred: bool,
-    snapshot: Option<SnapshotReceipt>,
+    snapshot: Option<Box<SnapshotReceipt>>,
 ) -> Applied {
     let exchange = Exchange {
         sent,

@@ -2,8 +2,9 @@
 
 use std::{fs, path::Path, process::Command};
 
-use quorate_control::StorageSettings;
+use quorate_audit_verify::note::{Note, SigningKey};
 use quorate_domain::selector::ClusterSelector;
+use quorate_object_storage::{Digest, Manifest, Storage, StorageSettings};
 use tempfile::TempDir;
 
 use crate::{
@@ -160,4 +161,22 @@ pub fn new_identity(file: &Path) -> String {
     let identity = age::x25519::Identity::generate();
     fs::write(file, identity.to_string().expose_secret()).unwrap();
     identity.to_public().to_string()
+}
+
+/// Stores `file` as a snapshot that a key of the tests has signed.
+pub async fn store_snapshot(storage: &Storage, cluster: &str, id: &str, file: &Path) {
+    let manifest = Manifest {
+        id: id.to_owned(),
+        cluster: cluster.to_owned(),
+        origin: Default::default(),
+        schedule: None,
+        at: Default::default(),
+        index: None,
+        term: None,
+        content: Digest::of_file(file).unwrap(),
+        encrypted: None,
+    };
+    let key = SigningKey::of_seed("test", [1; 32]).unwrap();
+    let sign = |text: &str| Note::sign(text, &[key]).map_err(|error| error.to_string());
+    storage.save_snapshot(file, &manifest, sign).await.unwrap();
 }

@@ -122,6 +122,9 @@ pub async fn of(
             let until = console.control.now().plus_ms(3_600_000).to_string();
             Some(json!({ "member": "n1", "until": until, "reason": "an example" }))
         }
+        ("POST", "/api/v1/clusters/{name}/snapshots/release") => {
+            Some(json!({ "history": "none", "reason": "a test" }))
+        }
         ("POST", "/api/v1/clusters/{name}/overrides/lift") => Some(json!({ "member": "n1" })),
         ("POST", "/clusters/{name}/override") => {
             return form(path, "member=n2&hours=1&reason=an+example");

@@ -3,9 +3,9 @@
 use std::{path::Path, process::Command};
 
 use quorate::configuration::Configuration;
-use quorate_domain::{permission::AccessRole, timestamp::Timestamp};
-use quorate_object_storage::Manifest;
+use quorate_domain::permission::AccessRole;
 use quorate_test_support::console::{Form as _, Running, json, until};
+use quorate_test_support::object_storage::store_snapshot;
 
 const STORAGE: &str = "[[storage]]\nname = \"local\"\nurl = \"file:///srv/backups\"\n";
 const SCHEDULE: &str = "[[snapshots.schedules]]\nname = \"nightly\"\nclusters = [\"sim\"]\n\
@@ -91,19 +91,7 @@ async fn fetch_ignores_missing_and_damaged_copies() {
     for settings in &parse(&text).unwrap().storage[1..] {
         std::fs::create_dir(file(&settings.name)).unwrap();
         let storage = settings.connect().unwrap();
-        let content = storage.upload("other", &file("original")).await.unwrap();
-        let known = Manifest {
-            id: "1".to_owned(),
-            cluster: "blue".to_owned(),
-            at: Timestamp::default(),
-            index: None,
-            term: None,
-            object: content.clone(),
-            content,
-            encrypted: false,
-        };
-        let original = file("original");
-        storage.save_snapshot(&original, known, None).await.unwrap();
+        store_snapshot(&storage, "blue", "1", &file("original")).await;
     }
     std::fs::write(file("damaged/snapshots/blue/1.snap"), "b snapshot").unwrap();
     let mut fetch = Command::new(env!("CARGO_BIN_EXE_quorate"));
@@ -207,6 +195,12 @@ async fn missing_storage_does_not_hide_snapshots_in_others() {
         .output();
     let output = output.unwrap();
     assert_eq!(output.status.code(), Some(1));
-    assert_eq!(output.stdout, b"local  sim  first\n");
+    let listed = String::from_utf8_lossy(&output.stdout);
+    let words: Vec<&str> = listed
+        .lines()
+        .skip(1)
+        .flat_map(str::split_whitespace)
+        .collect();
+    assert_eq!(words.join(" "), "- sim - - - - DAMAGED - local first");
     assert!(String::from_utf8_lossy(&output.stderr).contains("missing"));
 }

@@ -13,7 +13,11 @@ fn snapshot(id: &str, cluster: &str, seconds: u64, is_file: bool) -> SnapshotRow
         at: at(seconds),
         bytes: is_file.then_some(412_300_000),
         is_file,
-        check: if is_file { SnapshotCheck::Verified } else { SnapshotCheck::InCluster },
+        check: if is_file {
+            SnapshotCheck::Verified
+        } else {
+            SnapshotCheck::InCluster
+        },
         stored_in: Vec::new(),
     }
 }

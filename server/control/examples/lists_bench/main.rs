@@ -21,6 +21,7 @@ use quorate_domain::{
     cluster::{Kind, Thresholds},
     health::Registration,
     permission::{AccessRole, Grant},
+    selector::ClusterSelector,
     snapshots::KeepRule,
     view::LeaderStatus,
 };
@@ -72,11 +73,12 @@ fn settings(directory: &Path, clusters: &[Cluster]) -> Settings {
 
 /// Adds the schedule that keeps the whole year. It is not due during the measurement.
 fn with_schedule(directory: &Path, mut settings: Settings) -> Settings {
+    // It does not exist: an empty one would make all copies missing.
     let folder = directory.join("backups");
-    std::fs::create_dir_all(&folder).unwrap();
     settings.storage = vec![StorageSettings {
         name: "backups".to_owned(),
         url: format!("file://{}", folder.display()).parse().unwrap(),
+        selector: ClusterSelector::all(),
         endpoint: None,
         region: None,
         access_key_file: None,
@@ -85,8 +87,7 @@ fn with_schedule(directory: &Path, mut settings: Settings) -> Settings {
     }];
     settings.schedules = vec![SnapshotSchedule {
         name: "hourly".to_owned(),
-        clusters: vec!["*".to_owned()],
-        tags: Vec::new(),
+        selector: ClusterSelector::all(),
         timing: Schedule::new("0 0 1 1 *", "UTC", 0).unwrap(),
         storage: vec!["backups".to_owned()],
         keep: Some(KeepRule {
@@ -136,6 +137,7 @@ async fn start_with_year(directory: &Path, clusters: &[Cluster]) -> (Control, Ye
     control.stop().await;
     drop(control);
     year.fill_store(&directory.join("data")).await;
+    let began = Instant::now();
     let control = loop {
         let settings = with_schedule(directory, settings(directory, clusters));
         match Control::start(settings).await {
@@ -144,6 +146,11 @@ async fn start_with_year(directory: &Path, clusters: &[Cluster]) -> (Control, Ye
             started => break started.unwrap(),
         }
     };
+    println!("Started in {:.1} s.\n", began.elapsed().as_secs_f64());
+    // It ends after the same work of the start, which must not count for a list.
+    for _ in 0..2 {
+        control.snapshots.take_inventory_for_tests().await;
+    }
     // Quorate would report the added entries as tampering, so it checks and signs the log before.
     let (operator, log) = (control.access.command_line_operator(), &control.audit_log);
     let checked_at = || async { log.status(&operator).await.unwrap().checked_at };
@@ -171,7 +178,7 @@ impl Table {
     fn new(control: &Control) -> Self {
         let viewer_of = |cluster: &str| {
             let grants = [AccessRole::Viewer, AccessRole::Auditor].map(|role| Grant {
-                clusters: vec![cluster.to_owned()],
+                selector: ClusterSelector::new(&[cluster], &[]),
                 ..Grant::everywhere(role)
             });
             Operator {
@@ -256,7 +263,7 @@ async fn store_lists(table: &mut Table, control: &Control, year: &Year) {
 
 /// Users who may not read the whole log have to name their cluster.
 fn for_cluster_of(operator: &Operator, filter: &Filter) -> Filter {
-    let cluster = operator.grants[0].clusters[0].clone();
+    let cluster = operator.grants[0].selector.clusters[0].clone();
     Filter {
         cluster: (cluster != "*").then_some(cluster),
         ..filter.clone()

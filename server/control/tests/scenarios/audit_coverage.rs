@@ -42,6 +42,8 @@ const READ_ONLY: &[&str] = &[
     "snapshots.list",
     "snapshots.newest_of_each_cluster",
     "snapshots.get",
+    "snapshots.held",
+    "snapshots.take_inventory_for_tests",
     "snapshots.set_limits",
     "snapshots.repeat_copies_for_tests",
     "schedules.list",
@@ -89,6 +91,7 @@ const READ_ONLY: &[&str] = &[
 /// Use cases with a case below.
 const COVERED: &[&str] = &[
     "start",
+    "start_with_copies",
     "stop",
     "changes.submit",
     "changes.approve",
@@ -138,6 +141,7 @@ const COVERED: &[&str] = &[
     // Tested in the step-up scenarios.
     "changes.submit_with_proof",
     // Tested in the snapshot scenarios.
+    "snapshots.release",
     "schedules.start",
     "schedules.set_paused",
     // Tested in the step-up scenarios.

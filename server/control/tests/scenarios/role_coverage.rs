@@ -220,6 +220,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("monitor.set_override", Permission::OverrideState),
     ("monitor.lift_override", Permission::OverrideState),
     ("snapshots.file", Permission::DownloadSnapshot),
+    ("snapshots.release", Permission::ReleaseSnapshots),
 ];
 
 /// Use cases that need no permission of their own, grouped by reason.
@@ -269,6 +270,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "snapshots.list",
             "snapshots.newest_of_each_cluster",
             "snapshots.get",
+            "snapshots.held",
             "schedules.list",
             "monitor.problems",
             "monitor.console_findings",
@@ -412,6 +414,11 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
         "audit_log.export_in" => control
             .audit_log
             .export_in(operator, Language::Chinese, Format::Csv, &all, None)
+            .await
+            .map(drop),
+        "snapshots.release" => control
+            .snapshots
+            .release(operator, (CLUSTER, "none"), "rebuilt")
             .await
             .map(drop),
         "monitor.set_override" => control

@@ -183,10 +183,65 @@ async fn preview_names_what_next_run_deletes() {
         let schedules = fixture.control.schedules.list(&fixture.ada).await.unwrap();
         schedules[0].clusters[0].to_delete.clone()
     };
-    let oldest = fixture.done(&Action::Snapshot).await.snapshot.unwrap();
+    let run = async |count: usize| {
+        fixture.control.schedules.make_due_for_tests().await;
+        until("the schedule has run", || async {
+            (copies(&fixture).await == vec![CopyState::Stored; count]).then_some(())
+        })
+        .await;
+        fixture.until_idle().await;
+        fixture.control.snapshots.take_inventory_for_tests().await;
+        newest(&fixture).await.id
+    };
+    let oldest = run(1).await;
     assert!(preview().await.is_empty());
-    fixture.done(&Action::Snapshot).await;
+    run(2).await;
     assert_eq!(preview().await, [oldest]);
+}
+
+#[tokio::test]
+async fn earlier_history_is_held_until_it_is_released() {
+    let fixture = Fixture::small().await;
+    fixture.cluster.write(100);
+    let lost = fixture.done(&Action::Snapshot).await.snapshot.unwrap();
+    let (directory, _lost) = fixture.stop().await;
+    let fixture = Fixture::again(directory, Cluster::healthy(3, 1)).await;
+    let (snapshots, ada) = (&fixture.control.snapshots, &fixture.ada);
+    snapshots.set_limits(SnapshotLimits {
+        count: 1,
+        ..SnapshotLimits::default()
+    });
+    finding(&fixture, FindingCode::DataWentBack).await;
+    fixture.done(&Action::AcceptCluster).await;
+    let files = async || {
+        snapshots.take_inventory_for_tests().await;
+        let all = fixture.snapshots().await.into_iter();
+        all.map(|it| (it.here, it.held)).collect::<Vec<_>>()
+    };
+    let first = fixture.done(&Action::Snapshot).await.outcome.unwrap();
+    assert!(first.contains("restored or rebuilt"), "{first}");
+    fixture.done(&Action::Snapshot).await;
+    assert_eq!(files().await, [(true, false), (false, false), (true, true)]);
+
+    let present = newest(&fixture).await.origin.unwrap().history;
+    assert!(
+        snapshots
+            .release(ada, (CLUSTER, &present), "old")
+            .await
+            .is_err()
+    );
+    assert_eq!(snapshots.held(ada)[0].history, lost);
+    snapshots
+        .release(ada, (CLUSTER, &lost), "old")
+        .await
+        .unwrap();
+    assert_eq!(
+        files().await,
+        [(true, false), (false, false), (false, false)]
+    );
+    let entries = fixture.entries().await;
+    let released = entries.iter().find(|it| it.action == "snapshots_released");
+    assert_eq!(released.unwrap().sent["history"], lost);
 }
 
 #[tokio::test]

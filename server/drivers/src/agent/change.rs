@@ -155,7 +155,7 @@ fn accepted(exchange: Exchange, reply: &Reply, body: &Value) -> Applied {
         let ChangeReceipt {
             member, snapshot, ..
         } = receipt.clone();
-        snapshot_receipt(member, snapshot.as_ref())
+        Box::new(snapshot_receipt(member, snapshot.as_ref()))
     });
     Applied::Accepted(Receipt {
         exchange,

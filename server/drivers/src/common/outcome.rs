@@ -38,7 +38,7 @@ pub(crate) fn snapshot_saved(
     };
     Applied::Accepted(Receipt {
         exchange,
-        snapshot: Some(snapshot),
+        snapshot: Some(Box::new(snapshot)),
         ..Receipt::default()
     })
 }

@@ -281,11 +281,11 @@ impl Openziti {
             .or_else(|| self.cluster.state().leader.clone());
         Ok(Applied::Accepted(Receipt {
             exchange,
-            snapshot: Some(SnapshotReceipt {
+            snapshot: Some(Box::new(SnapshotReceipt {
                 index,
                 member: member.map(|member| member.0),
                 ..SnapshotReceipt::default()
-            }),
+            })),
             ..Receipt::default()
         }))
     }

@@ -244,7 +244,7 @@ impl Raftadmin {
             exchange(url, &call, 0, &outcome),
             &outcome,
             None,
-            Some(receipt),
+            Some(Box::new(receipt)),
         )
     }
 }
@@ -275,7 +275,7 @@ fn to_applied(
     exchange: Exchange,
     outcome: &OperationResult,
     member: Option<MemberId>,
-    snapshot: Option<SnapshotReceipt>,
+    snapshot: Option<Box<SnapshotReceipt>>,
 ) -> Applied {
     match effect(outcome) {
         None => Applied::Accepted(Receipt {

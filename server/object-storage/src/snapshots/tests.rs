@@ -3,12 +3,13 @@
 use std::{fs, path::PathBuf};
 
 use age::secrecy::ExposeSecret as _;
-use quorate_domain::selector::ClusterSelector;
+use quorate_audit_verify::note::{Note, SigningKey};
+use quorate_domain::{selector::ClusterSelector, snapshots::SnapshotOrigin, timestamp::Timestamp};
 use tempfile::TempDir;
 use url::Url;
 
 use super::*;
-use crate::{StorageSettings, digest::Digester};
+use crate::{Recipients, StorageSettings};
 
 /// A local storage, and a file with a snapshot.
 struct Fixture {
@@ -45,44 +46,80 @@ impl Fixture {
         self.folder.path().join(name)
     }
 
-    fn known(&self) -> Manifest {
-        let mut digester = Digester::default();
-        digester.update(&self.content);
-        let content = digester.finish();
+    fn manifest(&self) -> Manifest {
         Manifest {
             id: "1".to_owned(),
             cluster: "blue".to_owned(),
+            origin: SnapshotOrigin::default(),
+            schedule: None,
             at: Timestamp::default(),
             index: Some(7),
             term: None,
-            object: content.clone(),
-            content,
-            encrypted: false,
+            content: Digest::of(&self.content),
+            encrypted: None,
         }
     }
 
-    async fn save(&self, recipients: Option<&Recipients>) -> Result<Manifest, StorageError> {
-        let file = self.file("a.snap");
+    async fn save(&self) -> Result<(), StorageError> {
         self.storage
-            .save_snapshot(&file, self.known(), recipients)
+            .save_snapshot(&self.file("a.snap"), &self.manifest(), sign)
             .await
     }
+
+    async fn read(&self, id: &str) -> Result<StoredSnapshot, StorageError> {
+        self.storage
+            .snapshot(&name(id), &[key(1).public().clone()])
+            .await
+    }
+
+    async fn ids(&self) -> Vec<String> {
+        let listed = self.storage.snapshots(None).await.unwrap();
+        listed.into_keys().map(|name| name.id).collect()
+    }
+}
+
+fn name(id: &str) -> SnapshotName {
+    SnapshotName {
+        id: id.to_owned(),
+        cluster: "blue".to_owned(),
+    }
+}
+
+fn key(seed: u8) -> SigningKey {
+    SigningKey::of_seed("test", [seed; 32]).unwrap()
+}
+
+fn sign(text: &str) -> Result<String, String> {
+    Note::sign(text, &[key(1)]).map_err(|error| error.to_string())
 }
 
 #[tokio::test]
 async fn encrypted_snapshot_returns_only_with_identity() {
     let fixture = Fixture::new();
     let identity = x25519_identity(&fixture.file("identity"));
-    let recipients = Recipients::parse(vec![identity]).unwrap();
-    let manifest = fixture.save(recipients.as_ref()).await.unwrap();
+    let recipients = Recipients::parse(vec![identity]).unwrap().unwrap();
+    let (mut manifest, source, file) = (
+        fixture.manifest(),
+        fixture.file("a.snap"),
+        fixture.file("a.snap.age"),
+    );
+    let other = recipients
+        .encrypt(&source, &Digest::of(b"other"), &file)
+        .await;
+    assert!(matches!(other, Err(StorageError::Changed(_))) && !file.exists());
+    let encrypted = recipients.encrypt(&source, &manifest.content, &file).await;
+    manifest.encrypted = Some(encrypted.unwrap());
+    fixture
+        .storage
+        .save_snapshot(&file, &manifest, sign)
+        .await
+        .unwrap();
     let object = fixture.file("storage/snapshots/blue/1.snap.age");
     let stored = fs::read(&object).unwrap();
     assert!(stored.starts_with(b"age-encryption.org/v1"));
-    assert_ne!(manifest.object, manifest.content);
 
-    let listed = fixture.storage.snapshots().await.unwrap();
-    let read = fixture.storage.manifest(&listed[0]).await.unwrap();
-    assert_eq!(read, manifest);
+    let read = fixture.read("1").await.unwrap();
+    assert_eq!(read.manifest, manifest);
     let (plain, raw) = (fixture.file("plain"), fixture.file("raw"));
     let identities = fixture.file("identity");
     let fetch = fixture
@@ -104,6 +141,23 @@ async fn encrypted_snapshot_returns_only_with_identity() {
     assert!(!out.exists());
 }
 
+#[test]
+fn no_changed_manifest_has_a_valid_signature() {
+    let (manifest, keys) = (Fixture::new().manifest(), [key(1).public().clone()]);
+    let document = manifest.signed(sign).unwrap();
+    let signature = |keys: &[VerifierKey]| Manifest::open(&document, keys).unwrap().1;
+    assert_eq!(signature(&keys), Signature::Valid);
+    assert_eq!(signature(&[key(2).public().clone()]), Signature::UnknownKey);
+    assert_eq!(signature(&[]), Signature::Unchecked);
+    for (place, bit) in (0..document.len()).flat_map(|place| (0..8).map(move |bit| (place, bit))) {
+        let mut changed = document.clone();
+        changed[place] ^= 1 << bit;
+        if let Ok((read, Signature::Valid)) = Manifest::open(&changed, &keys) {
+            assert_eq!(read, manifest, "byte {place}, bit {bit}");
+        }
+    }
+}
+
 /// Writes a new identity to `file`, and returns its public key.
 #[expect(deprecated, reason = "most users of age have X25519 keys")]
 fn x25519_identity(file: &Path) -> String {
@@ -115,7 +169,8 @@ fn x25519_identity(file: &Path) -> String {
 #[tokio::test]
 async fn every_changed_snapshot_is_found() {
     let fixture = Fixture::new();
-    let manifest = fixture.save(None).await.unwrap();
+    fixture.save().await.unwrap();
+    let manifest = fixture.read("1").await.unwrap();
     let object = fixture.file("storage/snapshots/blue/1.snap");
     let (whole, out) = (&fixture.content, fixture.file("out"));
     // Spreads over the file without a random number generator.
@@ -144,12 +199,9 @@ async fn every_changed_snapshot_is_found() {
 async fn changed_file_is_not_stored() {
     let fixture = Fixture::new();
     fs::write(fixture.file("a.snap"), "another snapshot").unwrap();
-    let identity = x25519_identity(&fixture.file("identity"));
-    for recipients in [None, Recipients::parse(vec![identity]).unwrap()] {
-        let saved = fixture.save(recipients.as_ref()).await;
-        assert!(matches!(saved, Err(StorageError::Changed(_))), "{saved:?}");
-        assert_eq!(fixture.storage.snapshots().await.unwrap(), []);
-    }
+    let saved = fixture.save().await;
+    assert!(matches!(saved, Err(StorageError::Changed(_))), "{saved:?}");
+    assert!(fixture.ids().await.is_empty());
     let left = fs::read_dir(fixture.file("storage/snapshots/blue"));
     assert_eq!(left.map_or(0, Iterator::count), 0);
 }
@@ -157,36 +209,32 @@ async fn changed_file_is_not_stored() {
 #[tokio::test]
 async fn snapshot_without_manifest_is_not_listed() {
     let fixture = Fixture::new();
-    fixture.save(None).await.unwrap();
+    fixture.save().await.unwrap();
     let folder = fixture.file("storage/snapshots/blue");
     fs::write(folder.join("2.snap"), "interrupted").unwrap();
-    let listed = fixture.storage.snapshots().await.unwrap();
-    assert_eq!(listed.len(), 1);
-    assert_eq!(listed[0].id, "1");
-    fixture.storage.delete_snapshot(&listed[0]).await.unwrap();
-    assert_eq!(fixture.storage.snapshots().await.unwrap(), []);
+    assert_eq!(fixture.ids().await, ["1"]);
+    fixture.storage.delete_snapshot(&name("1")).await.unwrap();
+    assert!(fixture.ids().await.is_empty());
     assert!(!folder.join("1.snap").exists());
 
     // Killed while the folder received the file.
     fs::write(folder.join("1.snap#1"), "interrupted").unwrap();
-    fixture.save(None).await.unwrap();
+    fixture.save().await.unwrap();
     assert!(!folder.join("1.snap#1").exists());
-    assert_eq!(fixture.storage.snapshots().await.unwrap(), listed);
+    assert_eq!(fixture.ids().await, ["1"]);
 }
 
 #[tokio::test]
 async fn manifest_of_another_snapshot_is_rejected() {
     let fixture = Fixture::new();
-    fixture.save(None).await.unwrap();
+    fixture.save().await.unwrap();
     let folder = fixture.file("storage/snapshots/blue");
     fs::copy(folder.join("1.json"), folder.join("2.json")).unwrap();
     fs::write(folder.join("3.json"), vec![b' '; 2 * 1024 * 1024]).unwrap();
-    let listed = fixture.storage.snapshots().await.unwrap();
-    let ids: Vec<&str> = listed.iter().map(|it| it.id.as_str()).collect();
-    assert_eq!(ids, ["1", "2", "3"]);
-    fixture.storage.manifest(&listed[0]).await.unwrap();
-    for damaged in &listed[1..] {
-        let read = fixture.storage.manifest(damaged).await;
+    assert_eq!(fixture.ids().await, ["1", "2", "3"]);
+    fixture.read("1").await.unwrap();
+    for damaged in ["2", "3"] {
+        let read = fixture.read(damaged).await;
         assert!(matches!(read, Err(StorageError::Changed(_))), "{read:?}");
     }
 }

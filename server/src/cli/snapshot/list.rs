@@ -70,7 +70,8 @@ fn print_table(read: &[Read<'_>]) {
         "INDEX",
         "CLUSTER ID",
         "HISTORY",
-        "SIGNATURE", "RESTORE TEST",
+        "SIGNATURE",
+        "RESTORE TEST",
         "STORAGE",
         "ID",
     ];

@@ -63,6 +63,7 @@ async fn storage_follows_no_links() {
         let settings = StorageSettings {
             name: "local".to_owned(),
             url: Url::from_directory_path(&inside).unwrap(),
+            selector: quorate_domain::selector::ClusterSelector::all(),
             endpoint: None,
             region: None,
             access_key_file: None,
@@ -74,7 +75,7 @@ async fn storage_follows_no_links() {
         plant();
         let error = storage.digest(OBJECT).await.unwrap_err().to_string();
         assert!(error.contains("symbolic link"), "{link}: {error}");
-        let listed = storage.snapshots().await.unwrap_or_default();
+        let listed = storage.snapshots(None).await.unwrap_or_default();
         assert!(listed.is_empty(), "{link}");
         // A link in place of the object is itself replaced or deleted.
         let uploaded = storage.upload(OBJECT, &upload).await;

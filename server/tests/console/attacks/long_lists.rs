@@ -27,7 +27,7 @@ async fn fill(console: &Running) {
 
 async fn viewer_of(console: &Running, cluster: &str) -> String {
     let grant = Grant {
-        clusters: vec![cluster.to_owned()],
+        selector: quorate_domain::selector::ClusterSelector::new(&[cluster], &[]),
         ..Grant::everywhere(AccessRole::Viewer)
     };
     let (control, life) = (&console.control, Duration::from_secs(3_600));

@@ -51,8 +51,7 @@ fn copying(file: &Path, kind: CopyKind) -> impl Fn(&mut Settings) + Copy {
         sink.kind = kind;
         settings.copies = vec![Arc::new(FileSink::with(file.to_owned(), sink))];
         settings.approvals.rules = vec![Rule {
-            clusters: vec!["*".to_owned()],
-            tags: Vec::new(),
+            selector: quorate_domain::selector::ClusterSelector::all(),
             actions: vec![Verb::Promote],
             approvals: 1,
             expires_after_ms: 3_600_000,

@@ -19,12 +19,12 @@ async fn check_listed(storage: &ObjectStorage, identity: &Path, checked: &[Strin
     let connected = storage.settings().connect().unwrap();
     let folder = tempfile::tempdir().unwrap();
     let mut ids = Vec::new();
-    for snapshot in connected.snapshots().await.unwrap() {
+    for snapshot in connected.snapshots(None).await.unwrap().into_keys() {
         ids.push(snapshot.id.clone());
         if checked.contains(&snapshot.id) {
             continue;
         }
-        let manifest = connected.manifest(&snapshot).await.unwrap();
+        let manifest = connected.snapshot(&snapshot, &[]).await.unwrap();
         let out = folder.path().join(&snapshot.id);
         let fetched = connected.fetch_snapshot(&manifest, Some(identity), &out);
         fetched.await.unwrap();

@@ -8,11 +8,10 @@ use std::{path::Path, process::Command, sync::Arc};
 use quorate_control::{Schedule, SnapshotSchedule};
 use quorate_domain::{cluster::Kind, selector::ClusterSelector, snapshots::KeepRule};
 use quorate_drivers::Driver;
-use quorate_object_storage::{Digest, Manifest};
 use quorate_test_support::{
     console::watching::{Console, driver, until},
     etcd,
-    object_storage::{ObjectStorage, new_identity},
+    object_storage::{ObjectStorage, new_identity, store_snapshot},
     openbao::{self, Cluster},
     process::Process,
     tools,
@@ -171,29 +170,22 @@ async fn locked_snapshot_survives_its_deletion() {
     }
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "the data").unwrap();
-    let digest = Digest::of_file(file.path()).unwrap();
-    let manifest = Manifest {
-        id: "first".to_owned(),
-        cluster: "real".to_owned(),
-        at: Default::default(),
-        index: None,
-        term: None,
-        content: digest.clone(),
-        object: digest,
-        encrypted: false,
-    };
     let connected = storage.settings().connect().unwrap();
-    let saved = connected.save_snapshot(file.path(), manifest, None);
-    saved.await.unwrap();
+    store_snapshot(&connected, "real", "first", file.path()).await;
     let object = "quorate/snapshots/real/first.snap";
     let query = format!("?prefix={}&versions=", object.replace('/', "%2F"));
     let versions = storage.request("GET", &query, "");
     let version = versions.split("<VersionId>").nth(1).expect(&versions);
     let version = format!("/{object}?versionId={}", version.split('<').next().unwrap());
 
-    let listed = connected.snapshots().await.unwrap();
-    connected.delete_snapshot(&listed[0]).await.unwrap();
-    assert_eq!(connected.snapshots().await.unwrap(), []);
+    let (name, _) = connected
+        .snapshots(None)
+        .await
+        .unwrap()
+        .pop_first()
+        .unwrap();
+    connected.delete_snapshot(&name).await.unwrap();
+    assert!(connected.snapshots(None).await.unwrap().is_empty());
     assert!(storage.request("DELETE", &version, "").ends_with("403"));
     assert_eq!(storage.request("GET", &version, ""), "the data\n200");
 }

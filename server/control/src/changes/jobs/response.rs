@@ -14,7 +14,7 @@ pub(crate) struct StepResponse {
 #[serde(rename_all = "snake_case", tag = "kind")]
 pub(crate) enum StepResult {
     Accepted {
-        snapshot: Option<SnapshotReceipt>,
+        snapshot: Option<Box<SnapshotReceipt>>,
         member: Option<MemberId>,
         deferred: bool,
         /// A message that the backend sent with its acceptance.

@@ -109,7 +109,7 @@ impl Job {
                 note,
                 ..
             } => {
-                let ending = self.changes.snapshots.keep(self, receipt, exchange).await;
+                let ending = self.changes.snapshots.keep(self, *receipt, exchange).await;
                 ending.map(|ending| ending.noting(note))
             }
             StepResult::Accepted { snapshot: None, .. }
