@@ -7,5 +7,6 @@ mod foreign_text;
 mod long_lists;
 mod restored_data;
 mod selectors;
+mod snapshots;
 mod two_names;
 mod wrong_clock;

@@ -1,0 +1,168 @@
+//! The storage has less than Quorate has recorded, or more.
+
+use std::{fs, os::unix::fs::DirBuilderExt as _};
+
+use serde_json::Value;
+
+use super::{CLUSTER, Machine, SnapshotServer, run, scheduled_storage};
+
+const KEEP_TWO: &str = "keep = { last = 2 }";
+
+async fn view(server: &SnapshotServer) -> Value {
+    server.console.get(&format!("/clusters/{CLUSTER}")).await
+}
+
+async fn lost_issue(server: &SnapshotServer) -> Option<Value> {
+    let view = view(server).await;
+    let mut findings = view["findings"].as_array().unwrap().iter();
+    findings.find(|it| it["code"] == "snapshot-lost").cloned()
+}
+
+/// The IDs that each audit entry with this action names, sorted.
+async fn recorded(server: &SnapshotServer, action: &str) -> Vec<Vec<String>> {
+    let page = server.console.get("/audit?limit=200").await;
+    let entries = page["items"].as_array().unwrap().iter();
+    let ids = entries.filter(|it| it["action"] == action).map(|entry| {
+        let mut ids: Vec<String> = serde_json::from_value(entry["seen"]["ids"].clone()).unwrap();
+        ids.sort();
+        ids
+    });
+    ids.collect()
+}
+
+fn delete(machine: &Machine, id: &str) {
+    for ending in ["json", "snap"] {
+        fs::remove_file(machine.object(id, ending)).unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn emptied_storage_is_reported_until_objects_return() {
+    let machine = Machine::new();
+    let text = scheduled_storage("backups", "keep = { last = 5 }");
+    let server = machine.start(&text).await;
+    let lost = vec![server.take().await, server.take().await];
+    assert_eq!(lost_issue(&server).await, None);
+    let versions = machine.path("versions");
+    fs::rename(machine.path("backups/snapshots"), &versions).unwrap();
+    server.take_inventory().await;
+    assert_eq!(server.states().await, ["missing", "missing"]);
+    let issue = lost_issue(&server).await.unwrap();
+    let expected = "2 snapshots are missing or damaged in backups.";
+    assert_eq!(issue["text"], expected);
+
+    let steps = &issue["next_steps"];
+    assert_eq!(steps[0]["action"]["action"], "snapshot");
+    server.take().await;
+    assert_eq!(server.states().await, ["missing", "missing", "stored"]);
+    assert!(lost_issue(&server).await.is_some());
+
+    let restore = steps[1]["text"].as_str().unwrap();
+    assert!(restore.contains("restore the objects"), "{restore}");
+    for id in &lost {
+        for ending in ["snap", "json"] {
+            let version = versions.join(format!("{CLUSTER}/{id}.{ending}"));
+            fs::copy(version, machine.object(id, ending)).unwrap();
+        }
+    }
+    server.take_inventory().await;
+    assert_eq!(server.states().await, ["stored"; 3]);
+    assert_eq!(lost_issue(&server).await, None);
+    // Once, although several inventories have missed them.
+    assert_eq!(recorded(&server, "snapshots_lost").await, [lost]);
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damaged_and_missing_copies_displace_no_good_one() {
+    let machine = Machine::new();
+    let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
+    let (good, damaged) = (server.take().await, server.take().await);
+    let object = machine.object(&damaged, "snap");
+    let same_size = fs::read(&object).unwrap().to_ascii_uppercase();
+    fs::write(object, same_size).unwrap();
+    // Only the inventory before each deletion can notice these.
+    let missing = server.take().await;
+    assert_eq!(server.states().await, ["stored", "damaged", "stored"]);
+    assert!(lost_issue(&server).await.is_some());
+    delete(&machine, &missing);
+    server.take().await;
+    let expected = ["stored", "damaged", "missing", "stored"];
+    assert_eq!(server.states().await, expected);
+    assert!(machine.stored().contains(&good));
+
+    server.take().await;
+    assert!(!machine.stored().contains(&good));
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lifecycle_rule_without_keep_is_no_issue() {
+    let machine = Machine::new();
+    let server = machine.start(&scheduled_storage("backups", "")).await;
+    let oldest = server.take().await;
+    server.take().await;
+    let newest = server.take().await;
+    delete(&machine, &oldest);
+    server.take_inventory().await;
+    assert_eq!(server.states().await, ["deleted", "stored", "stored"]);
+    assert_eq!(lost_issue(&server).await, None);
+
+    // No such rule deletes the newest one first.
+    delete(&machine, &newest);
+    server.take_inventory().await;
+    assert_eq!(server.states().await, ["deleted", "stored", "missing"]);
+    assert!(lost_issue(&server).await.is_some());
+    server.stop().await;
+}
+
+/// Stores two snapshots, and moves the data directory to `lost`. Returns their IDs.
+async fn lose_data_directory(machine: &Machine) -> Vec<String> {
+    let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
+    let ids = vec![server.take().await, server.take().await];
+    server.stop().await;
+    fs::rename(machine.site.data(), machine.path("lost")).unwrap();
+    ids
+}
+
+async fn assert_listed(server: &SnapshotServer, ids: &[String], is_foreign: bool) {
+    let snapshots = server.snapshots().await;
+    let listed = snapshots.iter().map(|it| it["id"].as_str().unwrap());
+    assert_eq!(listed.collect::<Vec<_>>(), ids);
+    for snapshot in &snapshots {
+        assert_eq!(snapshot["foreign"], is_foreign, "{snapshot}");
+        assert_eq!(snapshot["copies"][0]["state"], "stored", "{snapshot}");
+    }
+    assert_eq!(view(server).await["last_snapshot_at"].is_null(), is_foreign);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_installation_lists_but_never_deletes_foreign_snapshots() {
+    let machine = Machine::new();
+    let foreign = lose_data_directory(&machine).await;
+    let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
+    assert_listed(&server, &foreign, true).await;
+    let found = recorded(&server, "snapshots_found").await;
+    assert_eq!(found.concat(), foreign);
+
+    server.take().await;
+    let own = vec![server.take().await, server.take().await];
+    assert_eq!(machine.stored(), [foreign, own].concat());
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_installation_with_old_key_adopts_snapshots() {
+    let machine = Machine::new();
+    let earlier = lose_data_directory(&machine).await;
+    let data = machine.site.data();
+    fs::DirBuilder::new().mode(0o700).create(&data).unwrap();
+    fs::copy(machine.path("lost/audit.key"), data.join("audit.key")).unwrap();
+    let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
+    run(&mut machine.command(&["audit", "acknowledge", "--reason", "the disk was lost"]));
+    assert_listed(&server, &earlier, false).await;
+
+    let new = server.take().await;
+    assert_eq!(machine.stored(), [earlier[1].clone(), new]);
+    server.stop().await;
+}
