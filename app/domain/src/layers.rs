@@ -17,7 +17,8 @@ const MAY_NAME_KINDS: [&str; 5] = [
 ];
 
 /// Files and folders without production code.
-const NOT_PRODUCTION: [&str; 7] = [
+const NOT_PRODUCTION: [&str; 8] = [
+    "examples",
     "properties",
     "tests",
     "tests.rs",

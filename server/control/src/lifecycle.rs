@@ -82,6 +82,9 @@ impl Control {
             .accounts
             .compare_store_with_log(before.generation)
             .await?;
+        for monitor in control.monitor.clusters.values() {
+            control.snapshots.update_status(monitor).await?;
+        }
         // Before the first poll, which would take the effect of an open change for one from outside.
         let awaiting_approval = jobs::resume(&control.changes).await?;
         control.start_loops(events);

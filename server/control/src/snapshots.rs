@@ -85,6 +85,8 @@ pub struct Snapshots {
     pub(crate) plan: Arc<SnapshotPlan>,
     local: Arc<local::LocalFiles>,
     summaries: Arc<Mutex<BTreeMap<ClusterName, status::Summary>>>,
+    /// Why a storage could not be listed for a cluster, by the name of the storage.
+    unlisted: Arc<Mutex<BTreeMap<(ClusterName, String), String>>>,
     /// Held while the status of a cluster is updated.
     updating: Arc<tokio::sync::Mutex<()>>,
     /// For each cluster; held while its snapshots are compared with storages or deleted.
@@ -116,6 +118,7 @@ impl Snapshots {
             plan: Arc::new(plan),
             local: Arc::default(),
             summaries: Arc::default(),
+            unlisted: Arc::default(),
             updating: Arc::default(),
         }
     }
@@ -131,12 +134,6 @@ impl Snapshots {
             }
         };
         let tidy = async {
-            // A slow storage must not delay what is known without it.
-            for monitor in self.monitor.clusters.values() {
-                if let Err(error) = self.update_status(monitor).await {
-                    tracing::warn!(%error, "cannot read the snapshots of a cluster");
-                }
-            }
             loop {
                 self.tidy_all().await;
                 tokio::time::sleep(INVENTORY_EVERY).await;
@@ -165,14 +162,16 @@ impl Snapshots {
         }
     }
 
+    /// Keeps others from comparing or deleting the snapshots of a configured cluster.
+    async fn lock(&self, cluster: &ClusterName) -> Option<tokio::sync::MutexGuard<'_, ()>> {
+        Some(self.tidying.get(cluster)?.lock().await)
+    }
+
     /// Compares the rows with each storage, then deletes what no rule keeps. Nothing is deleted from a storage
     /// that could not be listed.
     async fn compare_and_delete(&self, monitor: &ClusterMonitor, occasion: Occasion) -> Result<()> {
         let (cluster, table) = (monitor.name(), &self.snapshot_table);
-        let Some(tidying) = self.tidying.get(cluster) else {
-            return Ok(());
-        };
-        let _one = tidying.lock().await;
+        let _one = self.lock(cluster).await;
         for settings in self.plan.storages_for(monitor.scope()) {
             let compared = self.take_inventory(cluster, settings).await?;
             if let Some(storage) = compared.filter(|_| occasion == Occasion::NewSnapshot)

@@ -72,6 +72,8 @@ pub struct SnapshotStatus {
     /// How many copies have recently disappeared from storages or were damaged, and from which.
     pub lost: u64,
     pub lost_in: Vec<String>,
+    /// A storage with snapshots that cannot be listed, and why.
+    pub unlisted: Option<(String, String)>,
     /// Sizes of the newest files in bytes, newest first.
     pub sizes: Vec<u64>,
     /// The storages that have the newest snapshot.

@@ -57,7 +57,7 @@ impl Sessions {
     /// # Errors
     /// `Store`.
     pub async fn update(&self, hash: &str, record: SessionRecord) -> Result<bool> {
-        self.table.update(hash, &record, self.core.now()).await
+        Ok(self.is_valid(hash).await? && self.table.update(hash, &record, self.core.now()).await?)
     }
 
     /// `None` if the session has ended, was idle too long or has reached its absolute timeout.

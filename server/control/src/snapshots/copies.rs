@@ -5,6 +5,7 @@ use quorate_audit_log::{Draft, signing_keys};
 use quorate_domain::{audit::Outcome, text::listed};
 use serde_json::json;
 
+use super::Occasion;
 use crate::{CopyState, Result, Snapshot, SnapshotCopy, Snapshots};
 
 impl Snapshots {
@@ -60,7 +61,14 @@ impl Snapshots {
             if is_running || !snapshot.here {
                 continue;
             }
-            if let Err(error) = self.encrypt_file(&mut snapshot).await {
+            // Retention must not delete a file while it is replaced.
+            let replacing = match self.file_to_hand_out(&snapshot) {
+                Some(_) => None,
+                None => self.lock(monitor.name()).await,
+            };
+            let encrypted = self.encrypt_file(&mut snapshot).await;
+            drop(replacing);
+            if let Err(error) = encrypted {
                 tracing::warn!(%error, id = snapshot.id, "cannot encrypt a snapshot");
                 continue;
             }
@@ -72,7 +80,7 @@ impl Snapshots {
             let newly: Vec<&str> = newly.map(|(_, now)| now.storage.as_str()).collect();
             if !newly.is_empty() {
                 self.record_late_copies(&snapshot, &newly).await?;
-                self.update_status(monitor).await?;
+                self.tidy(monitor, Occasion::Routine).await;
             }
         }
         Ok(())

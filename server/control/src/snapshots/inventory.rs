@@ -54,10 +54,13 @@ impl Snapshots {
             let listed = storage.snapshots(Some(cluster.as_str())).await?;
             Ok::<_, StorageError>((storage, listed))
         };
-        let (storage, listed) = match listing.await {
+        let (listing, key) = (listing.await, (cluster.clone(), settings.name.clone()));
+        self.unlisted.lock().remove(&key);
+        let (storage, listed) = match listing {
             Ok(listing) => listing,
             Err(error) => {
                 tracing::warn!(%error, storage = settings.name, "cannot list snapshots");
+                self.unlisted.lock().insert(key, error.to_string());
                 return Ok(None);
             }
         };
@@ -72,8 +75,15 @@ impl Snapshots {
             .plan
             .keep_rules(self.monitor.scope(cluster), inventory.name);
         inventory.add_missing(&rows, &listed, rules.is_empty(), &mut differences);
-        self.record(cluster, inventory.name, &differences).await;
         let table = &self.snapshot_table;
+        for found in std::mem::take(&mut differences.found) {
+            // A planted manifest may have the ID of another cluster's snapshot.
+            let other = table.by_id(&found.id).await?;
+            if other.is_none_or(|other| other.foreign && !found.foreign) {
+                differences.found.push(found);
+            }
+        }
+        self.record(cluster, inventory.name, &differences).await;
         table.delete(&differences.gone).await?;
         table.insert(&differences.found).await?;
         table.update_copies(&differences.copies).await?;
@@ -82,7 +92,10 @@ impl Snapshots {
 
     /// The rows show the truth even while the audit log cannot be written.
     async fn record(&self, cluster: &ClusterName, storage: &str, differences: &Differences<'_>) {
-        let lost = differences.copies.iter().filter(|it| it.1.state.is_lost());
+        let lost = differences
+            .copies
+            .iter()
+            .filter(|it| it.1.state != CopyState::Stored);
         let lost: Vec<&str> = lost.map(|(id, _)| *id).collect();
         let found: Vec<&str> = differences.found.iter().map(|it| it.id.as_str()).collect();
         for (action, ids, what, outcome) in [

@@ -54,6 +54,7 @@ impl Snapshots {
         };
         self.add_schedules(monitor, &snapshots, &mut status);
         add_lost(&snapshots, self.core.now(), &mut status);
+        status.unlisted = self.unlisted_storage(monitor.name(), &snapshots);
         if status.failure.is_none() {
             let mut storages = self.plan.storages_of(monitor.scope());
             let copies = snapshots.first().into_iter().flat_map(|it| &it.copies);
@@ -78,6 +79,22 @@ impl Snapshots {
         monitor.tick();
         self.core.tick();
         Ok(())
+    }
+
+    /// A storage that should have snapshots of the cluster but could not be listed, and why.
+    fn unlisted_storage(
+        &self,
+        cluster: &ClusterName,
+        snapshots: &[Snapshot],
+    ) -> Option<(String, String)> {
+        let unlisted = self.unlisted.lock();
+        let ((_, storage), error) = unlisted.iter().find(|((of, storage), _)| {
+            of == cluster
+                && snapshots
+                    .iter()
+                    .any(|it| it.has_copy(storage, CopyState::Stored))
+        })?;
+        Some((storage.clone(), error.clone()))
     }
 
     fn add_schedules(

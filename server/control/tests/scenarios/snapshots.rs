@@ -203,6 +203,9 @@ async fn preview_names_what_next_run_deletes() {
 async fn earlier_history_is_held_until_it_is_released() {
     let fixture = Fixture::small().await;
     fixture.cluster.write(100);
+    let is_applied =
+        |view: &ClusterView| view.members.iter().all(|it| it.applied_index >= Some(200));
+    fixture.wait_for_view(is_applied).await;
     let lost = fixture.done(&Action::Snapshot).await.snapshot.unwrap();
     let (directory, _lost) = fixture.stop().await;
     let fixture = Fixture::again(directory, Cluster::healthy(3, 1)).await;

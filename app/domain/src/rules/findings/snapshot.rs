@@ -26,6 +26,16 @@ pub(super) fn snapshot_findings(status: &ClusterStatus<'_>, found: &mut Vec<Find
         steps.push(NextStep::manual(text::check_storage_access()));
         let statement = text::snapshots_lost(snapshots.lost, &snapshots.lost_in, steps);
         add(FindingCode::SnapshotLost, statement);
+    } else if let Some((storage, why)) = snapshots
+        .unlisted
+        .as_ref()
+        .filter(|_| snapshots.failure.is_none())
+    {
+        let steps = vec![NextStep::manual(text::check_storage_access())];
+        add(
+            FindingCode::SnapshotLost,
+            text::storage_unlisted(storage, why, steps),
+        );
     }
     if let Some((newest, earlier)) = snapshots.sizes.split_first()
         && let Some(usual) = usual_size_if_small(*newest, earlier)

@@ -31,6 +31,15 @@ pub fn snapshots_lost(count: u64, storages: &[String], next_steps: Vec<NextStep>
 }
 
 #[must_use]
+pub fn storage_unlisted(storage: &str, why: &str, next_steps: Vec<NextStep>) -> Statement {
+    let why = why.trim_end_matches('.');
+    Statement::new(
+        format!("Cannot check the snapshots in {storage}: {why}."),
+        next_steps,
+    )
+}
+
+#[must_use]
 pub fn snapshot_small(bytes: u64, usual: u64, next_steps: Vec<NextStep>) -> Statement {
     let (bytes, usual) = (size(bytes), size(usual));
     let text = format!("The newest snapshot has only {bytes}. Earlier ones had {usual}.");

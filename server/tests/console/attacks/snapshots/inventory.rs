@@ -116,6 +116,22 @@ async fn lifecycle_rule_without_keep_is_no_issue() {
     server.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn storage_that_cannot_be_listed_is_reported() {
+    let machine = Machine::new();
+    let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
+    server.take().await;
+    let (mounted, away) = (machine.path("backups"), machine.path("away"));
+    fs::rename(&mounted, &away).unwrap();
+    server.take_inventory().await;
+    assert!(lost_issue(&server).await.is_some());
+    fs::rename(&away, &mounted).unwrap();
+    server.take_inventory().await;
+    assert_eq!(lost_issue(&server).await, None);
+    assert_eq!(server.states().await, ["stored"]);
+    server.stop().await;
+}
+
 /// Stores two snapshots, and moves the data directory to `lost`. Returns their IDs.
 async fn lose_data_directory(machine: &Machine) -> Vec<String> {
     let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
