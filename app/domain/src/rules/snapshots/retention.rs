@@ -47,10 +47,12 @@ pub fn expired<'a>(
     }
     let mut all: Vec<&PastSnapshot<'a>> = snapshots.iter().filter(|it| it.at <= now).collect();
     all.sort_by_key(|snapshot| Reverse((snapshot.at, snapshot.id)));
-    let newest_history = all.first().map(|newest| newest.history);
+    let newest_scheduled = all.iter().find(|snapshot| snapshot.schedule.is_some());
     let mut series: BTreeMap<_, Vec<&PastSnapshot<'a>>> = BTreeMap::new();
     for snapshot in &all {
-        let is_newest = Some(snapshot.history) == newest_history;
+        // A request must not change the series of the scheduled snapshots.
+        let newest = snapshot.schedule.map_or(all.first(), |_| newest_scheduled);
+        let is_newest = newest.is_some_and(|it| it.history == snapshot.history);
         let own = (is_newest || !snapshot.is_released).then_some(Some(snapshot.history));
         // Released snapshots form one more series, together with those of the newest history.
         let shared = (is_newest || snapshot.is_released).then_some(None);
@@ -95,24 +97,30 @@ fn kept<'a>(
     for (name, rule) in rules {
         // A frequent schedule must not displace the snapshots of a rare one.
         let is_other = |schedule| schedule != *name && rules.iter().any(|it| it.0 == schedule);
-        let own = stored
-            .iter()
-            .filter(|it| !it.schedule.is_some_and(is_other));
-        let mut bytes = 0_u64;
-        let fitting = own.take(count(rule.last)).take_while(|snapshot| {
-            bytes = bytes.saturating_add(snapshot.bytes.unwrap_or(0));
-            bytes <= max_bytes
-        });
-        keep.extend(fitting.map(|snapshot| snapshot.id));
+        for mut own in both_orders(&stored) {
+            own.retain(|snapshot| !snapshot.schedule.is_some_and(is_other));
+            let mut bytes = 0_u64;
+            let fitting = own.iter().take(count(rule.last)).take_while(|snapshot| {
+                bytes = bytes.saturating_add(snapshot.bytes.unwrap_or(0));
+                bytes <= max_bytes
+            });
+            keep.extend(fitting.map(|snapshot| snapshot.id));
+        }
     }
     keep
 }
 
-/// The newest snapshot by the clock and by the log. They differ if the clock was wrong.
+/// Newest first by the clock and by the log. They differ if the clock was wrong. Released snapshots are of
+/// other logs.
+fn both_orders<'a, 'b>(newest_first: &[&'b PastSnapshot<'a>]) -> [Vec<&'b PastSnapshot<'a>>; 2] {
+    let mut by_log = newest_first.to_vec();
+    by_log.retain(|snapshot| !snapshot.is_released);
+    by_log.sort_by_key(|snapshot| Reverse(snapshot.index));
+    [newest_first.to_vec(), by_log]
+}
+
 fn newest<'a>(newest_first: &[&PastSnapshot<'a>]) -> impl Iterator<Item = &'a str> + use<'a> {
-    let comparable = newest_first.iter().rev().filter(|it| !it.is_released);
-    let furthest = comparable.max_by_key(|snapshot| snapshot.index);
-    let both = [newest_first.first(), furthest].map(|snapshot| snapshot.map(|it| it.id));
+    let both = both_orders(newest_first).map(|order| order.first().map(|it| it.id));
     both.into_iter().flatten()
 }
 

@@ -172,3 +172,24 @@ fn earlier_history_stays_until_it_is_released() {
     assert_eq!(kept(false), ["098", "099", "398", "399"]);
     assert_eq!(kept(true), ["398", "399"]);
 }
+
+#[test]
+fn request_in_new_history_deletes_no_scheduled_snapshot() {
+    let kept = |has_request: bool| {
+        let mut kept = kept_after(&[("any", KeepRule::default())], |number, snapshot| {
+            snapshot.schedule = Some("any");
+            match number {
+                0..380 => (snapshot.history, snapshot.is_released) = ("released", true),
+                381.. => snapshot.bytes = Some(1),
+                380 => {}
+            }
+            if number == 399 && has_request {
+                (snapshot.history, snapshot.schedule) = ("rebuilt", None);
+            }
+        });
+        kept.retain(|id| id.as_str() < "398");
+        kept
+    };
+    assert_eq!(kept(false), ["380"]);
+    assert_eq!(kept(true), ["380"]);
+}
