@@ -18,6 +18,7 @@ use crate::test_cluster::TestCluster;
 use crate::types::{Action, Answer, ClusterView, LeaderStatus, Level, MemberId, Role, Term};
 
 mod bad_day;
+mod retention;
 
 /// One node in any condition.
 #[derive(Clone, Debug)]
