@@ -57,6 +57,11 @@ impl From<object_store::Error> for StorageError {
             Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => {
                 Self::Refused(readable(&error))
             }
+            // A folder has only Quorate's and the system's own texts.
+            Error::Generic {
+                store: crate::folder::STORE,
+                source,
+            } => Self::Storage(source.to_string()),
             error => Self::Storage(readable(&error)),
         }
     }

@@ -27,7 +27,7 @@ use rustix::{
     io::Errno,
 };
 
-const STORE: &str = "folder";
+pub(crate) const STORE: &str = "folder";
 /// In the name of a file that is still written. `object_store` escapes it in the names of objects.
 const UNFINISHED: char = '#';
 /// Listings ignore deeper folders; Quorate creates none.

@@ -171,12 +171,6 @@ impl World {
         Timestamp::from_unix_ms(START.unix_ms() + minutes * MINUTE_MS + apart)
     }
 
-    /// The snapshot that the server takes for the previous one.
-    fn newest_by_clock(&self) -> Option<&Row> {
-        let reliable = self.rows.iter().filter(|row| row.at <= self.clock());
-        reliable.max_by_key(|row| &row.id)
-    }
-
     fn apply(&mut self, event: &Event, place: &Place) -> TestCaseResult {
         match *event {
             Event::Snapshot {
@@ -227,7 +221,7 @@ impl World {
             history_changed_at: self.noticed_at,
             ..SnapshotOrigin::default()
         };
-        if let Some(previous) = self.newest_by_clock().cloned() {
+        if let Some(previous) = self.rows.last().cloned() {
             let before = (&previous.origin, Some(previous.index));
             let continued = continued_history(before, (&origin, Some(self.index)));
             let signs = [
@@ -243,13 +237,6 @@ impl World {
                 self.reached.insert(only_sign);
             }
             let is_same = previous.true_history == self.true_history;
-            let is_last = self.rows.last().is_some_and(|last| last.id == previous.id);
-            if !is_same && !is_last && signs.is_empty() {
-                // A limit of the server: the wrong clock has hidden the only snapshot that shows the rollback.
-                self.true_history += 1;
-                self.noticed_at = Some(at);
-                return Ok(());
-            }
             prop_assert_eq!(continued.is_some(), is_same, "history of {}", id);
             origin.history = continued.unwrap_or(&id).to_owned();
         }
@@ -270,7 +257,7 @@ impl World {
 
     /// An administrator releases a history that has ended, if the server offers it.
     fn release(&mut self, which: prop::sample::Index) {
-        let Some(present) = self.newest_by_clock() else {
+        let Some(present) = self.rows.last() else {
             return;
         };
         let row = which.get(&self.rows);

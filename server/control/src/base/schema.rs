@@ -77,9 +77,11 @@ pub(super) const MIGRATIONS: &[&str] = &[
      CREATE TABLE events (
          id INTEGER PRIMARY KEY,
          cluster TEXT NOT NULL,
-         document TEXT NOT NULL
+         document TEXT NOT NULL,
+         -- An unreadable row must not fail the statement that removes it.
+         at TEXT AS (iif(json_valid(document), document ->> '$.at', NULL)) STORED
      ) STRICT;
-     CREATE INDEX events_by_cluster ON events (cluster, id, json_extract(document, '$.at'));
+     CREATE INDEX events_by_cluster ON events (cluster, id, at);
 
      CREATE TABLE clusters (
          cluster TEXT PRIMARY KEY,

@@ -207,8 +207,8 @@ impl EventTable {
         // Stored times have a fixed number of digits, so they sort as text.
         let events = sqlx::query_as(
             "SELECT document FROM events WHERE cluster = ?1 AND id > ?2
-                 AND (?3 IS NULL OR json_extract(document, '$.at') >= ?3)
-                 AND (?4 IS NULL OR json_extract(document, '$.at') <= ?4)
+                 AND (?3 IS NULL OR at >= ?3)
+                 AND (?4 IS NULL OR at <= ?4)
              ORDER BY id LIMIT ?5",
         )
         .bind(cluster.as_str())

@@ -120,6 +120,8 @@ impl Snapshots {
                         true => CopyState::Stored,
                         false => CopyState::Deleting,
                     },
+                    // The next comparison reads it again, and finds out whether it is complete after all.
+                    fingerprint: before.fingerprint.clone().filter(|_| is_complete),
                     error: Some(error.to_string()),
                     failed_at: Some(now),
                     ..before

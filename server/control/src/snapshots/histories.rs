@@ -31,7 +31,7 @@ pub struct HeldSnapshots {
 impl HeldSnapshots {
     /// `snapshots`: of one cluster, newest first.
     pub(super) fn of(snapshots: &[Snapshot]) -> Vec<Self> {
-        let present = snapshots.iter().find_map(Snapshot::history);
+        let present = last_origin(snapshots).map(|origin| origin.history.as_str());
         let mut all: Vec<Self> = Vec::new();
         for snapshot in snapshots.iter().filter(|it| it.exists() && !it.released) {
             let Some(history) = snapshot.history().filter(|it| Some(*it) != present) else {
@@ -52,6 +52,12 @@ impl HeldSnapshots {
     }
 }
 
+/// Of the snapshot that was taken last. `snapshots`: of one cluster, newest first.
+fn last_origin(snapshots: &[Snapshot]) -> Option<&SnapshotOrigin> {
+    let origins = snapshots.iter().rev().filter_map(|it| it.origin.as_ref());
+    origins.max_by_key(|origin| origin.sequence)
+}
+
 impl Snapshots {
     /// The origin of a new snapshot, and whether it ends a history with earlier ones.
     pub(super) async fn origin(
@@ -69,17 +75,26 @@ impl Snapshots {
                 kind: Some(job.monitor.registration.kind),
                 cluster_id: state.memory.history.cluster_id.clone(),
                 history: job.id.0.clone(),
+                sequence: 1,
                 history_changed_at: state.memory.history.changed_at(),
                 version: version.or(common),
                 seal: receipt.seal.clone(),
             }
         };
-        let earlier = self.reliable(job.monitor.name()).await?;
-        let mut earlier = earlier.iter();
-        let Some(previous) = earlier.find_map(|it| Some((it.origin.as_ref()?, it.index))) else {
+        let earlier = self.snapshot_table.of_cluster(job.monitor.name()).await?;
+        let Some(previous) = last_origin(&earlier) else {
             return Ok((origin, false));
         };
-        let continued = continued_history(previous, (&origin, receipt.index));
+        origin.sequence = previous.sequence.saturating_add(1);
+        // The index of a snapshot that a restart has interrupted is unknown.
+        let known = earlier
+            .iter()
+            .filter_map(|it| it.origin.as_ref().zip(it.index));
+        let known = known.filter(|(it, _)| it.history == previous.history);
+        let index = known
+            .max_by_key(|(it, _)| it.sequence)
+            .map(|(_, index)| index);
+        let continued = continued_history((previous, index), (&origin, receipt.index));
         if let Some(history) = continued {
             history.clone_into(&mut origin.history);
         }
@@ -110,7 +125,7 @@ impl Snapshots {
         let needed = (Permission::ReleaseSnapshots, Some(monitor.name()));
         let permitted = self.monitor.require_permission(operator, needed, RELEASED);
         permitted.await?;
-        let held = HeldSnapshots::of(&self.reliable(monitor.name()).await?);
+        let held = HeldSnapshots::of(&self.snapshot_table.of_cluster(monitor.name()).await?);
         let held = held.into_iter().find(|held| held.history == history);
         let held = held.ok_or_else(|| ControlError::not_found("earlier history", history))?;
         let reason = reason.trim();

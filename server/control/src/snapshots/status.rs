@@ -28,19 +28,14 @@ pub(crate) struct Summary {
 }
 
 impl Snapshots {
-    /// The snapshots of a cluster that decisions rely on, newest first. One from the future was taken while the
-    /// clock was wrong, and would hide that newer ones are missing.
-    pub(super) async fn reliable(&self, cluster: &ClusterName) -> Result<Vec<Snapshot>> {
-        let mut snapshots = self.snapshot_table.of_cluster(cluster).await?;
-        let now = self.core.now();
-        snapshots.retain(|snapshot| !snapshot.foreign && snapshot.at <= now);
-        Ok(snapshots)
-    }
-
     pub(crate) async fn update_status(&self, monitor: &Arc<ClusterMonitor>) -> Result<()> {
         // An older status must not replace a newer one.
         let _one = self.updating.lock().await;
-        let snapshots = self.reliable(monitor.name()).await?;
+        let mut snapshots = self.snapshot_table.of_cluster(monitor.name()).await?;
+        let held = HeldSnapshots::of(&snapshots);
+        // One from the future was taken while the clock was wrong, and would hide that newer ones are missing.
+        let now = self.core.now();
+        snapshots.retain(|snapshot| !snapshot.foreign && snapshot.at <= now);
         let sizes = snapshots
             .iter()
             .filter_map(|it| it.bytes)
@@ -53,7 +48,7 @@ impl Snapshots {
             ..SnapshotStatus::default()
         };
         self.add_schedules(monitor, &snapshots, &mut status);
-        add_lost(&snapshots, self.core.now(), &mut status);
+        add_lost(&snapshots, now, &mut status);
         status.unlisted = self.unlisted_storage(monitor.name(), &snapshots);
         if status.failure.is_none() {
             let mut storages = self.plan.storages_of(monitor.scope());
@@ -65,7 +60,7 @@ impl Snapshots {
         let to_delete =
             schedules.map(|it| (it.name.clone(), self.deleted_by_next_run(it, &snapshots)));
         let summary = Summary {
-            held: HeldSnapshots::of(&snapshots),
+            held,
             to_delete: to_delete.collect(),
         };
         self.summaries

@@ -214,8 +214,7 @@ async fn earlier_history_is_held_until_it_is_released() {
         count: 1,
         ..SnapshotLimits::default()
     });
-    finding(&fixture, FindingCode::DataWentBack).await;
-    fixture.done(&Action::AcceptCluster).await;
+    fixture.settled().await;
     let files = async || {
         snapshots.take_inventory_for_tests().await;
         let all = fixture.snapshots().await.into_iter();

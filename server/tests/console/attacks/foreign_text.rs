@@ -93,7 +93,8 @@ async fn storage_response_is_reduced_to_status_and_code() {
 async fn receiver_response_is_reduced_to_status_and_code() {
     let (url, _) = server(StatusCode::FORBIDDEN).await;
     let console = notifying("webhook", &url).await;
-    let token = console.token(AccessRole::Viewer).await;
+    // Viewers do not get the reason at all.
+    let token = console.token(AccessRole::Admin).await;
     console.cluster.kill("n2");
     let mut shown = String::new();
     until("the failure is reported", async || {

@@ -16,7 +16,7 @@ async fn fill(console: &Running) {
     let fill = sqlx::query(
         "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 43203)
          INSERT INTO snapshots (id, cluster, document)
-         SELECT printf('%05d', n), iif(n > 3, 'busy-' || (n % 20), ?1), iif(n > 3, '{}', json_object(
+         SELECT printf('%05d', n), iif(n > 3, 'busy-' || (n % 20), ?1), iif(n > 3, '0', json_object(
              'id', printf('%05d', n), 'cluster', ?1, 'change', printf('%05d', n),
              'at', '2026-01-01T00:00:00.000Z', 'here', json('false'), 'copies', json_array()))
          FROM numbers",

@@ -39,7 +39,11 @@ impl Driver for Large {
         {
             std::fs::write(&target.file, vec![7_u8; LARGE]).unwrap();
             snapshot.bytes = u64::try_from(LARGE).ok();
-            snapshot.sha256 = None;
+            snapshot.sha256 = Some(
+                quorate_object_storage::Digest::of_file(&target.file)
+                    .unwrap()
+                    .sha256,
+            );
         }
         applied
     }
