@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use crate::{console::until, process::Process};
+use crate::{process::Process, wait};
 
 /// The address of a member. All of 10.99.0.0/16 is on this machine.
 pub const MEMBER: &str = "10.99.0.1";
@@ -88,7 +88,7 @@ impl Machine {
         let pid = holder.pid().unwrap();
         let namespace = |process: &str| std::fs::read_link(format!("/proc/{process}/ns/net")).ok();
         let has_own = async || namespace(&pid.to_string()) != namespace("self");
-        until("the namespace exists", has_own).await;
+        wait::for_value("the namespace", 60, || has_own(), |exists| *exists).await;
         let host = format!("10.98.0.{number}");
         let script = format!(
             "set -e

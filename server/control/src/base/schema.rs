@@ -58,11 +58,14 @@ pub(super) const MIGRATIONS: &[&str] = &[
          slot INTEGER NOT NULL,
          document TEXT NOT NULL,
          response TEXT,
-         approval_request TEXT
+         approval_request TEXT,
+         -- Checked first, so that an unreadable row does not fail the statement that removes it.
+         state TEXT AS (iif(json_valid(document), document ->> '$.state', NULL)) STORED,
+         intent_seq INTEGER AS (iif(json_valid(document), document ->> '$.intent_seq', NULL)) STORED
      ) STRICT;
      CREATE INDEX changes_by_cluster ON changes (cluster, id);
-     CREATE INDEX changes_by_intent ON changes (cluster, json_extract(document, '$.intent_seq'));
-     CREATE INDEX unknown_changes ON changes (id) WHERE json_extract(document, '$.state') = 'unknown';
+     CREATE INDEX changes_by_intent ON changes (cluster, intent_seq);
+     CREATE INDEX unknown_changes ON changes (id) WHERE state = 'unknown';
      CREATE UNIQUE INDEX one_open_change_per_slot ON changes (cluster, slot) WHERE final = 0;
 
      CREATE TABLE idempotency (
@@ -78,7 +81,6 @@ pub(super) const MIGRATIONS: &[&str] = &[
          id INTEGER PRIMARY KEY,
          cluster TEXT NOT NULL,
          document TEXT NOT NULL,
-         -- An unreadable row must not fail the statement that removes it.
          at TEXT AS (iif(json_valid(document), document ->> '$.at', NULL)) STORED
      ) STRICT;
      CREATE INDEX events_by_cluster ON events (cluster, id, at);

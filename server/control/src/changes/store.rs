@@ -207,7 +207,7 @@ impl ChangeTable {
     pub(crate) async fn unknown(&self) -> Result<Vec<Change>> {
         let unknown = sqlx::query_as(
             "SELECT document FROM changes
-             WHERE final = 1 AND json_extract(document, '$.state') = 'unknown'",
+             WHERE final = 1 AND state = 'unknown'",
         );
         self.0.documents("listing changes", unknown).await
     }
@@ -220,7 +220,7 @@ impl ChangeTable {
     ) -> Result<Vec<Change>> {
         let later = sqlx::query_as(
             "SELECT document FROM changes
-             WHERE cluster = ? AND json_extract(document, '$.intent_seq') > ?",
+             WHERE cluster = ? AND intent_seq > ?",
         )
         .bind(cluster.as_str())
         .bind(i64::try_from(intent).unwrap_or(i64::MAX));
