@@ -29,7 +29,9 @@ pub enum SnapshotCheck {
     Verified,
     /// The cluster keeps the snapshot, so Quorate cannot read it.
     InCluster,
-    /// Verified, and of an earlier history.
+    /// Found in a storage with a valid signature; its content was not read yet.
+    Unread,
+    /// Of an earlier history.
     Held,
     /// No key of this installation has signed it.
     Foreign,
@@ -51,9 +53,6 @@ pub struct SnapshotOverview {
     pub held: Vec<(String, String)>,
 }
 
-/// Snapshots of each cluster in its trend.
-#[cfg(feature = "ssr")]
-const TREND: u32 = 14;
 #[cfg(feature = "ssr")]
 const ROWS: u32 = 100;
 
@@ -71,8 +70,7 @@ pub async fn list(
 
     let Caller { control, operator } = Caller::from_context()?;
     let snapshots = &control.snapshots;
-    let mut newest = snapshots.newest_of_each_cluster(&operator, TREND).await?;
-    newest.retain(|snapshot| snapshot.exists() && !snapshot.foreign);
+    let newest = snapshots.newest_of_each_cluster(&operator);
     let held = snapshots.held(&operator).into_iter().map(|held| {
         let (cluster, at) = (held.cluster.as_str(), held.newest_at.in_words());
         let sentence = text::snapshots_held(cluster, held.count, &at);
@@ -100,6 +98,7 @@ fn rows(snapshots: Vec<quorate_control::Snapshot>) -> Vec<SnapshotRow> {
             // Retention has deleted it.
             it if !it.exists() => return None,
             it if it.held => SnapshotCheck::Held,
+            it if it.is_unread() => SnapshotCheck::Unread,
             it if it.sha256.is_some() => SnapshotCheck::Verified,
             _ => SnapshotCheck::InCluster,
         };

@@ -280,6 +280,7 @@ fn details(snapshot: &SnapshotRow, tags: &[String]) -> [AnyView; 5] {
     let check = match snapshot.check {
         SnapshotCheck::Verified => (Tone::Ok, words::VERIFIED),
         SnapshotCheck::InCluster => (Tone::Plain, words::NOT_VERIFIED),
+        SnapshotCheck::Unread => (Tone::Plain, words::SIGNED),
         SnapshotCheck::Held => (Tone::Plain, words::HELD),
         SnapshotCheck::Foreign => (Tone::Warn, words::FOREIGN),
         SnapshotCheck::Lost => (Tone::Bad, words::LOST),

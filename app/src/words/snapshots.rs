@@ -52,7 +52,8 @@ pub fn problems(clusters_by_label: &[(&str, Vec<&str>)]) -> String {
 
 pub const LATE: &str = "Late";
 pub const FAILED: &str = "Failed";
-pub const LOST: &str = "Copy missing";
+pub const LOST: &str = "Copy lost";
+pub const SIGNED: &str = "Signed, not read";
 pub const HELD: &str = "Earlier history";
 pub const FOREIGN: &str = "Unknown key";
 pub const SMALL: &str = "Suspiciously small";

@@ -35,6 +35,7 @@ mod status;
 pub(crate) mod store;
 
 pub use histories::HeldSnapshots;
+use inventory::Reading;
 pub use local::SnapshotLimits;
 pub use plan::SnapshotSchedule;
 pub(crate) use plan::{ScheduleState, SnapshotPlan};
@@ -151,9 +152,6 @@ impl Snapshots {
 
     async fn tidy(&self, monitor: &Arc<ClusterMonitor>, occasion: Occasion) {
         let tidy = async {
-            if occasion == Occasion::NewSnapshot {
-                self.update_status(monitor).await?;
-            }
             let tidied = self.compare_and_delete(monitor, occasion).await;
             self.update_status(monitor).await.and(tidied)
         };
@@ -173,12 +171,13 @@ impl Snapshots {
         let (cluster, table) = (monitor.name(), &self.snapshot_table);
         let _one = self.lock(cluster).await;
         for settings in self.plan.storages_for(monitor.scope()) {
-            let compared = self.take_inventory(cluster, settings).await?;
+            let compared = self
+                .take_inventory(cluster, settings, Reading::Changed)
+                .await?;
             if let Some(storage) = compared.filter(|_| occasion == Occasion::NewSnapshot)
                 && let Some(permit) = self.core.log.deletion_permit()
             {
-                let snapshots = table.of_cluster(cluster).await?;
-                self.delete_expired(&snapshots, (&settings.name, &storage), &permit)
+                self.delete_expired(cluster, (settings, &storage), &permit)
                     .await?;
             }
         }

@@ -57,6 +57,9 @@ impl From<object_store::Error> for StorageError {
             Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => {
                 Self::Refused(readable(&error))
             }
+            Error::InvalidPath { .. } => Self::Storage(
+                "an object has an invalid name: delete it with the tools of the storage".to_owned(),
+            ),
             // A folder has only Quorate's and the system's own texts.
             Error::Generic {
                 store: crate::folder::STORE,

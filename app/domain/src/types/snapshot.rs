@@ -22,7 +22,8 @@ pub struct SnapshotOrigin {
     pub cluster_id: Option<String>,
     /// The ID of the first snapshot since the cluster was built, restored or recovered.
     pub history: String,
-    /// Counts the snapshots of the cluster, so that their order does not depend on the clock.
+    /// Orders the snapshots of the cluster: the time in milliseconds since 1970, but always above that of the
+    /// previous one, even if the clock went back.
     pub sequence: u64,
     /// When Quorate last noticed that the history of the cluster had changed.
     pub history_changed_at: Option<Timestamp>,

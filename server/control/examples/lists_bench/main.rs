@@ -239,7 +239,7 @@ async fn store_lists(table: &mut Table, control: &Control, year: &Year) {
         let read = async |it: &Operator| changes.list(it, None, after, PAGE).await;
         table.check(&format!("changes, {page}"), read).await;
     }
-    let read = async |it: &Operator| snapshots.newest_of_each_cluster(it, 14).await;
+    let read = async |it: &Operator| Ok(snapshots.newest_of_each_cluster(it));
     table.check("last snapshots of each cluster", read).await;
     let read = async |it: &Operator| control.schedules.list(it).await;
     table.check("schedules", read).await;

@@ -67,22 +67,6 @@ impl List {
         read.await.map_err(ControlError::store(self.doing))
     }
 
-    /// The newest `count` items of each of `clusters`, newest first.
-    pub(crate) async fn newest_of_each<T>(
-        &self,
-        database: &Database,
-        clusters: &[ClusterName],
-        count: u32,
-    ) -> Result<Vec<T>>
-    where
-        T: for<'r> FromRow<'r, SqliteRow> + Send + Unpin,
-    {
-        let newest = sqlx::query_as(AssertSqlSafe(self.newest_sql()))
-            .bind(Json(clusters))
-            .bind(count);
-        database.rows(self.doing, newest).await
-    }
-
     /// Jumps from one name to the next in the index. `SELECT DISTINCT` would read all of it.
     fn clusters_sql(&self) -> String {
         let table = self.table;
@@ -104,18 +88,6 @@ impl List {
                  SELECT id FROM {table} INDEXED BY {table}_by_cluster
                  WHERE cluster IN (SELECT value FROM json_each(?1)) AND id < ?2 AND {condition}
                  ORDER BY id DESC LIMIT ?3
-             ) ORDER BY id DESC"
-        )
-    }
-
-    fn newest_sql(&self) -> String {
-        let (table, columns, condition) = (self.table, self.columns, self.condition);
-        format!(
-            "SELECT {columns} FROM {table} WHERE id IN (
-                 SELECT item.id FROM json_each(?1) AS visible CROSS JOIN {table} AS item
-                 WHERE item.id IN (
-                     SELECT id FROM {table} INDEXED BY {table}_by_cluster
-                     WHERE cluster = visible.value AND {condition} ORDER BY id DESC LIMIT ?2)
              ) ORDER BY id DESC"
         )
     }

@@ -83,7 +83,7 @@ impl Snapshots {
                 self.tidy(monitor, Occasion::Routine).await;
             }
         }
-        Ok(())
+        self.encrypt_unlisted_files().await
     }
 
     async fn record_late_copies(&self, snapshot: &Snapshot, storages: &[&str]) -> Result<()> {

@@ -56,6 +56,9 @@ pub struct SnapshotCopy {
     pub storage: String,
     pub state: CopyState,
     pub encrypted: bool,
+    /// Quorate has found it there, and has checked only its signature and size so far.
+    #[serde(default)]
+    pub unread: bool,
     /// Of its objects, when they were last checked.
     pub fingerprint: Option<String>,
     /// Why the newest attempt to store, check or delete it failed, and when.
@@ -85,6 +88,7 @@ impl SnapshotCopy {
             storage,
             state: CopyState::Pending,
             encrypted: false,
+            unread: false,
             fingerprint: None,
             error: None,
             failed_at: None,
@@ -162,6 +166,17 @@ impl Snapshot {
     pub fn exists(&self) -> bool {
         let mut copies = self.copies.iter();
         self.here || self.bytes.is_none() || copies.any(|copy| copy.state == CopyState::Stored)
+    }
+
+    /// Whether it exists only as copies whose content Quorate has not read.
+    #[must_use]
+    pub fn is_unread(&self) -> bool {
+        let mut stored = self
+            .copies
+            .iter()
+            .filter(|it| it.state == CopyState::Stored)
+            .peekable();
+        !self.here && stored.peek().is_some() && stored.all(|copy| copy.unread)
     }
 
     pub(crate) fn copy(&self, storage: &str) -> Option<&SnapshotCopy> {

@@ -8,12 +8,14 @@ use std::collections::BTreeSet;
 use quorate_audit_log::{DeletionPermit, Draft};
 use quorate_domain::{
     audit::Outcome,
+    cluster::ClusterName,
     snapshots::{PastSnapshot, expired},
     timestamp::Timestamp,
 };
-use quorate_object_storage::{SnapshotName, Storage};
+use quorate_object_storage::{SnapshotName, Storage, StorageSettings};
 use serde_json::json;
 
+use super::Reading;
 use crate::{CopyState, Result, Snapshot, SnapshotCopy, SnapshotSchedule, Snapshots};
 
 /// How long to wait after the storage refused a deletion, for example because the snapshot is locked.
@@ -68,14 +70,30 @@ impl Snapshots {
         snapshots.iter().rev().filter(is_leaving).collect()
     }
 
-    /// `snapshots`: of one cluster, just compared with this storage.
+    /// Call it right after a comparison with this storage.
     pub(super) async fn delete_expired(
         &self,
-        snapshots: &[Snapshot],
-        (name, storage): (&str, &Storage),
+        cluster: &ClusterName,
+        (settings, storage): (&StorageSettings, &Storage),
         permit: &DeletionPermit,
     ) -> Result<()> {
-        for snapshot in self.leaving(snapshots, name, permit.now(), None) {
+        let (name, table) = (settings.name.as_str(), &self.snapshot_table);
+        let mut snapshots = table.of_cluster(cluster).await?;
+        let is_unread =
+            |it: &Snapshot| !it.foreign && it.copy(name).is_some_and(|copy| copy.unread);
+        // A copy displaces others only after its content was read.
+        if snapshots.iter().any(is_unread)
+            && !self
+                .leaving(&snapshots, name, permit.now(), None)
+                .is_empty()
+        {
+            let compared = self.take_inventory(cluster, settings, Reading::AlsoUnread);
+            if compared.await?.is_none() {
+                return Ok(());
+            }
+            snapshots = table.of_cluster(cluster).await?;
+        }
+        for snapshot in self.leaving(&snapshots, name, permit.now(), None) {
             self.delete_copy(snapshot, name, storage).await?;
         }
         Ok(())

@@ -75,7 +75,7 @@ impl Snapshots {
                 kind: Some(job.monitor.registration.kind),
                 cluster_id: state.memory.history.cluster_id.clone(),
                 history: job.id.0.clone(),
-                sequence: 1,
+                sequence: u64::try_from(job.now().unix_ms()).unwrap_or(0),
                 history_changed_at: state.memory.history.changed_at(),
                 version: version.or(common),
                 seal: receipt.seal.clone(),
@@ -85,7 +85,7 @@ impl Snapshots {
         let Some(previous) = last_origin(&earlier) else {
             return Ok((origin, false));
         };
-        origin.sequence = previous.sequence.saturating_add(1);
+        origin.sequence = origin.sequence.max(previous.sequence.saturating_add(1));
         // The index of a snapshot that a restart has interrupted is unknown.
         let known = earlier
             .iter()

@@ -20,12 +20,21 @@ const PARALLEL_READS: usize = 8;
 /// IDs that one audit entry names.
 const NAMED_IDS: usize = 20;
 
+/// Which objects a comparison reads completely.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reading {
+    /// A new machine must not download the snapshots of a year just to list them.
+    Changed,
+    AlsoUnread,
+}
+
 /// One comparison.
 struct Inventory<'a> {
     name: &'a str,
     storage: Storage,
     keys: Vec<VerifierKey>,
     now: Timestamp,
+    reading: Reading,
 }
 
 /// What has to change in the rows.
@@ -36,8 +45,8 @@ struct Differences<'a> {
     copies: Vec<(&'a str, SnapshotCopy)>,
     /// Foreign snapshots that are gone.
     gone: Vec<&'a str>,
-    /// A snapshot could not be read, for a reason that may pass.
-    is_partial: bool,
+    /// Why a snapshot could not be read, for a reason that may pass.
+    error: Option<String>,
 }
 
 impl Snapshots {
@@ -46,6 +55,7 @@ impl Snapshots {
         &self,
         cluster: &ClusterName,
         settings: &StorageSettings,
+        reading: Reading,
     ) -> Result<Option<Storage>> {
         // Before the listing: a copy that is stored in between must not seem to be missing.
         let rows = self.snapshot_table.of_cluster(cluster).await?;
@@ -55,7 +65,6 @@ impl Snapshots {
             Ok::<_, StorageError>((storage, listed))
         };
         let (listing, key) = (listing.await, (cluster.clone(), settings.name.clone()));
-        self.unlisted.lock().remove(&key);
         let (storage, listed) = match listing {
             Ok(listing) => listing,
             Err(error) => {
@@ -69,6 +78,7 @@ impl Snapshots {
             storage,
             keys: signing_keys::trusted(&self.core.log).await?,
             now: self.core.now(),
+            reading,
         };
         let mut differences = inventory.compare(&rows, &listed).await;
         let rules = self
@@ -87,7 +97,12 @@ impl Snapshots {
         table.delete(&differences.gone).await?;
         table.insert(&differences.found).await?;
         table.update_copies(&differences.copies).await?;
-        Ok((!differences.is_partial).then_some(inventory.storage))
+        let Some(error) = differences.error else {
+            self.unlisted.lock().remove(&key);
+            return Ok(Some(inventory.storage));
+        };
+        self.unlisted.lock().insert(key, error);
+        Ok(None)
     }
 
     /// The rows show the truth even while the audit log cannot be written.
@@ -136,7 +151,10 @@ impl Inventory<'_> {
             let is_foreign = row.is_some_and(|row| row.foreign);
             let fingerprint = self.with_keys(fingerprint, is_foreign);
             let is_unchanged = copy.is_some_and(|it| it.fingerprint.as_ref() == Some(&fingerprint));
-            if !is_unchanged && Uuid::try_parse(&name.id).is_ok() {
+            let is_due = self.reading == Reading::AlsoUnread
+                && !is_foreign
+                && copy.is_some_and(|it| it.unread);
+            if (is_due || !is_unchanged) && Uuid::try_parse(&name.id).is_ok() {
                 reads.push(async move { (name, row, self.read(name, row).await) });
             }
         }
@@ -157,42 +175,46 @@ impl Inventory<'_> {
         }
     }
 
-    /// Reads the whole object only if it has changed since it was stored: a new machine must not download the
-    /// snapshots of a year.
+    /// Also returns whether the content is unread.
     async fn read(
         &self,
         name: &SnapshotName,
         row: Option<&Snapshot>,
-    ) -> Result<StoredSnapshot, StorageError> {
+    ) -> Result<(StoredSnapshot, bool), StorageError> {
         let stored = self.storage.snapshot(name, &self.keys).await?;
         let Some(row) = row.filter(|row| !row.foreign) else {
-            return Ok(stored);
+            return Ok((stored, true));
         };
         let is_same = row.content().as_ref() == Some(&stored.manifest.content);
         if stored.signature != Signature::Valid || !is_same {
             let problem = "its manifest is not the one that Quorate has signed";
             return Err(StorageError::Changed(problem.to_owned()));
         }
-        let copy = row.copy(self.name);
-        if copy.is_some_and(|copy| copy.fingerprint.is_some() || copy.state.is_lost()) {
+        let Some(copy) = row.copy(self.name) else {
+            return Ok((stored, true));
+        };
+        // An upload has read it back a moment ago.
+        let is_uploaded = matches!(copy.state, CopyState::Pending | CopyState::Stored);
+        if !is_uploaded || copy.fingerprint.is_some() {
             self.storage.verify_object(&stored.manifest).await?;
         }
-        Ok(stored)
+        Ok((stored, false))
     }
 
     fn judge<'a>(
         &self,
         row: Option<&'a Snapshot>,
-        read: Result<StoredSnapshot, StorageError>,
+        read: Result<(StoredSnapshot, bool), StorageError>,
         fingerprint: &str,
         differences: &mut Differences<'a>,
     ) {
         let (state, problem) = match read {
-            Ok(stored) => {
+            Ok((stored, unread)) => {
                 let is_foreign = stored.signature != Signature::Valid;
                 let copy = SnapshotCopy {
                     state: CopyState::Stored,
                     encrypted: stored.manifest.encrypted.is_some(),
+                    unread,
                     fingerprint: Some(self.with_keys(fingerprint, is_foreign)),
                     ..SnapshotCopy::pending(self.name.to_owned())
                 };
@@ -208,7 +230,7 @@ impl Inventory<'_> {
             Err(StorageError::NotFound(_)) => (CopyState::Missing, None),
             Err(error) => {
                 tracing::warn!(%error, storage = self.name, "cannot read a snapshot");
-                differences.is_partial = true;
+                differences.error = Some(error.to_string());
                 return;
             }
         };

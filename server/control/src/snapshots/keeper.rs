@@ -12,8 +12,7 @@ use quorate_drivers::{Exchange, SnapshotReceipt, SnapshotTarget};
 use quorate_object_storage::Digest;
 
 use super::{
-    DIRECTORY, Occasion, copies::describe_copies, digest, plan::distinct_names,
-    schedules::schedule_of,
+    Occasion, copies::describe_copies, digest, plan::distinct_names, schedules::schedule_of,
 };
 use crate::{
     Result, Snapshot, SnapshotCopy, Snapshots,
@@ -65,7 +64,9 @@ impl SnapshotKeeper for Snapshots {
                 return Some(Ending::failed(text, Some(exchange)));
             }
         };
-        job.monitor.state.write().memory.last_snapshot_at = Some(snapshot.at);
+        if let Err(error) = self.update_status(&job.monitor).await {
+            tracing::warn!(%error, "cannot read the snapshots of a cluster");
+        }
         let (snapshots, monitor) = (self.clone(), Arc::clone(&job.monitor));
         job.changes
             .jobs
@@ -97,19 +98,8 @@ impl SnapshotKeeper for Snapshots {
 }
 
 impl Snapshots {
-    /// File for the snapshot of a change. Cluster names are not safe paths.
     fn file_of(&self, job: &Job) -> PathBuf {
-        let plain = |character: char| {
-            if character.is_ascii_alphanumeric() || matches!(character, '-' | '_') {
-                character
-            } else {
-                '_'
-            }
-        };
-        let cluster = job.monitor.name().as_str();
-        let cluster: String = cluster.chars().take(64).map(plain).collect();
-        let directory = self.core.data_dir.join(DIRECTORY);
-        directory.join(format!("{cluster}-{}.snap", job.id))
+        self.file_named(job.monitor.name(), &job.id.0)
     }
 
     /// Lists, encrypts and copies a snapshot. Also returns whether it ends a history with earlier ones.

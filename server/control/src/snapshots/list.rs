@@ -1,7 +1,5 @@
 //! The snapshots that a user may see.
 
-use quorate_domain::cluster::ClusterName;
-
 use super::store::{Row, SNAPSHOTS, with_file};
 use crate::{ControlError, Operator, Page, Result, Snapshot, Snapshots};
 
@@ -26,18 +24,14 @@ impl Snapshots {
         Ok(page.map(|row| self.shown(with_file(row))))
     }
 
-    /// The newest `count` snapshots of each configured cluster that `operator` may see, newest first.
-    ///
-    /// # Errors
-    /// `Store`.
-    pub async fn newest_of_each_cluster(
-        &self,
-        operator: &Operator,
-        count: u32,
-    ) -> Result<Vec<Snapshot>> {
+    /// The last snapshots that Quorate relies on, of each cluster that `operator` may see. Those of one cluster
+    /// are newest first.
+    #[must_use]
+    pub fn newest_of_each_cluster(&self, operator: &Operator) -> Vec<Snapshot> {
+        let summaries = self.summaries.lock();
         let visible = self.monitor.visible_clusters(operator);
-        let clusters: Vec<ClusterName> = visible.map(|it| it.name().clone()).collect();
-        self.newest_of_each(&clusters, count).await
+        let visible = visible.filter_map(|monitor| summaries.get(monitor.name()));
+        visible.flat_map(|summary| summary.recent.clone()).collect()
     }
 
     /// # Errors
@@ -47,16 +41,6 @@ impl Snapshots {
         let seen = found.filter(|snapshot| self.monitor.sees(operator, &snapshot.cluster));
         seen.map(|it| self.shown(it))
             .ok_or_else(|| ControlError::not_found("snapshot", id))
-    }
-
-    async fn newest_of_each(&self, clusters: &[ClusterName], count: u32) -> Result<Vec<Snapshot>> {
-        let rows: Vec<Row> = SNAPSHOTS
-            .newest_of_each(&self.snapshot_table.0, clusters, count)
-            .await?;
-        Ok(rows
-            .into_iter()
-            .map(|row| self.shown(with_file(row)))
-            .collect())
     }
 
     fn shown(&self, mut snapshot: Snapshot) -> Snapshot {

@@ -8,11 +8,16 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_audit_log::{DeletionPermit, Draft};
-use quorate_domain::snapshots::{KeepRule, expired};
+use quorate_domain::{
+    cluster::ClusterName,
+    snapshots::{KeepRule, expired},
+};
 use quorate_limits::SNAPSHOT_BYTES;
-use quorate_object_storage::Recipients;
+use quorate_object_storage::{Digest, Recipients};
 use serde_json::json;
+use uuid::fmt::Hyphenated;
 
+use super::{DIRECTORY, digest};
 use crate::{ControlError, CopyState, Result, Snapshot, Snapshots};
 
 /// How long the list shows a snapshot that no longer exists. The audit log has it for longer.
@@ -64,6 +69,70 @@ impl Snapshots {
         let _ = self.local.limits.set(limits);
     }
 
+    /// Where the driver writes a snapshot. Cluster names are not safe paths.
+    pub(super) fn file_named(&self, cluster: &ClusterName, id: &str) -> PathBuf {
+        let plain = |character: char| {
+            if character.is_ascii_alphanumeric() || matches!(character, '-' | '_') {
+                character
+            } else {
+                '_'
+            }
+        };
+        let cluster: String = cluster.as_str().chars().take(64).map(plain).collect();
+        let directory = self.core.data_dir.join(DIRECTORY);
+        directory.join(format!("{cluster}-{id}.snap"))
+    }
+
+    /// Encrypts the plain files that no row names, as after the loss of `quorate.db`. Their history is unknown,
+    /// so retention never deletes them.
+    pub(super) async fn encrypt_unlisted_files(&self) -> Result<()> {
+        let files = std::fs::read_dir(self.core.data_dir.join(DIRECTORY));
+        for file in files.into_iter().flatten().flatten().map(|it| it.path()) {
+            let stem = file.file_stem().unwrap_or_default().to_string_lossy();
+            let id = stem
+                .get(stem.len().saturating_sub(Hyphenated::LENGTH)..)
+                .unwrap_or_default();
+            let mut clusters = self.monitor.clusters.values();
+            let Some(monitor) = clusters.find(|it| self.file_named(it.name(), id) == file) else {
+                continue;
+            };
+            let is_running = monitor.running_snapshot.lock().is_some();
+            let row = self.snapshot_table.by_id(id).await?;
+            let is_listed = row.is_some_and(|row| row.file.is_some());
+            if !is_running && !is_listed && !self.plan.encrypt_to(monitor.scope()).is_empty() {
+                let content = digest(file.clone())
+                    .await
+                    .map_err(ControlError::file(&file))?;
+                self.write_encrypted(monitor.name(), &file, &content)
+                    .await?;
+                tokio::fs::remove_file(&file)
+                    .await
+                    .map_err(ControlError::file(&file))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes `FILE.age`, unless the cluster has no keys.
+    async fn write_encrypted(
+        &self,
+        cluster: &ClusterName,
+        file: &Path,
+        content: &Digest,
+    ) -> Result<Option<(PathBuf, Digest)>> {
+        let failed = |why: String| ControlError::file(file)(std::io::Error::other(why));
+        let keys = self.plan.encrypt_to(self.monitor.scope(cluster));
+        let Some(recipients) = Recipients::parse(keys).map_err(failed)? else {
+            return Ok(None);
+        };
+        let target = file.with_extension("snap.age");
+        let encrypted = recipients.encrypt(file, content, &target).await;
+        Ok(Some((
+            target,
+            encrypted.map_err(|error| failed(error.to_string()))?,
+        )))
+    }
+
     /// The file for a download or a copy. `None` also while it is in plain text although it must not be.
     pub(super) fn file_to_hand_out<'a>(&self, snapshot: &'a Snapshot) -> Option<&'a Path> {
         let keys = self.plan.encrypt_to(self.monitor.scope(&snapshot.cluster));
@@ -74,25 +143,20 @@ impl Snapshots {
     /// Replaces the file of a listed snapshot with an encrypted one, if a schedule of its cluster has keys.
     /// Completes an interrupted attempt.
     pub(super) async fn encrypt_file(&self, snapshot: &mut Snapshot) -> Result<()> {
-        let Some((file, content)) = snapshot.file.clone().zip(snapshot.content()) else {
+        let Some(content) = snapshot.content().filter(|_| snapshot.file.is_some()) else {
             return Ok(());
         };
-        let plain = match snapshot.encrypted {
-            Some(_) => file.with_extension(""),
-            None => {
-                let failed = |why: String| ControlError::file(&file)(std::io::Error::other(why));
-                let keys = self.plan.encrypt_to(self.monitor.scope(&snapshot.cluster));
-                let Some(recipients) = Recipients::parse(keys).map_err(failed)? else {
-                    return Ok(());
-                };
-                let target = file.with_extension("snap.age");
-                let encrypted = recipients.encrypt(&file, &content, &target).await;
-                snapshot.encrypted = Some(encrypted.map_err(|error| failed(error.to_string()))?);
-                snapshot.file = Some(target);
-                self.snapshot_table.update_file(snapshot).await?;
-                file
-            }
-        };
+        let plain = self.file_named(&snapshot.cluster, &snapshot.id);
+        if snapshot.encrypted.is_none() {
+            let Some(written) = self
+                .write_encrypted(&snapshot.cluster, &plain, &content)
+                .await?
+            else {
+                return Ok(());
+            };
+            (snapshot.file, snapshot.encrypted) = Some(written).unzip();
+            self.snapshot_table.update_file(snapshot).await?;
+        }
         match tokio::fs::remove_file(&plain).await {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 Err(ControlError::file(&plain)(error))

@@ -19,9 +19,14 @@ const REPORTED_ATTEMPTS: u32 = 2;
 /// How long lost copies are an issue: longer than a weekend.
 const LOST_REPORTED_MS: u64 = 3 * 24 * 3_600_000;
 
+/// Snapshots in the trend of a cluster.
+const RECENT: usize = 14;
+
 /// What requests need to know of all snapshots of a cluster.
 #[derive(Default)]
 pub(crate) struct Summary {
+    /// The newest snapshots that exist and that decisions rely on, newest first.
+    pub(super) recent: Vec<Snapshot>,
     pub(super) held: Vec<HeldSnapshots>,
     /// The IDs that the next run of each schedule deletes.
     pub(super) to_delete: BTreeMap<String, Vec<String>>,
@@ -60,6 +65,12 @@ impl Snapshots {
         let to_delete =
             schedules.map(|it| (it.name.clone(), self.deleted_by_next_run(it, &snapshots)));
         let summary = Summary {
+            recent: snapshots
+                .iter()
+                .filter(|it| it.exists())
+                .take(RECENT)
+                .cloned()
+                .collect(),
             held,
             to_delete: to_delete.collect(),
         };

@@ -63,7 +63,10 @@ pub struct ReleaseArgs {
 impl ReleaseArgs {
     pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
         let all = held(client, Some(&self.cluster)).await?;
-        let Some((_, sentence, _)) = all.iter().find(|held| held.0 == self.history) else {
+        // `quorate snapshot list` shows the last part of the ID.
+        let is_named =
+            |id: &str| id == self.history || id.rsplit('-').next() == Some(&self.history);
+        let Some((history, sentence, _)) = all.iter().find(|held| is_named(&held.0)) else {
             let text = format!(
                 "no snapshots of this history are held; `quorate ctl snapshots {}` lists those that are",
                 self.cluster
@@ -80,7 +83,7 @@ impl ReleaseArgs {
                 "nothing was released".to_owned(),
             ));
         }
-        let body = json!({ "history": self.history, "reason": self.reason });
+        let body = json!({ "history": history, "reason": self.reason });
         let path = ["clusters", &self.cluster, "snapshots", "release"];
         client.post(&path, &body, None).await?;
         output::print(
@@ -193,6 +196,14 @@ pub async fn list(
 fn verified(snapshot: &Value) -> &'static str {
     if snapshot.pointer("/foreign") == Some(&Value::Bool(true)) {
         return "unknown key";
+    }
+    let copies = show::list(snapshot, "/copies");
+    if !copies.is_empty()
+        && copies
+            .iter()
+            .all(|it| it.get("unread") == Some(&Value::Bool(true)))
+    {
+        return "signature only";
     }
     // Quorate cannot read a snapshot that the cluster keeps itself.
     match snapshot.pointer("/sha256").is_some_and(Value::is_string) {

@@ -36,7 +36,8 @@ pub struct Fetch {
 
 impl Fetch {
     pub async fn run(self) -> anyhow::Result<Exit> {
-        let mut source = self.source.open(self.cluster.as_deref()).await?;
+        let id = Some(self.id.as_str()).filter(|id| *id != LATEST);
+        let mut source = self.source.open(self.cluster.as_deref(), id).await?;
         let id = match self.id.as_str() {
             LATEST => latest(&source).await?,
             id => id.to_owned(),
@@ -60,11 +61,10 @@ impl Fetch {
                 Err(error) => problem = Some(error),
             }
         }
-        Err(problem.unwrap_or_else(|| {
-            anyhow::anyhow!(
-                "there is no complete snapshot {id}; `quorate snapshot list` shows those that exist"
-            )
-        }))
+        let problem = problem.map_or(format!("there is no complete snapshot {id}"), |it| {
+            format!("{it:#}")
+        });
+        bail!("{problem}. `quorate snapshot list` shows the other snapshots")
     }
 
     fn report(&self, stored: &StoredSnapshot) -> Exit {
@@ -123,31 +123,30 @@ async fn latest(source: &Source) -> anyhow::Result<String> {
                 _ => skipped += u64::from(good.is_empty()),
             }
         }
+        // IDs from a clock that was ahead come first, although later snapshots may follow.
         if good.iter().any(|manifest| manifest.at <= now) {
             break;
         }
     }
-    // One from the future was taken on a wrong clock. Within a history, the index shows the true order.
-    let newest = good.iter().max_by_key(|it| (it.at <= now, it.at)).context(
+    let latest = good.iter().max_by_key(|it| it.origin.sequence).context(
         "no snapshot is complete and signed by a trusted key. If another installation took them, give its \
          public key with --key",
     )?;
-    let (same, earlier): (Vec<_>, Vec<_>) = good
+    let earlier = good
         .iter()
-        .partition(|it| it.origin.history == newest.origin.history);
-    let latest = same.into_iter().max_by_key(|it| (it.index, it.at));
+        .filter(|it| it.origin.history != latest.origin.history);
     if skipped > 0 {
         output::print_error(format!(
             "warning: skipped newer snapshots that are damaged or not signed by a trusted key: {skipped}. \
              `quorate snapshot list` shows them"
         ));
     }
-    if let Some(earlier) = earlier.first() {
+    if let Some(earlier) = earlier.max_by_key(|it| it.origin.sequence) {
         output::print_error(output::plain(&format!(
             "warning: the cluster was restored or rebuilt. The last snapshot before that is {}, taken {}",
             earlier.id,
             earlier.at.in_words()
         )));
     }
-    Ok(latest.unwrap_or(newest).id.clone())
+    Ok(latest.id.clone())
 }

@@ -26,7 +26,7 @@ type Read<'a> = (&'a Listed, Result<StoredSnapshot, StorageError>);
 
 impl List {
     pub async fn run(self) -> anyhow::Result<Exit> {
-        let source = self.source.open(self.cluster.as_deref()).await?;
+        let source = self.source.open(self.cluster.as_deref(), None).await?;
         let all = &source.listed;
         let read = source.read(all.get(..self.limit).unwrap_or(all)).await;
         if self.json {

@@ -54,8 +54,9 @@ pub struct Source {
 }
 
 impl SourceArgs {
-    /// A storage that is not available is reported, and does not hide the others.
-    pub async fn open(&self, cluster: Option<&str>) -> anyhow::Result<Source> {
+    /// A storage that is not available is reported, and does not hide the others. With a cluster and an `id`,
+    /// nothing is listed: one object with an invalid name fails a whole listing.
+    pub async fn open(&self, cluster: Option<&str>, id: Option<&str>) -> anyhow::Result<Source> {
         let configuration = Configuration::read(&self.config)?;
         let mut storages = configuration.storage;
         storages.retain(|it| self.storage.as_ref().is_none_or(|only| it.name == *only));
@@ -78,11 +79,18 @@ impl SourceArgs {
         for settings in storages {
             let listing = async {
                 let storage = Arc::new(settings.connect()?);
-                Ok::<_, StorageError>((storage.snapshots(cluster).await?, storage))
+                let names = match cluster.zip(id) {
+                    Some((cluster, id)) => vec![SnapshotName {
+                        id: id.to_owned(),
+                        cluster: cluster.to_owned(),
+                    }],
+                    None => storage.snapshots(cluster).await?.into_keys().collect(),
+                };
+                Ok::<_, StorageError>((names, storage))
             };
             match listing.await.with_context(|| settings.name.clone()) {
                 Ok((names, storage)) => {
-                    source.listed.extend(names.into_keys().map(|name| Listed {
+                    source.listed.extend(names.into_iter().map(|name| Listed {
                         storage_name: settings.name.clone(),
                         storage: Arc::clone(&storage),
                         name,

@@ -98,10 +98,6 @@ async fn no_page_reads_the_whole_table() {
             assert_eq!(page.next.as_deref(), next);
             store.assert_no_scan();
         }
-        let clusters = ["quiet", "busy-0", "other"].map(ClusterName::from);
-        let newest: Vec<(String,)> = list.newest_of_each(database, &clusters, 2).await.unwrap();
-        assert_eq!(newest, documents(&[20_000, 19_980, 1]));
-        store.assert_no_scan();
     }
 }
 

@@ -93,3 +93,20 @@ async fn earlier_plain_files_are_encrypted_at_next_start() {
     assert_download_decrypts(&machine, &server, &id).await;
     server.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn plain_files_without_a_row_are_encrypted_too() {
+    let machine = Machine::new();
+    let server = machine.start("").await;
+    server.take().await;
+    server.stop().await;
+    fs::remove_file(machine.site.data().join("quorate.db")).unwrap();
+    let [plain] = plain_files(&machine).try_into().unwrap();
+
+    let text = scheduled_storage("backups", &encrypt_to(&machine));
+    let server = machine.start(&text).await;
+    until("the file is replaced", async || !plain.exists()).await;
+    assert!(plain.with_extension("snap.age").is_file());
+    assert_eq!(plain_files(&machine), Vec::<PathBuf>::new());
+    server.stop().await;
+}

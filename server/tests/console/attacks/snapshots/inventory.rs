@@ -171,14 +171,49 @@ async fn new_installation_lists_but_never_deletes_foreign_snapshots() {
 async fn new_installation_with_old_key_adopts_snapshots() {
     let machine = Machine::new();
     let earlier = lose_data_directory(&machine).await;
+    let server = start_with_old_key(&machine).await;
+    assert_listed(&server, &earlier, false).await;
+
+    let new = server.take().await;
+    assert_eq!(machine.stored(), [earlier[1].clone(), new]);
+    server.stop().await;
+}
+
+async fn start_with_old_key(machine: &Machine) -> SnapshotServer {
     let data = machine.site.data();
     fs::DirBuilder::new().mode(0o700).create(&data).unwrap();
     fs::copy(machine.path("lost/audit.key"), data.join("audit.key")).unwrap();
     let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
     run(&mut machine.command(&["audit", "acknowledge", "--reason", "the disk was lost"]));
-    assert_listed(&server, &earlier, false).await;
+    server
+}
 
-    let new = server.take().await;
-    assert_eq!(machine.stored(), [earlier[1].clone(), new]);
+#[tokio::test(flavor = "multi_thread")]
+async fn found_snapshot_is_read_before_it_displaces_another() {
+    let machine = Machine::new();
+    let earlier = lose_data_directory(&machine).await;
+    let object = machine.object(&earlier[1], "snap");
+    fs::write(&object, fs::read(&object).unwrap().to_ascii_uppercase()).unwrap();
+    let server = start_with_old_key(&machine).await;
+    assert_eq!(server.snapshots().await[1]["copies"][0]["unread"], true);
+    server.take().await;
+    quorate_test_support::console::until("the damage is noticed", async || {
+        server.states().await == ["stored", "damaged", "stored"]
+    })
+    .await;
+    server.take_inventory().await;
+    assert!(machine.stored().contains(&earlier[0]));
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn link_in_place_of_a_snapshot_is_reported() {
+    let machine = Machine::new();
+    let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
+    let object = machine.object(&server.take().await, "snap");
+    fs::remove_file(&object).unwrap();
+    std::os::unix::fs::symlink("/nonexistent", object).unwrap();
+    server.take_inventory().await;
+    assert!(lost_issue(&server).await.is_some());
     server.stop().await;
 }
