@@ -14,7 +14,7 @@ use quorate_domain::{audit::Entry, text, timestamp::Timestamp};
 use serde_json::json;
 use sqlx::SqlitePool;
 
-use crate::{Draft, Log, LogError, clock::Clock, latch::write_json, tables::entries};
+use crate::{Draft, Log, LogError, clock::Clock, json_file::write_json, tables::entries};
 
 mod checked_time;
 

@@ -7,15 +7,15 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::OpenOptions,
-    io::{ErrorKind, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
+    io::ErrorKind,
     path::{Path, PathBuf},
 };
 
 use parking_lot::Mutex;
 use quorate_domain::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
+
+use crate::json_file::write_json;
 
 const FILE: &str = "audit-latch.json";
 
@@ -126,20 +126,6 @@ impl LatchFile {
             tracing::error!(%error, "{} cannot be written", self.path.display());
         }
     }
-}
-
-/// Replaces a private file atomically.
-pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> std::io::Result<()> {
-    let part = path.with_extension(format!("{}", std::process::id()));
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&part)?;
-    file.write_all(&serde_json::to_vec(value)?)?;
-    file.sync_all()?;
-    std::fs::rename(&part, path)
 }
 
 /// An unreadable file keeps the latch set.

@@ -33,6 +33,7 @@ pub mod escape;
 pub mod export;
 pub mod holds;
 mod intents;
+mod json_file;
 mod keys;
 mod latch;
 mod late;

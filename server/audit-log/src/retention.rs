@@ -6,7 +6,6 @@
 //! everything that an external copy has not received yet.
 
 use std::{
-    os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -158,20 +157,7 @@ impl Log {
 /// Writes the file atomically and durably. Replaces an existing file of this name: the same log and
 /// checkpoint produce the same bytes.
 fn deliver(path: &Path, mut export: Export) -> std::io::Result<()> {
-    let part = path.with_extension("tar.part");
-    let mut file = std::fs::OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&part)?;
-    std::io::copy(&mut export.content, &mut file)?;
-    file.sync_all()?;
-    std::fs::rename(&part, path)?;
-    match path.parent() {
-        Some(folder) => std::fs::File::open(folder)?.sync_all(),
-        None => Ok(()),
-    }
+    quorate_database::replace_file(path, &mut export.content)
 }
 
 async fn run(log: Log, retention: Retention) {

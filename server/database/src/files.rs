@@ -34,6 +34,20 @@ pub fn private_file(file: &Path) -> io::Result<()> {
         .and_then(|opened| opened.set_permissions(Permissions::from_mode(0o600)))
 }
 
+/// Replaces a private file atomically and durably. Writes through no link in its folder.
+///
+/// # Errors
+/// An error of the file system or of `content`.
+pub fn replace_file(file: &Path, mut content: impl io::Read) -> io::Result<()> {
+    let file = std::path::absolute(file)?;
+    let folder = file.parent().ok_or(io::ErrorKind::InvalidInput)?;
+    let mut part = tempfile::NamedTempFile::with_suffix_in(".part", folder)?;
+    io::copy(&mut content, part.as_file_mut())?;
+    part.as_file().sync_all()?;
+    part.persist(&file)?;
+    File::open(folder)?.sync_all()
+}
+
 /// For files that other programs of the group read: reports, and copies of the audit log. Some
 /// network shares do not support modes; the file keeps its mode there.
 pub fn make_group_readable(file: &File) {

@@ -10,10 +10,12 @@ use sqlx::{
 
 mod disk;
 mod files;
+mod links;
 mod reserve;
 
 pub use disk::free_bytes;
-pub use files::{make_group_readable, private_directory, private_file};
+pub use files::{make_group_readable, private_directory, private_file, replace_file};
+pub use links::{FileAccess, open_without_foreign_links};
 pub use reserve::Reserve;
 
 /// Another process (a command next to the running server) may hold the write lock for a short time.

@@ -5,7 +5,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use futures::future::join_all;
-use quorate_control::{ClusterDiagnosis, StorageSettings, diagnose, unusual_join_rules};
+use quorate_control::{
+    ClusterDiagnosis, ControlError, StorageSettings, diagnose, unusual_join_rules,
+};
 use quorate_domain::health::{Finding, FindingCode, Severity};
 
 use super::{INSTALLED_CONFIGURATION, output, privileges, serve};
@@ -72,12 +74,19 @@ async fn check(configuration: Configuration) -> anyhow::Result<Exit> {
             "warn  audit.copies  {name} cannot reveal a restore of the data directory: {why}.\n      That needs a copy in a file on another disk, or in object storage that Quorate can read."
         ));
     }
-    if let Some(error) = diagnoses.saved_state_error {
-        warnings += 1;
-        let why = anyhow::Error::from(error);
-        output::print(output::plain(&format!(
-            "warn  server.data_dir  Cannot read the saved state ({why:#}), so this check can miss a split or a restore. Run it with sudo, and check the data directory."
-        )));
+    match diagnoses.saved_state_error {
+        Some(error @ ControlError::StoreDamaged { .. }) => {
+            problems += 1;
+            output::print(output::plain(&format!("FAIL  server.data_dir  {error}")));
+        }
+        Some(error) => {
+            warnings += 1;
+            let why = anyhow::Error::from(error);
+            output::print(output::plain(&format!(
+                "warn  server.data_dir  Cannot read the saved state ({why:#}), so this check can miss a split or a restore. Run it with sudo, and check the data directory."
+            )));
+        }
+        None => {}
     }
     for (cluster, diagnosis) in configuration.clusters.iter().zip(&diagnoses.clusters) {
         for mark in print_cluster(cluster, diagnosis) {

@@ -4,7 +4,7 @@
 
 use std::{
     fs, io,
-    os::unix::fs::MetadataExt as _,
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
 };
 
@@ -18,6 +18,10 @@ use super::{exit::Exit, output};
 
 /// The real and the saved user of a thread stay root, for `as_caller`.
 const KEEP: Option<Uid> = None;
+/// The group without any rights.
+const NO_GROUP: u32 = 65_534;
+/// In such a folder, users cannot rename or delete the files of others.
+const STICKY: u32 = 0o1000;
 
 /// Whether a command can become root again.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,10 +64,48 @@ fn become_owner(data_dir: &Path, root: Root) -> anyhow::Result<()> {
         return Ok(());
     }
     match owner(data_dir)? {
-        (0, _) => Ok(()),
+        (0, _) => make_private(data_dir),
         (user, group) => become_user(user, group, root)
             .with_context(|| format!("cannot act as the owner of {}", data_dir.display())),
     }
+}
+
+/// Whether this is a folder in which users other than the owner can create files.
+fn is_shared(found: &fs::Metadata) -> bool {
+    found.is_dir() && found.mode() & 0o022 != 0
+}
+
+/// Closes a data directory of root that others can write to, as is usual for volumes of containers.
+fn make_private(data_dir: &Path) -> anyhow::Result<()> {
+    let Some(found) = fs::metadata(data_dir).ok().filter(is_shared) else {
+        return Ok(());
+    };
+    let shown = data_dir.display();
+    anyhow::ensure!(
+        found.mode() & STICKY == 0,
+        "root does not use {shown}, because it is a folder for all users. Use a new directory inside it"
+    );
+    match fs::set_permissions(data_dir, fs::Permissions::from_mode(0o700)) {
+        Err(error) if error.kind() == io::ErrorKind::ReadOnlyFilesystem => {}
+        changed => changed.with_context(|| {
+            format!("root does not use {shown}, because other users can write to it")
+        })?,
+    }
+    // Somebody may have planted a link since the first check.
+    owner(data_dir).map(|_| ())
+}
+
+/// The entries of `folder`, and of the folders in it that other users can write to.
+fn contents(folder: &Path) -> Vec<PathBuf> {
+    let mut paths = Vec::new();
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        paths.push(entry.path());
+        let found = entry.metadata();
+        if found.is_ok_and(|found| found.uid() == 0 && is_shared(&found)) {
+            paths.extend(contents(&entry.path()));
+        }
+    }
+    paths
 }
 
 /// The user and group of `data_dir`, or of the folder in which it will be created. Fails if another
@@ -75,10 +117,9 @@ fn owner(data_dir: &Path) -> anyhow::Result<(u32, u32)> {
     let real = real.with_context(|| format!("cannot find {}", data_dir.display()))?;
     let directory = fs::metadata(&real)?;
     let owner = directory.uid();
-    let inside = fs::read_dir(&given).into_iter().flatten().flatten();
     let above = given.ancestors().chain(real.ancestors());
     let paths = above.map(Path::to_path_buf);
-    for path in paths.chain(inside.map(|entry| entry.path())) {
+    for path in paths.chain(contents(&given)) {
         let Ok(found) = fs::symlink_metadata(&path) else {
             continue;
         };
@@ -91,13 +132,24 @@ fn owner(data_dir: &Path) -> anyhow::Result<(u32, u32)> {
             path.display()
         );
     }
+    for folder in real.ancestors().skip(usize::from(given.exists())) {
+        let found = fs::metadata(folder)?;
+        let others = if found.gid() == 0 { 0o002 } else { 0o022 };
+        anyhow::ensure!(
+            owner != 0 || found.mode() & others == 0 || found.mode() & STICKY != 0,
+            "root does not use {}, because other users can write to {} and could replace it. Take that permission away, or make that folder the data directory",
+            data_dir.display(),
+            folder.display()
+        );
+    }
     Ok((owner, directory.gid()))
 }
 
-fn become_user(user: u32, group: u32, root: Root) -> io::Result<()> {
+fn become_user(user: u32, directory_group: u32, root: Root) -> io::Result<()> {
     let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
-    let mut groups = other_groups(user, &read("/etc/passwd"), &read("/etc/group"));
-    let group = Gid::from_raw(group);
+    let accounts = read("/etc/passwd");
+    let mut groups = other_groups(user, &accounts, &read("/etc/group"));
+    let group = Gid::from_raw(primary_group(user, &accounts, directory_group));
     groups.push(group);
     set_thread_groups(&groups)?;
     set_thread_res_gid(group, group, group)?;
@@ -122,14 +174,26 @@ pub fn as_caller<T>(open: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     opened
 }
 
-/// The groups that the user was added to, such as `ssl-cert` for reading keys.
-fn other_groups(user: u32, accounts: &str, groups: &str) -> Vec<Gid> {
-    let name = accounts
+/// The name and the primary group of the user.
+fn account(user: u32, accounts: &str) -> Option<(&str, u32)> {
+    accounts
         .lines()
         .find_map(|line| match line.split(':').collect::<Vec<_>>()[..] {
-            [name, _, id, ..] if id.parse() == Ok(user) => Some(name),
+            [name, _, id, group, ..] if id.parse() == Ok(user) => Some((name, group.parse().ok()?)),
             _ => None,
-        });
+        })
+}
+
+/// The group of the user's account, or else that of the data directory. Never the group root.
+fn primary_group(user: u32, accounts: &str, directory_group: u32) -> u32 {
+    let own = account(user, accounts).map(|(_, group)| group);
+    let mut groups = own.into_iter().chain([directory_group]);
+    groups.find(|group| *group != 0).unwrap_or(NO_GROUP)
+}
+
+/// The groups that the user was added to, such as `ssl-cert` for reading keys. Never the group root.
+fn other_groups(user: u32, accounts: &str, groups: &str) -> Vec<Gid> {
+    let name = account(user, accounts).map(|(name, _)| name);
     let is_user = |member| Some(member) == name;
     groups
         .lines()
@@ -137,6 +201,7 @@ fn other_groups(user: u32, accounts: &str, groups: &str) -> Vec<Gid> {
             [_, _, id, members] if members.split(',').any(is_user) => id.parse().ok(),
             _ => None,
         })
+        .filter(|group: &u32| *group != 0)
         .map(Gid::from_raw)
         .collect()
 }
@@ -149,8 +214,23 @@ mod tests {
     fn finds_groups_that_the_user_was_added_to() {
         let accounts =
             "root:x:0:0::/root:/bin/sh\nquorate:x:990:989::/var/lib/quorate:/bin/false\n";
-        let groups = "quorate:x:989:\nssl-cert:x:109:postgres,quorate\nadm:x:4:quorate2\n";
+        let groups =
+            "root:x:0:quorate\nquorate:x:989:\nssl-cert:x:109:postgres,quorate\nadm:x:4:quorate2\n";
         assert_eq!(other_groups(990, accounts, groups), [Gid::from_raw(109)]);
         assert!(other_groups(991, accounts, groups).is_empty());
+    }
+
+    #[test]
+    fn primary_group_is_never_root() {
+        let accounts = "quorate:x:990:989::/:/bin/false\npod:x:991:0::/:/bin/false\n";
+        for (user, directory_group, expected) in [
+            (990, 0, 989),
+            (990, 7, 989),
+            (991, 0, NO_GROUP),
+            (992, 7, 7),
+            (992, 0, NO_GROUP),
+        ] {
+            assert_eq!(primary_group(user, accounts, directory_group), expected);
+        }
     }
 }

@@ -102,7 +102,7 @@ impl ReportRecipient for ReportStorage {
 pub async fn diagnose(copies: &[Destination]) -> Vec<(String, Result<(), String>)> {
     let one = async |destination: &Destination| {
         let result = match client(destination) {
-            Ok(DestinationClient::File(_)) => writable(&destination.to),
+            Ok(DestinationClient::File(file)) => file.diagnose(),
             Ok(DestinationClient::Webhook(webhook)) => webhook.diagnose().await,
             Ok(DestinationClient::Syslog(syslog)) => syslog.diagnose().await,
             Ok(DestinationClient::ObjectStorage(objects)) => objects.diagnose().await,
@@ -240,28 +240,4 @@ pub fn secret(path: &Path) -> anyhow::Result<Secret> {
 
 pub fn text(path: &Path) -> anyhow::Result<String> {
     std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
-}
-
-/// Whether the file can be read and appended to. Does not create a missing file.
-fn writable(to: &Target) -> Result<(), String> {
-    let Target::File(path) = to else {
-        return Ok(());
-    };
-    match std::fs::OpenOptions::new()
-        .read(true)
-        .append(true)
-        .open(path)
-    {
-        Ok(_) => Ok(()),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            let folder = path.parent().filter(|folder| folder.as_os_str() != "");
-            let folder = std::fs::metadata(folder.unwrap_or(Path::new(".")));
-            let folder = folder.map_err(|error| format!("its folder: {error}"))?;
-            match folder.permissions().readonly() {
-                true => Err("its folder is read-only".to_owned()),
-                false => Ok(()),
-            }
-        }
-        Err(error) => Err(error.to_string()),
-    }
 }

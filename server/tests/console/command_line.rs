@@ -287,7 +287,8 @@ fn check_warns_once_of_unreadable_saved_state() {
     assert_eq!(warnings(), 0);
     assert!(!data.exists());
     fs::create_dir(&data).unwrap();
-    fs::write(data.join("quorate.db"), "no database ".repeat(100)).unwrap();
+    // A database without tables.
+    fs::write(data.join("quorate.db"), "").unwrap();
     assert_eq!(warnings(), 1);
 }
 

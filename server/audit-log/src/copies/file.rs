@@ -3,10 +3,12 @@
 
 use std::{
     io::{Read as _, Seek as _, SeekFrom, Write as _},
+    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
 };
 
 use futures::future::BoxFuture;
+use quorate_database::{FileAccess, open_without_foreign_links};
 
 use super::{AuditSink, CopyDelivery, CopyKind, DeliveryContent, NewestCopy, SinkSettings};
 
@@ -28,6 +30,30 @@ impl FileSink {
     pub const fn with(path: PathBuf, settings: SinkSettings) -> Self {
         Self { path, settings }
     }
+
+    /// Checks that the file can be read and appended to. Does not create a missing file.
+    ///
+    /// # Errors
+    /// A readable reason.
+    pub fn diagnose(&self) -> Result<(), String> {
+        match open_without_foreign_links(&self.path, FileAccess::Append) {
+            Ok(_) => Ok(()),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+                let folder = folder_of(&self.path);
+                let folder = folder.map_err(|error| format!("its folder: {error}"))?;
+                match folder.permissions().readonly() {
+                    true => Err("its folder is read-only".to_owned()),
+                    false => Ok(()),
+                }
+            }
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}
+
+fn folder_of(path: &Path) -> std::io::Result<std::fs::Metadata> {
+    let folder = path.parent().filter(|folder| folder.as_os_str() != "");
+    std::fs::metadata(folder.unwrap_or(Path::new(".")))
 }
 
 impl AuditSink for FileSink {
@@ -72,15 +98,18 @@ async fn blocking<T: Send + 'static>(
 
 fn append(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     let is_new = !path.exists();
-    let mut file = std::fs::OpenOptions::new()
-        .create(true)
-        .append(true)
-        .open(path)?;
+    let mut file = open_without_foreign_links(path, FileAccess::CreateOrAppend)?;
     if is_new {
         quorate_database::make_group_readable(&file);
     }
+    let mut last = *b"\n";
+    if let Some(offset) = file.metadata()?.len().checked_sub(1) {
+        file.read_exact_at(&mut last, offset)?;
+    }
+    // A partial line that a crash left must not swallow the next one.
+    let separator = if last == *b"\n" { "" } else { "\n" };
     // A single write, so that concurrent readers see whole records.
-    file.write_all(bytes)?;
+    file.write_all(&[separator.as_bytes(), bytes].concat())?;
     file.sync_all()
 }
 
@@ -90,12 +119,11 @@ const TAIL: u64 = 64 * 1024;
 /// The last complete record in the file. `find` searches its end, like [`last_of`], and ignores a
 /// partial record that a crash left.
 fn last_record<T>(path: &Path, find: fn(&str, bool) -> Option<T>) -> std::io::Result<Option<T>> {
-    let mut file = match std::fs::File::open(path) {
+    let mut file = match open_without_foreign_links(path, FileAccess::Read) {
         Ok(file) => file,
         // Without its folder, the file may be on a share that is not mounted yet.
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            let folder = path.parent().filter(|folder| folder.as_os_str() != "");
-            return std::fs::metadata(folder.unwrap_or(Path::new("."))).map(|_| None);
+            return folder_of(path).map(|_| None);
         }
         Err(error) => return Err(error),
     };

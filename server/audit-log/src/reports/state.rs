@@ -51,16 +51,11 @@ impl ReportStates {
     pub(super) async fn put(&mut self, name: &str, made: PlanState) -> Result<(), String> {
         self.all.insert(name.to_owned(), made);
         let bytes = serde_json::to_vec_pretty(&self.all).map_err(|error| error.to_string())?;
-        let (file, part) = (
-            self.directory.join(FILE),
-            self.directory.join(format!("{FILE}.part")),
-        );
-        let written = async {
-            tokio::fs::write(&part, bytes).await?;
-            tokio::fs::rename(&part, &file).await
-        };
-        written
+        let file = self.directory.join(FILE);
+        let write = move || quorate_database::replace_file(&file, bytes.as_slice());
+        tokio::task::spawn_blocking(write)
             .await
+            .unwrap_or_else(|error| Err(std::io::Error::other(error)))
             .map_err(|error| format!("{FILE} cannot be written: {error}"))
     }
 }

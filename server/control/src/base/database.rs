@@ -129,10 +129,7 @@ impl Database {
             .execute(&mut *connection)
             .await
             .map_err(ControlError::store(CHECKING))?;
-        for table in SIGN_IN_TABLES {
-            require_intact(&mut connection, format!("PRAGMA integrity_check({table})")).await?;
-        }
-        Ok(())
+        require_intact_sign_in_tables(&mut connection).await
     }
 
     pub(crate) async fn close(&self) {
@@ -211,6 +208,14 @@ async fn require_intact(connection: &mut SqliteConnection, check: String) -> Res
     Err(ControlError::StoreDamaged { found })
 }
 
+/// Also compares the tables with their indexes, which the check of all pages does not.
+async fn require_intact_sign_in_tables(connection: &mut SqliteConnection) -> Result<()> {
+    for table in SIGN_IN_TABLES {
+        require_intact(connection, format!("PRAGMA integrity_check({table})")).await?;
+    }
+    Ok(())
+}
+
 /// A connection for a short read that neither creates nor migrates the store; `None` if there is none.
 pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<SqliteConnection>> {
     let exists = |file: &Path| file.try_exists().map_err(ControlError::file(file));
@@ -229,6 +234,7 @@ pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<Sqli
     let connection = SqliteConnection::connect_with(&options).await;
     let mut connection = connection.map_err(ControlError::store("opening quorate.db"))?;
     require_intact(&mut connection, CHECK_ALL_PAGES.to_owned()).await?;
+    require_intact_sign_in_tables(&mut connection).await?;
     Ok(Some(connection))
 }
 

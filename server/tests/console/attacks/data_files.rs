@@ -98,6 +98,25 @@ async fn idle_server_copies_entries_of_commands() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn partial_line_in_copy_swallows_no_entry() {
+    const PARTIAL: &str = r#"{"seq":99,"te"#;
+    let elsewhere = tempfile::tempdir().unwrap();
+    let copy = elsewhere.path().join("entries");
+    fs::write(&copy, PARTIAL).unwrap();
+    let site = Site::new(&format!(
+        "[[audit.copies]]\nname = \"file\"\nto = \"file\"\nwhat = \"entries\"\npath = {copy:?}"
+    ));
+    let _program = site.start("").await;
+    let read = || fs::read_to_string(&copy).unwrap();
+    until("the copy has entries", async || read().ends_with("}\n")).await;
+    let copied = read();
+    let mut lines = copied.lines();
+    assert_eq!(lines.next(), Some(PARTIAL));
+    let first: Value = serde_json::from_str(lines.next().unwrap()).unwrap();
+    assert!(first["seq"].is_u64(), "{first}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn damaged_page_is_reported_with_a_working_step() {
     let site = Site::new("");
     let program = site.start("").await;
@@ -117,6 +136,10 @@ async fn damaged_page_is_reported_with_a_working_step() {
     until_not_ready(&program).await;
     assert!(issue(&program, &token, "data-damaged").await.is_some());
     drop(program);
+    let checked = shell(&site, "quorate check || echo status $?");
+    let failure = "FAIL  server.data_dir  quorate.db is damaged";
+    assert!(checked.contains(failure), "{checked}");
+    assert!(checked.ends_with("status 1\n"), "{checked}");
     let serve = r#"timeout 30 "$PROGRAM" serve --config "$CONFIGURATION" 2>&1 || test $? = 1"#;
     let output = shell(&site, serve);
     let (_, advice) = output.rsplit_once("quorate.db is damaged").unwrap();

@@ -7,10 +7,12 @@ use std::{
     process::Command,
 };
 
+use quorate_domain::permission::AccessRole;
 use quorate_object_storage::StorageSettings;
+use quorate_test_support::console::{client, until};
 use url::Url;
 
-use crate::program::Site;
+use crate::program::{ADMIN, Site};
 
 const SECRET: &str = "the content of another file";
 
@@ -89,6 +91,28 @@ async fn storage_follows_no_links() {
     }
 }
 
+fn site_with_copy(copy: &Path) -> Site {
+    Site::new(&format!(
+        "[[audit.copies]]\nname = \"file\"\nto = \"file\"\npath = {copy:?}"
+    ))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn copy_follows_own_links() {
+    let folder = tempfile::tempdir().unwrap();
+    let real = folder.path().join("real");
+    fs::create_dir(&real).unwrap();
+    symlink(&real, folder.path().join("linked")).unwrap();
+    symlink("../target", real.join("copy")).unwrap();
+    let site = site_with_copy(&folder.path().join("linked/copy"));
+    let _program = site.start("").await;
+    let target = folder.path().join("target");
+    until("the copy has a checkpoint", async || {
+        fs::metadata(&target).is_ok_and(|found| found.len() > 0)
+    })
+    .await;
+}
+
 mod needs_root {
     use std::os::unix::fs::lchown;
 
@@ -158,9 +182,86 @@ mod needs_root {
         }
     }
 
+    #[tokio::test(flavor = "multi_thread")]
+    async fn server_gives_up_group_root() {
+        let site = foreign_site();
+        lchown(site.data(), None, Some(0)).unwrap();
+        let pid = site.configuration().with_file_name("pid");
+        let _program = site.start(&format!("echo $$ > {pid:?}")).await;
+        let pid = fs::read_to_string(pid).unwrap();
+        let status = fs::read_to_string(format!("/proc/{}/status", pid.trim())).unwrap();
+        for key in ["Gid:", "Groups:"] {
+            let line = status.lines().find(|line| line.starts_with(key)).unwrap();
+            assert!(line.split_whitespace().all(|id| id != "0"), "{line}");
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn copy_follows_no_link_of_another_user() {
+        for (link, is_hard) in [("logs/copy", false), ("logs", false), ("logs/copy", true)] {
+            let folder = tempfile::tempdir().unwrap();
+            let [foreign, of_root] = ["foreign", "root"].map(|name| folder.path().join(name));
+            let (victim, planted) = (of_root.join("logs/copy"), foreign.join(link));
+            for file in [&victim, &planted] {
+                fs::create_dir_all(file.parent().unwrap()).unwrap();
+            }
+            fs::write(&victim, SECRET).unwrap();
+            give_away(planted.parent().unwrap());
+            if is_hard {
+                fs::hard_link(&victim, &planted).unwrap();
+            } else {
+                symlink(of_root.join(link), &planted).unwrap();
+                give_away(&planted);
+            }
+            let site = site_with_copy(&foreign.join("logs/copy"));
+            let token = site.account(ADMIN, AccessRole::Admin).await;
+            let program = site.start("").await;
+            let reason = if is_hard {
+                "hard link"
+            } else {
+                "symbolic link"
+            };
+            until("the link is reported", async || {
+                let request = client().get(format!("{}/api/v1/problems", program.address));
+                let response = request.bearer_auth(&token).send().await.unwrap();
+                let issues = response.text().await.unwrap();
+                issues.contains(reason) || site.log().contains(reason)
+            })
+            .await;
+            assert_eq!(fs::read_to_string(&victim).unwrap(), SECRET);
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn root_makes_open_directory_private() {
+        for mode in [0o777, 0o2775] {
+            let site = Site::new("");
+            fs::create_dir(site.data()).unwrap();
+            lchown(site.data(), None, Some(OWNER)).unwrap();
+            set_mode(&site.data(), mode);
+            let _program = site.start("").await;
+            assert_eq!(fs::metadata(site.data()).unwrap().mode() & 0o777, 0o700);
+        }
+    }
+
     #[test]
     fn root_refuses_directory_that_another_user_can_redirect() {
-        let attacks: [fn(&Path, &Path); 3] = [
+        let attacks: [fn(&Path, &Path); 6] = [
+            |data, _| {
+                fs::create_dir(data).unwrap();
+                set_mode(data, 0o1777);
+            },
+            |data, _| {
+                fs::create_dir(data).unwrap();
+                set_mode(data.parent().unwrap(), 0o777);
+            },
+            |data, of_root| {
+                let snapshots = data.join("snapshots");
+                fs::create_dir_all(&snapshots).unwrap();
+                set_mode(&snapshots, 0o777);
+                symlink(of_root, snapshots.join("sim")).unwrap();
+                give_away(&snapshots.join("sim"));
+            },
             |data, of_root| {
                 symlink(of_root, data).unwrap();
                 give_away(data);
