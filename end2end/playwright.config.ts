@@ -1,3 +1,5 @@
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { defineConfig } from "@playwright/test";
 import { chromium } from "./console/chromium.ts";
 
@@ -11,7 +13,8 @@ export default defineConfig({
   forbidOnly: true,
   timeout: 180_000,
   globalTimeout: 30 * 60_000,
-  outputDir: "test-results",
+  // The tests keep data directories here, and root refuses those in a folder of another user.
+  outputDir: process.getuid?.() === 0 ? join(tmpdir(), "quorate-test-results") : "test-results",
   reporter: [["list"], ["json", { outputFile: process.env.PLAYWRIGHT_JSON_OUTPUT_FILE ?? "test-results/report.json" }]],
   // Recording traces slows every test down. To see why one fails, run it with `--trace on`.
   use: { ...chromium, screenshot: "only-on-failure" },

@@ -126,7 +126,7 @@ test("restores etcd from a snapshot in object storage", { tag: "@full" }, async 
     await snapshots.press("Run now");
     await expect(snapshots.row("keys").getByRole("cell", { name: "backups", exact: true })).toBeVisible({ timeout: 60_000 });
 
-    const id = run("snapshot", "list", "--config", console.config)[0]!.split(/ +/)[2]!;
+    const id = run("snapshot", "list", "--config", console.config)[1]!.split(/ +/).at(-1)!;
     const [file, restored] = [info.outputPath("keys.snap"), info.outputPath("restored")];
     fetchSnapshot(id, console.config, file);
     execFileSync(tool("etcdutl"), ["snapshot", "restore", file, "--data-dir", restored], { stdio: "pipe" });
@@ -149,4 +149,10 @@ test("runs a snapshot schedule with scripts off", async ({ ownConsole, signedIn 
   }).toPass();
   await expect(snapshots.row("sim")).toContainText("backups");
   await snapshots.pauseAndResume("sim");
+
+  const admin = await signedIn(console, { javaScriptEnabled: false });
+  await admin.goto(`${console.address}/snapshots`);
+  const download = admin.waitForEvent("download");
+  await new SnapshotsPage(admin).row("sim").getByRole("link", { name: "Download" }).click();
+  expect((await download).suggestedFilename()).toMatch(/\.snap\.age$/);
 });

@@ -1,5 +1,6 @@
 //! What the server shows on each page. All decisions about a cluster come from its services.
 
+use crate::pages::snapshots::problem_tag;
 use quorate_control::{Control, ControlError, Operator};
 use quorate_domain::{
     job::Change,
@@ -125,7 +126,9 @@ fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
     row.age_ms = None;
     row.lag_history = chart_points(&row.lag_history);
     row.leader.votes.clear();
-    row.findings.truncate(1);
+    // The fleet shows the worst finding, and the snapshots page those about snapshots.
+    let worst = row.findings.first().cloned();
+    row.findings.retain(|it| Some(it) == worst.as_ref() || problem_tag(it.code).is_some());
     for finding in &mut row.findings {
         finding.hint = None;
         finding.next_steps.clear();

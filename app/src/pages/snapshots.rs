@@ -100,7 +100,7 @@ fn clusters(fleet: &[ClusterSummary]) -> Vec<Cluster> {
     clusters.collect()
 }
 
-const fn problem_tag(code: FindingCode) -> Option<(Tone, &'static str)> {
+pub(crate) const fn problem_tag(code: FindingCode) -> Option<(Tone, &'static str)> {
     match code {
         FindingCode::SnapshotLate => Some((Tone::Warn, words::LATE)),
         FindingCode::SnapshotFails => Some((Tone::Bad, words::FAILED)),
