@@ -1,7 +1,7 @@
 //! What browsers see instead of every page until a restore is confirmed on the server.
 
 use leptos::prelude::*;
-use quorate_domain::text::{CONFIRM_RESTORE, DATA_RESTORED};
+use quorate_domain::text::DATA_RESTORED;
 
 use crate::{
     components::notice::warning,
@@ -12,6 +12,9 @@ use crate::{
 #[must_use]
 pub fn notice(frame: &Frame) -> String {
     page(frame, words::SUSPENDED, None, || {
-        warning(DATA_RESTORED, CONFIRM_RESTORE).into_any()
+        let steps = words::CONFIRM_STEPS.map(|(text, command)| {
+            view! { <p>{text} " " <code class="step-command">{command}</code></p> }
+        });
+        view! { {warning(DATA_RESTORED, words::CONFIRM_ON_SERVER)} {Vec::from(steps)} }.into_any()
     })
 }

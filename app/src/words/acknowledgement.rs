@@ -10,6 +10,18 @@ pub const AFTERWARDS: &str = "The log is then marked as incomplete. If its file 
     the data directory as audit-aside-… and starts a new log.";
 pub const NOTHING: &str = "Nothing to acknowledge. The audit log works normally.";
 pub const SUSPENDED: &str = "Access is suspended";
+pub const CONFIRM_ON_SERVER: &str = "An administrator must confirm the restore on the server.";
+/// Each step with its command.
+pub const CONFIRM_STEPS: [(&str, &str); 2] = [
+    (
+        "List the accounts and tokens that become valid again:",
+        "quorate audit acknowledge --dry-run",
+    ),
+    (
+        "Revoke those that were removed since the backup. Then confirm:",
+        "quorate audit acknowledge --reason TEXT",
+    ),
+];
 pub const BACK: &str = "Back to the audit log";
 
 /// Why nothing was changed, by the code in the URL.

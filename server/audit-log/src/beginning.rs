@@ -32,7 +32,7 @@ pub struct PreviousRun {
     /// Configuration digest of the previous run, if recorded.
     configuration: Option<String>,
     stopped: bool,
-    /// Store generation of the newest startup or shutdown entry; `None` if none has one.
+    /// Store generation of the newest startup or shutdown entry that has one.
     pub generation: Option<u64>,
     /// Number of entries that the newest checkpoint covers.
     signed: Option<u64>,
@@ -69,6 +69,7 @@ impl Log {
         let last = last.as_deref().map(entries::read_back).transpose()?;
         let run = entries::last_run(&self.read).await?;
         let run = run.as_deref().map(entries::read_back).transpose()?;
+        let generation = entries::last_of_runs(&self.read, &format!("$.sent.{GENERATION}")).await?;
         let started = entries::last_started(&self.read).await?;
         // Unreadable entries are reported by the checks of the whole log.
         let started = started.and_then(|bytes| entries::read_back(&bytes).ok());
@@ -79,7 +80,7 @@ impl Log {
             last,
             configuration,
             stopped: run.as_ref().is_none_or(|it| it.action == "stopped"),
-            generation: run.and_then(|it| it.sent.get(GENERATION)?.as_u64()),
+            generation,
             signed,
         })
     }

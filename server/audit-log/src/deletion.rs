@@ -54,7 +54,8 @@ pub(crate) struct ClockCheck {
 }
 
 impl ClockCheck {
-    /// Call it before anything is written. Without a saved time, the last entry has the checked time.
+    /// Call it before anything is written. Without a saved time, the earliest entry has the checked
+    /// time: later ones may be from a wrong clock.
     pub(crate) async fn open(
         directory: &Path,
         clock: Arc<Clock>,
@@ -64,8 +65,8 @@ impl ClockCheck {
         let checked = match read_saved(&path) {
             Some(saved) => saved,
             None => {
-                let last = entries::last_time(read).await?;
-                let checked = CheckedTime(last.unwrap_or_else(|| clock.now()));
+                let earliest = entries::earliest_time(read).await?;
+                let checked = CheckedTime(earliest.unwrap_or_else(|| clock.now()));
                 save(&path, checked);
                 checked
             }
@@ -92,12 +93,6 @@ impl ClockCheck {
     pub(crate) fn doubt(&self) -> Option<(Timestamp, Timestamp)> {
         let (checked, now) = self.check();
         (!checked.is_plausible(now)).then_some((checked.0, now))
-    }
-
-    /// The doubt as a sentence.
-    pub(crate) fn suspicion(&self) -> Option<String> {
-        let (expected, now) = self.doubt()?;
-        Some(text::clock_differs(expected, now))
     }
 
     /// Whether the clock is implausibly early.
@@ -128,7 +123,7 @@ impl Log {
         is_trusted.then_some(DeletionPermit { now })
     }
 
-    /// Saves the checked time for the next start. The server calls this regularly.
+    /// Saves the checked time for the next start. The server calls this regularly, and when it stops.
     pub async fn save_checked_time(&self) {
         let check = Arc::clone(&self.clock_check);
         let saving = tokio::task::spawn_blocking(move || save(&check.path, check.check().0));
@@ -137,8 +132,18 @@ impl Log {
         }
     }
 
+    /// Why the clock is implausible, as a sentence.
+    #[must_use]
+    pub fn clock_suspicion(&self) -> Option<String> {
+        let (expected, now) = self.clock_check.doubt()?;
+        Some(text::clock_differs(expected, now))
+    }
+
     /// Records `draft`, and accepts the time of its entry as correct. `None` if the clock is plausible.
-    pub(crate) async fn confirm_clock(&self, mut draft: Draft) -> Result<Option<Entry>, LogError> {
+    ///
+    /// # Errors
+    /// `Unavailable`, `File`.
+    pub async fn confirm_clock(&self, mut draft: Draft) -> Result<Option<Entry>, LogError> {
         let check = &self.clock_check;
         let Some((expected, _)) = check.doubt() else {
             return Ok(None);

@@ -66,7 +66,7 @@ pub async fn check(
     let (target, identifier) = parse_target(subject, name)?;
     if !ErasurePreview::is_reason(reason) {
         return Err(LogError::invalid(
-            "a reason is missing",
+            "the reason is missing or too short",
             "Say who requested the erasure and why, without the name of the person.",
         ));
     }

@@ -17,6 +17,8 @@ use parking_lot::Mutex;
 use quorate_domain::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::trouble::Trouble;
+
 const FILE: &str = "audit-latch.json";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,23 +88,27 @@ impl LatchFile {
         cached.clone()
     }
 
-    /// Adds a sign of tampering. The first one sets the latch.
+    /// Adds `trouble` if it is a sign of tampering. The first one sets the latch.
     pub(super) fn add(
         &self,
-        location: &str,
-        (found, is_restore): (String, bool),
+        trouble: &Trouble,
         evidence: impl IntoIterator<Item = String>,
         now: Timestamp,
     ) {
+        let Some(location) = trouble.tampering_location() else {
+            return;
+        };
+        tracing::error!(%trouble, "audit log blocked until an administrator acknowledges this");
         let before = self.get();
         let mut latch = before.clone().unwrap_or_else(|| Latch {
             since: now,
             found: BTreeMap::new(),
             evidence: BTreeSet::new(),
-            is_restore,
+            is_restore: false,
         });
-        latch.is_restore |= is_restore;
-        latch.found.entry(location.to_owned()).or_insert(found);
+        latch.is_restore |= trouble.is_restore();
+        let found = latch.found.entry(location.to_owned());
+        found.or_insert_with(|| trouble.to_string());
         latch.evidence.extend(evidence);
         if before.as_ref() != Some(&latch) {
             self.write(&latch);
@@ -164,18 +170,8 @@ mod tests {
         let latch = LatchFile::of(directory.path());
         assert_eq!(latch.get(), None);
         let now = Timestamp::from_unix_ms(7);
-        latch.add(
-            "log",
-            ("it is shorter".to_owned(), true),
-            ["a".to_owned()],
-            now,
-        );
-        latch.add(
-            "copy",
-            ("it differs".to_owned(), false),
-            ["b".to_owned()],
-            now.plus_ms(9),
-        );
+        latch.add(&Trouble::OlderStore, ["a".to_owned()], now);
+        latch.add(&Trouble::Damaged, ["b".to_owned()], now.plus_ms(9));
         let restarted = LatchFile::of(directory.path()).get().unwrap();
         assert_eq!((restarted.since, restarted.is_restore), (now, true));
         assert_eq!((restarted.found.len(), restarted.evidence.len()), (2, 2));

@@ -7,7 +7,7 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -103,6 +103,8 @@ pub struct Log {
     keys: KeyFile,
     shared: Arc<Shared>,
     clock_check: Arc<ClockCheck>,
+    /// Size of the checkpoint in `quorate.db`, if the log contradicted it at the start.
+    lost_checkpoint: Arc<OnceLock<u64>>,
     /// Status of scheduled reports.
     reports: reports::ReportStatuses,
     /// Status of deliveries to recipients.
@@ -189,6 +191,7 @@ impl Log {
             keys,
             shared,
             clock_check,
+            lost_checkpoint: Arc::default(),
             reports: reports::ReportStatuses::default(),
             deliveries: reports::DeliveryStatuses::default(),
             data_dir: directory.to_owned(),
@@ -290,12 +293,10 @@ impl Log {
         self.order(|reply| Order::LimitPages { pages, reply }).await
     }
 
-    /// What an administrator has to acknowledge next, as a sentence: suspected tampering, then an
-    /// implausible clock.
+    /// The suspected tampering that an administrator has to acknowledge, as a sentence.
     #[must_use]
     pub fn suspicion(&self) -> Option<String> {
-        let tampering = self.shared.latch().map(|latch| format!("{latch}."));
-        tampering.or_else(|| self.clock_check.suspicion())
+        self.shared.latch().map(|latch| format!("{latch}."))
     }
 
     /// Whether `quorate.db` is from an earlier time, and nobody has acknowledged that yet.
@@ -321,20 +322,17 @@ impl Log {
         Ok(all.iter().any(|it| it.entry > seq))
     }
 
-    /// Acknowledges [`Log::suspicion`]. After tampering, `draft` is the first entry that is signed
+    /// Acknowledges [`Log::suspicion`]. `draft` is the first entry that is signed
     /// again. `None` if there is nothing to acknowledge. `has_lock`: no other process serves this log,
     /// so a new one may replace it.
     ///
     /// # Errors
-    /// `Unavailable`, `File`.
+    /// `Unavailable`.
     pub async fn acknowledge(
         &self,
         draft: Draft,
         has_lock: bool,
     ) -> Result<Option<Entry>, LogError> {
-        if self.shared.latch().is_none() {
-            return self.confirm_clock(draft).await;
-        }
         let draft = Box::new(draft);
         self.order(|reply| Order::Acknowledge {
             draft,

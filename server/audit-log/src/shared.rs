@@ -51,8 +51,6 @@ struct State {
     checked_at: Option<Timestamp>,
     /// Version of the role mapping in this run.
     mapping: Option<String>,
-    /// Size of the checkpoint in `quorate.db` if the log contradicts it; otherwise 0.
-    store_reaches: u64,
 }
 
 /// Lag of a copy.
@@ -120,14 +118,6 @@ impl Shared {
 
     pub(super) fn set_mapping(&self, version: String) {
         self.state(|state| state.mapping = Some(version));
-    }
-
-    pub(super) fn store_reaches(&self) -> u64 {
-        self.state(|state| state.store_reaches)
-    }
-
-    pub(super) fn set_store_reaches(&self, size: u64) {
-        self.state(|state| state.store_reaches = size);
     }
 
     /// The last entry that every copy of this run has; `None` if there are no copies.
@@ -198,14 +188,9 @@ impl Shared {
     /// If `trouble` is a sign of tampering, blocks signing until that is acknowledged. `evidence`
     /// is a checkpoint or a block that the log contradicts.
     pub(super) fn report_tampering(&self, trouble: &Trouble, evidence: Option<String>) {
-        let Some(location) = trouble.tampering_location() else {
-            return;
-        };
-        tracing::error!(%trouble, "audit log blocked until an administrator acknowledges this");
         let newest = self.newest.borrow().as_ref().map(|it| it.note.clone());
         let evidence = evidence.into_iter().chain(newest);
-        let found = (trouble.to_string(), trouble.is_restore());
-        self.latch.add(location, found, evidence, self.clock.now());
+        self.latch.add(trouble, evidence, self.clock.now());
     }
 
     /// Call this once the acknowledgement is in the log. `found` entries of the log were signed

@@ -23,12 +23,10 @@ pub(crate) enum Trouble {
     #[error("the log file was replaced or deleted while Quorate was running")]
     Replaced,
     #[error("the external copy ({name}) does not match the log: {why}")]
-    CopyDiffers {
-        name: String,
-        why: String,
-        /// Whether `quorate.db` does not know the missing entries either.
-        is_store_behind: bool,
-    },
+    CopyDiffers { name: String, why: String },
+    /// A copy knows a later state than the log and `quorate.db`.
+    #[error("the external copy ({name}) does not match the log: {why}")]
+    Restored { name: String, why: String },
     #[error("the signing key audit.key exists, but its log quorate-audit.db is missing")]
     LogMissing,
     #[error(
@@ -61,14 +59,7 @@ impl Trouble {
 
     /// Whether this shows that `quorate.db` is from an earlier time, with the access of that time.
     pub(super) const fn is_restore(&self) -> bool {
-        matches!(
-            self,
-            Self::OlderStore
-                | Self::CopyDiffers {
-                    is_store_behind: true,
-                    ..
-                }
-        )
+        matches!(self, Self::OlderStore | Self::Restored { .. })
     }
 
     /// Where a sign of tampering was found; `None` for all other problems.
@@ -80,7 +71,7 @@ impl Trouble {
             | Self::Damaged
             | Self::LogMissing => Some("log"),
             Self::OlderStore => Some("quorate.db"),
-            Self::CopyDiffers { name, .. } => Some(name),
+            Self::CopyDiffers { name, .. } | Self::Restored { name, .. } => Some(name),
             _ => None,
         }
     }

@@ -27,7 +27,10 @@ mod snapshots;
 mod test_hooks;
 mod unreadable;
 
-pub use audit::{AuditLog, administration::AuditAdministration};
+pub use audit::{
+    AuditLog,
+    administration::{AuditAdministration, Doubt},
+};
 pub use auth::{
     access::Access,
     accounts::Accounts,

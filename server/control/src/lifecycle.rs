@@ -282,6 +282,7 @@ impl Control {
             tracing::error!(%error, "cannot sign the audit log");
         }
         core.save_checkpoint().await;
+        core.log.save_checked_time().await;
         core.log.end_tasks().await;
         core.loops.close();
         core.loops.wait().await;

@@ -22,12 +22,10 @@ pub fn clock_differs(expected: Timestamp, now: Timestamp) -> String {
     let day = now.day();
     format!("The clock shows {day}, which is {difference} {direction} than Quorate expects.")
 }
+pub const CONFIRM_CLOCK: &str = "If the clock is wrong, set it. If it is right, confirm it with `quorate audit acknowledge --clock --reason TEXT` on that machine.";
 #[must_use]
 pub fn clock_unconfirmed_fix(expected: Timestamp, now: Timestamp) -> String {
-    format!(
-        "{} If the clock is wrong, set it. If it is right, confirm it with `quorate audit acknowledge` on that machine.",
-        clock_differs(expected, now)
-    )
+    format!("{} {CONFIRM_CLOCK}", clock_differs(expected, now))
 }
 pub const DATA_RESTORED: &str = "Quorate's data was restored from an earlier state. All sign-ins, sessions and tokens are suspended.";
 pub const CONFIRM_RESTORE: &str = "On the server, run `quorate audit acknowledge --dry-run` to list the accounts and tokens that become valid again. Revoke those that were removed since the backup. Then run `quorate audit acknowledge --reason TEXT`.";

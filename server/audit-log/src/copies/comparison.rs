@@ -6,6 +6,7 @@ use quorate_audit_verify::{
     checkpoint::{Checkpoint, Signed},
     tree::{BLOCK, BLOCK_LEVEL, Frontier, Hash, leaf},
 };
+use quorate_domain::timestamp::Timestamp;
 use serde::Deserialize;
 
 use super::{AuditSink, COPY_TIMEOUT, CopyKind, MAX_ENTRIES};
@@ -28,23 +29,43 @@ pub enum NewestCopy {
     Empty,
     /// A signed note.
     Checkpoint(String),
-    /// The number and the leaf hash of an entry.
+    /// The number, the leaf hash and the time of an entry.
+    WholeEntry(u64, Hash, Timestamp),
+    /// The number and the leaf hash of a line that lacks other fields of an entry.
     Entry(u64, Hash),
 }
 
 impl NewestCopy {
-    /// The last complete entry in a text with one entry per line.
+    /// The last whole entry in a text with one entry per line; without one, the last numbered line.
     #[must_use]
     pub fn last_entry(lines: &str) -> Option<Self> {
         #[derive(Deserialize)]
         struct Numbered {
             seq: u64,
         }
-        lines.lines().rev().find_map(|line| {
-            let Numbered { seq } = serde_json::from_str(line).ok()?;
-            Some(Self::Entry(seq, leaf(line.as_bytes())))
+        let newest_first = || lines.lines().rev().map(str::as_bytes);
+        let whole = newest_first().find_map(|line| {
+            let entry = entries::read_back(line).ok()?;
+            Some(Self::WholeEntry(entry.seq, leaf(line), entry.time))
+        });
+        whole.or_else(|| {
+            newest_first().find_map(|line| {
+                let Numbered { seq } = serde_json::from_slice(line).ok()?;
+                Some(Self::Entry(seq, leaf(line)))
+            })
         })
     }
+}
+
+/// What a contradicting record reveals about the log that wrote it.
+#[derive(Clone, Copy)]
+enum Author {
+    /// A checkpoint names its log.
+    ThisLog,
+    /// An entry does not.
+    AnyLogAt(Timestamp),
+    /// The record is malformed.
+    NoLog,
 }
 
 /// The number of the copied entry that this evidence names; `None` for other evidence.
@@ -79,7 +100,9 @@ impl Log {
         let (have, copied) = (entries::size(&self.read).await?, self.shared.reaches(name));
         if copied > have {
             let why = format!("it has already received entry {copied}, but the log ends at {have}");
-            return Ok(self.report_mismatch(name, copied, why, None));
+            return self
+                .report_mismatch(name, copied, Author::ThisLog, why, None)
+                .await;
         }
         // Not from the end of the log: a restored log may have grown past its copy by now.
         let from = match settings.kind {
@@ -94,7 +117,13 @@ impl Log {
                 has_lost: copied > 0,
             }),
             Ok(NewestCopy::Checkpoint(note)) => self.compare_checkpoint(name, note).await,
-            Ok(NewestCopy::Entry(seq, hash)) => self.compare_entry(name, seq, hash).await,
+            Ok(NewestCopy::WholeEntry(seq, hash, time)) => {
+                self.compare_entry(name, seq, hash, Author::AnyLogAt(time))
+                    .await
+            }
+            Ok(NewestCopy::Entry(seq, hash)) => {
+                self.compare_entry(name, seq, hash, Author::NoLog).await
+            }
             Err(error) => {
                 self.shared.copied(name, Err(error.clone()), self.now());
                 Ok(Comparison::Unknown(error))
@@ -113,7 +142,9 @@ impl Log {
             return Ok(self.stop_copying(name, why).await);
         }
         if self.contradiction(&checkpoint).await?.is_some() {
-            return self.differs(name, checkpoint.size, note).await;
+            return self
+                .differs(name, checkpoint.size, Author::ThisLog, note)
+                .await;
         }
         self.shared.copied(name, Ok(checkpoint.size), self.now());
         Ok(Comparison::Agrees)
@@ -124,6 +155,7 @@ impl Log {
         name: &str,
         seq: u64,
         hash: Hash,
+        author: Author,
     ) -> Result<Comparison, LogError> {
         // The hashes of a block remain after retention has removed its entries.
         let block_start = seq.saturating_sub(1) / BLOCK * BLOCK;
@@ -132,7 +164,7 @@ impl Log {
             return Ok(Comparison::Agrees);
         }
         let evidence = format!("{COPIED_ENTRY}{seq} {hash}");
-        self.differs(name, seq, evidence).await
+        self.differs(name, seq, author, evidence).await
     }
 
     /// The copy reaches entry `size`, and `evidence` from it contradicts the log.
@@ -140,6 +172,7 @@ impl Log {
         &self,
         name: &str,
         size: u64,
+        author: Author,
         evidence: String,
     ) -> Result<Comparison, LogError> {
         if self.is_acknowledged(&evidence).await? {
@@ -150,24 +183,42 @@ impl Log {
             true => format!("it reaches entry {size}, but the log ends at {have}"),
             false => format!("it has other content for the first {size} entries"),
         };
-        Ok(self.report_mismatch(name, size, why, Some(evidence)))
+        self.report_mismatch(name, size, author, why, Some(evidence))
+            .await
     }
 
     /// The destination is evidence of the tampering, so nothing is added to it.
-    fn report_mismatch(
+    async fn report_mismatch(
         &self,
         name: &str,
         size: u64,
+        author: Author,
         why: String,
         evidence: Option<String>,
-    ) -> Comparison {
-        let trouble = Trouble::CopyDiffers {
-            name: name.to_owned(),
-            why,
-            is_store_behind: self.shared.store_reaches() < size,
+    ) -> Result<Comparison, LogError> {
+        let is_restore = self.shows_restore(name, size, author).await?;
+        let name = name.to_owned();
+        let trouble = match is_restore {
+            true => Trouble::Restored { name, why },
+            false => Trouble::CopyDiffers { name, why },
         };
         self.shared.report_tampering(&trouble, evidence);
-        Comparison::Unknown(NOT_ACKNOWLEDGED.to_owned())
+        Ok(Comparison::Unknown(NOT_ACKNOWLEDGED.to_owned()))
+    }
+
+    /// Whether a contradicting copy that reaches entry `size` shows a restore: this installation wrote
+    /// the record, and `quorate.db` does not know it either.
+    async fn shows_restore(&self, name: &str, size: u64, author: Author) -> sqlx::Result<bool> {
+        Ok(match (author, self.lost_checkpoint.get()) {
+            (Author::NoLog, _) => false,
+            (_, Some(known_to_store)) => *known_to_store < size,
+            (Author::ThisLog, None) => true,
+            // A copy that ends before this log begins, and got nothing from it, is of another log.
+            (Author::AnyLogAt(time), None) => {
+                let began = entries::earliest_time(&self.read).await?;
+                self.shared.reaches(name) > 0 || began.is_some_and(|began| began <= time)
+            }
+        })
     }
 
     async fn stop_copying(&self, name: &str, why: String) -> Comparison {
@@ -189,7 +240,7 @@ impl Log {
         if let Some(trouble) = self.contradiction(&signed.checkpoint).await?
             && !self.is_acknowledged(remembered).await?
         {
-            self.shared.set_store_reaches(signed.checkpoint.size);
+            self.lost_checkpoint.get_or_init(|| signed.checkpoint.size);
             self.shared
                 .report_tampering(&trouble, Some(remembered.to_owned()));
         }

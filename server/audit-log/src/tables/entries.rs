@@ -346,13 +346,26 @@ pub(crate) async fn size(read: impl SqliteExecutor<'_>) -> sqlx::Result<u64> {
         .await
 }
 
-/// Time of the last entry, if there is one.
-pub(crate) async fn last_time(read: &SqlitePool) -> sqlx::Result<Option<Timestamp>> {
-    let time: Option<i64> =
-        sqlx::query_scalar("SELECT time FROM entries ORDER BY seq DESC LIMIT 1")
-            .fetch_optional(read)
-            .await?;
+/// The earliest time of all entries, if there is one.
+pub(crate) async fn earliest_time(read: &SqlitePool) -> sqlx::Result<Option<Timestamp>> {
+    let time: Option<i64> = sqlx::query_scalar("SELECT MIN(time) FROM entries")
+        .fetch_one(read)
+        .await?;
     Ok(time.map(Timestamp::from_unix_ms))
+}
+
+/// The number at the JSON path `field` in the newest startup or shutdown entry that has one.
+pub(crate) async fn last_of_runs(read: &SqlitePool, field: &str) -> sqlx::Result<Option<u64>> {
+    sqlx::query_scalar(
+        "SELECT json_extract(CAST(bytes AS TEXT), ?1) FROM entries
+         WHERE kind = 'console' AND action IN ('started', 'stopped')
+             AND CASE WHEN json_valid(CAST(bytes AS TEXT))
+                 THEN json_type(CAST(bytes AS TEXT), ?1) = 'integer' END
+         ORDER BY seq DESC LIMIT 1",
+    )
+    .bind(field)
+    .fetch_optional(read)
+    .await
 }
 
 /// Exact bytes of the newest startup or shutdown entry.

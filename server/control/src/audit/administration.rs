@@ -7,6 +7,7 @@ use quorate_audit_log::{Draft, erasure, holds, signing_keys};
 use quorate_audit_verify::verify::ACKNOWLEDGED;
 use quorate_domain::{
     audit::{AuthMethod, Entry},
+    text::CONFIRM_CLOCK,
     timestamp::Timestamp,
 };
 
@@ -21,6 +22,15 @@ use crate::{
 const ERASED: &str = "audit_person_erased";
 const MIN_REASON_LENGTH: usize = 3;
 
+/// What an acknowledgement is for. One never implies the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Doubt {
+    /// Suspected tampering, or a restore.
+    Log,
+    /// An implausible clock.
+    Clock,
+}
+
 /// Administration of the audit log.
 #[derive(Clone)]
 pub struct AuditAdministration {
@@ -30,32 +40,39 @@ pub struct AuditAdministration {
 }
 
 impl AuditAdministration {
-    /// The suspected tampering that an administrator has to acknowledge, as a sentence; `None` if
-    /// there is none.
+    /// What an administrator has to acknowledge, as a sentence; `None` if there is no such doubt.
     ///
     /// # Errors
     /// `NotAllowed` without the administrator role.
-    pub async fn suspicion(&self, operator: &Operator) -> Result<Option<String>> {
+    pub async fn suspicion(&self, operator: &Operator, doubt: Doubt) -> Result<Option<String>> {
         self.access.require_admin(operator, ACKNOWLEDGED).await?;
-        Ok(self.core.log.suspicion())
+        Ok(match doubt {
+            Doubt::Log => self.core.log.suspicion(),
+            Doubt::Clock => self.core.log.clock_suspicion(),
+        })
     }
 
-    /// Acknowledges suspected tampering. The entry about it is the first one that is signed again.
+    /// Confirms the clock, or acknowledges suspected tampering so that the log is signed again.
     /// After a restore, this ends all sessions and one-time links.
     ///
     /// # Errors
     /// `Suspended` after a restore, except on the command line;
     /// `NotAllowed` without the administrator role, `Invalid` without a reason or if there is
     /// nothing to acknowledge, `StepUpNeeded`, `AuditUnavailable`.
-    pub async fn acknowledge(&self, operator: &Operator, reason: &str) -> Result<Entry> {
+    pub async fn acknowledge(
+        &self,
+        operator: &Operator,
+        doubt: Doubt,
+        reason: &str,
+    ) -> Result<Entry> {
         let protected_action = ProtectedAction::Acknowledge {
             reason: reason.trim().to_owned(),
         };
-        self.acknowledge_with(operator, &protected_action, None)
+        self.acknowledge_with(operator, doubt, &protected_action, None)
             .await
     }
 
-    /// Like [`AuditAdministration::acknowledge`], with a step-up proof, which this call consumes.
+    /// Like [`AuditAdministration::acknowledge`] for the log, with a step-up proof, which it consumes.
     ///
     /// # Errors
     /// Those of [`AuditAdministration::acknowledge`]; `Internal` for another kind of action.
@@ -65,13 +82,14 @@ impl AuditAdministration {
         proof: ProofId,
         protected_action: &ProtectedAction,
     ) -> Result<Entry> {
-        self.acknowledge_with(operator, protected_action, Some(&proof))
+        self.acknowledge_with(operator, Doubt::Log, protected_action, Some(&proof))
             .await
     }
 
     async fn acknowledge_with(
         &self,
         operator: &Operator,
+        doubt: Doubt,
         protected_action: &ProtectedAction,
         proof: Option<&ProofId>,
     ) -> Result<Entry> {
@@ -80,12 +98,22 @@ impl AuditAdministration {
                 doing: "acknowledging by another action",
             });
         };
-        let suspicion = self.suspicion(operator).await?;
-        let suspicion = suspicion.ok_or_else(nothing_to_acknowledge)?;
+        let suspicion = self.suspicion(operator, doubt).await?;
+        let suspicion = suspicion.ok_or_else(|| self.nothing_to_acknowledge(doubt))?;
+        if doubt == Doubt::Clock
+            && let Some(tampering) = self.core.log.suspicion()
+        {
+            return Err(ControlError::invalid(
+                "the audit log must be acknowledged before the clock",
+                tampering,
+            ));
+        }
         if reason.chars().count() < MIN_REASON_LENGTH {
             return Err(ControlError::invalid(
-                "a reason is missing",
-                "Describe what happened to the audit log, for example from which backup it was restored.",
+                "the reason is missing or too short",
+                format!(
+                    "Describe what happened in at least {MIN_REASON_LENGTH} characters, for example which backup was restored."
+                ),
             ));
         }
         let proved = self
@@ -103,11 +131,24 @@ impl AuditAdministration {
         let is_command = operator.actor.means == AuthMethod::CommandLine;
         let lock = is_command.then(|| database::lock(&self.core.data_dir));
         let has_lock = !matches!(lock, Some(Err(_)));
-        let entry = self.core.log.acknowledge(draft, has_lock).await?;
-        let entry = entry.ok_or_else(nothing_to_acknowledge)?;
+        let entry = match doubt {
+            Doubt::Log => self.core.log.acknowledge(draft, has_lock).await?,
+            Doubt::Clock => self.core.log.confirm_clock(draft).await?,
+        };
+        let entry = entry.ok_or_else(|| self.nothing_to_acknowledge(doubt))?;
         self.core.save_checkpoint().await;
         self.core.tick();
         Ok(entry)
+    }
+
+    fn nothing_to_acknowledge(&self, doubt: Doubt) -> ControlError {
+        let no_problem = "Quorate has found no problem of the audit log. It notices a restore only after it has started.";
+        let hint = match (doubt, self.core.log.clock_suspicion()) {
+            (Doubt::Clock, _) => "Quorate does not doubt the clock.".to_owned(),
+            (Doubt::Log, None) => no_problem.to_owned(),
+            (Doubt::Log, Some(clock)) => format!("{no_problem} {clock} {CONFIRM_CLOCK}"),
+        };
+        ControlError::invalid("there is nothing to acknowledge", hint)
     }
 
     /// Erases a person, either by stable ID (with all names) or by name. This is irreversible. The
@@ -276,11 +317,4 @@ impl AuditAdministration {
             .await?;
         Ok(signing_keys::renew(&self.core.log, operator).await?)
     }
-}
-
-fn nothing_to_acknowledge() -> ControlError {
-    ControlError::invalid(
-        "there is nothing to acknowledge",
-        "The audit log is intact and accepts changes.",
-    )
 }

@@ -43,7 +43,7 @@ impl Access {
 
 impl Accounts {
     /// Compares `quorate.db` with the log at the start. `recorded` is the generation of the store in
-    /// the newest start or stop entry of the log.
+    /// the newest start or stop entry that has one.
     ///
     /// # Errors
     /// `Store` or `AuditUnavailable` if one of them cannot be read or written. Then no user can sign in.

@@ -207,7 +207,9 @@ async fn command_replaces_contradicting_log_only_without_server() {
         let command = Control::offline(data.to_owned()).await.unwrap();
         let operator = command.access.command_line_operator();
         let administration = &command.audit_administration;
-        administration.acknowledge(&operator, "a test").await
+        administration
+            .acknowledge(&operator, quorate_control::Doubt::Log, "a test")
+            .await
     };
     let refused = acknowledge(fixture.directory.path()).await.unwrap_err();
     let hint = refused.problem().hint;

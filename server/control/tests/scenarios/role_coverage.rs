@@ -346,12 +346,12 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
             .map(drop),
         "audit_administration.suspicion" => control
             .audit_administration
-            .suspicion(operator)
+            .suspicion(operator, quorate_control::Doubt::Log)
             .await
             .map(drop),
         "audit_administration.acknowledge" => control
             .audit_administration
-            .acknowledge(operator, "a backup")
+            .acknowledge(operator, quorate_control::Doubt::Log, "a backup")
             .await
             .map(drop),
         "audit_administration.holds" => {

@@ -2,6 +2,8 @@
 //! from the restored data.
 
 use clap::Args;
+use quorate_control::{ControlError, Doubt};
+use quorate_domain::text::CONFIRM_CLOCK;
 
 use crate::cli::{accounts, instance::Instance, output, tokens};
 
@@ -10,6 +12,9 @@ pub struct Acknowledge {
     /// What happened, and what you checked
     #[arg(long, value_name = "TEXT", required_unless_present = "dry_run")]
     reason: Option<String>,
+    /// Confirm that this machine's clock is right, so that retention deletes by it
+    #[arg(long)]
+    clock: bool,
     /// Only show the problem, and the accounts and tokens that become valid again after a restore
     #[arg(long)]
     dry_run: bool,
@@ -19,20 +24,29 @@ impl Acknowledge {
     pub async fn execute(self, instance: &Instance) -> anyhow::Result<()> {
         let (control, operator) = (&instance.control, &instance.operator);
         let administration = &control.audit_administration;
-        let is_restore = control.access.require_not_suspended().await.is_err();
-        match administration.suspicion(operator).await? {
+        let doubt = match self.clock {
+            true => Doubt::Clock,
+            false => Doubt::Log,
+        };
+        match administration.suspicion(operator, doubt).await? {
             Some(suspicion) => output::print(output::plain(&format!("Problem: {suspicion}"))),
             None if self.dry_run => output::print("There is nothing to acknowledge."),
             None => {}
         }
-        if is_restore {
-            print_restored_access(instance).await?;
+        match control.access.require_not_suspended().await {
+            Err(ControlError::Suspended) => print_restored_access(instance).await?,
+            other => other?,
         }
         if self.dry_run {
+            if !self.clock
+                && let Some(clock) = administration.suspicion(operator, Doubt::Clock).await?
+            {
+                output::print(format!("\n{clock} {CONFIRM_CLOCK}"));
+            }
             return Ok(());
         }
         let reason = self.reason.unwrap_or_default();
-        let entry = administration.acknowledge(operator, &reason).await?;
+        let entry = administration.acknowledge(operator, doubt, &reason).await?;
         output::print(format!("acknowledged in entry {}", entry.seq));
         Ok(())
     }

@@ -8,7 +8,7 @@ use axum::{
     response::Response,
 };
 use quorate_app::pages::audit::acknowledgement as pages;
-use quorate_control::ControlError;
+use quorate_control::{ControlError, Doubt};
 use serde::Deserialize;
 
 use crate::http::{
@@ -28,7 +28,7 @@ pub async fn page(
     headers: HeaderMap,
 ) -> Result<Response, HttpError> {
     let administration = &console.control.audit_administration;
-    let found = administration.suspicion(&operator).await?;
+    let found = administration.suspicion(&operator, Doubt::Log).await?;
     let frame = frame(&console, &headers);
     let page = pages::form(&frame, found.as_deref(), result.problem.as_deref());
     Ok(html(StatusCode::OK, &frame, page))
@@ -49,7 +49,10 @@ pub async fn by_form(
         return Ok(back_with_error(&console, PAGE, "malformed", ""));
     };
     let administration = &console.control.audit_administration;
-    match administration.acknowledge(&operator, &form.reason).await {
+    match administration
+        .acknowledge(&operator, Doubt::Log, &form.reason)
+        .await
+    {
         Ok(_) => Ok(see_other(&console, "/audit")),
         Err(error @ ControlError::NotAllowed { .. }) => Err(error.into()),
         Err(error) => Ok(action_failed(&console, PAGE, &error)),

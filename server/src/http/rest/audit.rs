@@ -6,7 +6,7 @@ use axum::{
     http::header,
     response::{IntoResponse, Response},
 };
-use quorate_control::{Format, Language, Operator};
+use quorate_control::{Doubt, Format, Language, Operator};
 use quorate_domain::audit::{EntryKind, Filter, Outcome};
 
 use super::{
@@ -91,7 +91,8 @@ pub async fn proof(
     Ok(audit_files::proof_of(seq, proof))
 }
 
-/// Acknowledges that the log was truncated, changed or replaced, so that it is signed again.
+/// Acknowledges that the log was truncated, changed or replaced, so that it is signed again, or
+/// confirms the clock.
 pub async fn acknowledge(
     State(console): State<Console>,
     Extension(operator): Extension<Operator>,
@@ -99,11 +100,15 @@ pub async fn acknowledge(
 ) -> Result<Response, HttpError> {
     let mut fields = Fields::of(request).await?;
     let reason = fields.text("reason")?.unwrap_or_default();
-    fields.end(&["reason"])?;
+    let doubt = match fields.flag("clock")? {
+        true => Doubt::Clock,
+        false => Doubt::Log,
+    };
+    fields.end(&["reason", "clock"])?;
     let entry = console
         .control
         .audit_administration
-        .acknowledge(&operator, &reason)
+        .acknowledge(&operator, doubt, &reason)
         .await?;
     Ok(Json(entry).into_response())
 }

@@ -68,6 +68,20 @@ impl Fields {
         }
     }
 
+    /// Whether the field is present and true.
+    ///
+    /// # Errors
+    /// If it is not a boolean.
+    pub fn flag(&mut self, name: &str) -> Result<bool, HttpError> {
+        let value = self.0.remove(name).unwrap_or(Value::Bool(false));
+        value.as_bool().ok_or_else(|| {
+            HttpError::malformed(
+                format!("`{name}` must be a boolean."),
+                "Use true or false, without quotes.",
+            )
+        })
+    }
+
     /// A list of texts, if the field is present and not null.
     ///
     /// # Errors

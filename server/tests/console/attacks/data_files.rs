@@ -3,11 +3,14 @@
 use std::{fs, os::unix::fs::FileExt as _, path::Path, process::Command};
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{client, json as body_of, until};
+use quorate_test_support::console::{Running, client, json as body_of, until};
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection as _, SqliteConnection};
 
-use crate::program::{ADMIN, Program, Site};
+use crate::{
+    audit_log_replaced::assert_suspended,
+    program::{ADMIN, Program, Site},
+};
 
 const PAGE_BYTES: u16 = 4_096;
 
@@ -212,4 +215,26 @@ async fn idle_server_notices_replaced_audit_log() {
         })
         .await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn uncounted_stop_does_not_hide_lost_database() {
+    let console = Running::start().await;
+    let token = console.token(AccessRole::Admin).await;
+    let file = console.data.path().join("data/quorate.db");
+    // Counting the stop fails, as it does after the file was deleted.
+    let url = format!("sqlite://{}", file.display());
+    let mut connection = SqliteConnection::connect(&url).await.unwrap();
+    let refuse = sqlx::query(
+        "CREATE TRIGGER uncounted BEFORE UPDATE OF generation ON log_anchor
+         BEGIN SELECT RAISE(ABORT, 'the file is gone'); END",
+    );
+    refuse.execute(&mut connection).await.unwrap();
+    connection.close().await.unwrap();
+    let stopped = console.stopped().await;
+    delete(&file);
+    for ending in ["db-wal", "db-shm"] {
+        let _may_be_missing = fs::remove_file(file.with_extension(ending));
+    }
+    assert_suspended(&Running::on(stopped, |_| {}).await, &token).await;
 }

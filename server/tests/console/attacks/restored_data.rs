@@ -134,7 +134,7 @@ async fn restore_suspends_access_until_confirmed_on_server() {
             let page = request.header("accept", "text/html").send().await.unwrap();
             assert_eq!(page.status(), 503);
             let html = page.text().await.unwrap();
-            assert!(html.contains("quorate audit acknowledge"), "{html}");
+            assert!(html.contains("acknowledge --dry-run</code>"), "{html}");
         }
 
         let listed = run_documented(REVIEW, console.data.path());
@@ -241,6 +241,37 @@ async fn key_without_its_log_blocks_changes() {
     assert!(console.cluster.sent().is_empty());
     acknowledge_on_server(&console, &["--reason", "the disk was lost"]);
     assert_eq!(change(&console, &token).await.0, 202);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn malformed_line_neither_causes_nor_hides_suspension() {
+    let share = tempfile::tempdir().unwrap();
+    let file = share.path().join("copy");
+    let configure = copying(&file, CopyKind::Entries);
+    let append_line = |_: &Path| {
+        let copied = std::fs::read_to_string(&file).unwrap();
+        std::fs::write(&file, format!("{copied}{{\"seq\":1}}\n")).unwrap();
+    };
+    let console = Running::with(configure).await;
+    let token = console.token(AccessRole::Admin).await;
+    let stopped = console.stopped().await;
+    append_line(stopped.0.path());
+    let console = Running::on(stopped, configure).await;
+    assert_eq!(read_status(&console, &token).await, 200);
+    let console = restored(console, configure, async |_| {}, append_line).await;
+    assert_suspended(&console, &token).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn copy_of_earlier_installation_blocks_only_changes() {
+    let share = tempfile::tempdir().unwrap();
+    let file = share.path().join("copy");
+    let configure = copying(&file, CopyKind::Entries);
+    drop(Running::with(configure).await.stopped().await);
+    let console = Running::with(configure).await;
+    let token = console.token(AccessRole::Admin).await;
+    assert_eq!(read_status(&console, &token).await, 200);
+    assert_eq!(change(&console, &token).await.0, 503);
 }
 
 #[test]

@@ -1,14 +1,17 @@
 //! The clock of the machine is wrong at a start, or jumps while Quorate runs.
 
-use std::{process::Command, time::Duration};
+use std::{
+    process::{Command, Output},
+    time::Duration,
+};
 
 use quorate_control::Control;
-use quorate_domain::{audit::Source, permission::AccessRole};
+use quorate_domain::{audit::Source, permission::AccessRole, timestamp::Timestamp};
 use quorate_test_support::{
-    console::{Form as _, client, json as body_of, until},
+    console::{Form as _, Running, client, json as body_of, until},
     fake_clock::{DAY_SECONDS, FakeClock},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::program::{ADMIN, Program, Site};
 
@@ -27,12 +30,16 @@ async fn site_with_entries(keep: &str) -> Site {
     site
 }
 
-/// Runs a command on Quorate's machine, and returns its output.
-fn run(site: &Site, clock: &FakeClock, arguments: &[&str]) -> String {
+fn try_run(site: &Site, clock: &FakeClock, arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     command.args(arguments).arg("--config");
     command.arg(site.configuration()).envs(clock.environment());
-    let output = command.output().unwrap();
+    command.output().unwrap()
+}
+
+/// Runs a command on Quorate's machine, and returns its output.
+fn run(site: &Site, clock: &FakeClock, arguments: &[&str]) -> String {
+    let output = try_run(site, clock, arguments);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{errors}");
     String::from_utf8(output.stdout).unwrap()
@@ -152,10 +159,17 @@ async fn start_years_ahead_deletes_nothing_until_confirmed() {
     assert_nothing_is_removed(&program, &token).await;
     let found = issue(&program, &token).await.unwrap();
     let step = found["next_steps"][0]["text"].as_str().unwrap();
-    assert!(step.contains("`quorate audit acknowledge`"), "{step}");
+    assert!(
+        step.contains("`quorate audit acknowledge --clock"),
+        "{step}"
+    );
 
     let reason = "the machine was in storage";
-    run(&site, &clock, &["audit", "acknowledge", "--reason", reason]);
+    run(
+        &site,
+        &clock,
+        &["audit", "acknowledge", "--clock", "--reason", reason],
+    );
     assert_eq!(issue(&program, &token).await, None);
     until("retention continues", async || {
         removed(&program, &token).await == 256
@@ -189,4 +203,63 @@ async fn small_jumps_delete_nothing_and_add_up() {
         assert_eq!(found.is_some(), is_doubted, "{days} days");
         assert_nothing_is_removed(&program, &token).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_explicit_confirmation_accepts_clock() {
+    let site = site_with_entries("400d").await;
+    let clock = FakeClock::ahead_by(TWO_YEARS);
+    for (options, expected) in [
+        (&["--reason", "restored a backup"][..], "--clock"),
+        (&["--clock", "--reason", "ok"][..], "too short"),
+    ] {
+        let arguments = [&["audit", "acknowledge"][..], options].concat();
+        let output = try_run(&site, &clock, &arguments);
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            !output.status.success() && errors.contains(expected),
+            "{errors}"
+        );
+    }
+    let token = token(&site, &clock, "ahead");
+    let program = site.start(&clock.export_command()).await;
+    let acknowledge = async |body: Value| {
+        let request = client().post(format!("{}/api/v1/audit/acknowledge", program.address));
+        let response = request.bearer_auth(&token).json(&body).send().await;
+        response.unwrap().status().as_u16()
+    };
+    assert_eq!(acknowledge(json!({ "reason": "restored" })).await, 400);
+    assert_nothing_is_removed(&program, &token).await;
+    assert_eq!(
+        acknowledge(json!({ "reason": "it is right", "clock": true })).await,
+        200
+    );
+    assert_eq!(issue(&program, &token).await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_checked_time_does_not_confirm_clock() {
+    let site = site_with_entries("400d").await;
+    let clock = FakeClock::ahead_by(TWO_YEARS);
+    let token = token(&site, &clock, "ahead");
+    let file = site.data().join("checked-time.json");
+    for is_deleted in [false, true] {
+        match is_deleted {
+            true => std::fs::remove_file(&file).unwrap(),
+            false => std::fs::write(&file, "").unwrap(),
+        }
+        let program = site.start(&clock.export_command()).await;
+        assert!(issue(&program, &token).await.is_some());
+        assert_nothing_is_removed(&program, &token).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stop_saves_checked_time() {
+    let console = Running::start().await;
+    let file = console.data.path().join("data/checked-time.json");
+    let saved = || serde_json::from_slice::<Timestamp>(&std::fs::read(&file).unwrap()).unwrap();
+    let at_start = saved();
+    let _stopped = console.stopped().await;
+    assert!(saved() > at_start);
 }

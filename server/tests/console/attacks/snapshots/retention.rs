@@ -69,7 +69,13 @@ async fn start_years_ahead_deletes_no_snapshot_until_confirmed() {
     assert_eq!(machine.stored()[..2], earlier);
     assert_eq!(machine.local()[..2], earlier);
 
-    run_ahead(&["audit", "acknowledge", "--reason", "the clock is right"]);
+    run_ahead(&[
+        "audit",
+        "acknowledge",
+        "--clock",
+        "--reason",
+        "the clock is right",
+    ]);
     let (http, snapshot) = (client(), json!({ "action": "snapshot" }));
     until("another snapshot starts", async || {
         program.change(&http, token, &snapshot).await.status() == 202
