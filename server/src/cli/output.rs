@@ -35,6 +35,9 @@ pub fn failed(error: &anyhow::Error) -> Exit {
         return misconfigured(error);
     }
     print_error(format!("quorate: {error:#}"));
+    if let Some(quorate_control::ControlError::Invalid { hint, .. }) = error.downcast_ref() {
+        print_error(format!("quorate: {}", plain(hint)));
+    }
     Exit::Failed
 }
 
