@@ -128,7 +128,8 @@ fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
     row.leader.votes.clear();
     // The fleet shows the worst finding, and the snapshots page those about snapshots.
     let worst = row.findings.first().cloned();
-    row.findings.retain(|it| Some(it) == worst.as_ref() || problem_tag(it.code).is_some());
+    row.findings
+        .retain(|it| Some(it) == worst.as_ref() || problem_tag(it.code).is_some());
     for finding in &mut row.findings {
         finding.hint = None;
         finding.next_steps.clear();
