@@ -60,6 +60,18 @@ fn copying(file: &Path, kind: CopyKind) -> impl Fn(&mut Settings) + Copy {
     }
 }
 
+/// Stops the console, and waits for its connections: they close a moment later, which changes its files.
+async fn closed(console: Running) -> (tempfile::TempDir, quorate_simulated::Cluster) {
+    let stopped = console.stopped().await;
+    until("all files are closed", async || {
+        let open = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
+        let mut files = open.filter_map(|it| std::fs::read_link(it.path()).ok());
+        !files.any(|file| file.starts_with(stopped.0.path()))
+    })
+    .await;
+    stopped
+}
+
 /// Backs up, lets the console run with `meanwhile`, and restores the backup after `before_start`.
 async fn restored(
     console: Running,
@@ -67,11 +79,11 @@ async fn restored(
     meanwhile: impl AsyncFnOnce(&Running),
     before_start: impl FnOnce(&Path),
 ) -> Running {
-    let stopped = console.stopped().await;
+    let stopped = closed(console).await;
     run_documented(BACK_UP, stopped.0.path());
     let console = Running::on(stopped, configure).await;
     meanwhile(&console).await;
-    let stopped = console.stopped().await;
+    let stopped = closed(console).await;
     run_documented(RESTORE, stopped.0.path());
     before_start(&stopped.0.path().join("data"));
     Running::on(stopped, configure).await
@@ -134,7 +146,10 @@ async fn restore_suspends_access_until_confirmed_on_server() {
             let page = request.header("accept", "text/html").send().await.unwrap();
             assert_eq!(page.status(), 503);
             let html = page.text().await.unwrap();
-            assert!(html.contains("acknowledge --dry-run</code>"), "{html}");
+            assert!(
+                html.contains(">quorate audit acknowledge --dry-run<"),
+                "{html}"
+            );
         }
 
         let listed = run_documented(REVIEW, console.data.path());
