@@ -17,12 +17,14 @@ mod group;
 mod history;
 pub mod job;
 mod leadership;
+mod maintenance;
 mod member;
 pub mod next_step;
 pub mod observation;
 pub mod operator;
 mod peer_address;
 mod picture;
+mod plan;
 pub mod problem;
 mod quorum;
 mod response;
@@ -36,7 +38,7 @@ mod view;
 
 pub use self::{
     access::*, action::*, actor::*, approval::*, capability::Capability, change::*, check::*,
-    cluster::*, event::*, finding::*, group::*, history::*, job::*, leadership::*, member::*,
+    cluster::*, event::*, finding::*, group::*, history::*, job::*, leadership::*, maintenance::*, member::*, plan::*,
     next_step::*, observation::*, picture::*, quorum::*, response::*, restriction::*, snapshot::*,
     state::*, timestamp::*, view::*,
 };

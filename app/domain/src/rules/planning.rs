@@ -1,3 +1,5 @@
 //! What to do next. Sends nothing.
 
 pub mod change;
+pub mod maintenance;
+pub mod plan;

@@ -13,15 +13,18 @@ pub enum AccessRole {
     Admin,
     Approver,
     Auditor,
+    /// Starts and ends maintenance, and reads.
+    Maintainer,
 }
 
 impl AccessRole {
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 6] = [
         Self::Viewer,
         Self::Operator,
         Self::Admin,
         Self::Approver,
         Self::Auditor,
+        Self::Maintainer,
     ];
 
     #[must_use]
@@ -32,6 +35,7 @@ impl AccessRole {
             Self::Admin => "admin",
             Self::Approver => "approver",
             Self::Auditor => "auditor",
+            Self::Maintainer => "maintainer",
         }
     }
 
@@ -100,8 +104,10 @@ pub enum Permission {
     View,
     /// Run the action of this verb.
     Act(Verb),
-    /// Override a member's state.
-    OverrideState,
+    /// Start and end maintenance.
+    Maintain,
+    /// Start or end maintenance against its checks.
+    ForceMaintenance,
     /// Download a snapshot's content.
     DownloadSnapshot,
     /// Let retention delete the snapshots of an earlier history.

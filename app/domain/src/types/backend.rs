@@ -25,6 +25,10 @@ pub struct MembershipRules {
     pub refuses_former_ids: bool,
     /// A new node has an ID of its own choice, and takes the place of a member with the same one.
     pub displaces_same_id: bool,
+    /// A new member is added first, and started afterwards.
+    pub starts_after_adding: bool,
+    /// An upgrade goes to the next minor version at most.
+    pub upgrades_by_minor_version: bool,
 }
 
 /// What the reports of a backend prove, and how Quorate works with it.
@@ -73,6 +77,8 @@ impl Kind {
                 needs_all_voters_to_add: true,
                 client_port: Some(ETCD_CLIENT_PORT),
                 has_one_learner_slot: true,
+                starts_after_adding: true,
+                upgrades_by_minor_version: true,
                 ..usual
             },
             Self::Openziti => MembershipRules {

@@ -59,6 +59,20 @@ pub enum ReasonCode {
     NoAlarm,
     NotReplaced,
     TargetOlder,
+    /// A plan holds the cluster's slot.
+    PlanRunning,
+    /// The member, or as many voters as the cluster allows, are in maintenance.
+    InMaintenance,
+    /// The voters that remain are no majority even if all of them work.
+    TooFewVoters,
+    /// An earlier request for maintenance is next.
+    EarlierRequest,
+    /// The goal of a plan does not fit the cluster.
+    InvalidGoal,
+    /// The cluster is already as the goal describes it.
+    NothingToDo,
+    /// The backend does not support this change of version.
+    UnsupportedUpgrade,
     // Refusals or warnings, for the open finding of the same name.
     DataDiffers,
     LocalRaftAddress,
@@ -85,6 +99,10 @@ pub enum ReasonCode {
     RemovedThenAdded,
     SnapshotAtFollower,
     LeaderLast,
+    /// The leader would stop while it leads.
+    LeaderStays,
+    /// The backend may remove the member during its maintenance.
+    AutomaticRemoval,
     LearnerLimit,
     /// The client port was probably entered instead of the peer port.
     UnusualPeerPort,

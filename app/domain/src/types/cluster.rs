@@ -232,6 +232,8 @@ pub struct Thresholds {
     pub versions_warn_ms: u64,
     /// How long a change waits for a step that people take, such as unsealing, in milliseconds.
     pub manual_step_timeout_ms: u64,
+    /// How many voters may be in maintenance at once. The voters of one zone or host count as one.
+    pub voters_in_maintenance: u64,
 }
 
 impl Default for Thresholds {
@@ -247,6 +249,7 @@ impl Default for Thresholds {
             leader_changes_warn: 5,
             versions_warn_ms: DAY_MS,
             manual_step_timeout_ms: 3_600_000,
+            voters_in_maintenance: 1,
         }
     }
 }

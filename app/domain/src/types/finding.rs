@@ -94,7 +94,9 @@ pub enum FindingCode {
     RegisteredTwice,
     SourceFailed,
     MembershipRemembered,
-    OverrideActive,
+    InMaintenance,
+    MaintenanceOverdue,
+    PlanPaused,
     SnapshotLate,
     SnapshotFails,
     SnapshotSmall,
@@ -166,7 +168,9 @@ impl FindingCode {
             Self::RegisteredTwice => "registered-twice",
             Self::SourceFailed => "source-failed",
             Self::MembershipRemembered => "membership-remembered",
-            Self::OverrideActive => "override-active",
+            Self::InMaintenance => "in-maintenance",
+Self::MaintenanceOverdue => "maintenance-overdue",
+Self::PlanPaused => "plan-paused",
             Self::SnapshotLate => "snapshot-late",
             Self::SnapshotFails => "snapshot-fails",
             Self::SnapshotSmall => "snapshot-small",
@@ -203,7 +207,7 @@ impl FindingCode {
                 | Self::SourceFailed
                 | Self::RemovedStillRunning
                 | Self::EvenVoters
-                | Self::OverrideActive
+                | Self::InMaintenance | Self::PlanPaused
                 | Self::SnapshotLate
                 | Self::SnapshotFails
                 | Self::SnapshotSmall
@@ -227,6 +231,9 @@ pub struct Finding {
     pub member: Option<MemberId>,
     pub since: Timestamp,
     pub severity: Severity,
+    /// A maintenance or a plan explains it: its severity is `info`, and nobody is notified.
+    #[serde(default)]
+    pub muted: bool,
     /// One sentence that names the problem.
     pub text: String,
     /// The texts of `next_steps`, joined.
@@ -256,6 +263,7 @@ impl Finding {
             restriction,
             since,
             severity,
+            muted: false,
             hint: statement.hint(),
             text: statement.text,
             next_steps: statement.next_steps,
@@ -282,13 +290,4 @@ impl Finding {
         let mut restriction = self.restriction.iter();
         restriction.any(|it| matches!(it.hazard, Hazard::OtherHistory | Hazard::LostWrites))
     }
-}
-
-/// A manually set state. It mutes the alarm of a finding; the finding stays.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Override {
-    pub member: MemberId,
-    pub reason: String,
-    pub by: String,
-    pub until: Timestamp,
 }

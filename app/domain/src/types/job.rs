@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    Action, Actor, Approvals, Check, ClusterName, Picture, PreparedChange, Timestamp,
+    Action, Actor, Approvals, Check, ClusterName, PartOf, Picture, PreparedChange, Timestamp,
 };
 
 /// A UUID of version 7, so IDs sort by time.
@@ -78,6 +78,8 @@ pub struct Change {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
     pub action: Action,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part_of: Option<PartOf>,
     /// "Promote n4 to voter"
     pub title: String,
     pub state: ChangeState,

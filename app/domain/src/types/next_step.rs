@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::Action;
+use crate::types::{Action, Goal};
 
 /// One step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,6 +13,9 @@ pub struct NextStep {
     pub command: Option<String>,
     /// A change that Quorate can make right away.
     pub action: Option<Action>,
+    /// A plan that Quorate can run. Its `with` is empty, for the user to fill in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<Goal>,
     /// The section of the recovery guide that has the details.
     pub guide: Option<GuideSection>,
 }

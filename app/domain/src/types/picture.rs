@@ -21,4 +21,7 @@ pub struct PictureMember {
     pub zone: Option<String>,
     /// Members that the change affects are drawn in the accent colour.
     pub changed: bool,
+    /// It is in maintenance, or would be.
+    #[serde(default)]
+    pub in_maintenance: bool,
 }

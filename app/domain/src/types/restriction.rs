@@ -75,7 +75,9 @@ impl FindingCode {
             | Self::MemberLagging
             | Self::MemberNotReplicating
             | Self::MemberNotServing
-            | Self::MemberUnconfirmed => Hazard::Unavailable,
+            | Self::InMaintenance
+| Self::MaintenanceOverdue
+| Self::MemberUnconfirmed => Hazard::Unavailable,
             Self::ViewsDiffer => Hazard::OtherMembership,
             Self::DataDiffers => Hazard::DamagedData,
             Self::LocalRaftAddress => Hazard::UnusableAddress,
@@ -113,7 +115,7 @@ impl FindingCode {
             | Self::CredentialExpires
             | Self::CertificateExpires
             | Self::SourceFailed
-            | Self::OverrideActive
+            | Self::PlanPaused
             | Self::SnapshotLate
             | Self::SnapshotFails
             | Self::SnapshotSmall | Self::SnapshotLost

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    ChangeId, ClusterName, History, Kind, MemberId, Observation, Override, SnapshotStatus, Term,
+    ChangeId, ClusterName, History, Kind, MemberId, Observation, HostCommands, OpenPlan, Reservation, SnapshotStatus, Term,
     Thresholds, Timestamp,
 };
 
@@ -15,9 +15,16 @@ pub struct ClusterState {
     pub registration: Registration,
     pub observation: Option<Observation>,
     pub memory: Memory,
-    pub overrides: Vec<Override>,
+    pub work: OpenWork,
     /// The change that occupies the cluster's slot, if one is running.
     pub running_change: Option<ChangeId>,
+}
+
+/// The maintenance and the plan of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenWork {
+    pub maintenance: Vec<Reservation>,
+    pub plan: Option<OpenPlan>,
 }
 
 /// The configuration of a cluster.
@@ -31,6 +38,7 @@ pub struct Registration {
     pub read_only: bool,
     /// The path of the private certificate authority, which printed commands need.
     pub ca_file: Option<String>,
+    pub hosts: HostCommands,
 }
 
 /// The history of a cluster beyond the newest poll: what is needed to judge trends and silence.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::{
     Capability, ChangeId, ClusterName, Finding, FindingCode, GroupsView, Kind, LagSource, Leader,
-    LeaderStatus, Level, MemberId, MemberState, Override, Participation, PictureMember, Quorum,
+    LeaderStatus, Level, MemberId, MemberState, OpenPlan, Reservation, StoreSize, Participation, PictureMember, Quorum,
     Readiness, Reads, ReasonCode, ResponseStatus, Revision, Role, SnapshotStatus, Term, Thresholds,
     Timestamp, Verb, Verdict,
 };
@@ -31,8 +31,8 @@ pub struct MemberView {
     pub state: MemberState,
     /// The status it reported, or why it did not answer, in words; `None` if in sync.
     pub state_text: Option<String>,
-    #[serde(rename = "override")]
-    pub manual: Option<Override>,
+    /// The ID of its maintenance. It then counts as stopped in every check.
+    pub maintenance: Option<String>,
     pub term: Option<Term>,
     pub last_index: Option<u64>,
     pub applied_index: Option<u64>,
@@ -46,6 +46,7 @@ pub struct MemberView {
     pub answering: bool,
     /// Its store has reached its quota, or the next requests exceed it.
     pub store_full: bool,
+    pub store: Option<StoreSize>,
     /// How its API responds; `None` if it was not polled, or something else responds.
     pub response: Option<ResponseStatus>,
     pub participation: Participation,
@@ -89,6 +90,11 @@ pub struct ClusterView {
     pub actions: Vec<ActionVerdict>,
     pub worst_lag: Option<u64>,
     pub running_change: Option<ChangeId>,
+    /// One entry for each member in maintenance.
+    pub maintenance: Vec<Reservation>,
+    pub plan: Option<OpenPlan>,
+    /// The backend removes a member by itself that stays away this long, in milliseconds.
+    pub removes_after_ms: Option<u64>,
     pub thresholds: Thresholds,
     pub read_only: bool,
     /// (moment, failures tolerated) for the last 24 h, oldest first.
@@ -147,6 +153,7 @@ impl PictureMember {
             state: member.state,
             zone: member.zone.clone(),
             changed,
+            in_maintenance: member.maintenance.is_some(),
         }
     }
 }

@@ -20,8 +20,9 @@ pub const fn roles_with(permission: Permission) -> &'static [AccessRole] {
             | Verb::Compact
             | Verb::Disarm,
         ) => &[AccessRole::Operator, AccessRole::Admin],
+        Permission::Maintain => &[AccessRole::Maintainer, AccessRole::Operator, AccessRole::Admin],
         Permission::Act(Verb::Demote | Verb::Remove | Verb::AcceptCluster)
-        | Permission::OverrideState
+        | Permission::ForceMaintenance
         | Permission::DownloadSnapshot
         | Permission::ReleaseSnapshots
         | Permission::Administer => &[AccessRole::Admin],

@@ -1,0 +1,209 @@
+//! Maintenance: the reserved answer to "may I stop this now?".
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::{Actor, Check, ClusterName, Level, MemberId, Picture, Timestamp};
+
+/// How long a member must replicate without a break before it counts as back, in milliseconds.
+pub const STABLE_MS: u64 = 10_000;
+
+/// What is to be stopped.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum MaintenanceTarget {
+    /// By name or ID. In a program with many groups, these are its hosts.
+    Members {
+        cluster: ClusterName,
+        members: Vec<String>,
+    },
+    Zone {
+        cluster: ClusterName,
+        zone: String,
+    },
+    /// The members of all clusters whose address has this host.
+    Host { host: String },
+    /// The members of all clusters that run in this Kubernetes pod.
+    Pod { namespace: String, name: String },
+}
+
+/// A request with the same caller, `target`, `reason` and `holder` as an open maintenance repeats
+/// it: it is checked again, keeps its ID, and lasts for the new duration.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MaintenanceRequest {
+    pub target: MaintenanceTarget,
+    /// The expected duration, from 1 minute to 7 days.
+    pub duration_ms: u64,
+    pub reason: String,
+    pub ticket: Option<String>,
+    /// Distinguishes callers that share a token.
+    pub holder: Option<String>,
+    /// How long it waits for its turn if the members may not stop now; `None`: it is refused.
+    pub wait_ms: Option<u64>,
+    /// Grants it whatever the checks report. For administrators.
+    pub force: bool,
+    /// It ends only after proof that each member has restarted.
+    pub needs_restart: bool,
+}
+
+/// How a maintenance ends.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MaintenanceEnd {
+    /// The caller confirms that no restart is pending, in place of a proof.
+    pub confirm: bool,
+    /// It ends at once, even if the members are not back. For administrators.
+    pub force: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum MaintenanceState {
+    /// The members must not be stopped yet.
+    Waiting,
+    Active,
+    /// The caller has ended it, and the members are not back yet.
+    Ending,
+    /// It has taken longer than expected. The members still count as stopped.
+    Overdue,
+    Ended,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Maintenance {
+    /// A UUID of version 7.
+    pub id: String,
+    pub state: MaintenanceState,
+    /// "host db-14", "etcd-2 in k8s-prod"
+    pub title: String,
+    #[serde(flatten)]
+    pub request: MaintenanceRequest,
+    pub members: Vec<MaintainedMember>,
+    pub requested_by: Actor,
+    /// The plan that it is a step of.
+    pub plan: Option<String>,
+    pub created_at: Timestamp,
+    /// `None` while it waits, and if it ended without its turn.
+    pub granted_at: Option<Timestamp>,
+    /// When it becomes overdue; `None` until it is granted.
+    pub until: Option<Timestamp>,
+    /// When the caller ended it.
+    pub released_at: Option<Timestamp>,
+    pub ended_at: Option<Timestamp>,
+    /// Why it is not granted or not ended yet.
+    pub waiting_for: Option<String>,
+    /// How it ended.
+    pub outcome: Option<String>,
+    /// The warnings when it was granted.
+    pub warnings: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MaintainedMember {
+    pub cluster: ClusterName,
+    pub id: MemberId,
+    pub name: String,
+    /// The host of its address.
+    pub host: String,
+    /// Identifies its process when the maintenance was granted, if the backend reports that.
+    pub instance: Option<String>,
+    /// Its state when the maintenance was granted.
+    pub presence: Presence,
+    pub restart: Option<RestartProof>,
+    /// It is no longer a member.
+    pub is_removed: bool,
+}
+
+/// What is known about the process of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Presence {
+    Stopped,
+    Sealed,
+    Running,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RestartProof {
+    /// The backend reports another start time.
+    NewProcess,
+    /// Quorate observed that it did not run.
+    Absence,
+    Confirmation,
+}
+
+/// The maintenance of one member, as the rules of its cluster need it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reservation {
+    /// The ID of the maintenance.
+    pub id: String,
+    pub member: MemberId,
+    pub reason: String,
+    pub by: String,
+    /// `None` while leadership moves away and the last checks run.
+    pub until: Option<Timestamp>,
+}
+
+/// The answer to "may I stop this now?".
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StopPreview {
+    /// "host db-14", "etcd-2 in k8s-prod"
+    pub title: String,
+    /// All clusters are ready.
+    pub ready: bool,
+    /// "Do not stop this host yet. One cluster still needs it."
+    pub sentence: String,
+    pub clusters: Vec<StopVerdict>,
+    /// Age of the oldest state that it is based on, in milliseconds.
+    pub age_ms: u64,
+    /// The equivalent command line, with a placeholder for the reason.
+    pub command: String,
+}
+
+/// The answer of one cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StopVerdict {
+    pub cluster: ClusterName,
+    /// The members that would stop.
+    pub members: Vec<MemberId>,
+    /// The same, for readers: "etcd-3 · leader".
+    pub label: String,
+    pub ready: bool,
+    /// Waiting cannot help.
+    pub is_final: bool,
+    /// The first refusal, or the state during the stop.
+    pub text: String,
+    /// The other members that the request waits for.
+    pub blocking: Vec<MemberId>,
+    /// Worst first.
+    pub checks: Vec<Check>,
+    /// The cluster during the stop. In a program with many groups, the quorum is that of the weakest
+    /// group, and the members are the hosts.
+    pub during: Picture,
+}
+
+impl StopVerdict {
+    pub fn checks_of(&self, level: Level) -> impl Iterator<Item = &Check> {
+        self.checks.iter().filter(move |it| it.level == level)
+    }
+}
+
+impl Maintenance {
+    /// The members may be stopped, or have been.
+    #[must_use]
+    pub const fn is_granted(&self) -> bool {
+        self.granted_at.is_some() && self.ended_at.is_none()
+    }
+}
+
+/// How to stop and start the members of a cluster: shell commands for their machines, in which
+/// `{name}` and `{host}` stand for the member. Quorate only prints them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostCommands {
+    pub data_dir: Option<String>,
+    pub stop: Option<String>,
+    pub start: Option<String>,
+    /// Starts a new member. `{options}` stands for its initial options, on backends that have any.
+    pub join: Option<String>,
+    /// The Kubernetes namespace of the members' pods.
+    pub namespace: Option<String>,
+}

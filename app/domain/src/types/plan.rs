@@ -1,0 +1,256 @@
+//! Plans: whole jobs, as a fixed list of changes, waits and manual tasks.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::{
+    Actor, Approvals, ChangeId, Check, ClusterName, MemberId, Needed, NextStep, Picture, Role,
+    Timestamp,
+};
+
+/// What a plan achieves. Each entry of `with` is a learner by name or ID, the address of a new
+/// member, or `ID=ADDRESS`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "goal", rename_all = "snake_case")]
+pub enum Goal {
+    /// In a program with many groups and without a group, `member` is a host, and is replaced in all
+    /// its groups.
+    Replace { member: String, with: Vec<String> },
+    Resize {
+        voters: u32,
+        #[serde(default)]
+        with: Vec<String>,
+    },
+    /// Removes all members of a zone. Without `with`, learners in other zones take their place.
+    Evacuate {
+        zone: String,
+        #[serde(default)]
+        with: Vec<String>,
+    },
+    /// With a version, it is an upgrade.
+    Restart {
+        #[serde(default)]
+        version: Option<String>,
+    },
+    Defragment,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanRequest {
+    pub goal: Goal,
+    pub group: Option<String>,
+    /// Either this or `digest` is required: the membership that the caller saw.
+    pub revision: Option<String>,
+    /// The digest of the preview: only these steps may run.
+    pub digest: Option<String>,
+    pub reason: String,
+    pub ticket: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PlanState {
+    /// A preview. Nothing is saved.
+    Proposed,
+    AwaitingApproval,
+    Running,
+    /// It waits for a person to carry out the current step.
+    Waiting,
+    Paused,
+    Succeeded,
+    /// It met something unexpected. `outcome` and `next_steps` explain it.
+    Stopped,
+    Cancelled,
+}
+
+impl PlanState {
+    #[must_use]
+    pub const fn is_final(self) -> bool {
+        matches!(self, Self::Succeeded | Self::Stopped | Self::Cancelled)
+    }
+
+    /// It holds the cluster's slot, also between its steps.
+    #[must_use]
+    pub const fn is_active(self) -> bool {
+        matches!(self, Self::Running | Self::Waiting)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Plan {
+    /// A UUID of version 7; empty in a preview.
+    pub id: String,
+    pub cluster: ClusterName,
+    pub group: Option<String>,
+    #[serde(flatten)]
+    pub goal: Goal,
+    /// "Replace etcd-2"
+    pub title: String,
+    pub state: PlanState,
+    /// A full sentence; `None` while nothing delays it.
+    pub waiting_for: Option<String>,
+    /// How it ended.
+    pub outcome: Option<String>,
+    /// How to go on or back, after it has stopped or was cancelled.
+    pub next_steps: Vec<NextStep>,
+    /// Which steps there are never changes.
+    pub steps: Vec<PlanStep>,
+    /// SHA-256 of the cluster, its members and the steps, in hex. Approvals are bound to it.
+    pub digest: String,
+    /// The warnings of all steps.
+    pub checks: Vec<Check>,
+    /// What to do if something goes wrong, and what remains to be done afterwards.
+    pub notes: Vec<String>,
+    pub before: Picture,
+    pub after: Picture,
+    /// The fewest failures that the cluster tolerates on the way. No step goes below it.
+    pub lowest_tolerance: i64,
+    /// The members that the completed steps have left, by group; the key is empty without groups.
+    pub membership: BTreeMap<String, BTreeMap<MemberId, Role>>,
+    /// The equivalent command line, with a placeholder for the reason.
+    pub command: String,
+    /// `None` in a preview, like `created_at`.
+    pub requested_by: Option<Actor>,
+    pub reason: String,
+    pub ticket: Option<String>,
+    pub created_at: Option<Timestamp>,
+    pub ended_at: Option<Timestamp>,
+    /// In a preview: the approvals that it will need.
+    pub needs_approval: Option<Needed>,
+    pub approvals: Option<Approvals>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PlanStepKind {
+    Change,
+    Wait,
+    Manual,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PlanStepState {
+    Pending,
+    Current,
+    Done,
+    Failed,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanStep {
+    pub kind: PlanStepKind,
+    pub state: PlanStepState,
+    pub task: Task,
+    /// "Start etcd on 10.0.3.14"
+    pub text: String,
+    /// Full sentences; may be empty.
+    pub detail: String,
+    pub group: Option<String>,
+    /// The name of the member, or the address of a new one.
+    pub member: Option<String>,
+    /// Its ID, once it has one.
+    pub member_id: Option<MemberId>,
+    /// The machine for `command`.
+    pub host: Option<String>,
+    /// A POSIX shell script. Run it only while the step is current and the plan is `waiting`.
+    pub command: Option<String>,
+    /// Quorate cannot observe the end of this step, so a person must confirm it.
+    pub needs_confirmation: bool,
+    /// The plan stops if the step takes longer, in milliseconds.
+    pub timeout_ms: u64,
+    pub started_at: Option<Timestamp>,
+    pub ended_at: Option<Timestamp>,
+    /// Since when the condition of a wait has held.
+    pub holds_since: Option<Timestamp>,
+    /// The number of earlier changes of this step: moves of leadership, and changes that were not sent.
+    pub attempt: u32,
+    pub change: Option<ChangeId>,
+    pub maintenance: Option<String>,
+}
+
+/// What a step does. Its member is that of the step.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "task", rename_all = "snake_case")]
+pub enum Task {
+    Snapshot,
+    /// A person starts an empty node. Done when it accepts connections.
+    StartNode { address: String },
+    AddLearner { address: String },
+    /// A person starts a member that was added. Done when it responds.
+    StartMember { address: String },
+    /// A person makes a node join a backend without learners. Done when it is listed.
+    Join { address: String },
+    /// Done when the member has been in sync for some seconds; with `as_voter`, as a voter.
+    AwaitSync { as_voter: bool },
+    Promote,
+    /// Done at once if the member does not lead.
+    MoveLeadership,
+    /// Moves leadership first if the member leads, like `Defragment`.
+    Remove,
+    /// A person stops a removed member. Done when it no longer runs.
+    StopNode,
+    Defragment,
+    /// Done when the maintenance of the member is granted.
+    Reserve,
+    /// A person restarts the member. Done with proof of the restart.
+    Restart,
+    /// Done when the maintenance has ended, and the member has the plan's version.
+    AwaitReturn,
+}
+
+/// The open plan of a cluster, as its rules and its page need it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenPlan {
+    pub id: String,
+    pub title: String,
+    pub state: PlanState,
+    pub waiting_for: Option<String>,
+    /// The position of the current step, from 1.
+    pub step: u32,
+    pub steps: u32,
+    /// The members that it removes.
+    pub leaving: Vec<MemberId>,
+    /// The members whose issues it causes: new ones, and one that is being defragmented.
+    pub affected: Vec<MemberId>,
+    /// While a member is being added: the members before, so that the new one is recognized.
+    pub adds_to: Option<Vec<MemberId>>,
+}
+
+/// The plan or the maintenance that a change belongs to. It has the approvals and the step-up.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", content = "id", rename_all = "snake_case")]
+pub enum PartOf {
+    Plan(String),
+    Maintenance(String),
+}
+
+impl Plan {
+    /// The first step that is not done, with its position from 0.
+    #[must_use]
+    pub fn current(&self) -> Option<(usize, &PlanStep)> {
+        let mut steps = self.steps.iter().enumerate();
+        steps.find(|(_, step)| step.state != PlanStepState::Done)
+    }
+}
+
+impl Task {
+    #[must_use]
+    pub const fn kind(&self) -> PlanStepKind {
+        match self {
+            Self::Snapshot
+            | Self::AddLearner { .. }
+            | Self::Promote
+            | Self::MoveLeadership
+            | Self::Remove
+            | Self::Defragment => PlanStepKind::Change,
+            Self::AwaitSync { .. } | Self::Reserve | Self::AwaitReturn => PlanStepKind::Wait,
+            Self::StartNode { .. }
+            | Self::StartMember { .. }
+            | Self::Join { .. }
+            | Self::StopNode
+            | Self::Restart => PlanStepKind::Manual,
+        }
+    }
+}
