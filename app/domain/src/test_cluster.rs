@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use crate::rules::{health::remember, view::render};
 use crate::types::{
     Answer, Capability, ChangeId, ClusterState, ClusterView, Kind, Member, MemberId, Membership,
-    Memory, NodeReport, Note, Observation, Override, Progress, Registration, ResponseDetails, Role,
-    SelfReport, Term, Thresholds, Timestamp, Verb,
+    Memory, NodeReport, Note, Observation, OpenWork, Progress, Registration, Reservation,
+    ResponseDetails, Role, SelfReport, Term, Thresholds, Timestamp, Verb,
 };
 
 /// The time of the first poll.
@@ -27,7 +27,7 @@ pub struct TestCluster {
     pub running: Option<ChangeId>,
     pub read_only: bool,
     pub memory: Memory,
-    pub overrides: Vec<Override>,
+    pub work: OpenWork,
     pub zones: BTreeMap<String, String>,
     pub at: Timestamp,
 }
@@ -46,7 +46,7 @@ impl TestCluster {
             running: None,
             read_only: false,
             memory: Memory::default(),
-            overrides: Vec::new(),
+            work: OpenWork::default(),
             zones: BTreeMap::new(),
             at: FIRST_POLL,
         };
@@ -237,7 +237,20 @@ impl TestCluster {
             thresholds: Thresholds::default(),
             read_only: self.read_only,
             ca_file: None,
+            hosts: Default::default(),
         }
+    }
+
+    /// For ten minutes.
+    pub fn in_maintenance(mut self, id: &str) -> Self {
+        self.work.maintenance.push(Reservation {
+            id: "019b".to_owned(),
+            member: id.into(),
+            reason: "new disk".to_owned(),
+            by: "operator-7".to_owned(),
+            until: Some(self.at.plus_ms(600_000)),
+        });
+        self
     }
 
     pub fn running(mut self) -> Self {
@@ -265,7 +278,7 @@ impl TestCluster {
             memory,
             &self.registration(),
             &self.observation(),
-            &self.overrides,
+            &self.work,
             self.at,
         );
         self
@@ -276,7 +289,7 @@ impl TestCluster {
             registration: self.registration(),
             observation: Some(self.observation()),
             memory: self.memory.clone(),
-            overrides: self.overrides.clone(),
+            work: self.work.clone(),
             running_change: self.running.clone(),
         }
     }

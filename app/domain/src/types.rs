@@ -27,6 +27,7 @@ mod picture;
 mod plan;
 pub mod problem;
 mod quorum;
+mod release;
 mod response;
 mod restriction;
 pub mod secret;
@@ -38,8 +39,9 @@ mod view;
 
 pub use self::{
     access::*, action::*, actor::*, approval::*, capability::Capability, change::*, check::*,
-    cluster::*, event::*, finding::*, group::*, history::*, job::*, leadership::*, maintenance::*, member::*, plan::*,
-    next_step::*, observation::*, picture::*, quorum::*, response::*, restriction::*, snapshot::*,
-    state::*, timestamp::*, view::*,
+    cluster::*, event::*, finding::*, group::*, history::*, job::*, leadership::*, maintenance::*,
+    member::*, next_step::*, observation::*, picture::*, plan::*, quorum::*, response::*,
+    restriction::*, snapshot::*, state::*, timestamp::*, view::*,
 };
 pub(crate) use peer_address::{ETCD_CLIENT_PORT, PeerAddress};
+pub(crate) use release::Release;

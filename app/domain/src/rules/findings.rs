@@ -20,6 +20,7 @@ mod member;
 mod note;
 mod snapshot;
 mod warning;
+pub(crate) mod work;
 
 /// All findings, most urgent first.
 pub(crate) fn findings(status: &ClusterStatus<'_>) -> Vec<Finding> {
@@ -40,7 +41,7 @@ pub(crate) fn findings(status: &ClusterStatus<'_>) -> Vec<Finding> {
     snapshot::snapshot_findings(status, &mut found);
     remove_symptoms_of_lost_quorum(&mut found);
     history::history_findings(status, &mut found);
-    mute_overridden(status, &mut found);
+    work::work_findings(status, &mut found);
     let nodes = status.observation.nodes.iter();
     let causes: Vec<FindingCode> = nodes.filter_map(|it| access::cause(status, it)).collect();
     let is_symptom = |finding: &Finding| !causes.contains(&finding.code);
@@ -81,10 +82,15 @@ fn remove_symptoms_of_lost_quorum(found: &mut Vec<Finding>) {
     });
 }
 
-/// The quorum, with a tolerance that does not rely on members that findings declare unsafe.
+/// The quorum, with a tolerance that relies neither on members that findings declare unsafe nor on
+/// those in maintenance.
 pub(crate) fn safe_quorum(status: &ClusterStatus<'_>, found: &[Finding]) -> Quorum {
     let is_unsafe = |id: &MemberId| found.iter().any(|it| it.makes_unsafe(id));
-    let counts = |id: &MemberId| status.member(id).is_some_and(|it| it.participation.counts);
+    let counts = |id: &MemberId| {
+        status
+            .member(id)
+            .is_some_and(|it| it.participation.counts && it.maintenance.is_none())
+    };
     let mut quorum = status.quorum.clone();
     let safe = quorum::of_configs(&quorum.configs, |id| counts(id) && !is_unsafe(id));
     // An unsafe leader spreads its problem, and a doubt about all members leaves none that is safe.
@@ -329,14 +335,4 @@ pub(crate) fn named_leaders(status: &ClusterStatus<'_>) -> Vec<(String, Vec<Stri
             (status.name(named).to_owned(), by)
         })
         .collect()
-}
-
-/// An override mutes the alarm of a finding; the finding stays.
-fn mute_overridden(status: &ClusterStatus<'_>, found: &mut [Finding]) {
-    for finding in found {
-        let subject = finding.member.as_ref().and_then(|id| status.member(id));
-        if subject.is_some_and(|member| member.manual.is_some()) {
-            finding.severity = Severity::Info;
-        }
-    }
 }

@@ -16,7 +16,7 @@ use crate::types::{
 };
 
 pub use crate::types::{
-    ClusterState, Finding, FindingCode, ForcedRecovery, History, Memory, Override, Registration,
+    ClusterState, Finding, FindingCode, ForcedRecovery, History, Memory, OpenWork, Registration,
     Severity, SnapshotStatus, Trends, Verdict,
 };
 
@@ -33,14 +33,14 @@ const TOLERANCE_KEPT_MS: u64 = 24 * 3_600_000;
 /// A poll that is dated further ahead was made before the clock was set back, in milliseconds.
 const CLOCK_STEP_MS: u64 = 5_000;
 
-/// Merges a new observation into the history. Pure: `(previous, observation, overrides, now) ->
+/// Merges a new observation into the history. Pure: `(previous, observation, work, now) ->
 /// next`.
 #[must_use]
 pub fn remember(
     previous: Memory,
     registration: &Registration,
     observation: &Observation,
-    overrides: &[Override],
+    work: &OpenWork,
     now: Timestamp,
 ) -> Memory {
     let mut next = previous;
@@ -73,12 +73,14 @@ pub fn remember(
     next.update_returns(observation, &leader);
     next.update_unapplied(observation, &leader);
     next.update_removals(observation);
-    let status = ClusterStatus::new(registration, observation, &next, overrides, now);
+    let status = ClusterStatus::new(registration, observation, &next, work, now);
     let leader = status.leader.clone();
     let found = findings::findings(&status);
     let tolerates = findings::safe_quorum(&status, &found).tolerates;
     let start_times = findings::start_times(found);
-    next.update_leader(leader, now);
+    let is_reserved = |id: &MemberId| work.maintenance.iter().any(|it| it.member == *id);
+    let is_planned = next.leader.as_ref().is_some_and(is_reserved);
+    next.update_leader(leader, is_planned, now);
     next.record_tolerance(tolerates, now);
     next.finding_since = start_times;
     next
@@ -288,7 +290,8 @@ impl Memory {
         });
     }
 
-    fn update_leader(&mut self, leader: Leader, now: Timestamp) {
+    /// `is_planned`: the last leader is in maintenance, so a change is no sign of instability.
+    fn update_leader(&mut self, leader: Leader, is_planned: bool, now: Timestamp) {
         if leader.status != LeaderStatus::Agreed {
             return;
         }
@@ -296,7 +299,7 @@ impl Memory {
         let terms = self.leader_term.zip(leader.term);
         let same = self.leader == leader.member && terms.is_none_or(|(was, is)| was == is);
         // It is unknown since when the first observed leader has led.
-        if !same && self.leader.is_some() {
+        if !same && self.leader.is_some() && !is_planned {
             self.trends.leader_changes.push(now);
         }
         if !same {

@@ -3,3 +3,4 @@
 pub mod change;
 pub mod maintenance;
 pub mod plan;
+mod project;

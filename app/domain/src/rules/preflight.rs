@@ -58,8 +58,27 @@ pub fn check(view: &ClusterView, action: &Action) -> Vec<Check> {
 /// The first refusal of `action`, for callers to whom the running change is this very action.
 #[must_use]
 pub fn refusal_while_running(view: &ClusterView, action: &Action) -> Option<Check> {
+    let is_itself = |code| matches!(code, ReasonCode::ChangeRunning | ReasonCode::PlanRunning);
     let mut checks = check(view, action).into_iter();
-    checks.find(|it| it.level == Level::Refuse && it.code != ReasonCode::ChangeRunning)
+    checks.find(|it| it.level == Level::Refuse && !is_itself(it.code))
+}
+
+/// Why nothing can be decided on `view`: it is old, or shows no leader with one working majority.
+pub(crate) fn check_state(view: &ClusterView) -> Vec<Check> {
+    let mut checks = Checks {
+        view,
+        action: &Action::Snapshot,
+        list: Vec::new(),
+    };
+    if view.observed_at.is_none() {
+        checks.refuse(ReasonCode::NotPolledYet, text::no_poll_yet());
+    } else {
+        checks.check_leader();
+    }
+    if view.quorum.is_joint() {
+        checks.refuse(ReasonCode::JointConfiguration, text::change_while_joint());
+    }
+    checks.list
 }
 
 /// Whether the backend lets Quorate name the next leader.
@@ -69,15 +88,25 @@ pub(crate) fn can_choose_leader(view: &ClusterView) -> bool {
 
 /// The best way to move leadership: to the voter with the mildest checks, if it can be chosen.
 pub(crate) fn transfer_away(view: &ClusterView) -> Action {
+    transfer_away_from(view, &[])
+}
+
+/// The same, to none of the `excluded` members.
+pub(crate) fn transfer_away_from(view: &ClusterView, excluded: &[MemberId]) -> Action {
     let followers = view
         .members
         .iter()
-        .filter(|it| it.votes() && !view.is_led_by(&it.id));
+        .filter(|it| it.votes() && !view.is_led_by(&it.id) && !excluded.contains(&it.id));
     let candidates = followers.filter(|_| can_choose_leader(view));
     let transfers = candidates.map(|it| Action::Transfer {
         member: Some(it.id.clone()),
     });
-    let best = transfers.min_by_key(|transfer| worst(&check(view, transfer)));
+    // A refusal that applies to every successor must not hide the differences between them.
+    let best = transfers.min_by_key(|transfer| {
+        let checks = check(view, transfer);
+        let count = |level| checks.iter().filter(|it| it.level == level).count();
+        (count(Level::Refuse), count(Level::Warn).min(1))
+    });
     best.unwrap_or(Action::Transfer { member: None })
 }
 
@@ -86,6 +115,7 @@ pub(crate) fn snapshot_source(view: &ClusterView) -> Option<&MemberView> {
     let is_suitable = |it: &&MemberView| {
         view.kind.profile().has_follower_snapshots
             && it.votes()
+            && it.maintenance.is_none()
             && it.state == MemberState::InStep
             && it
                 .response
@@ -135,12 +165,7 @@ impl<'a> Checks<'a> {
     }
 
     fn push(&mut self, level: Level, code: ReasonCode, text: String) {
-        self.list.push(Check {
-            code,
-            level,
-            axis: code.axis(),
-            text,
-        });
+        self.list.push(Check::new(level, code, text));
     }
 }
 

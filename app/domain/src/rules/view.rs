@@ -33,7 +33,7 @@ pub fn render(state: &ClusterState, now: Timestamp) -> ClusterView {
             &state.registration,
             observation,
             &state.memory,
-            &state.overrides,
+            &state.work,
             now,
         );
         apply_status(&mut view, &status);
@@ -143,6 +143,9 @@ fn initial_view(state: &ClusterState) -> ClusterView {
         actions: Vec::new(),
         worst_lag: None,
         running_change: state.running_change.clone(),
+        maintenance: state.work.maintenance.clone(),
+        plan: state.work.plan.clone(),
+        removes_after_ms: None,
         thresholds: *thresholds,
         read_only: *read_only,
         tolerance_history: state.memory.tolerance_history.clone(),
@@ -259,7 +262,7 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding])
         wanted_role: member.wanted_role.filter(|wanted| *wanted != member.role),
         state: row.state,
         state_text: state_text(status, row),
-        manual: row.manual.cloned(),
+        maintenance: row.maintenance.map(|it| it.id.clone()),
         term: says.and_then(|says| says.term),
         last_index: says
             .and_then(|says| says.last_index)
@@ -279,6 +282,7 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding])
         store_full: says
             .and_then(|says| says.store)
             .is_some_and(|store| store.is_full()),
+        store: says.and_then(|says| says.store),
         response: row.report.and_then(|report| report.response.status),
         participation: row.participation.clone(),
         readiness,
@@ -301,8 +305,8 @@ fn texts_about(member: &Member, found: &[Finding]) -> Vec<String> {
     found
         .iter()
         .filter(|finding| finding.member.as_ref() == Some(&member.id))
-        // It is already shown as `manual`, with its details.
-        .filter(|finding| finding.code != FindingCode::OverrideActive)
+        // It is already shown as `maintenance`, with its details.
+        .filter(|finding| finding.code != FindingCode::InMaintenance)
         .map(|finding| finding.text.clone())
         .collect()
 }

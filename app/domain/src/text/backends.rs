@@ -18,6 +18,17 @@ pub struct Endpoint<'a> {
     pub ca_file: Option<&'a str>,
 }
 
+/// The start of a member that gets its place in the cluster from options.
+#[derive(Clone, Debug)]
+pub struct NewMemberStart {
+    pub name: String,
+    pub program: &'static str,
+    /// Quoted for a POSIX shell.
+    pub options: String,
+    /// What else the program needs, in full sentences.
+    pub explanation: String,
+}
+
 /// `None` means that the usual text applies, or that the backend has no such command.
 pub trait BackendTexts {
     /// Which address of a new member to enter, and an example.
@@ -51,8 +62,13 @@ pub trait BackendTexts {
         None
     }
 
-    /// Makes the node on the machine where it runs join the cluster.
-    fn join_command(&self, _leader: Endpoint<'_>) -> Option<String> {
+    /// How to start a member after it was added at `address`.
+    fn new_member(&self, _view: &ClusterView, _address: &str) -> Option<NewMemberStart> {
+        None
+    }
+
+    /// Makes a node join the cluster: the one at this API address, or that of the machine.
+    fn join_command(&self, _leader: Endpoint<'_>, _node: Option<&str>) -> Option<String> {
         None
     }
 

@@ -38,7 +38,12 @@ pub(crate) fn line(view: &ClusterView, action: &Action) -> String {
     if let Some(group) = &view.group {
         words.extend(["--group", group]);
     }
-    let quoted: Vec<String> = words.into_iter().map(quoted).collect();
+    with_placeholder(&words)
+}
+
+/// `quorate ctl` with these arguments, and a placeholder for the reason.
+pub(crate) fn with_placeholder(words: &[&str]) -> String {
+    let quoted: Vec<String> = words.iter().copied().map(quoted).collect();
     format!("quorate ctl {}{NO_REASON_YET}", quoted.join(" "))
 }
 

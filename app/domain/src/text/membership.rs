@@ -57,6 +57,7 @@ fn bring_back(voter: &MemberView) -> String {
     use ResponseStatus::{Refused, Timeout};
     let name = &voter.name;
     match (voter.state, voter.response) {
+        _ if voter.maintenance.is_some() => format!("End the maintenance of {name} first."),
         (MemberState::Unreachable, None | Some(Refused | Timeout)) => {
             format!("Start {name} again, or remove it first.")
         }

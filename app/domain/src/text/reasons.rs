@@ -7,6 +7,15 @@ use crate::types::{Hazard, Kind, Quorum, ReasonCode, Verb};
 #[must_use]
 pub const fn reason(code: ReasonCode) -> &'static str {
     match code {
+        ReasonCode::PlanRunning => "a plan is running",
+        ReasonCode::InMaintenance => "a member is in maintenance",
+        ReasonCode::TooFewVoters => "too few voters would remain",
+        ReasonCode::EarlierRequest => "an earlier request is next",
+        ReasonCode::InvalidGoal => "the goal does not fit the cluster",
+        ReasonCode::NothingToDo => "there is nothing to do",
+        ReasonCode::UnsupportedUpgrade => "the backend limits this upgrade",
+        ReasonCode::LeaderStays => "the leader would stop",
+        ReasonCode::AutomaticRemoval => "autopilot may remove the member",
         ReasonCode::ReadOnly => "read-only mode",
         ReasonCode::NotSupported => "not supported",
         ReasonCode::NotPolledYet => "not polled yet",

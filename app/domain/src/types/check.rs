@@ -127,6 +127,16 @@ pub struct Check {
 }
 
 impl Check {
+    #[must_use]
+    pub const fn new(level: Level, code: ReasonCode, text: String) -> Self {
+        Self {
+            code,
+            level,
+            axis: code.axis(),
+            text,
+        }
+    }
+
     pub(crate) const fn is_about_history(&self) -> bool {
         matches!(
             self.code,

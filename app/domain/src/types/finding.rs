@@ -169,8 +169,8 @@ impl FindingCode {
             Self::SourceFailed => "source-failed",
             Self::MembershipRemembered => "membership-remembered",
             Self::InMaintenance => "in-maintenance",
-Self::MaintenanceOverdue => "maintenance-overdue",
-Self::PlanPaused => "plan-paused",
+            Self::MaintenanceOverdue => "maintenance-overdue",
+            Self::PlanPaused => "plan-paused",
             Self::SnapshotLate => "snapshot-late",
             Self::SnapshotFails => "snapshot-fails",
             Self::SnapshotSmall => "snapshot-small",
@@ -207,7 +207,8 @@ Self::PlanPaused => "plan-paused",
                 | Self::SourceFailed
                 | Self::RemovedStillRunning
                 | Self::EvenVoters
-                | Self::InMaintenance | Self::PlanPaused
+                | Self::InMaintenance
+                | Self::PlanPaused
                 | Self::SnapshotLate
                 | Self::SnapshotFails
                 | Self::SnapshotSmall
@@ -275,6 +276,11 @@ impl Finding {
     pub fn with_hazard(mut self, hazard: Option<Hazard>, members: Vec<MemberId>) -> Self {
         self.restriction = hazard.map(|hazard| Restriction { hazard, members });
         self
+    }
+
+    pub(crate) const fn silence(&mut self) {
+        self.muted = true;
+        self.severity = Severity::Info;
     }
 
     /// Whether the cluster cannot rely on this member because of this finding.

@@ -21,9 +21,14 @@ pub enum MaintenanceTarget {
         zone: String,
     },
     /// The members of all clusters whose address has this host.
-    Host { host: String },
+    Host {
+        host: String,
+    },
     /// The members of all clusters that run in this Kubernetes pod.
-    Pod { namespace: String, name: String },
+    Pod {
+        namespace: String,
+        name: String,
+    },
 }
 
 /// A request with the same caller, `target`, `reason` and `holder` as an open maintenance repeats

@@ -26,6 +26,13 @@ impl<'a> PeerAddress<'a> {
         }
     }
 
+    /// The host of the first of several addresses, also after a scheme without slashes (`tls:`).
+    pub(crate) fn host_of(addresses: &'a str) -> &'a str {
+        let host = Self::of(addresses.split(',').next().unwrap_or_default()).host;
+        let host = host.strip_prefix("tls:").unwrap_or(host);
+        host.trim_matches(['[', ']'])
+    }
+
     /// Only the machine itself can use this address.
     pub(crate) fn is_local(&self) -> bool {
         let host = self.host.trim_start_matches('[').trim_end_matches(']');

@@ -16,7 +16,10 @@ use crate::types::{
 pub enum Goal {
     /// In a program with many groups and without a group, `member` is a host, and is replaced in all
     /// its groups.
-    Replace { member: String, with: Vec<String> },
+    Replace {
+        member: String,
+        with: Vec<String>,
+    },
     Resize {
         voters: u32,
         #[serde(default)]
@@ -176,14 +179,24 @@ pub struct PlanStep {
 pub enum Task {
     Snapshot,
     /// A person starts an empty node. Done when it accepts connections.
-    StartNode { address: String },
-    AddLearner { address: String },
+    StartNode {
+        address: String,
+    },
+    AddLearner {
+        address: String,
+    },
     /// A person starts a member that was added. Done when it responds.
-    StartMember { address: String },
+    StartMember {
+        address: String,
+    },
     /// A person makes a node join a backend without learners. Done when it is listed.
-    Join { address: String },
+    Join {
+        address: String,
+    },
     /// Done when the member has been in sync for some seconds; with `as_voter`, as a voter.
-    AwaitSync { as_voter: bool },
+    AwaitSync {
+        as_voter: bool,
+    },
     Promote,
     /// Done at once if the member does not lead.
     MoveLeadership,
@@ -216,6 +229,8 @@ pub struct OpenPlan {
     pub affected: Vec<MemberId>,
     /// While a member is being added: the members before, so that the new one is recognized.
     pub adds_to: Option<Vec<MemberId>>,
+    /// It adds or removes voters, so their number is temporary.
+    pub changes_voters: bool,
 }
 
 /// The plan or the maintenance that a change belongs to. It has the approvals and the step-up.
@@ -224,6 +239,19 @@ pub struct OpenPlan {
 pub enum PartOf {
     Plan(String),
     Maintenance(String),
+}
+
+impl Goal {
+    /// The new members that it names.
+    #[must_use]
+    pub fn with(&self) -> &[String] {
+        match self {
+            Self::Replace { with, .. }
+            | Self::Resize { with, .. }
+            | Self::Evacuate { with, .. } => with,
+            Self::Restart { .. } | Self::Defragment => &[],
+        }
+    }
 }
 
 impl Plan {
@@ -253,4 +281,46 @@ impl Task {
             | Self::Restart => PlanStepKind::Manual,
         }
     }
+}
+
+/// Why a step has not ended yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WaitReason {
+    /// A person must carry out the step.
+    Person,
+    /// A person must unseal the node at this API address.
+    Unseal {
+        address: String,
+    },
+    /// Its change or its maintenance is under way, and reports this.
+    Progress(Option<String>),
+    /// A check refuses it now, with this text.
+    Refused(String),
+    /// The cluster would tolerate fewer failures than the preview showed.
+    LowTolerance,
+    NotInSync,
+    /// Its condition holds, but not for long enough.
+    Settling,
+}
+
+/// Why a plan does not go on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StopReason {
+    /// It is unknown whether the change of the step was made; with its outcome.
+    UnknownResult(String),
+    /// The change of the step has failed; with its outcome.
+    ChangeFailed(String),
+    /// The members have changed in a way that the steps do not explain.
+    OtherMembers,
+    /// The cluster has split or was replaced; with the finding.
+    OtherHistory(String),
+    /// The step has waited too long, for this reason.
+    Timeout(WaitReason),
+    /// Somebody ended the maintenance before the restart.
+    MaintenanceEnded,
+    /// The member came back with this version.
+    OtherVersion(String),
+    /// The requester or an approver has lost the permission.
+    PermissionLost,
+    ClusterGone,
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::Check;
+use crate::types::{Check, StopVerdict};
 
 /// `application/problem+json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -26,6 +26,9 @@ pub struct Problem {
     pub checks: Vec<Check>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub moved: Vec<String>,
+    /// For `maintenance-blocked`: the clusters that are not ready.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blocking: Vec<StopVerdict>,
     /// For `step-up-needed`: the URL where the user verifies their identity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step_up: Option<String>,
@@ -43,6 +46,7 @@ impl Problem {
             request_id: String::new(),
             checks: Vec::new(),
             moved: Vec::new(),
+            blocking: Vec::new(),
             step_up: None,
         }
     }

@@ -48,6 +48,18 @@ pub enum Hazard {
 }
 
 impl Hazard {
+    /// It is about the data, which no planned stop explains.
+    pub(crate) const fn concerns_data(self) -> bool {
+        matches!(
+            self,
+            Self::DamagedData
+                | Self::LostWrites
+                | Self::OldVoter
+                | Self::OtherHistory
+                | Self::SeveralHistories
+        )
+    }
+
     /// The cluster cannot rely on the affected members, even while they replicate.
     #[must_use]
     pub const fn makes_unsafe(self) -> bool {

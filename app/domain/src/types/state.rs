@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    ChangeId, ClusterName, History, Kind, MemberId, Observation, HostCommands, OpenPlan, Reservation, SnapshotStatus, Term,
-    Thresholds, Timestamp,
+    ChangeId, ClusterName, History, HostCommands, Kind, MemberId, Observation, OpenPlan,
+    Reservation, SnapshotStatus, Term, Thresholds, Timestamp,
 };
 
 /// Everything known about one cluster: the input of every rule.

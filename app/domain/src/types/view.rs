@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::{
     Capability, ChangeId, ClusterName, Finding, FindingCode, GroupsView, Kind, LagSource, Leader,
-    LeaderStatus, Level, MemberId, MemberState, OpenPlan, Reservation, StoreSize, Participation, PictureMember, Quorum,
-    Readiness, Reads, ReasonCode, ResponseStatus, Revision, Role, SnapshotStatus, Term, Thresholds,
-    Timestamp, Verb, Verdict,
+    LeaderStatus, Level, MemberId, MemberState, OpenPlan, Participation, PictureMember, Quorum,
+    Readiness, Reads, ReasonCode, Reservation, ResponseStatus, Revision, Role, SnapshotStatus,
+    StoreSize, Term, Thresholds, Timestamp, Verb, Verdict,
 };
 
 /// Whether an action on a member (or on the cluster) is allowed, and if not, why.
@@ -172,6 +172,20 @@ impl MemberView {
     #[must_use]
     pub fn takes_part(&self) -> bool {
         self.participation.counts && self.participation.reason.is_none()
+    }
+
+    /// A change may rely on it: it takes part, and nobody is about to stop it.
+    #[must_use]
+    pub fn is_available(&self) -> bool {
+        self.takes_part() && self.maintenance.is_none()
+    }
+
+    /// Whether this is its Raft or its API address, without regard to case and a trailing slash.
+    #[must_use]
+    pub fn is_at(&self, address: &str) -> bool {
+        let wanted = address.trim().trim_end_matches('/');
+        let mut own = std::iter::once(&self.address).chain(&self.api_address);
+        !wanted.is_empty() && own.any(|it| it.trim_end_matches('/').eq_ignore_ascii_case(wanted))
     }
 
     /// Has a vote in the configuration.

@@ -20,7 +20,11 @@ pub const fn roles_with(permission: Permission) -> &'static [AccessRole] {
             | Verb::Compact
             | Verb::Disarm,
         ) => &[AccessRole::Operator, AccessRole::Admin],
-        Permission::Maintain => &[AccessRole::Maintainer, AccessRole::Operator, AccessRole::Admin],
+        Permission::Maintain => &[
+            AccessRole::Maintainer,
+            AccessRole::Operator,
+            AccessRole::Admin,
+        ],
         Permission::Act(Verb::Demote | Verb::Remove | Verb::AcceptCluster)
         | Permission::ForceMaintenance
         | Permission::DownloadSnapshot
@@ -101,7 +105,7 @@ mod tests {
     #[test]
     fn roles_grant_exactly_their_permissions() {
         use Permission::{
-            Act, Administer, Approve, DownloadSnapshot, OverrideState, ReadAudit, View,
+            Act, Administer, Approve, DownloadSnapshot, ForceMaintenance, ReadAudit, View,
         };
         // permission, then viewer, operator, admin, approver, auditor
         let table = [
@@ -117,7 +121,7 @@ mod tests {
             (Act(Verb::Demote), [false, false, true, false, false]),
             (Act(Verb::Remove), [false, false, true, false, false]),
             (Act(Verb::AcceptCluster), [false, false, true, false, false]),
-            (OverrideState, [false, false, true, false, false]),
+            (ForceMaintenance, [false, false, true, false, false]),
             (DownloadSnapshot, [false, false, true, false, false]),
             (Administer, [false, false, true, false, false]),
             (ReadAudit, [false, false, true, false, true]),

@@ -3,7 +3,7 @@
 use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::text;
 use crate::types::{
-    Action, Answer, Divergence, MemberState, NextStep, NodeReport, Role, StoreSize, Unseal,
+    Action, Answer, Divergence, Goal, MemberState, NextStep, NodeReport, Role, StoreSize, Unseal,
 };
 
 /// How to reach members that do not answer. Until one has reported the membership, the most likely
@@ -48,9 +48,16 @@ pub(super) fn replace(status: &ClusterStatus<'_>, missing: &MemberStatus<'_>) ->
     let remove = Action::Remove {
         member: missing.member.id.clone(),
     };
+    let replace = NextStep {
+        plan: Some(Goal::Replace {
+            member: missing.member.id.to_string(),
+            with: Vec::new(),
+        }),
+        ..NextStep::change(text::remove_if_gone(name), remove)
+    };
     vec![
         bring_back,
-        NextStep::change(text::remove_if_gone(name), remove),
+        replace,
         then_add(status, text::then_add_replacement()),
     ]
 }
@@ -80,7 +87,7 @@ fn then_add_again(status: &ClusterStatus<'_>) -> NextStep {
 fn join(status: &ClusterStatus<'_>, text: String) -> NextStep {
     let texts = text::of_backend(status.observation.kind);
     NextStep {
-        command: leader_endpoint(status).and_then(|leader| texts.join_command(leader)),
+        command: leader_endpoint(status).and_then(|leader| texts.join_command(leader, None)),
         ..NextStep::manual(text)
     }
 }

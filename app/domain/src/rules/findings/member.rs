@@ -152,16 +152,6 @@ pub(super) fn member_findings(
         );
     }
     pending_role_finding(status, member, found);
-    if let Some(manual) = member.manual {
-        let statement = text::override_active(name, &manual.by, &manual.reason, manual.until);
-        found.push(finding(
-            status,
-            FindingCode::OverrideActive,
-            Some(member),
-            Severity::Info,
-            statement,
-        ));
-    }
 }
 
 /// While no node reports the membership, only the answers of the polled nodes are available.

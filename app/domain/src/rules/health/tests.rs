@@ -3,8 +3,8 @@
 
 mod cluster_findings;
 mod history;
+mod maintenance;
 mod member_findings;
-mod overrides;
 
 use super::*;
 use crate::rules::view::render;

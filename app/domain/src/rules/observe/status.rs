@@ -9,8 +9,8 @@ use crate::rules::observe::{
 use crate::text;
 use crate::types::{
     Answer, Divergence, LagSource, Leader, LeaderStatus, Member, MemberId, MemberState, Membership,
-    Memory, NodeReport, Note, Observation, Override, Participation, Quorum, Registration,
-    ResponseStatus, SelfReport, Timestamp,
+    Memory, NodeReport, Note, Observation, OpenWork, Participation, Quorum, Registration,
+    Reservation, ResponseStatus, SelfReport, Timestamp,
 };
 
 /// How long an answer counts towards the quorum, in milliseconds: the time between two polls of a
@@ -42,6 +42,7 @@ pub(crate) struct ClusterStatus<'a> {
     pub registration: &'a Registration,
     pub observation: &'a Observation,
     pub memory: &'a Memory,
+    pub work: &'a OpenWork,
     pub now: Timestamp,
     pub leader: Leader,
     pub quorum: Quorum,
@@ -61,7 +62,7 @@ pub(crate) struct MemberStatus<'a> {
     pub lagging: bool,
     pub participation: Participation,
     pub state: MemberState,
-    pub manual: Option<&'a Override>,
+    pub maintenance: Option<&'a Reservation>,
 }
 
 impl<'a> ClusterStatus<'a> {
@@ -69,7 +70,7 @@ impl<'a> ClusterStatus<'a> {
         registration: &'a Registration,
         observation: &'a Observation,
         memory: &'a Memory,
-        overrides: &'a [Override],
+        work: &'a OpenWork,
         now: Timestamp,
     ) -> Self {
         let mut leader = leader::leader(observation, now);
@@ -80,6 +81,7 @@ impl<'a> ClusterStatus<'a> {
             registration,
             observation,
             memory,
+            work,
             now,
             leader,
             quorum: Quorum::default(),
@@ -89,7 +91,7 @@ impl<'a> ClusterStatus<'a> {
             status.members = membership
                 .members
                 .iter()
-                .map(|member| status.member_status(member, overrides))
+                .map(|member| status.member_status(member))
                 .collect();
             status
                 .members
@@ -283,7 +285,7 @@ impl<'a> ClusterStatus<'a> {
             || (!leader_is_new && self.memory.leader_observed_since == Some(since))
     }
 
-    fn member_status(&self, member: &'a Member, overrides: &'a [Override]) -> MemberStatus<'a> {
+    fn member_status(&self, member: &'a Member) -> MemberStatus<'a> {
         let report = self
             .observation
             .nodes
@@ -300,9 +302,11 @@ impl<'a> ClusterStatus<'a> {
             lagging: self.is_lagging(member, lag),
             participation: self.participation(member, report),
             state: MemberState::Unknown,
-            manual: overrides
+            maintenance: self
+                .work
+                .maintenance
                 .iter()
-                .find(|o| o.member == member.id && o.until > self.now),
+                .find(|it| it.member == member.id),
         };
         status.state = self.state_of(&status);
         status

@@ -64,6 +64,17 @@ impl Checks<'_> {
     fn list_non_replicating(&mut self, level: Level) {
         let view = self.view;
         let gone = self.action.member();
+        let reserved = view
+            .members
+            .iter()
+            .filter(|it| it.votes() && it.maintenance.is_some());
+        for member in reserved.filter(|member| gone != Some(&member.id)) {
+            self.push(
+                level,
+                ReasonCode::InMaintenance,
+                text::counts_as_stopped(&member.name),
+            );
+        }
         let others = projected_quorum::non_replicating_voters(view);
         for member in others.filter(|member| gone != Some(&member.id)) {
             let text = text::not_replicating(&member.name, &why_not_replicating(view, member));

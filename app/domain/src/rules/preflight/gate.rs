@@ -62,7 +62,7 @@ impl Checks<'_> {
         }
     }
 
-    fn check_leader(&mut self) {
+    pub(super) fn check_leader(&mut self) {
         let view = self.view;
         if view.leader.status != LeaderStatus::Agreed {
             match view.age_ms.filter(|age| *age > CLAIM_HOLDS_MS) {
@@ -83,7 +83,9 @@ impl Checks<'_> {
 
     fn check_other_changes(&mut self) {
         let view = self.view;
-        if view.running_change.is_some() {
+        if let Some(plan) = view.plan.as_ref().filter(|it| it.state.is_active()) {
+            self.refuse(ReasonCode::PlanRunning, text::plan_running(&plan.title));
+        } else if view.running_change.is_some() {
             self.refuse(ReasonCode::ChangeRunning, text::change_running(view.kind));
         }
         if view.quorum.is_joint() {

@@ -18,14 +18,7 @@ impl Checks<'_> {
             .members
             .iter()
             .filter(|member| !self.may_be_no_member(member));
-        let existing = confirmed.find(|member| {
-            id == Some(&member.id)
-                || same_address(address, &member.address)
-                || member
-                    .api_address
-                    .as_deref()
-                    .is_some_and(|api| same_address(address, api))
-        });
+        let existing = confirmed.find(|member| id == Some(&member.id) || member.is_at(address));
         if let Some(member) = existing {
             let what = if id == Some(&member.id) {
                 member.id.as_str()
@@ -41,7 +34,9 @@ impl Checks<'_> {
             let text = text::id_not_given(self.view.backend());
             self.refuse(ReasonCode::IdNotGiven, text);
         }
-        let is_away = |member: &&MemberView| member.votes() && !member.participation.counts;
+        let is_away = |member: &&MemberView| {
+            member.votes() && (!member.participation.counts || member.maintenance.is_some())
+        };
         // Without a leader or a majority, survivors do not count either. The preconditions refuse that.
         let is_working =
             self.view.leader.status == LeaderStatus::Agreed && self.view.quorum.holds();
@@ -278,7 +273,7 @@ impl Checks<'_> {
             false => {}
         }
         // Removing a dead or an unsafe voter is the way out of such a state.
-        let is_relied_on = member.takes_part() && !view.is_unsafe(&member.id);
+        let is_relied_on = member.is_available() && !view.is_unsafe(&member.id);
         let mut voters = view.members.iter().filter(|it| it.votes());
         if let Some(other) = voters.find(|it| view.is_unsafe(&it.id))
             && is_relied_on
@@ -307,10 +302,4 @@ impl Checks<'_> {
             self.warn(ReasonCode::LastVoterOfZone, text);
         }
     }
-}
-
-/// Compares addresses without regard to case and a trailing slash.
-fn same_address(one: &str, other: &str) -> bool {
-    let bare = |text: &str| text.trim().trim_end_matches('/').to_ascii_lowercase();
-    !one.trim().is_empty() && bare(one) == bare(other)
 }

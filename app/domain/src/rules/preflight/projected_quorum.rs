@@ -33,6 +33,19 @@ pub(crate) fn during_absence(view: &ClusterView, away: &MemberId) -> Quorum {
     count(view, &view.quorum.configs, |id| id != away)
 }
 
+/// The quorum while only the voters count for which `counts` holds.
+pub(crate) fn with_only(view: &ClusterView, counts: impl Fn(&MemberId) -> bool) -> Quorum {
+    count(view, &view.quorum.configs, counts)
+}
+
+/// The lowest quorum that `action` causes, during it or after it.
+pub(crate) fn during(view: &ClusterView, action: &Action) -> Quorum {
+    match action {
+        Action::Defragment { member } => during_absence(view, member),
+        _ => after(view, action),
+    }
+}
+
 /// An unsafe voter adds no tolerance. A voter counts only while it takes part: before a change, no grace period for elections applies.
 fn count(
     view: &ClusterView,
@@ -42,7 +55,7 @@ fn count(
     let is = |id: &MemberId, test: fn(&MemberView) -> bool| {
         counts(id) && view.member(id).is_some_and(test)
     };
-    let takes_part = |id: &MemberId| is(id, MemberView::takes_part);
+    let takes_part = |id: &MemberId| is(id, MemberView::is_available);
     let mut quorum = quorum::count(configs, |id| is(id, |member| member.answering), takes_part);
     let safe = quorum::of_configs(configs, |id| takes_part(id) && !view.is_unsafe(id));
     quorum.tolerates = quorum.tolerates.min(safe.tolerates.map(|it| it.max(0)));

@@ -4,7 +4,7 @@
 use super::{Checks, ReasonCode, can_choose_leader, why_not_replicating};
 use crate::rules::preflight::projected_quorum;
 use crate::text;
-use crate::types::{MemberId, MemberView, Role};
+use crate::types::{MemberId, MemberView, Release, Role};
 
 /// A voter that restarted this recently may lack the newest entries, in milliseconds.
 const RESTART_GRACE_MS: u64 = 10_000;
@@ -47,6 +47,9 @@ impl Checks<'_> {
         }
         if member.role != Role::Voter {
             self.refuse(ReasonCode::TargetNotVoter, text::target_not_voter(name));
+        }
+        if member.maintenance.is_some() {
+            self.refuse(ReasonCode::InMaintenance, text::counts_as_stopped(name));
         }
         if !member.answering {
             self.refuse(ReasonCode::TargetNotSeen, text::not_taking_part(member));
@@ -99,7 +102,9 @@ impl Checks<'_> {
             .iter()
             .filter(|it| target.map_or(it.votes(), |id| it.id == *id));
         let mut versions = candidates.filter_map(|it| Some((it, it.version.as_ref()?)));
-        if let Some((older, version)) = versions.find(|(_, it)| release(it) < release(newest)) {
+        if let Some((older, version)) =
+            versions.find(|(_, it)| Release::parse(it) < Release::parse(newest))
+        {
             let text = text::target_is_older(&older.name, version, newest);
             // A leader with damaged data is the greater danger.
             match view.is_unsafe(&leader.id) {
@@ -112,7 +117,10 @@ impl Checks<'_> {
     fn check_other_voters(&mut self) {
         let view = self.view;
         let has_successor = view.members.iter().any(|member| {
-            member.role == Role::Voter && member.answering && !view.is_led_by(&member.id)
+            member.role == Role::Voter
+                && member.answering
+                && member.maintenance.is_none()
+                && !view.is_led_by(&member.id)
         });
         if !has_successor {
             self.refuse(ReasonCode::NoOtherVoter, text::no_other_voter());
@@ -138,10 +146,4 @@ impl Checks<'_> {
             );
         }
     }
-}
-
-/// Major, minor and patch number of a version such as `v2.0.3` or `1.17.0+ent`.
-fn release(version: &str) -> Vec<u64> {
-    let numbers = version.split(|c: char| !c.is_ascii_digit());
-    numbers.filter_map(|it| it.parse().ok()).take(3).collect()
 }

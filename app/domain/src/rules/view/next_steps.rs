@@ -47,7 +47,7 @@ fn checked(view: &ClusterView, finding: &Finding) -> Vec<NextStep> {
             if at == refused_at {
                 step.text = text::step_refused(&step.text, &refusal.text);
             }
-            step.action = None;
+            (step.action, step.plan) = (None, None);
         }
     }
     steps
@@ -74,7 +74,7 @@ fn is_lifted(view: &ClusterView, code: ReasonCode, earlier: &[&Action]) -> bool 
     let mut changes = earlier.iter();
     match code {
         // The running change is usually one of these steps.
-        ReasonCode::ChangeRunning => true,
+        ReasonCode::ChangeRunning | ReasonCode::PlanRunning => true,
         ReasonCode::IsLeader => changes.any(|it| matches!(it, Action::Transfer { .. })),
         // These depend on who is a member. The poll after the removal judges them again.
         ReasonCode::QuorumWouldBeLost | ReasonCode::DataDiffers | ReasonCode::ViewsDiffer => {

@@ -50,7 +50,7 @@ fn json_has_documented_fields() {
     let promised_member = json!({
         "id": "n4", "name": "n4", "address": "10.0.0.4:8201", "api_address": "https://…",
         "zone": "eu1", "role": "learner", "wanted_role": null, "state": "in_step",
-        "override": null, "term": 41, "last_index": 1_284_903, "applied_index": 1_284_889,
+        "maintenance": null, "store": null, "term": 41, "last_index": 1_284_903, "applied_index": 1_284_889,
         "lag": 14, "lag_source": "self", "last_contact_ms": 90, "age_ms": 412,
         "readiness": "ready", "names_leader": "n1", "findings": [],
         "actions": [{"action": "promote", "verdict": "allow", "reasons": []}]

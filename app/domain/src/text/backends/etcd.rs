@@ -26,6 +26,17 @@ impl super::BackendTexts for Etcd {
         }
     }
 
+    fn new_member(&self, view: &ClusterView, address: &str) -> Option<super::NewMemberStart> {
+        let peers: Vec<Peer<'_>> = view.members.iter().map(Peer::from).collect();
+        let command = start_command(&peers, address);
+        Some(super::NewMemberStart {
+            name: new_name(&others(&peers, address), first_url(address)),
+            program: "etcd",
+            options: command.strip_prefix("etcd ")?.to_owned(),
+            explanation: start_member(&peers, address),
+        })
+    }
+
     fn start_step(&self, members: &[&Member], address: &str) -> Option<NextStep> {
         let peers: Vec<Peer<'_>> = members.iter().copied().map(Peer::from).collect();
         let command = start_command(&peers, address);

@@ -52,14 +52,16 @@ impl super::BackendTexts for Openbao {
         Some(format!("{program} operator unseal {options}{migrate}"))
     }
 
-    fn join_command(&self, leader: Endpoint<'_>) -> Option<String> {
+    fn join_command(&self, leader: Endpoint<'_>, node: Option<&str>) -> Option<String> {
+        let node = node.map(|it| format!("-address={} ", quoted(it)));
         let authority = leader.ca_file.map(|path| {
             let (file, content) = (quoted(path), quoted(&format!("@{path}")));
             format!("-ca-cert={file} -leader-ca-cert={content} ")
         });
         Some(format!(
-            "{} operator raft join {}{}",
+            "{} operator raft join {}{}{}",
             self.program,
+            node.unwrap_or_default(),
             authority.unwrap_or_default(),
             quoted(leader.address)
         ))

@@ -241,14 +241,3 @@ pub fn views_differ(name: &str) -> Statement {
         "Wait until it is in sync. If it stays like this, check that the leader can reach it.",
     )
 }
-
-#[must_use]
-pub fn override_active(name: &str, by: &str, reason: &str, until: Timestamp) -> Statement {
-    Statement::new(
-        format!(
-            "{by} has overridden the state of {name} until {}: {reason}",
-            until.in_words()
-        ),
-        Vec::new(),
-    )
-}

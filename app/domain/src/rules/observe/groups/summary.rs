@@ -1,6 +1,7 @@
 //! The summary of a program with many groups: the sentence of its card, its verdict, its findings.
 
 use super::{Class, Fleet, Host};
+use crate::rules::findings::work;
 use crate::text;
 use crate::types::{
     Answer, ClusterView, Finding, FindingCode, LeaderStatus, MemberId, NextStep, Severity,
@@ -42,7 +43,7 @@ pub fn with_groups(view: &mut ClusterView, fleet: &Fleet, now: Timestamp) {
     let (mut causes, mut others): (Vec<Finding>, Vec<Finding>) = std::mem::take(&mut view.findings)
         .into_iter()
         .partition(is_cause);
-    causes.extend(findings(fleet, now));
+    causes.extend(findings(fleet, view, now));
     causes.append(&mut others);
     view.findings = causes;
 }
@@ -91,6 +92,7 @@ const fn is_about_access(code: FindingCode) -> bool {
             | FindingCode::TwoClusters
             | FindingCode::RegisteredTwice
             | FindingCode::SourceFailed
+            | FindingCode::PlanPaused
     )
 }
 
@@ -104,13 +106,14 @@ fn is_cause(finding: &Finding) -> bool {
         )
 }
 
-fn findings(fleet: &Fleet, now: Timestamp) -> Vec<Finding> {
+fn findings(fleet: &Fleet, view: &ClusterView, now: Timestamp) -> Vec<Finding> {
     let mut found: Vec<Finding> = Class::ALL
         .into_iter()
         .filter_map(|class| class_finding(fleet, class, now))
         .collect();
     let silent = fleet.hosts().filter(|host| !host.answers());
     found.extend(silent.map(|host| host_finding(host, now)));
+    work::add_to_program(view, &mut found, |hosts| fleet.misses_only(hosts), now);
     found.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     found
 }

@@ -202,13 +202,7 @@ fn find_member<'a>(
     id: Option<&MemberId>,
     address: Option<&str>,
 ) -> Option<&'a MemberView> {
-    let normalized = |text: &str| text.trim_end_matches('/').to_ascii_lowercase();
-    let at = |member: &&MemberView| {
-        address.map(normalized).is_some_and(|wanted| {
-            normalized(&member.address) == wanted
-                || member.api_address.as_deref().map(normalized).as_ref() == Some(&wanted)
-        })
-    };
+    let at = |member: &&MemberView| address.is_some_and(|it| member.is_at(it));
     match id {
         Some(id) => view.member(id),
         None => view.members.iter().find(at),

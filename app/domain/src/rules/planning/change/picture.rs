@@ -62,5 +62,6 @@ fn new_member(address: &str, id: Option<&MemberId>) -> PictureMember {
         state: MemberState::Unknown,
         zone: None,
         changed: true,
+        in_maintenance: false,
     }
 }

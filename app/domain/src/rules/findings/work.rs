@@ -1,0 +1,153 @@
+//! What maintenance and plans mean for findings: they explain some, and have a few of their own.
+
+use super::finding;
+use crate::rules::observe::status::ClusterStatus;
+use crate::text;
+use crate::types::{
+    ClusterView, Finding, FindingCode, Hazard, MemberId, OpenWork, PlanState, Reservation,
+    Severity, Statement, Timestamp,
+};
+
+pub(super) fn work_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+    let is_absent_voter = |id: &MemberId| status.away_voters().any(|it| it.member.id == *id);
+    let mut members = status.members.iter();
+    if members.any(|it| it.maintenance.is_some() && it.member.role.votes()) {
+        for other in found.iter_mut() {
+            let is_failure = other.code.hazard() == Some(Hazard::Unavailable)
+                && other.member.as_ref().is_some_and(is_absent_voter);
+            let mut reserved = status.work.maintenance.iter();
+            let is_other = !reserved.any(|it| Some(&it.member) == other.member.as_ref());
+            if is_failure && is_other && other.severity == Severity::Warning {
+                other.severity = Severity::Critical;
+            }
+        }
+    }
+    for member in &status.members {
+        let name = &member.member.name;
+        let own = member.maintenance;
+        if let Some((code, severity, statement)) = own.and_then(|it| of(it, name, status.now)) {
+            found.push(finding(status, code, Some(member), severity, statement));
+        }
+    }
+    let plan = status.work.plan.as_ref();
+    if let Some(plan) = plan.filter(|it| it.state == PlanState::Paused) {
+        let (code, statement) = (FindingCode::PlanPaused, text::plan_paused(plan));
+        found.push(finding(status, code, None, Severity::Warning, statement));
+    }
+    mute(status.work, found, status.now);
+}
+
+/// The same for a program with many groups. `misses_only`: whether the groups that lack a voter lack
+/// only those on some hosts.
+pub(crate) fn add_to_program(
+    view: &ClusterView,
+    found: &mut Vec<Finding>,
+    misses_only: impl Fn(&[&MemberId]) -> bool,
+    now: Timestamp,
+) {
+    let work = OpenWork {
+        maintenance: view.maintenance.clone(),
+        plan: view.plan.clone(),
+    };
+    let in_time = work.maintenance.iter().filter(|it| it.until > Some(now));
+    let mut hosts: Vec<&MemberId> = in_time.map(|it| &it.member).collect();
+    let plan = work.plan.iter().filter(|it| it.state.is_active());
+    hosts.extend(plan.flat_map(|it| &it.affected));
+    let is_explained = !hosts.is_empty() && misses_only(&hosts);
+    for finding in found.iter_mut() {
+        let is_other_host = |id: &MemberId| work.maintenance.iter().all(|it| it.member != *id);
+        match (&finding.member, finding.code) {
+            (None, FindingCode::MemberUnconfirmed | FindingCode::MemberLagging) if is_explained => {
+                finding.silence()
+            }
+            (Some(id), _) if !work.maintenance.is_empty() && is_other_host(id) => {
+                finding.severity = Severity::Critical
+            }
+            _ => {}
+        }
+    }
+    for reservation in &work.maintenance {
+        let id = &reservation.member;
+        if let Some((code, severity, statement)) = of(reservation, id.as_str(), now) {
+            let since = reservation.until.filter(|it| *it <= now).unwrap_or(now);
+            found.push(Finding::new(
+                code,
+                Some(id.clone()),
+                since,
+                severity,
+                statement,
+            ));
+        }
+    }
+    mute(&work, found, now);
+}
+
+/// The finding of a maintenance that has been granted.
+fn of(
+    reservation: &Reservation,
+    name: &str,
+    now: Timestamp,
+) -> Option<(FindingCode, Severity, Statement)> {
+    let until = reservation.until?;
+    Some(match until > now {
+        true => (
+            FindingCode::InMaintenance,
+            Severity::Info,
+            text::in_maintenance(name, reservation, until),
+        ),
+        false => (
+            FindingCode::MaintenanceOverdue,
+            Severity::Warning,
+            text::maintenance_overdue(name, reservation, until),
+        ),
+    })
+}
+
+/// Mutes the findings that a maintenance or a running plan explains. They stay visible.
+fn mute(work: &OpenWork, found: &mut [Finding], now: Timestamp) {
+    let plan = work.plan.as_ref().filter(|it| it.state.is_active());
+    let is_reserved = |id: &MemberId| {
+        let mut own = work.maintenance.iter().filter(|it| it.member == *id);
+        own.any(|it| it.until.is_some_and(|until| until > now))
+    };
+    let is_any_reserved = work.maintenance.iter().any(|it| is_reserved(&it.member));
+    let is_affected = |id: &MemberId| {
+        plan.is_some_and(|plan| {
+            let before = plan.adds_to.as_ref();
+            plan.affected.contains(id) || before.is_some_and(|before| !before.contains(id))
+        })
+    };
+    for finding in found {
+        let is_explained = match (&finding.member, finding.code) {
+            // It takes a person to prevent these, or they are no result of a stop.
+            (_, FindingCode::RemovalScheduled | FindingCode::RemovedAutomatically) => false,
+            (Some(_), _) if concerns_data(finding) => false,
+            (Some(id), FindingCode::RemovedStillRunning) => {
+                plan.is_some_and(|plan| plan.leaving.contains(id))
+            }
+            (Some(id), _) => is_reserved(id) || is_affected(id),
+            (
+                None,
+                FindingCode::ToleranceNone
+                | FindingCode::EvenVoters
+                | FindingCode::JointConfiguration,
+            ) => plan.is_some_and(|plan| plan.changes_voters),
+            (None, _) if finding.severity == Severity::Info => {
+                let is_symptom = matches!(
+                    finding.code,
+                    FindingCode::BackendUnhealthy | FindingCode::MembershipRemembered
+                );
+                is_symptom && (plan.is_some() || is_any_reserved)
+            }
+            (None, _) => false,
+        };
+        if is_explained {
+            finding.silence();
+        }
+    }
+}
+
+fn concerns_data(finding: &Finding) -> bool {
+    let hazard = finding.restriction.as_ref().map(|it| it.hazard);
+    hazard.is_some_and(Hazard::concerns_data)
+}

@@ -1,0 +1,46 @@
+//! Findings while a member is in maintenance.
+
+use super::*;
+
+#[test]
+fn maintenance_mutes_member_until_it_is_overdue() {
+    let cluster = TestCluster::voters(5)
+        .poll()
+        .later(60_000)
+        .silent("n5")
+        .in_maintenance("n5");
+    let view = cluster.clone().view();
+    assert_eq!(
+        found(&view),
+        [
+            about(FindingCode::MemberUnreachable, "n5", Severity::Info),
+            about(FindingCode::InMaintenance, "n5", Severity::Info),
+        ]
+    );
+    assert!(view.findings.iter().all(|it| it.muted));
+    let overdue = cluster.later(600_000).view();
+    assert_eq!(
+        found(&overdue),
+        [
+            about(FindingCode::MemberUnreachable, "n5", Severity::Warning),
+            about(FindingCode::MaintenanceOverdue, "n5", Severity::Warning),
+        ]
+    );
+}
+
+#[test]
+fn running_member_in_maintenance_adds_no_tolerance() {
+    let view = TestCluster::voters(3).in_maintenance("n3").view();
+    assert_eq!(
+        (view.quorum.participating, view.quorum.tolerates),
+        (3, Some(0))
+    );
+}
+
+#[test]
+fn other_failure_during_maintenance_is_critical() {
+    let cluster = TestCluster::voters(7).poll().later(6_000).silent("n4");
+    let severity = |cluster: TestCluster| cluster.view().findings[0].severity;
+    assert_eq!(severity(cluster.clone()), Severity::Warning);
+    assert_eq!(severity(cluster.in_maintenance("n5")), Severity::Critical);
+}

@@ -1,0 +1,178 @@
+use super::*;
+use crate::test_cluster::{FIRST_POLL, TestCluster};
+use crate::types::{Answer, ResponseStatus};
+
+fn judge(cluster: TestCluster, members: &str, is_one_unit: bool) -> StopVerdict {
+    let members: Vec<MemberId> = members.split(' ').map(MemberId::from).collect();
+    let stop = Stop {
+        members: &members,
+        is_one_unit,
+        may_transfer: true,
+        ..Stop::default()
+    };
+    check(&cluster.view(), None, &stop)
+}
+
+#[test]
+fn stop_needs_a_reliable_majority_without_it() {
+    use ReasonCode::{InMaintenance, NoQuorum, QuorumWouldBeLost, TooFewVoters};
+    let voters = TestCluster::voters;
+    let lagging = voters(3)
+        .indexes("n1", 9_000, 9_000)
+        .indexes("n2", 9_000, 9_000);
+    let table = [
+        (voters(3), "n2", None),
+        (voters(3), "n1", None),
+        (voters(1), "n1", Some(TooFewVoters)),
+        (voters(2), "n2", Some(TooFewVoters)),
+        (voters(2).learner("n3"), "n3", None),
+        (voters(3).silent("n3"), "n2", Some(QuorumWouldBeLost)),
+        (voters(3).silent("n3"), "n3", None),
+        (voters(5).silent("n3"), "n2", None),
+        (voters(5), "n2 n3", Some(TooFewVoters)),
+        (lagging, "n2", Some(QuorumWouldBeLost)),
+        (voters(5).in_maintenance("n3"), "n2", Some(InMaintenance)),
+        (voters(5).in_maintenance("n3"), "n3", Some(InMaintenance)),
+        (voters(5).in_maintenance("n3").silent("n2"), "n2", None),
+        (
+            voters(3).in_maintenance("n3").silent("n2"),
+            "n2",
+            Some(QuorumWouldBeLost),
+        ),
+        (voters(3).silent("n2").silent("n3"), "n3", Some(NoQuorum)),
+    ];
+    for (row, (cluster, members, expected)) in table.into_iter().enumerate() {
+        let verdict = judge(cluster, members, false);
+        let refusals: Vec<_> = verdict.checks_of(Level::Refuse).map(|it| it.code).collect();
+        assert_eq!(verdict.ready, expected.is_none(), "row {row}: {verdict:?}");
+        assert!(
+            expected.is_none_or(|it| refusals.contains(&it)),
+            "row {row}: {refusals:?}"
+        );
+    }
+}
+
+#[test]
+fn zone_stops_as_one_if_majority_remains() {
+    assert!(judge(TestCluster::voters(5), "n2 n3", true).ready);
+    let majority = judge(TestCluster::voters(5), "n2 n3 n4", true);
+    assert!(majority.is_final && majority.text.contains("--force"));
+}
+
+#[test]
+fn unproven_voter_does_not_count() {
+    let view = TestCluster::voters(3).view();
+    let stop = Stop {
+        members: &["n2".into()],
+        proven: Some(&[]),
+        ..Stop::default()
+    };
+    assert_eq!(required_voters(&view, stop.members), ["n3".into()]);
+    assert_eq!(check(&view, None, &stop).blocking, ["n3".into()]);
+}
+
+#[test]
+fn newer_leader_may_not_stop_before_older_voters() {
+    let version = |cluster: TestCluster, id, version: &str| {
+        cluster.says(id, |it| it.version = Some(version.to_owned()))
+    };
+    let cluster = version(TestCluster::voters(3).openbao(), "n1", "2.7.0");
+    let cluster = version(version(cluster, "n2", "2.7.0"), "n3", "2.6.1");
+    assert_eq!(
+        judge(cluster, "n1", false).checks[0].code,
+        ReasonCode::TargetOlder
+    );
+}
+
+#[test]
+fn restart_is_proven_by_new_process_or_absence() {
+    let running = TestCluster::voters(3);
+    let refused = running.clone().silent("n2");
+    let refused = refused.response("n2", |it| it.status = Some(ResponseStatus::Refused));
+    let late = running.clone().poll().later(1_000).silent("n2");
+    let sealed = running.clone().answer("n2", Answer::Sealed);
+    let proof =
+        |first: &TestCluster, instance: Option<&str>, later: &[(&TestCluster, Option<&str>)]| {
+            let target = MaintenanceTarget::Host {
+                host: "n2".to_owned(),
+            };
+            let mut member =
+                members_of(&target, &first.clone().view(), &first.registration()).remove(0);
+            member.instance = instance.map(str::to_owned);
+            for (cluster, instance) in later {
+                observe(&mut member, &(*cluster).clone().view(), None, *instance);
+            }
+            member.restart
+        };
+    let (absence, new) = (Some(RestartProof::Absence), Some(RestartProof::NewProcess));
+    assert_eq!(proof(&running, Some("a"), &[(&running, Some("b"))]), new);
+    assert_eq!(
+        proof(
+            &running,
+            Some("a"),
+            &[(&refused, None), (&running, Some("a"))]
+        ),
+        None
+    );
+    assert_eq!(
+        proof(&running, None, &[(&refused, None), (&running, None)]),
+        absence
+    );
+    assert_eq!(
+        proof(&running, None, &[(&late, None), (&running, None)]),
+        None
+    );
+    assert_eq!(proof(&running, None, &[(&sealed, None)]), absence);
+    assert_eq!(proof(&sealed, None, &[(&running, None)]), None);
+    assert_eq!(proof(&refused, None, &[(&refused, None)]), None);
+    assert_eq!(proof(&refused, None, &[(&running, None)]), absence);
+}
+
+#[test]
+fn break_or_gap_restarts_the_ten_seconds() {
+    let stable_at = |observations: &[(u64, bool)]| {
+        let mut stability = Stability::default();
+        let mut observations = observations.iter();
+        let first = observations
+            .find(|(at, holds)| stability.update(*holds, FIRST_POLL.plus_ms(at * 1_000)));
+        first.map(|(at, _)| *at)
+    };
+    assert_eq!(stable_at(&[(0, true), (5, true), (10, true)]), Some(10));
+    assert_eq!(
+        stable_at(&[(0, true), (5, false), (10, true), (15, true)]),
+        None
+    );
+    assert_eq!(
+        stable_at(&[(0, true), (60, true), (65, true), (70, true)]),
+        Some(70)
+    );
+}
+
+#[test]
+fn host_matches_short_and_full_names() {
+    for (address, host, expected) in [
+        ("https://db-14.example:8201", "DB-14", true),
+        ("db-14:2380", "db-14.example", true),
+        ("db-14.example:2380", "db-1", false),
+        ("http://10.0.0.1:2380", "10.0.0", false),
+        ("http://[::1]:2380", "::1", true),
+        ("tls:ctrl-1:6262", "ctrl-1", true),
+    ] {
+        assert_eq!(is_at_host(address, host), expected, "{address} {host}");
+    }
+}
+
+#[test]
+fn only_ready_or_overtaken_requests_go_first() {
+    let queued = |clusters: &[&str], is_next| Queued {
+        clusters: clusters.iter().copied().map(Into::into).collect(),
+        is_next,
+    };
+    let b = ["b".into()];
+    assert!(!must_yield(&[queued(&["a", "b"], false)], &b));
+    assert!(must_yield(&[queued(&["a", "b"], true)], &b));
+    assert!(!must_yield(
+        &[queued(&["a"], true), queued(&["a", "b"], true)],
+        &b
+    ));
+}

@@ -1,0 +1,231 @@
+//! Plans: the planner turns a goal into steps, and the executor decides what to do after each poll.
+//! Both judge every step with the checks of a single change or stop.
+
+use std::collections::BTreeMap;
+
+use sha2::{Digest, Sha256};
+
+use crate::rules::{observe::groups::Fleet, preflight};
+use crate::text;
+use crate::types::{
+    Check, ClusterView, Level, MemberId, Picture, PictureMember, ReasonCode, Registration, Verb,
+};
+
+pub use crate::types::{
+    Goal, OpenPlan, PartOf, Plan, PlanRequest, PlanState, PlanStep, PlanStepKind, PlanStepState,
+    StopReason, Task, WaitReason,
+};
+
+mod draft;
+mod executor;
+mod membership;
+mod progress;
+mod rolling;
+
+use draft::Draft;
+pub use executor::{Evidence, Next, StepChange, Work, has_other_members, next};
+pub use progress::{advance, end, resume, summary};
+
+/// What a plan is made for.
+#[derive(Clone, Copy, Debug)]
+pub struct Subject<'a> {
+    /// A cluster, one group, or a program with many groups.
+    pub view: &'a ClusterView,
+    pub registration: &'a Registration,
+    /// Of a program: all its groups, and the views of those on its [`leaving_hosts`].
+    pub fleet: Option<&'a Fleet>,
+    pub groups: &'a [ClusterView],
+}
+
+/// The hosts that `goal` takes out of a program with many groups.
+#[must_use]
+pub fn leaving_hosts(
+    goal: &Goal,
+    view: &ClusterView,
+    registration: &Registration,
+) -> Vec<MemberId> {
+    let hosts = view.groups.iter().flat_map(|it| &it.hosts).map(|it| &it.id);
+    let leaves = |id: &&MemberId| match goal {
+        Goal::Replace { member, .. } => id.as_str() == member,
+        Goal::Evacuate { zone, .. } => registration.zones.get(id.as_str()) == Some(zone),
+        Goal::Resize { .. } | Goal::Restart { .. } | Goal::Defragment => false,
+    };
+    hosts.filter(leaves).cloned().collect()
+}
+
+/// The steps that reach `goal`, as a preview.
+///
+/// # Errors
+/// The refusals of the first step that would not be safe, or why the goal does not fit.
+pub fn plan(goal: &Goal, subject: &Subject<'_>) -> Result<Plan, Vec<Check>> {
+    let view = subject.view;
+    if let Some(open) = &view.plan {
+        return Err(refusal(
+            ReasonCode::PlanRunning,
+            text::plan_is_open(&open.title),
+        ));
+    }
+    let drafts = match subject.fleet {
+        Some(fleet) => plan_program(goal, subject, fleet)?,
+        None => {
+            let state = preflight::check_state(view);
+            if !state.is_empty() {
+                return Err(state);
+            }
+            let mut draft = Draft::new(view, subject.registration);
+            match goal {
+                Goal::Restart { version } => draft.restart(version.as_deref())?,
+                Goal::Defragment => draft.defragment()?,
+                _ => draft.change_members(goal)?,
+            }
+            vec![draft]
+        }
+    };
+    assemble(goal, view, drafts)
+}
+
+fn plan_program<'a>(
+    goal: &Goal,
+    subject: &Subject<'a>,
+    fleet: &Fleet,
+) -> Result<Vec<Draft<'a>>, Vec<Check>> {
+    let leaving = leaving_hosts(goal, subject.view, subject.registration);
+    match goal {
+        Goal::Restart { version: None } => {
+            let mut draft = Draft::new(subject.view, subject.registration);
+            draft.restart_hosts(fleet)?;
+            Ok(vec![draft])
+        }
+        Goal::Restart { .. } => Err(invalid(text::versions_unknown())),
+        Goal::Resize { .. } | Goal::Defragment => Err(invalid(text::goal_needs_group())),
+        _ if leaving.is_empty() => Err(invalid(text::no_such_host())),
+        Goal::Replace { .. } | Goal::Evacuate { .. } => {
+            let plan_group = |view: &'a ClusterView| {
+                let mut draft = Draft::new(view, subject.registration);
+                let in_group = |checks: Vec<Check>| {
+                    let name = |it: Check| Check {
+                        text: text::in_group(view.group.as_deref().unwrap_or_default(), &it.text),
+                        ..it
+                    };
+                    checks.into_iter().map(name).collect::<Vec<_>>()
+                };
+                draft.change_members(goal).map_err(in_group)?;
+                Ok(draft)
+            };
+            subject.groups.iter().map(plan_group).collect()
+        }
+    }
+}
+
+fn assemble(goal: &Goal, view: &ClusterView, drafts: Vec<Draft<'_>>) -> Result<Plan, Vec<Check>> {
+    // The pictures show the group that has the least to spare.
+    let weakest = drafts.iter().min_by_key(|it| it.lowest);
+    let Some(weakest) = weakest.filter(|it| !it.steps.is_empty()) else {
+        return Err(refusal(ReasonCode::NothingToDo, text::nothing_to_do()));
+    };
+    let (lowest_tolerance, before, after) = (
+        weakest.lowest,
+        picture(weakest.origin, weakest.origin),
+        picture(&weakest.view, weakest.origin),
+    );
+    let (mut steps, mut checks, mut membership) = (Vec::new(), Vec::new(), BTreeMap::new());
+    for draft in drafts {
+        let key = draft.origin.group.clone().unwrap_or_default();
+        membership.insert(key, executor::roles(draft.origin));
+        for warning in draft.warnings {
+            if !checks.contains(&warning) {
+                checks.push(warning);
+            }
+        }
+        for step in draft.steps {
+            // A new host starts once for all its groups.
+            let is_same = |it: &PlanStep| it.task == step.task;
+            if !matches!(step.task, Task::StartNode { .. }) || !steps.iter().any(is_same) {
+                steps.push(step);
+            }
+        }
+    }
+    let tasks = steps
+        .iter()
+        .map(|it| (&it.task, &it.group, &it.member, &it.member_id));
+    // Who leads now decides only whether a step is listed: leadership is moved whenever it has to be.
+    let tasks: Vec<_> = tasks
+        .filter(|(task, ..)| **task != Task::MoveLeadership)
+        .collect();
+    let bound = (&view.name, goal, &membership, tasks, lowest_tolerance);
+    let digest = Sha256::digest(serde_json::to_vec(&bound).unwrap_or_default());
+    Ok(Plan {
+        id: String::new(),
+        cluster: view.name.clone(),
+        group: view.group.clone(),
+        goal: goal.clone(),
+        title: text::plan_title(goal, view),
+        state: PlanState::Proposed,
+        waiting_for: None,
+        outcome: None,
+        next_steps: Vec::new(),
+        notes: text::plan_notes(goal, &steps),
+        steps,
+        digest: digest.iter().map(|byte| format!("{byte:02x}")).collect(),
+        checks,
+        before,
+        after,
+        lowest_tolerance,
+        membership,
+        command: text::plan_command(goal, &view.name, view.group.as_deref()),
+        requested_by: None,
+        reason: String::new(),
+        ticket: None,
+        created_at: None,
+        ended_at: None,
+        needs_approval: None,
+        approvals: None,
+    })
+}
+
+/// The changes that a plan may make. It needs the permission, the approvals and the step-up of each.
+#[must_use]
+pub fn verbs(plan: &Plan) -> Vec<Verb> {
+    let of_step = |step: &PlanStep| -> &'static [Verb] {
+        match step.task {
+            Task::Snapshot => &[Verb::Snapshot],
+            Task::AddLearner { .. } => &[Verb::AddLearner],
+            Task::Join { .. } => &[Verb::AddLearner, Verb::Promote],
+            Task::Promote => &[Verb::Promote],
+            Task::MoveLeadership | Task::Reserve => &[Verb::Transfer],
+            Task::Remove => &[Verb::Transfer, Verb::Remove],
+            Task::Defragment => &[Verb::Transfer, Verb::Defragment],
+            Task::StartNode { .. }
+            | Task::StartMember { .. }
+            | Task::AwaitSync { .. }
+            | Task::StopNode
+            | Task::Restart
+            | Task::AwaitReturn => &[],
+        }
+    };
+    let mut verbs: Vec<Verb> = plan.steps.iter().flat_map(of_step).copied().collect();
+    verbs.sort();
+    verbs.dedup();
+    verbs
+}
+
+/// Members that are not in `origin`, or have another role there, are marked.
+fn picture(view: &ClusterView, origin: &ClusterView) -> Picture {
+    let members = view.members.iter().map(|member| {
+        let before = origin.member(&member.id);
+        PictureMember::of(member, before.is_none_or(|it| it.role != member.role))
+    });
+    Picture {
+        quorum: view.quorum.clone(),
+        members: members.collect(),
+        leader: view.leader.member.clone(),
+    }
+}
+
+fn refusal(code: ReasonCode, text: String) -> Vec<Check> {
+    vec![Check::new(Level::Refuse, code, text)]
+}
+
+fn invalid(text: String) -> Vec<Check> {
+    refusal(ReasonCode::InvalidGoal, text)
+}

@@ -1,0 +1,147 @@
+//! A plan while it is made: its steps so far, and the cluster as they would leave it.
+
+use crate::rules::planning::{
+    maintenance,
+    project::{Edit, project},
+};
+use crate::rules::preflight::{self, projected_quorum};
+use crate::text;
+use crate::types::{
+    Action, Check, ClusterView, Level, MemberId, PeerAddress, PlanStep, PlanStepKind,
+    PlanStepState, Quorum, ReasonCode, Registration, Task,
+};
+
+/// How long a change may wait for its checks to pass, in milliseconds.
+const CHANGE_TIMEOUT_MS: u64 = 600_000;
+
+pub(super) type Planned<T = ()> = Result<T, Vec<Check>>;
+
+pub(super) struct Draft<'a> {
+    pub origin: &'a ClusterView,
+    pub registration: &'a Registration,
+    pub view: ClusterView,
+    pub steps: Vec<PlanStep>,
+    pub warnings: Vec<Check>,
+    pub lowest: i64,
+}
+
+/// The member of a step.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Who {
+    pub name: String,
+    pub id: Option<MemberId>,
+    pub address: String,
+}
+
+impl<'a> Draft<'a> {
+    pub(super) fn new(origin: &'a ClusterView, registration: &'a Registration) -> Self {
+        let mut view = origin.clone();
+        // The steps wait for that to pass.
+        view.members
+            .iter_mut()
+            .for_each(|it| it.restarted_ms = None);
+        Self {
+            origin,
+            registration,
+            view,
+            steps: Vec::new(),
+            warnings: Vec::new(),
+            lowest: origin.quorum.tolerates.unwrap_or(i64::MAX),
+        }
+    }
+
+    pub(super) fn who(&self, id: &MemberId) -> Who {
+        let member = self.view.member(id);
+        Who {
+            name: self.view.name_of(id).to_owned(),
+            id: Some(id.clone()),
+            address: member.map(|it| it.address.clone()).unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn push(&mut self, task: Task, who: &Who, version: Option<&str>) {
+        let kind = task.kind();
+        let is_about_member = task != Task::Snapshot;
+        let mut step = PlanStep {
+            kind,
+            state: PlanStepState::Pending,
+            task,
+            text: String::new(),
+            detail: String::new(),
+            group: self.view.group.clone(),
+            member: is_about_member.then(|| who.name.clone()),
+            member_id: who.id.clone(),
+            host: is_about_member.then(|| PeerAddress::host_of(&who.address).to_owned()),
+            command: None,
+            needs_confirmation: false,
+            timeout_ms: match kind {
+                PlanStepKind::Change => CHANGE_TIMEOUT_MS,
+                _ => self.view.thresholds.manual_step_timeout_ms,
+            },
+            started_at: None,
+            ended_at: None,
+            holds_since: None,
+            attempt: 0,
+            change: None,
+            maintenance: None,
+        };
+        (step.text, step.detail) = text::step_text(&step, &self.view, self.registration, version);
+        step.command = text::step_command(&step, &self.view, self.registration);
+        self.steps.push(step);
+    }
+
+    /// Requires that the checks of a single change pass in the present state of the draft.
+    pub(super) fn require(&mut self, action: &Action) -> Planned {
+        let checks = preflight::check(&self.view, action);
+        self.accept(checks, &projected_quorum::during(&self.view, action))
+    }
+
+    /// Fails with the refusals, or keeps the warnings and the tolerance.
+    pub(super) fn accept(&mut self, mut checks: Vec<Check>, quorum: &Quorum) -> Planned {
+        if preflight::worst(&checks) == Level::Refuse {
+            checks.retain(|it| it.level == Level::Refuse);
+            return Err(checks);
+        }
+        // These are about a state that the next step ends. The lowest tolerance covers them.
+        let is_passing = |code| {
+            matches!(
+                code,
+                ReasonCode::ToleranceFalls
+                    | ReasonCode::NoTolerance
+                    | ReasonCode::EvenVoters
+                    | ReasonCode::NoSpare
+                    | ReasonCode::LastVoterOfZone
+                    | ReasonCode::LagGrowing
+                    | ReasonCode::TargetChosenByBackend
+            )
+        };
+        checks.retain(|it| it.level == Level::Warn && !is_passing(it.code));
+        self.warnings.append(&mut checks);
+        self.lowest = self.lowest.min(quorum.tolerates.unwrap_or(i64::MAX));
+        Ok(())
+    }
+
+    pub(super) fn apply(&mut self, edit: &Edit<'_>) {
+        project(&mut self.view, edit);
+    }
+
+    /// Adds the step that moves leadership, if the member leads and the backend can do it.
+    pub(super) fn move_leadership(&mut self, id: &MemberId) -> Planned {
+        let Some(action) = maintenance::transfer(&self.view, std::slice::from_ref(id)) else {
+            return Ok(());
+        };
+        self.require(&action)?;
+        self.push(Task::MoveLeadership, &self.who(id), None);
+        self.lead_elsewhere(id, action.member());
+        Ok(())
+    }
+
+    /// Without a `successor`, the backend chooses one.
+    pub(super) fn lead_elsewhere(&mut self, from: &MemberId, successor: Option<&MemberId>) {
+        let mut others = self.view.members.iter().filter(|it| it.id != *from);
+        let any = others.find(|it| it.votes() && it.is_available());
+        if let Some(successor) = successor.or(any.map(|it| &it.id)).cloned() {
+            self.apply(&Edit::Lead(&successor));
+        }
+    }
+}

@@ -1,0 +1,421 @@
+//! Decides what a plan does next. It is called after each poll and after a restart, and starts nothing
+//! that the step has started before.
+
+use std::collections::BTreeMap;
+
+use crate::rules::observe::groups::Fleet;
+use crate::rules::planning::maintenance::{self, Stop};
+use crate::rules::preflight::{self, projected_quorum};
+use crate::types::{
+    Action, ChangeState, Check, ClusterView, Finding, FindingCode, Goal, Hazard, Level,
+    Maintenance, MemberId, MemberState, MemberView, Plan, PlanStep, Quorum, ReasonCode,
+    Registration, Release, Role, StopReason, Task, Timestamp, WaitReason,
+};
+
+/// How long a member must be in sync, in milliseconds. etcd accepts the next change only after its
+/// leader has been connected to all voters for five seconds.
+const IN_SYNC_MS: u64 = 6_000;
+/// The same for one of many groups, whose plan may have hundreds of such steps.
+const GROUP_IN_SYNC_MS: u64 = 1_000;
+/// How long a removed member must not be found running, in milliseconds.
+const STOPPED_MS: u64 = 3_000;
+/// How often a step may move leadership, or begin a change that is then not sent.
+const MAX_ATTEMPTS: u32 = 10;
+
+/// What is known about the current step.
+#[derive(Clone, Copy, Debug)]
+pub struct Evidence<'a> {
+    /// Of the step's group, if it has one.
+    pub view: &'a ClusterView,
+    pub registration: &'a Registration,
+    pub fleet: Option<&'a Fleet>,
+    pub change: Option<&'a StepChange>,
+    /// The newest maintenance of the plan, up to this step.
+    pub maintenance: Option<&'a Maintenance>,
+    /// For [`Task::StartNode`]: the node accepts connections.
+    pub is_listening: bool,
+}
+
+/// The change that the step has started in its present attempt.
+#[derive(Clone, Debug)]
+pub struct StepChange {
+    pub action: Action,
+    pub state: ChangeState,
+    /// It has ended without a request to the cluster.
+    pub is_unsent: bool,
+    /// What it waits for, or its outcome.
+    pub text: Option<String>,
+    /// The ID that the backend gave a new member.
+    pub new_member: Option<MemberId>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Next {
+    Start(Work),
+    Wait(WaitReason),
+    /// The step's change only moved leadership, or was not sent. The step may start another one.
+    Again,
+    /// The step is done. It has added this member.
+    Finish(Option<MemberId>),
+    Pause(StopReason),
+    Stop(StopReason),
+    Done,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Work {
+    Change(Action),
+    Maintenance(MemberId),
+}
+
+#[must_use]
+pub fn next(plan: &Plan, evidence: &Evidence<'_>, now: Timestamp) -> Next {
+    let Some((_, step)) = plan.current() else {
+        return Next::Done;
+    };
+    // The plan does not block its own steps.
+    let mut view = evidence.view.clone();
+    view.plan = None;
+    let executor = Executor {
+        plan,
+        step,
+        view: &view,
+        evidence,
+        now,
+    };
+    if let Some(change) = evidence.change.filter(|it| !it.state.is_final()) {
+        // The change has a time limit of its own.
+        return Next::Wait(executor.while_running(change));
+    }
+    let is_late = step
+        .started_at
+        .is_some_and(|at| now.since(at) > step.timeout_ms);
+    match executor.decide() {
+        Next::Wait(reason) if is_late && reason != WaitReason::Settling => {
+            Next::Stop(StopReason::Timeout(reason))
+        }
+        other => other,
+    }
+}
+
+/// The members and their roles. A backend that lists connected nodes as learners has no others.
+pub(super) fn roles(view: &ClusterView) -> BTreeMap<MemberId, Role> {
+    let only_voters = view.kind.membership_rules().lists_connected_nodes;
+    let members = view.members.iter().filter(|it| it.votes() || !only_voters);
+    members.map(|it| (it.id.clone(), it.role)).collect()
+}
+
+/// Whether the members differ from those that the steps up to the current one explain.
+#[must_use]
+pub fn has_other_members(plan: &Plan, view: &ClusterView) -> bool {
+    let key = view.group.as_deref().unwrap_or_default();
+    let (Some(expected), Some((_, step))) = (plan.membership.get(key), plan.current()) else {
+        return false;
+    };
+    let (mut expected, mut actual) = (expected.clone(), roles(view));
+    let own = step.member_id.as_ref().filter(|_| step.group == view.group);
+    match (&step.task, own) {
+        (
+            Task::StartNode { address } | Task::AddLearner { address } | Task::Join { address },
+            _,
+        ) => {
+            // A new member may report its API address only after the leader has reached it.
+            let mut new = view
+                .members
+                .iter()
+                .filter(|it| !expected.contains_key(&it.id));
+            let is_meant = |it: &&MemberView| {
+                own == Some(&it.id) || it.is_at(address) || it.api_address.is_none()
+            };
+            new.find(is_meant).and_then(|it| actual.remove(&it.id));
+        }
+        // An autopilot may be faster than the plan.
+        (Task::StartMember { .. } | Task::AwaitSync { .. } | Task::Promote, Some(id)) => {
+            if actual.get(id) == Some(&Role::Voter) {
+                expected.insert(id.clone(), Role::Voter);
+            }
+        }
+        (Task::Remove, Some(id)) if !actual.contains_key(id) => {
+            expected.remove(id);
+        }
+        _ => {}
+    }
+    expected != actual
+}
+
+/// The checks of a change. Where nodes join by themselves, those of adding a learner apply to that.
+pub(super) fn check_change(view: &ClusterView, action: &Action) -> Vec<Check> {
+    let mut checks = preflight::check(view, action);
+    if matches!(action, Action::AddLearner { .. }) && view.kind.membership_rules().joins_as_voter {
+        checks.retain(|it| it.code != ReasonCode::NotSupported);
+    }
+    checks
+}
+
+struct Executor<'a> {
+    plan: &'a Plan,
+    step: &'a PlanStep,
+    view: &'a ClusterView,
+    evidence: &'a Evidence<'a>,
+    now: Timestamp,
+}
+
+impl Executor<'_> {
+    fn id(&self) -> MemberId {
+        self.step.member_id.clone().unwrap_or_default()
+    }
+
+    fn member(&self) -> Option<&MemberView> {
+        self.view.member(self.step.member_id.as_ref()?)
+    }
+
+    fn decide(&self) -> Next {
+        let (view, step) = (self.view, self.step);
+        let is_other_history = |it: &&Finding| {
+            let hazard = it.restriction.as_ref().map(|it| it.hazard);
+            it.awaits_acceptance() || hazard == Some(Hazard::SeveralHistories)
+        };
+        if let Some(finding) = view.findings.iter().find(is_other_history) {
+            return Next::Stop(StopReason::OtherHistory(finding.text.clone()));
+        }
+        let doubt = preflight::check_state(view).into_iter().next();
+        if let Some(doubt) = doubt.filter(|_| view.groups.is_none()) {
+            // Without a quorum, unsealing is the way out.
+            let unseal = self.unseal().filter(|_| step.task == Task::AwaitReturn);
+            return Next::Wait(unseal.unwrap_or(WaitReason::Refused(doubt.text)));
+        }
+        if has_other_members(self.plan, view) {
+            return Next::Stop(StopReason::OtherMembers);
+        }
+        let finish_if = |is_done: bool, otherwise| match is_done {
+            true => Next::Finish(None),
+            false => Next::Wait(otherwise),
+        };
+        match &step.task {
+            Task::Snapshot => self.change(false, Action::Snapshot),
+            Task::StartNode { .. } => finish_if(self.evidence.is_listening, WaitReason::Person),
+            Task::AddLearner { address } | Task::Join { address } => self.add(address),
+            Task::StartMember { .. } => finish_if(
+                self.member().is_some_and(|it| it.answering),
+                WaitReason::Person,
+            ),
+            Task::AwaitSync { as_voter } => {
+                let has_role = !as_voter || self.member().is_some_and(MemberView::votes);
+                let needed_ms = if view.group.is_some() {
+                    GROUP_IN_SYNC_MS
+                } else {
+                    IN_SYNC_MS
+                };
+                match has_role && maintenance::is_back(&self.id(), view, None) {
+                    true => finish_if(self.has_held(needed_ms), WaitReason::Settling),
+                    false => Next::Wait(self.unseal().unwrap_or(WaitReason::NotInSync)),
+                }
+            }
+            Task::Promote => {
+                let votes = self.member().is_some_and(MemberView::votes);
+                self.change(votes, Action::Promote { member: self.id() })
+            }
+            Task::MoveLeadership => match maintenance::transfer(view, &[self.id()]) {
+                Some(transfer) => self.change(false, transfer),
+                None => Next::Finish(None),
+            },
+            Task::Remove => {
+                let is_gone = !roles(view).contains_key(&self.id())
+                    && (self.member().is_none() || self.evidence.change.is_some());
+                self.change_of_follower(is_gone, Action::Remove { member: self.id() })
+            }
+            Task::Defragment => {
+                self.change_of_follower(false, Action::Defragment { member: self.id() })
+            }
+            Task::StopNode => {
+                let mut own = view
+                    .findings
+                    .iter()
+                    .filter(|it| it.member == step.member_id);
+                match own.any(|it| it.code == FindingCode::RemovedStillRunning) {
+                    true => Next::Wait(WaitReason::Person),
+                    false => finish_if(self.has_held(STOPPED_MS), WaitReason::Settling),
+                }
+            }
+            Task::Reserve | Task::Restart => self.restart(),
+            Task::AwaitReturn => self.await_return(),
+        }
+    }
+
+    fn has_held(&self, milliseconds: u64) -> bool {
+        let since = self.step.holds_since;
+        since.is_some_and(|since| self.now.since(since) >= milliseconds)
+    }
+
+    fn unseal(&self) -> Option<WaitReason> {
+        let sealed = self.member().filter(|it| it.state == MemberState::Sealed);
+        let address = sealed?.api_address.clone()?;
+        Some(WaitReason::Unseal { address })
+    }
+
+    /// Unsealing a new node is what makes it join, so it is asked for only while the checks pass.
+    fn while_running(&self, change: &StepChange) -> WaitReason {
+        match (&change.action, &change.text) {
+            (Action::AddLearner { address, .. }, Some(_))
+                if self.view.kind.membership_rules().joins_sealed
+                    && self
+                        .plan
+                        .membership
+                        .values()
+                        .any(|it| *it == roles(self.view))
+                    && preflight::refusal_while_running(self.view, &change.action).is_none() =>
+            {
+                WaitReason::Unseal {
+                    address: address.clone(),
+                }
+            }
+            _ => WaitReason::Progress(change.text.clone()),
+        }
+    }
+
+    fn add(&self, address: &str) -> Next {
+        let reported = self.evidence.change.and_then(|it| it.new_member.as_ref());
+        let joined = match self.step.member_id.as_ref().or(reported) {
+            Some(id) => self.view.member(id),
+            None => self.view.members.iter().find(|it| it.is_at(address)),
+        };
+        // A node that is only connected still has to be added.
+        let is_member = !self.view.kind.membership_rules().lists_connected_nodes
+            || self
+                .evidence
+                .change
+                .is_some_and(|it| it.state == ChangeState::Succeeded);
+        if let Some(member) = joined.filter(|_| is_member) {
+            return Next::Finish(Some(member.id.clone()));
+        }
+        let action = Action::AddLearner {
+            address: address.to_owned(),
+            member: self.step.member_id.clone(),
+        };
+        match (self.change(false, action), &self.step.task) {
+            (Next::Start(_), Task::Join { .. }) => Next::Wait(WaitReason::Person),
+            // Succeeded, but no longer a member.
+            (Next::Finish(_), _) => Next::Stop(StopReason::OtherMembers),
+            (other, _) => other,
+        }
+    }
+
+    /// An election may have made the member the leader since the plan was made.
+    fn change_of_follower(&self, is_done: bool, action: Action) -> Next {
+        let has_started = self.evidence.change.is_some_and(|it| it.action == action);
+        let can_move = !has_started && self.view.quorum.voters > 1;
+        match maintenance::transfer(self.view, &[self.id()]).filter(|_| can_move) {
+            Some(transfer) => self.change(false, transfer),
+            None => self.change(is_done, action),
+        }
+    }
+
+    /// `is_done`: the cluster shows the effect of `action`.
+    fn change(&self, is_done: bool, action: Action) -> Next {
+        if is_done {
+            return Next::Finish(None);
+        }
+        let Some(change) = self.evidence.change else {
+            let checks = check_change(self.view, &action);
+            let quorum = projected_quorum::during(self.view, &action);
+            let obstacle = self.obstacle(&checks, &quorum);
+            return obstacle.map_or(Next::Start(Work::Change(action)), Next::Wait);
+        };
+        let outcome = change.text.clone().unwrap_or_default();
+        let is_transfer = matches!(change.action, Action::Transfer { .. });
+        let has_moved = change.state == ChangeState::Succeeded || !self.view.is_led_by(&self.id());
+        match change.state {
+            _ if (change.is_unsent || (is_transfer && has_moved))
+                && self.step.attempt < MAX_ATTEMPTS =>
+            {
+                Next::Again
+            }
+            ChangeState::Succeeded if is_transfer => Next::Stop(StopReason::ChangeFailed(outcome)),
+            ChangeState::Succeeded
+                if matches!(action, Action::Promote { .. } | Action::Remove { .. }) =>
+            {
+                Next::Stop(StopReason::OtherMembers)
+            }
+            ChangeState::Succeeded => Next::Finish(None),
+            ChangeState::Unknown => Next::Pause(StopReason::UnknownResult(outcome)),
+            _ => Next::Stop(StopReason::ChangeFailed(outcome)),
+        }
+    }
+
+    fn obstacle(&self, checks: &[Check], during: &Quorum) -> Option<WaitReason> {
+        if let Some(refusal) = checks.iter().find(|it| it.level == Level::Refuse) {
+            return Some(WaitReason::Refused(refusal.text.clone()));
+        }
+        // A step that takes nothing away may run in a cluster that has become weaker.
+        let is_harmless =
+            self.view.groups.is_none() && during.tolerates >= self.view.quorum.tolerates;
+        let is_planned = during
+            .tolerates
+            .is_none_or(|it| it >= self.plan.lowest_tolerance);
+        (!is_harmless && !is_planned).then_some(WaitReason::LowTolerance)
+    }
+
+    fn restart(&self) -> Next {
+        let id = self.id();
+        let own = self.evidence.maintenance;
+        let own = own.filter(|it| it.members.iter().any(|member| member.id == id));
+        let has_restarted = own.is_some_and(|it| it.members.iter().all(|it| it.restart.is_some()));
+        let is_granted = own.is_some_and(Maintenance::is_granted);
+        let is_reserving = self.step.task == Task::Reserve;
+        if has_restarted || (is_reserving && is_granted) {
+            return Next::Finish(None);
+        }
+        if !is_reserving && !is_granted {
+            return Next::Stop(StopReason::MaintenanceEnded);
+        }
+        let stop = Stop {
+            members: std::slice::from_ref(&id),
+            maintenance: own.map(|it| it.id.as_str()),
+            may_transfer: is_reserving,
+            ..Stop::default()
+        };
+        // Another member may fail between the grant and the restart.
+        let verdict = maintenance::check(self.view, self.evidence.fleet, &stop);
+        let is_running = self.member().is_none_or(MemberView::takes_part);
+        let obstacle = match self.obstacle(&verdict.checks, &verdict.during.quorum) {
+            Some(WaitReason::LowTolerance) if !is_running => None,
+            None if is_running && !is_reserving && self.is_below_plan(&verdict.during.quorum) => {
+                Some(WaitReason::LowTolerance)
+            }
+            other => other,
+        };
+        match obstacle {
+            Some(reason) => Next::Wait(reason),
+            None if is_reserving => Next::Start(Work::Maintenance(id)),
+            None => Next::Wait(WaitReason::Person),
+        }
+    }
+
+    /// The present tolerance is no measure here: it counts the reserved member as stopped already.
+    fn is_below_plan(&self, during: &Quorum) -> bool {
+        let votes = self.member().is_none_or(MemberView::votes);
+        votes
+            && during
+                .tolerates
+                .is_some_and(|it| it < self.plan.lowest_tolerance)
+    }
+
+    fn await_return(&self) -> Next {
+        if let Some(open) = self.evidence.maintenance.filter(|it| it.ended_at.is_none()) {
+            let progress = WaitReason::Progress(open.waiting_for.clone());
+            return Next::Wait(self.unseal().unwrap_or(progress));
+        }
+        let Goal::Restart {
+            version: Some(wanted),
+        } = &self.plan.goal
+        else {
+            return Next::Finish(None);
+        };
+        let is_wanted = |version| Release::parse(wanted).is_some_and(|it| it.includes(version));
+        match self.member().and_then(|it| it.version.as_deref()) {
+            Some(version) if is_wanted(version) => Next::Finish(None),
+            Some(version) => Next::Stop(StopReason::OtherVersion(version.to_owned())),
+            None => Next::Wait(WaitReason::NotInSync),
+        }
+    }
+}

@@ -1,0 +1,270 @@
+//! One planner for replacing, resizing and evacuating: some members leave, and some join.
+//!
+//! Members that the cluster cannot rely on leave first: they only raise the majority, and some backends
+//! accept no new member before. After that, each new voter joins before an old one leaves.
+
+use std::cmp::Reverse;
+
+use super::{
+    draft::{Draft, Planned, Who},
+    invalid,
+};
+use crate::rules::planning::project::Edit;
+use crate::text;
+use crate::types::{
+    Action, Check, ClusterView, Goal, Level, MemberId, MemberState, MemberView, ReasonCode, Task,
+};
+
+enum Joiner {
+    Learner(MemberId),
+    New {
+        address: String,
+        id: Option<MemberId>,
+    },
+}
+
+impl Draft<'_> {
+    pub(super) fn change_members(&mut self, goal: &Goal) -> Planned {
+        let view = self.origin;
+        let (leaving, joining) = self.members_for(goal)?;
+        let promotes = match (goal, leaving.first()) {
+            (Goal::Replace { .. }, Some(old)) => old.votes(),
+            _ => true,
+        };
+        let is_relied_on = |it: &&MemberView| it.votes() && is_reliable(view, it);
+        let (mut later, mut first): (Vec<_>, Vec<_>) =
+            leaving.iter().copied().partition(is_relied_on);
+        first.sort_by_key(|it| (it.takes_part(), view.is_led_by(&it.id)));
+        for member in first {
+            self.remove(&member.id)?;
+        }
+        // From the end: the leader leaves last.
+        later.sort_by_key(|it| !view.is_led_by(&it.id));
+        for joiner in joining {
+            self.join(joiner, promotes)?;
+            later.pop().map_or(Ok(()), |old| self.remove(&old.id))?;
+        }
+        while let Some(old) = later.pop() {
+            self.remove(&old.id)?;
+        }
+        // The host of a group has other groups.
+        for member in leaving
+            .iter()
+            .filter(|it| it.answering && view.group.is_none())
+        {
+            let who = Who {
+                name: member.name.clone(),
+                id: Some(member.id.clone()),
+                address: member.address.clone(),
+            };
+            self.push(Task::StopNode, &who, None);
+        }
+        self.warn_of_result();
+        Ok(())
+    }
+
+    fn warn_of_result(&mut self) {
+        let (before, after) = (&self.origin.quorum, &self.view.quorum);
+        let (was, is) = (before.tolerates.unwrap_or(0), after.tolerates.unwrap_or(0));
+        let mut warn = |code, text| self.warnings.push(Check::new(Level::Warn, code, text));
+        if is < was {
+            warn(ReasonCode::ToleranceFalls, text::tolerance_falls(was, is));
+        }
+        if after.voters.is_multiple_of(2) {
+            warn(ReasonCode::EvenVoters, text::even_number());
+        }
+    }
+
+    fn remove(&mut self, id: &MemberId) -> Planned {
+        self.move_leadership(id)?;
+        self.require(&Action::Remove { member: id.clone() })?;
+        self.push(Task::Remove, &self.who(id), None);
+        self.apply(&Edit::Remove(id));
+        Ok(())
+    }
+
+    fn join(&mut self, joiner: Joiner, promotes: bool) -> Planned {
+        let rules = self.view.kind.membership_rules();
+        let (who, id) = match joiner {
+            Joiner::New { address, id } => self.add(address, id)?,
+            Joiner::Learner(id) => {
+                let who = self.who(&id);
+                let state = self.view.member(&id).map(|it| it.state);
+                if rules.starts_after_adding && state == Some(MemberState::NotStarted) {
+                    let address = who.address.clone();
+                    self.push(Task::StartMember { address }, &who, None);
+                }
+                self.apply(&Edit::Return(&id, None));
+                (who, id)
+            }
+        };
+        let as_voter = promotes && rules.joins_as_voter;
+        self.push(Task::AwaitSync { as_voter }, &who, None);
+        if promotes && !as_voter {
+            self.require(&Action::Promote { member: id.clone() })?;
+            self.push(Task::Promote, &who, None);
+        }
+        if promotes {
+            self.apply(&Edit::Promote(&id));
+        }
+        Ok(())
+    }
+
+    /// Returns the member, and the ID that stands for it in the draft.
+    fn add(&mut self, address: String, id: Option<MemberId>) -> Planned<(Who, MemberId)> {
+        let rules = self.view.kind.membership_rules();
+        let action = Action::AddLearner {
+            address: address.clone(),
+            member: id.clone(),
+        };
+        let quorum = self.view.quorum.clone();
+        self.accept(super::executor::check_change(&self.view, &action), &quorum)?;
+        let who = Who {
+            name: id
+                .as_ref()
+                .map_or_else(|| address.clone(), ToString::to_string),
+            id,
+            address: address.clone(),
+        };
+        let start_node = Task::StartNode {
+            address: address.clone(),
+        };
+        let add = Task::AddLearner {
+            address: address.clone(),
+        };
+        let tasks = if rules.starts_after_adding {
+            [add, Task::StartMember { address }]
+        } else if rules.joins_as_voter {
+            [start_node, Task::Join { address }]
+        } else {
+            [start_node, add]
+        };
+        for task in tasks {
+            self.push(task, &who, None);
+        }
+        let id = who
+            .id
+            .clone()
+            .unwrap_or_else(|| MemberId::from(who.name.as_str()));
+        self.apply(&Edit::Add {
+            id: &id,
+            address: &who.address,
+        });
+        Ok((who, id))
+    }
+}
+
+impl<'a> Draft<'a> {
+    fn members_for(&self, goal: &Goal) -> Planned<(Vec<&'a MemberView>, Vec<Joiner>)> {
+        let view = self.origin;
+        match goal {
+            Goal::Replace { member, with } => {
+                let leaving = view.members_matching(member);
+                if leaving.len() != 1 {
+                    return Err(invalid(text::not_one_member(member, leaving.len())));
+                }
+                let joining = joiners(view, with, &leaving, 1)?;
+                match joining.len() {
+                    1 => Ok((leaving, joining)),
+                    count => Err(invalid(text::new_members_needed(1, count))),
+                }
+            }
+            Goal::Evacuate { zone, with } => {
+                let members = view.members.iter();
+                let leaving: Vec<_> = members
+                    .filter(|it| it.zone.as_ref() == Some(zone))
+                    .collect();
+                if leaving.is_empty() {
+                    return Err(invalid(text::zone_is_empty(zone)));
+                }
+                let voters = leaving.iter().filter(|it| it.votes()).count();
+                let joining = joiners(view, with, &leaving, voters)?;
+                Ok((leaving, joining))
+            }
+            Goal::Resize { voters: 0, .. } => Err(invalid(text::no_voter_left())),
+            Goal::Resize { voters, with } => {
+                let size = |count: u32| usize::try_from(count).unwrap_or(usize::MAX);
+                let needed = size(voters.saturating_sub(view.quorum.voters));
+                let joining = joiners(view, with, &[], needed)?;
+                if joining.len() != needed {
+                    return Err(invalid(text::new_members_needed(needed, joining.len())));
+                }
+                Ok((surplus(view, size(*voters)), joining))
+            }
+            Goal::Restart { .. } | Goal::Defragment => Ok((Vec::new(), Vec::new())),
+        }
+    }
+}
+
+fn is_reliable(view: &ClusterView, member: &MemberView) -> bool {
+    member.is_available() && !view.is_unsafe(&member.id)
+}
+
+/// The members that `with` names, learners first because a backend may have only one place for them.
+/// Without `with`, up to `wanted` learners that are in sync.
+fn joiners(
+    view: &ClusterView,
+    with: &[String],
+    leaving: &[&MemberView],
+    wanted: usize,
+) -> Planned<Vec<Joiner>> {
+    let stays = |it: &&MemberView| leaving.iter().all(|other| other.id != it.id);
+    if with.is_empty() {
+        let learners = view.members.iter().filter(stays).filter(|it| !it.votes());
+        let ready = learners.filter(|it| it.state == MemberState::InStep && is_reliable(view, it));
+        return Ok(ready
+            .take(wanted)
+            .map(|it| Joiner::Learner(it.id.clone()))
+            .collect());
+    }
+    let (mut joining, mut seen) = (Vec::new(), Vec::new());
+    for entry in with {
+        let (id, address) = match entry.split_once('=') {
+            Some((id, address)) => (Some(MemberId::from(id)), address),
+            None => (None, entry.as_str()),
+        };
+        let address = address.trim_end_matches('/');
+        let mut staying = view.members.iter().filter(stays);
+        let known =
+            staying.find(|it| it.id.as_str() == entry || it.name == *entry || it.is_at(address));
+        let key = known.map_or(address, |it| it.id.as_str());
+        if seen.contains(&key) {
+            return Err(invalid(text::named_twice(entry)));
+        }
+        seen.push(key);
+        joining.push(match known {
+            Some(voter) if voter.votes() => {
+                return Err(invalid(text::already_in_role(&voter.name, true)));
+            }
+            Some(learner) => Joiner::Learner(learner.id.clone()),
+            None if !address.contains(':') => {
+                return Err(invalid(text::no_learner_or_address(entry)));
+            }
+            None => Joiner::New {
+                address: address.to_owned(),
+                id,
+            },
+        });
+    }
+    joining.sort_by_key(|it| matches!(it, Joiner::New { .. }));
+    Ok(joining)
+}
+
+/// The voters that leave so that `size` remain: broken ones, then those of the fullest zone.
+fn surplus(view: &ClusterView, size: usize) -> Vec<&MemberView> {
+    let mut staying: Vec<&MemberView> = view.members.iter().filter(|it| it.votes()).collect();
+    let mut leaving = Vec::new();
+    while staying.len() > size {
+        let zones: Vec<_> = staying.iter().map(|it| it.zone.clone()).collect();
+        staying.sort_by_key(|member| {
+            let in_zone = zones.iter().filter(|it| **it == member.zone).count();
+            (
+                Reverse(is_reliable(view, member)),
+                in_zone,
+                !view.is_led_by(&member.id),
+            )
+        });
+        leaving.extend(staying.pop());
+    }
+    leaving
+}

@@ -1,0 +1,269 @@
+//! Writes the executor's decisions into a plan, and finds the way on or back after it has stopped.
+
+use super::executor::{Evidence, Next, roles};
+use crate::text;
+use crate::types::{
+    Action, ClusterView, Goal, MemberId, MemberView, NextStep, OpenPlan, Plan, PlanState, PlanStep,
+    PlanStepKind, PlanStepState, Task, Timestamp, WaitReason,
+};
+
+/// Updates `plan` with the result of [`super::next`]. The caller starts the work.
+pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Timestamp) {
+    let view = evidence.view;
+    let at = plan.current().map_or(plan.steps.len(), |(at, _)| at);
+    let Some(step) = plan.steps.get_mut(at) else {
+        return end(
+            plan,
+            PlanState::Succeeded,
+            text::plan_succeeded(),
+            None,
+            now,
+        );
+    };
+    step.state = PlanStepState::Current;
+    // After the clock was set back, the step would wait for too long.
+    step.started_at = Some(step.started_at.map_or(now, |at| at.min(now)));
+    let is_settling = *next == Next::Wait(WaitReason::Settling);
+    step.holds_since = is_settling.then(|| step.holds_since.map_or(now, |at| at.min(now)));
+    (plan.state, plan.waiting_for) = (PlanState::Running, None);
+    match next {
+        Next::Start(_) | Next::Done => {}
+        Next::Wait(reason) => {
+            step.command = match reason {
+                WaitReason::Person => text::step_command(step, view, evidence.registration),
+                WaitReason::Unseal { address } => {
+                    text::unseal_command(address, view, evidence.registration)
+                }
+                _ => None,
+            };
+            plan.waiting_for = text::wait_reason(reason, step);
+            if matches!(reason, WaitReason::Person | WaitReason::Unseal { .. }) {
+                plan.state = PlanState::Waiting;
+            }
+        }
+        Next::Again => begin_attempt(step),
+        Next::Finish(joined) => {
+            (step.state, step.ended_at) = (PlanStepState::Done, Some(now));
+            step.command.take_if(|_| step.kind != PlanStepKind::Manual);
+            let step = step.clone();
+            record_effect(plan, &step, joined.as_ref(), view);
+        }
+        Next::Pause(reason) => {
+            plan.waiting_for = Some(text::stop_reason(reason, step));
+            plan.state = PlanState::Paused;
+        }
+        Next::Stop(reason) => {
+            let outcome = text::stop_reason(reason, step);
+            end(plan, PlanState::Stopped, outcome, Some(view), now);
+        }
+    }
+}
+
+fn begin_attempt(step: &mut PlanStep) {
+    step.attempt += 1;
+    step.change = None;
+}
+
+fn record_effect(plan: &mut Plan, step: &PlanStep, joined: Option<&MemberId>, view: &ClusterView) {
+    // Other steps may be confirmed without a poll, or see a node that joins early.
+    let changes_members = matches!(
+        step.task,
+        Task::AddLearner { .. }
+            | Task::Join { .. }
+            | Task::AwaitSync { .. }
+            | Task::Promote
+            | Task::Remove
+    );
+    if changes_members {
+        plan.membership
+            .insert(step.group.clone().unwrap_or_default(), roles(view));
+    }
+    let is_same = |it: &&mut PlanStep| it.group == step.group && it.member == step.member;
+    for other in plan.steps.iter_mut().filter(is_same) {
+        other.member_id = other.member_id.take().or(joined.cloned());
+    }
+}
+
+/// Continues a paused plan. `repeats`: the result of the step's change is still unknown, and the caller
+/// has decided to request it again if the cluster does not show it.
+pub fn resume(plan: &mut Plan, repeats: bool) {
+    (plan.state, plan.waiting_for) = (PlanState::Running, None);
+    let mut steps = plan.steps.iter_mut();
+    if let Some(step) = steps.find(|it| it.state == PlanStepState::Current) {
+        (step.started_at, step.holds_since) = (None, None);
+        if repeats {
+            begin_attempt(step);
+        }
+    }
+}
+
+/// Ends a plan. With the `view` of its current step, it gets the steps to go on or back.
+pub fn end(
+    plan: &mut Plan,
+    state: PlanState,
+    outcome: String,
+    view: Option<&ClusterView>,
+    now: Timestamp,
+) {
+    plan.next_steps = view.map_or_else(Vec::new, |view| way_out(plan, view));
+    for step in &mut plan.steps {
+        if step.state == PlanStepState::Current {
+            (step.state, step.ended_at) = (PlanStepState::Failed, Some(now));
+        }
+        // It is no longer checked.
+        step.command.take_if(|_| step.state != PlanStepState::Done);
+    }
+    (plan.state, plan.waiting_for) = (state, None);
+    (plan.outcome, plan.ended_at) = (Some(outcome), Some(now));
+}
+
+/// Nothing is rolled back, so the way on is a new plan for what remains.
+fn way_out(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
+    let Some((at, current)) = plan.current() else {
+        return Vec::new();
+    };
+    let again = text::plan_again(&plan.goal, &plan.cluster, plan.group.as_deref());
+    if matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment) {
+        let own = view
+            .maintenance
+            .iter()
+            .filter(|it| Some(&it.member) == current.member_id.as_ref());
+        let mut own = own.filter(|it| {
+            plan.steps
+                .iter()
+                .any(|step| step.maintenance.as_ref() == Some(&it.id))
+        });
+        let ending = own
+            .next()
+            .map(|it| text::end_maintenance(view.name_of(&it.member), &it.id));
+        return ending.into_iter().chain([again]).collect();
+    }
+    let in_group = || plan.steps.iter().filter(|it| it.group == current.group);
+    let open = || in_group().filter(|it| it.state != PlanStepState::Done);
+    let leaving = open().filter(|it| it.task == Task::Remove);
+    let leaving: Vec<&MemberView> = leaving
+        .filter_map(|it| view.member(it.member_id.as_ref()?))
+        .collect();
+    let (mut with, mut learners) = (Vec::new(), Vec::new());
+    for step in in_group().filter(|it| matches!(it.task, Task::AwaitSync { .. })) {
+        let address = in_group().find_map(|it| match &it.task {
+            Task::AddLearner { address } | Task::Join { address } if it.member == step.member => {
+                Some(address)
+            }
+            _ => None,
+        });
+        let member = match (&step.member_id, address) {
+            (Some(id), _) => view.member(id),
+            (None, address) => view
+                .members
+                .iter()
+                .find(|it| address.is_some_and(|at| it.is_at(at))),
+        };
+        match (member, address, &step.member_id) {
+            (Some(member), ..) if member.votes() => {}
+            (Some(member), ..) => {
+                with.push(member.id.to_string());
+                learners.extend(address.map(|_| member));
+            }
+            (None, Some(address), Some(id)) if step.member.as_deref() == Some(id.as_str()) => {
+                with.push(format!("{id}={address}"));
+            }
+            (None, address, _) => with.extend(address.cloned()),
+        }
+    }
+    let remove = |it: &MemberView| Action::Remove {
+        member: it.id.clone(),
+    };
+    let voters = view.quorum.voters + u32::try_from(with.len()).unwrap_or(0);
+    let goal = match (&plan.goal, leaving.first()) {
+        (Goal::Resize { voters, .. }, _) => Some(Goal::Resize {
+            voters: *voters,
+            with,
+        }),
+        (Goal::Evacuate { zone, .. }, Some(_)) => Some(Goal::Evacuate {
+            zone: zone.clone(),
+            with,
+        }),
+        _ if with.is_empty() => None,
+        (_, Some(old)) => Some(Goal::Replace {
+            member: old.id.to_string(),
+            with,
+        }),
+        (_, None) => Some(Goal::Resize { voters, with }),
+    };
+    let mut steps: Vec<NextStep> = match goal {
+        Some(goal) => vec![text::plan_again(
+            &goal,
+            &plan.cluster,
+            current.group.as_deref(),
+        )],
+        None => leaving
+            .iter()
+            .map(|it| text::finish_by_removing(view, &it.name, remove(it)))
+            .collect(),
+    };
+    if plan
+        .steps
+        .iter()
+        .skip(at)
+        .any(|it| it.group != current.group)
+    {
+        steps.push(again);
+    }
+    steps.extend(
+        learners
+            .iter()
+            .map(|it| text::go_back_by_removing(view, &it.name, remove(it))),
+    );
+    steps
+}
+
+/// What the rules and the page of the plan's cluster need. `None` once it has ended.
+#[must_use]
+pub fn summary(plan: &Plan) -> Option<OpenPlan> {
+    if plan.state.is_final() {
+        return None;
+    }
+    let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
+    let current = plan.current();
+    let step = current.map(|(_, step)| step);
+    let leaving = plan.steps.iter().filter(|it| it.task == Task::Remove);
+    let mut leaving: Vec<MemberId> = leaving.filter_map(|it| it.member_id.clone()).collect();
+    leaving.sort();
+    leaving.dedup();
+    let is_affected = |step: &&PlanStep| {
+        matches!(
+            step.task,
+            Task::AddLearner { .. }
+                | Task::StartMember { .. }
+                | Task::AwaitSync { .. }
+                | Task::Promote
+                | Task::Defragment
+        )
+    };
+    let is_adding = |step: &&PlanStep| {
+        matches!(
+            step.task,
+            Task::StartNode { .. } | Task::AddLearner { .. } | Task::Join { .. }
+        )
+    };
+    let before = step
+        .filter(is_adding)
+        .and_then(|it| plan.membership.get(it.group.as_deref().unwrap_or_default()));
+    Some(OpenPlan {
+        id: plan.id.clone(),
+        title: plan.title.clone(),
+        state: plan.state,
+        waiting_for: plan.waiting_for.clone(),
+        step: count(current.map_or(plan.steps.len(), |(at, _)| at + 1)),
+        steps: count(plan.steps.len()),
+        leaving,
+        affected: step
+            .filter(is_affected)
+            .and_then(|it| it.member_id.clone())
+            .into_iter()
+            .collect(),
+        adds_to: before.map(|it| it.keys().cloned().collect()),
+        changes_voters: !matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment),
+    })
+}

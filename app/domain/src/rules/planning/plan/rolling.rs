@@ -1,0 +1,147 @@
+//! Plans that visit each member once: restarts, upgrades and defragmentation. Broken members come
+//! first, because the others cannot stop without them. The leader comes last.
+
+use super::{
+    draft::{Draft, Planned, Who},
+    invalid, refusal,
+};
+use crate::rules::observe::groups::Fleet;
+use crate::rules::planning::{
+    maintenance::{self, Stop},
+    project::Edit,
+};
+use crate::text;
+use crate::types::{
+    Action, Check, HostState, Level, MemberId, MemberState, MemberView, ReasonCode, Release, Task,
+};
+
+impl Draft<'_> {
+    pub(super) fn restart(&mut self, version: Option<&str>) -> Planned {
+        let mut members = self.in_order();
+        if let Some(version) = version {
+            let target = self.check_upgrade(version)?;
+            members.retain(|it| !it.version.as_deref().is_some_and(|it| target.includes(it)));
+            if !members.is_empty() {
+                self.require(&Action::Snapshot)?;
+                self.push(Task::Snapshot, &Who::default(), None);
+            }
+        }
+        for member in members {
+            let id = &member.id;
+            let verdict = maintenance::check(&self.view, None, &self.stop_of(id));
+            self.accept(verdict.checks, &verdict.during.quorum)?;
+            self.push_restart(&self.who(id), version);
+            if let Some(step) = self.steps.iter_mut().rfind(|it| it.task == Task::Restart) {
+                // Without its address, Quorate cannot see it stop.
+                step.needs_confirmation = member.state == MemberState::Unconfirmed;
+            }
+            if self.view.is_led_by(id) {
+                self.lead_elsewhere(id, None);
+            }
+            self.apply(&Edit::Return(id, version));
+        }
+        Ok(())
+    }
+
+    pub(super) fn restart_hosts(&mut self, fleet: &Fleet) -> Planned {
+        let mut hosts: Vec<_> = self.origin.groups.iter().flat_map(|it| &it.hosts).collect();
+        hosts.retain(|it| it.groups > 0);
+        hosts.sort_by_key(|it| it.state == HostState::Answering);
+        let is_any_broken = hosts.iter().any(|it| it.state != HostState::Answering);
+        for host in hosts {
+            let mut verdict = maintenance::check(&self.view, Some(fleet), &self.stop_of(&host.id));
+            // The broken hosts are back by then.
+            if is_any_broken && host.state == HostState::Answering {
+                verdict
+                    .checks
+                    .retain(|it| it.code != ReasonCode::QuorumWouldBeLost);
+            }
+            self.accept(verdict.checks, &verdict.during.quorum)?;
+            let who = Who {
+                address: host.address.clone(),
+                ..self.who(&host.id)
+            };
+            self.push_restart(&who, None);
+        }
+        self.lowest = self.lowest.max(0);
+        Ok(())
+    }
+
+    pub(super) fn defragment(&mut self) -> Planned {
+        // Learners do not defragment.
+        for member in self.in_order().iter().filter(|it| it.votes()) {
+            let id = &member.id;
+            if self.view.quorum.voters > 1 {
+                self.move_leadership(id)?;
+            }
+            self.require(&Action::Defragment { member: id.clone() })?;
+            for task in [Task::Defragment, Task::AwaitSync { as_voter: true }] {
+                self.push(task, &self.who(id), None);
+            }
+        }
+        Ok(())
+    }
+
+    fn stop_of<'m>(&self, id: &'m MemberId) -> Stop<'m> {
+        Stop {
+            members: std::slice::from_ref(id),
+            may_transfer: true,
+            duration_ms: self.view.thresholds.manual_step_timeout_ms,
+            ..Stop::default()
+        }
+    }
+
+    fn push_restart(&mut self, who: &Who, version: Option<&str>) {
+        for task in [Task::Reserve, Task::Restart, Task::AwaitReturn] {
+            self.push(task, who, version);
+        }
+    }
+
+    fn in_order(&self) -> Vec<MemberView> {
+        let mut members = self.view.members.clone();
+        members.sort_by_key(|it| {
+            let is_healthy = it.takes_part() && it.state == MemberState::InStep;
+            (
+                self.view.is_led_by(&it.id),
+                is_healthy,
+                it.takes_part(),
+                it.votes(),
+            )
+        });
+        members
+    }
+
+    /// The rules are those of the upgrade guides of the backends.
+    fn check_upgrade(&mut self, version: &str) -> Planned<Release> {
+        let view = self.origin;
+        let target =
+            Release::parse(version).ok_or_else(|| invalid(text::not_a_version(version)))?;
+        let versions = view.members.iter().filter_map(|it| it.version.as_deref());
+        let mut running: Vec<(Release, &str)> = versions
+            .filter_map(|it| Some((Release::parse(it)?, it)))
+            .collect();
+        running.sort();
+        let (Some((oldest, oldest_text)), Some((newest, newest_text))) =
+            (running.first(), running.last())
+        else {
+            return Err(invalid(text::versions_unknown()));
+        };
+        let unsupported = |text| Err(refusal(ReasonCode::UnsupportedUpgrade, text));
+        if *newest > target && !target.includes(newest_text) {
+            return unsupported(text::no_downgrade(newest_text, version));
+        }
+        if view.kind.membership_rules().upgrades_by_minor_version {
+            let (major, minor) = oldest.series();
+            if target.series() > (major, minor + 1) {
+                let next = format!("{major}.{}", minor + 1);
+                return unsupported(text::skips_version(view.backend(), oldest_text, &next));
+            }
+            if target.series() > (major, minor) {
+                let text = text::newest_patch_first(&format!("{major}.{minor}"));
+                let warning = Check::new(Level::Warn, ReasonCode::UnsupportedUpgrade, text);
+                self.warnings.push(warning);
+            }
+        }
+        Ok(target)
+    }
+}

@@ -1,0 +1,90 @@
+//! The view of a cluster after an edit that went well. Plans judge it with the usual checks.
+
+use crate::rules::preflight::projected_quorum;
+use crate::types::{
+    ClusterView, Finding, Hazard, MemberId, MemberState, MemberView, Participation, Role,
+};
+
+pub(super) enum Edit<'a> {
+    /// A learner that is in sync.
+    Add {
+        id: &'a MemberId,
+        address: &'a str,
+    },
+    Promote(&'a MemberId),
+    Remove(&'a MemberId),
+    Lead(&'a MemberId),
+    /// The member is in sync, with this version if there is one.
+    Return(&'a MemberId, Option<&'a str>),
+}
+
+pub(super) fn project(view: &mut ClusterView, edit: &Edit<'_>) {
+    let leader = view.leader.member.as_ref().and_then(|id| view.member(id));
+    let Some(leader) = leader.cloned() else {
+        return;
+    };
+    match *edit {
+        Edit::Add { id, address } => {
+            let mut member = MemberView {
+                id: id.clone(),
+                name: id.to_string(),
+                address: address.to_owned(),
+                api_address: None,
+                zone: None,
+                role: Role::Learner,
+                wanted_role: None,
+                maintenance: None,
+                ..leader
+            };
+            set_in_sync(&mut member);
+            view.members.push(member);
+        }
+        Edit::Promote(id) => member_of(view, id).for_each(|it| it.role = Role::Voter),
+        Edit::Remove(id) => {
+            view.members.retain(|it| it.id != *id);
+            view.findings.retain(|it| !is_only_about(it, id));
+        }
+        Edit::Lead(id) => view.leader.member = Some(id.clone()),
+        Edit::Return(id, version) => {
+            for member in member_of(view, id) {
+                set_in_sync(member);
+                member.version = version.map(str::to_owned).or(member.version.take());
+            }
+            // A restart repairs no data, and ends nobody else's maintenance.
+            let ends = |it: &Finding| it.code.hazard() == Some(Hazard::Unavailable);
+            view.findings
+                .retain(|it| !(is_only_about(it, id) && ends(it)));
+        }
+    }
+    let voters = view.members.iter().filter(|it| it.votes());
+    view.quorum.configs = vec![voters.map(|it| it.id.clone()).collect()];
+    view.quorum = projected_quorum::with_only(view, |_| true);
+}
+
+fn member_of<'a>(
+    view: &'a mut ClusterView,
+    id: &'a MemberId,
+) -> impl Iterator<Item = &'a mut MemberView> {
+    view.members.iter_mut().filter(move |it| it.id == *id)
+}
+
+fn is_only_about(finding: &Finding, id: &MemberId) -> bool {
+    match &finding.restriction {
+        Some(restriction) => restriction.members == std::slice::from_ref(id),
+        None => finding.member.as_ref() == Some(id),
+    }
+}
+
+fn set_in_sync(member: &mut MemberView) {
+    member.state = MemberState::InStep;
+    member.answering = true;
+    member.lag = Some(0);
+    member.lag_history.clear();
+    member.last_contact_ms = None;
+    member.restarted_ms = None;
+    member.participation = Participation {
+        counts: true,
+        reason: None,
+        ..member.participation.clone()
+    };
+}

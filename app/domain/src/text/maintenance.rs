@@ -1,0 +1,225 @@
+//! Sentences about maintenance.
+
+use super::{command::quoted, duration, grouped, listed};
+use crate::types::{
+    ClusterView, MaintenanceTarget, MemberId, MemberState, MemberView, NextStep, Quorum,
+    Reservation, Statement, Timestamp,
+};
+
+/// How many groups a sentence names.
+const NAMED_GROUPS: usize = 3;
+
+#[must_use]
+pub fn maintenance_title(target: &MaintenanceTarget) -> String {
+    match target {
+        MaintenanceTarget::Members { cluster, members } => {
+            format!("{} in {cluster}", listed(members))
+        }
+        MaintenanceTarget::Zone { cluster, zone } => format!("zone {zone} in {cluster}"),
+        MaintenanceTarget::Host { host } => format!("host {host}"),
+        MaintenanceTarget::Pod { namespace, name } => format!("pod {namespace}/{name}"),
+    }
+}
+
+#[must_use]
+pub fn maintenance_command(target: &MaintenanceTarget) -> String {
+    let words: Vec<&str> = match target {
+        MaintenanceTarget::Members { cluster, members } => {
+            let members = members.iter().map(String::as_str);
+            [cluster.as_str()].into_iter().chain(members).collect()
+        }
+        MaintenanceTarget::Zone { cluster, zone } => vec![cluster.as_str(), "--zone", zone],
+        MaintenanceTarget::Host { host: name } | MaintenanceTarget::Pod { name, .. } => {
+            vec!["--host", name]
+        }
+    };
+    let words = [&["maintenance", "start"][..], &words, &["--for", "30m"]].concat();
+    super::command::with_placeholder(&words)
+}
+
+/// `blocked`: the number of clusters that are not ready.
+#[must_use]
+pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize) -> String {
+    let (what, it) = match target {
+        MaintenanceTarget::Members { members, .. } if members.len() > 1 => {
+            (listed(members), "them")
+        }
+        MaintenanceTarget::Members { members, .. } => (listed(members), "it"),
+        MaintenanceTarget::Zone { .. } => ("this zone".to_owned(), "it"),
+        MaintenanceTarget::Host { .. } => ("this host".to_owned(), "it"),
+        MaintenanceTarget::Pod { .. } => ("this pod".to_owned(), "it"),
+    };
+    match blocked {
+        0 => format!(
+            "It is safe to stop {what}. Start the maintenance first, to reserve this answer."
+        ),
+        1 => format!("Do not stop {what} yet. One cluster still needs {it}."),
+        count => format!("Do not stop {what} yet. {count} clusters still need {it}."),
+    }
+}
+
+/// "etcd-3 · leader"
+pub(crate) fn stop_label(view: &ClusterView, members: &[MemberId]) -> String {
+    let label = |id: &MemberId| match view.member(id) {
+        Some(it) if view.is_led_by(id) => format!("{} · leader", it.name),
+        Some(it) if it.votes() => format!("{} · voter", it.name),
+        Some(it) => format!("{} · learner", it.name),
+        None => id.to_string(),
+    };
+    members.iter().map(label).collect::<Vec<_>>().join(", ")
+}
+
+pub(crate) fn during_stop(quorum: &Quorum, moves_leadership: bool) -> String {
+    let first = if moves_leadership {
+        "Leadership moves first. "
+    } else {
+        ""
+    };
+    match quorum.tolerates {
+        None => "It votes in no group.".to_owned(),
+        Some(..=0) => format!("{first}Tolerates no more failures during the stop."),
+        Some(1) => format!("{first}Tolerates 1 more failure during the stop."),
+        Some(count) => format!("{first}Tolerates {count} more failures during the stop."),
+    }
+}
+
+const FORCE: &str = "An administrator can accept the outage with --force.";
+
+pub(crate) fn too_few_voters(names: &[&str], voters: u32) -> String {
+    let voters = if voters == 1 {
+        "1 voter".to_owned()
+    } else {
+        format!("{voters} voters")
+    };
+    format!(
+        "With {voters}, the cluster has no quorum without {}. {FORCE}",
+        listed(names)
+    )
+}
+
+pub(crate) fn too_many_at_once(count: usize, limit: usize) -> String {
+    format!(
+        "This would stop {count} voters at once, and the limit is {limit}. Stop them one after the other, raise voters_in_maintenance, or use --force as an administrator."
+    )
+}
+
+fn some_groups(groups: &[String]) -> String {
+    match groups {
+        [only] => format!("group {only}"),
+        _ if groups.len() <= NAMED_GROUPS => format!("the groups {}", listed(groups)),
+        _ => {
+            let examples = groups.get(..NAMED_GROUPS).unwrap_or_default();
+            format!("{} groups, such as {}", groups.len(), listed(examples))
+        }
+    }
+}
+
+pub(crate) fn groups_too_small(names: &[&str], groups: &[String]) -> String {
+    let (names, groups) = (listed(names), some_groups(groups));
+    format!("Without {names}, there are too few voters for a quorum in {groups}. {FORCE}")
+}
+
+pub(crate) fn groups_lose_quorum(names: &[&str], groups: &[String]) -> String {
+    let (names, groups) = (listed(names), some_groups(groups));
+    format!("Stopping {names} would leave no leader with a replicating majority in {groups}.")
+}
+
+pub(crate) fn no_member_to_stop() -> String {
+    "The cluster does not list these members now.".to_owned()
+}
+
+pub(crate) fn stop_loses_quorum(missing: &[&MemberView], names: &[&str]) -> String {
+    let cause = |it: &&MemberView| match (it.state, it.lag) {
+        _ if it.maintenance.is_some() => format!("{} is in maintenance.", it.name),
+        (MemberState::CatchingUp, Some(lag)) => {
+            format!("{} is still catching up (lag {}).", it.name, grouped(lag))
+        }
+        (MemberState::Sealed, _) => format!("{} is sealed.", it.name),
+        (MemberState::Unreachable, _) => format!("{} is unreachable.", it.name),
+        _ => format!("There is no proof that {} replicates.", it.name),
+    };
+    let causes: Vec<String> = missing.iter().map(cause).collect();
+    let text = format!(
+        "{} Stopping {} would lose the quorum.",
+        causes.join(" "),
+        listed(names)
+    );
+    text.trim_start().to_owned()
+}
+
+pub(crate) fn other_maintenance(name: &str, other: &Reservation) -> String {
+    format!("{name} is in maintenance ({}: {}).", other.by, other.reason)
+}
+
+pub(crate) fn counts_as_stopped(name: &str) -> String {
+    format!("{name} is in maintenance, so it counts as stopped.")
+}
+
+#[must_use]
+pub fn earlier_request() -> String {
+    "An earlier request for maintenance is next.".to_owned()
+}
+
+#[must_use]
+pub fn stop_during_change() -> String {
+    "A change is running on this cluster.".to_owned()
+}
+
+#[must_use]
+pub fn leadership_cannot_move(why: &str) -> String {
+    format!("Leadership cannot move away yet. {why}")
+}
+
+pub(crate) fn leader_stays(name: &str) -> String {
+    format!(
+        "Quorate cannot move leadership away from {name} by itself here. Writes pause until another leader is elected."
+    )
+}
+
+pub(crate) fn removed_after(backend: &str, after_ms: u64) -> String {
+    let after = duration(after_ms);
+    format!(
+        "The autopilot of {backend} removes a member that stays away for {after}. Bring it back before that."
+    )
+}
+
+pub(crate) fn in_maintenance(name: &str, of: &Reservation, until: Timestamp) -> Statement {
+    let (until, by, reason) = (until.in_words(), &of.by, &of.reason);
+    Statement::new(
+        format!("{name} is in maintenance until {until} ({by}: {reason})."),
+        Vec::new(),
+    )
+}
+
+pub(crate) fn maintenance_overdue(name: &str, of: &Reservation, until: Timestamp) -> Statement {
+    let (until, by, reason) = (until.in_words(), &of.by, &of.reason);
+    let text = format!(
+        "The maintenance of {name} was due to end at {until} ({by}: {reason}). It still counts as stopped."
+    );
+    Statement::new(text, vec![end_maintenance(name, &of.id)])
+}
+
+#[must_use]
+pub fn end_maintenance(name: &str, id: &str) -> NextStep {
+    NextStep::command(
+        format!(
+            "Make sure that {name} runs and that no restart of it is pending. Then end its maintenance."
+        ),
+        format!("quorate ctl maintenance end {} --confirm", quoted(id)),
+    )
+}
+
+#[must_use]
+pub fn waits_for_restart(name: &str, id: &str) -> String {
+    format!(
+        "{name} has not restarted yet. If no restart is pending, confirm that: quorate ctl maintenance end {id} --confirm"
+    )
+}
+
+#[must_use]
+pub fn waits_for_return(name: &str, is_back: bool) -> String {
+    match is_back {
+        true => format!("{name} is back, and must replicate for 10 s without a break."),
+        false => format!("{name} does not replicate yet."),
+    }
+}

@@ -1,0 +1,261 @@
+//! Sentences about plans: titles, refusals, what they wait for, and why they stop.
+
+use super::{command, duration};
+use crate::types::{
+    Action, ClusterName, ClusterView, Goal, NextStep, OpenPlan, PlanStep, Statement, StopReason,
+    Task, WaitReason,
+};
+
+mod steps;
+
+pub(crate) use steps::{step_command, step_text, unseal_command};
+
+pub(crate) fn plan_title(goal: &Goal, view: &ClusterView) -> String {
+    let title = match goal {
+        Goal::Replace { member, .. } => {
+            let named = view.members_matching(member);
+            format!("Replace {}", named.first().map_or(member, |it| &it.name))
+        }
+        Goal::Resize { voters: 1, .. } => "Resize to 1 voter".to_owned(),
+        Goal::Resize { voters, .. } => format!("Resize to {voters} voters"),
+        Goal::Evacuate { zone, .. } => format!("Evacuate zone {zone}"),
+        Goal::Restart { version: None } => "Restart all members".to_owned(),
+        Goal::Restart {
+            version: Some(version),
+        } => format!("Upgrade to {version}"),
+        Goal::Defragment => "Defragment all voters".to_owned(),
+    };
+    match &view.group {
+        Some(group) => format!("{title} in {group}"),
+        None => title,
+    }
+}
+
+pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&str>) -> String {
+    let cluster = cluster.as_str();
+    let number;
+    let mut words = match goal {
+        Goal::Replace { member, .. } => vec!["replace", cluster, member],
+        Goal::Resize { voters, .. } => {
+            number = voters.to_string();
+            vec!["resize", cluster, "--voters", &number]
+        }
+        Goal::Evacuate { zone, .. } => vec!["evacuate", cluster, "--zone", zone],
+        Goal::Restart { version: None } => vec!["restart", cluster],
+        Goal::Restart {
+            version: Some(version),
+        } => vec!["restart", cluster, "--version", version],
+        Goal::Defragment => vec!["defragment", cluster, "--all"],
+    };
+    words.extend(goal.with().iter().flat_map(|it| ["--with", it]));
+    words.extend(group.into_iter().flat_map(|it| ["--group", it]));
+    command::with_placeholder(&words)
+}
+
+pub(crate) fn plan_notes(goal: &Goal, steps: &[PlanStep]) -> Vec<String> {
+    let first = "The plan stops before any step that would lose the majority. Nothing is rolled back: a plan that stops shows how to go on or back.";
+    let mut notes = vec![first.to_owned()];
+    if matches!(goal, Goal::Restart { version: Some(_) }) {
+        notes.push(
+            "Once all members run the new version, the way back is the snapshot of step 1."
+                .to_owned(),
+        );
+    }
+    let removals = steps
+        .iter()
+        .filter(|it| it.task == Task::Remove && it.group.is_none());
+    notes.extend(removals.filter_map(|it| it.member.as_ref()).map(|name| {
+        format!("After its removal, make sure that nothing starts {name} again with its old data.")
+    }));
+    notes
+}
+
+#[must_use]
+pub fn plan_running(title: &str) -> String {
+    format!("The plan \"{title}\" is running. Wait for it, or pause it.")
+}
+
+#[must_use]
+pub fn plan_is_open(title: &str) -> String {
+    format!("The plan \"{title}\" is still open. Finish or cancel it first.")
+}
+
+pub(crate) fn plan_paused(plan: &OpenPlan) -> Statement {
+    let OpenPlan {
+        id,
+        title,
+        step,
+        steps,
+        ..
+    } = plan;
+    let why = plan.waiting_for.as_deref().unwrap_or_default();
+    let text = format!("The plan \"{title}\" is paused at step {step} of {steps}. {why}");
+    let step =
+        |text: &str, verb: &str| NextStep::command(text, format!("quorate ctl plan {verb} {id}"));
+    let steps = vec![
+        step("Check the cluster, then resume the plan.", "resume"),
+        step("Or cancel it.", "cancel"),
+    ];
+    Statement::new(text.trim_end(), steps)
+}
+
+pub(crate) fn plan_succeeded() -> String {
+    "All steps are done.".to_owned()
+}
+
+pub(crate) fn nothing_to_do() -> String {
+    "There is nothing to do: the cluster is already as you requested.".to_owned()
+}
+
+pub(crate) fn in_group(group: &str, text: &str) -> String {
+    format!("Group {group}: {text}")
+}
+
+pub(crate) fn goal_needs_group() -> String {
+    "This program runs many groups. Name the group.".to_owned()
+}
+
+pub(crate) fn no_such_host() -> String {
+    "This program has no host with this name or in this zone.".to_owned()
+}
+
+pub(crate) fn not_one_member(name: &str, count: usize) -> String {
+    match count {
+        0 => super::member_unknown(name),
+        _ => format!("{count} members are named {name}. Use the ID."),
+    }
+}
+
+pub(crate) fn new_members_needed(needed: usize, given: usize) -> String {
+    match needed {
+        0 => "This needs no new member. Leave out --with.".to_owned(),
+        1 => "This needs one new member. Name its address, or a learner (--with).".to_owned(),
+        _ => format!(
+            "This needs {needed} new members, not {given}. Name the address or the learner of each (--with)."
+        ),
+    }
+}
+
+pub(crate) fn zone_is_empty(zone: &str) -> String {
+    format!("No member is in the zone {zone}.")
+}
+
+pub(crate) fn no_voter_left() -> String {
+    "A cluster needs at least one voter.".to_owned()
+}
+
+pub(crate) fn named_twice(entry: &str) -> String {
+    format!("{entry} is named twice.")
+}
+
+pub(crate) fn no_learner_or_address(entry: &str) -> String {
+    format!("{entry} is neither a learner of this cluster nor an address with a port.")
+}
+
+pub(crate) fn not_a_version(version: &str) -> String {
+    format!("{version} is not a version. Use a number such as 3.6 or 2.7.2.")
+}
+
+pub(crate) fn versions_unknown() -> String {
+    "The members do not report their versions, so Quorate cannot check an upgrade. Restart them without a version.".to_owned()
+}
+
+pub(crate) fn no_downgrade(running: &str, wanted: &str) -> String {
+    format!(
+        "A member runs {running}, which is newer than {wanted}. An older version may not read its data: restore a snapshot to go back."
+    )
+}
+
+pub(crate) fn skips_version(backend: &str, running: &str, next: &str) -> String {
+    format!(
+        "{backend} upgrades one minor version at a time, and a member runs {running}. Upgrade to {next} first."
+    )
+}
+
+pub(crate) fn newest_patch_first(series: &str) -> String {
+    format!(
+        "The upgrade guide requires a recent patch release of {series} on all members first. Check that they have it."
+    )
+}
+
+pub(crate) fn wait_reason(reason: &WaitReason, step: &PlanStep) -> Option<String> {
+    let name = step.member.as_deref().unwrap_or_default();
+    let not_now = if step.task == Task::Restart {
+        format!("Do not restart {name} now. ")
+    } else {
+        String::new()
+    };
+    Some(match reason {
+        WaitReason::Person => format!("{}.", step.text),
+        WaitReason::Unseal { .. } => format!("Unseal {name}, unless it unseals itself."),
+        WaitReason::Progress(text) => return text.clone(),
+        WaitReason::Refused(text) => format!("{not_now}{text}"),
+        WaitReason::LowTolerance => format!(
+            "{not_now}Another member has a problem: the cluster would tolerate fewer failures than the preview showed."
+        ),
+        WaitReason::NotInSync => format!("{name} is not in sync yet."),
+        WaitReason::Settling => return None,
+    })
+}
+
+#[must_use]
+pub fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
+    let (what, name) = (&step.text, step.member.as_deref().unwrap_or_default());
+    match reason {
+        StopReason::UnknownResult(outcome) => format!(
+            "The result of \"{what}\" is unknown. {outcome} Resuming requests it again, unless the cluster shows it by then."
+        ),
+        StopReason::ChangeFailed(outcome) => format!("\"{what}\" has failed. {outcome}"),
+        StopReason::OtherMembers => {
+            "The members of the cluster have changed in a way that the plan does not explain."
+                .to_owned()
+        }
+        StopReason::OtherHistory(finding) => finding.clone(),
+        StopReason::Timeout(reason) => {
+            let why = wait_reason(reason, step).filter(|_| *reason != WaitReason::Person);
+            let text = format!(
+                "\"{what}\" did not end within {}. {}",
+                duration(step.timeout_ms),
+                why.unwrap_or_default()
+            );
+            text.trim_end().to_owned()
+        }
+        StopReason::MaintenanceEnded => {
+            format!("The maintenance of {name} was ended before its restart.")
+        }
+        StopReason::OtherVersion(version) => {
+            format!("{name} has restarted with {version}, not with the version of the plan.")
+        }
+        StopReason::PermissionLost => {
+            "The requester or an approver no longer has the permission for this plan.".to_owned()
+        }
+        StopReason::ClusterGone => "The cluster is no longer configured.".to_owned(),
+    }
+}
+
+pub(crate) fn plan_again(goal: &Goal, cluster: &ClusterName, group: Option<&str>) -> NextStep {
+    let text = "To go on, fix the cause, then start a plan for what remains.";
+    NextStep::command(text, plan_command(goal, cluster, group))
+}
+
+pub(crate) fn finish_by_removing(view: &ClusterView, name: &str, action: Action) -> NextStep {
+    let text = format!(
+        "To go on, fix the cause, then remove {name}. If it leads, transfer leadership first."
+    );
+    with_command(view, text, action)
+}
+
+pub(crate) fn go_back_by_removing(view: &ClusterView, name: &str, action: Action) -> NextStep {
+    with_command(
+        view,
+        format!("To go back instead, remove the new learner {name}."),
+        action,
+    )
+}
+
+fn with_command(view: &ClusterView, text: String, action: Action) -> NextStep {
+    NextStep {
+        command: Some(command::line(view, &action)),
+        ..NextStep::change(text, action)
+    }
+}

@@ -1,0 +1,209 @@
+//! The text and the command of each step of a plan.
+
+use crate::text::{Endpoint, command::quoted, duration, of_backend};
+use crate::types::{ClusterView, PlanStep, Registration, Task};
+
+/// The title and the detail.
+pub(crate) fn step_text(
+    step: &PlanStep,
+    view: &ClusterView,
+    registration: &Registration,
+    version: Option<&str>,
+) -> (String, String) {
+    let name = step.member.as_deref().unwrap_or_default();
+    let host = step.host.as_deref().unwrap_or_default();
+    let (backend, at_most) = (view.backend(), duration(step.timeout_ms));
+    let (text, detail) = match &step.task {
+        Task::Snapshot => (
+            "Take a snapshot".to_owned(),
+            "It is the way back to the old version.".to_owned(),
+        ),
+        Task::StartNode { address } => (
+            format!("Start an empty node on {host}"),
+            format!("Continues by itself when {address} accepts connections."),
+        ),
+        Task::AddLearner { .. } => (format!("Add {name} as a learner"), String::new()),
+        Task::StartMember { address } => {
+            let start = of_backend(view.kind).new_member(view, address);
+            let options = start.filter(|_| registration.hosts.join.is_none());
+            let options = options
+                .map(|it| format!("{} ", it.explanation))
+                .unwrap_or_default();
+            (
+                format!("Start {backend} on {host}"),
+                format!("{options}Continues by itself when the member responds."),
+            )
+        }
+        Task::Join { address } => {
+            let unseal = unseal_command(address, view, registration);
+            let unseal =
+                unseal.map(|it| format!("With a Shamir seal, unseal it afterwards: `{it}`. "));
+            let detail = format!(
+                "{}Continues by itself when the cluster lists it.",
+                unseal.unwrap_or_default()
+            );
+            (format!("Make {name} join the cluster"), detail)
+        }
+        Task::AwaitSync { as_voter } => {
+            let as_voter = if *as_voter { " as a voter" } else { "" };
+            (
+                format!("Wait until {name} is in sync{as_voter}"),
+                format!("At most {at_most}."),
+            )
+        }
+        Task::Promote => (format!("Promote {name} to voter"), String::new()),
+        Task::MoveLeadership => (
+            format!("Move leadership away from {name}"),
+            "Only if it still leads.".to_owned(),
+        ),
+        Task::Remove => (format!("Remove {name}"), removal_detail(step, view)),
+        Task::StopNode => (
+            format!("Stop {name} on {host}"),
+            "Continues by itself when it no longer runs.".to_owned(),
+        ),
+        Task::Defragment => (
+            format!("Defragment {name}"),
+            "It does not respond meanwhile.".to_owned(),
+        ),
+        Task::Reserve => (
+            format!("Start the maintenance of {name}"),
+            "Waits until the cluster can do without it, and moves leadership away.".to_owned(),
+        ),
+        Task::Restart => {
+            let text = match version {
+                Some(version) => format!("Install {version} on {host}, and restart {name}"),
+                None => format!("Restart {name} on {host}"),
+            };
+            (
+                text,
+                "Continues by itself when Quorate has proof of the restart.".to_owned(),
+            )
+        }
+        Task::AwaitReturn => (
+            format!("Wait until {name} has replicated for 10 s"),
+            format!("At most {at_most}."),
+        ),
+    };
+    let is_incomplete =
+        step_command(step, view, registration).is_some_and(|it| it.contains(MISSING));
+    let keys = if is_incomplete {
+        " Set the marked keys in the configuration to get a complete command."
+    } else {
+        ""
+    };
+    match &step.group {
+        Some(group) if !matches!(step.task, Task::StartNode { .. }) => {
+            (format!("{text} in {group}"), detail + keys)
+        }
+        _ => (text, detail + keys),
+    }
+}
+
+fn removal_detail(step: &PlanStep, view: &ClusterView) -> String {
+    let member = step.member_id.as_ref().and_then(|id| view.member(id));
+    match member.filter(|it| it.votes()) {
+        Some(it) if !it.takes_part() && view.kind.membership_rules().needs_all_voters_to_add => {
+            format!(
+                "{} accepts no new member while a voter is down.",
+                view.backend()
+            )
+        }
+        Some(it) if !it.takes_part() => "A voter that is down only raises the majority.".to_owned(),
+        _ => String::new(),
+    }
+}
+
+/// The start of a placeholder. It is a syntax error in a shell, so a script with one does nothing.
+const MISSING: &str = "<clusters.hosts.";
+
+/// The script of a manual step, for the members that `view` has.
+pub(crate) fn step_command(
+    step: &PlanStep,
+    view: &ClusterView,
+    registration: &Registration,
+) -> Option<String> {
+    let (hosts, texts) = (&registration.hosts, of_backend(view.kind));
+    let fill = |key: &str, template: &Option<String>, name: &str, options: &str| {
+        let host = step.host.as_deref().unwrap_or_default();
+        // The cluster reports these, and the template may have quotes of its own around them.
+        let is_plain = |placeholder: &str, value: &str| {
+            !template.as_ref().is_some_and(|it| it.contains(placeholder))
+                || (quoted(value) == value && !value.starts_with('-'))
+        };
+        match template
+            .as_ref()
+            .filter(|_| is_plain("{name}", name) && is_plain("{host}", host))
+        {
+            Some(template) => template
+                .replace("{name}", name)
+                .replace("{host}", host)
+                .replace("{options}", options),
+            None => format!("{MISSING}{key}>"),
+        }
+    };
+    let name = step.member.as_deref().unwrap_or_default();
+    Some(match &step.task {
+        Task::StartNode { address } => {
+            let name = if name == address {
+                step.host.as_deref()?
+            } else {
+                name
+            };
+            match &hosts.join {
+                Some(_) => fill("join", &hosts.join, name, ""),
+                None => fill("start", &hosts.start, name, ""),
+            }
+        }
+        Task::StartMember { address } => {
+            let start = texts.new_member(view, address)?;
+            match &hosts.join {
+                Some(_) => fill("join", &hosts.join, &start.name, &start.options),
+                None => format!("{} {}", start.program, start.options),
+            }
+        }
+        Task::Join { address } => {
+            let leader = view
+                .member(view.leader.member.as_ref()?)?
+                .api_address
+                .as_ref()?;
+            texts.join_command(endpoint(leader, registration), Some(address))?
+        }
+        Task::StopNode => fill("stop", &hosts.stop, name, ""),
+        Task::Restart => {
+            let (stop, start) = (
+                fill("stop", &hosts.stop, name, ""),
+                fill("start", &hosts.start, name, ""),
+            );
+            // One list: a shell runs none of it if a placeholder is left.
+            let grouped = |it: String| match it.contains(['\n', ';', '&', '|', '#']) {
+                true => format!("(\n{it}\n)"),
+                false => it,
+            };
+            format!("{} && {}", grouped(stop), grouped(start))
+        }
+        Task::Snapshot
+        | Task::AddLearner { .. }
+        | Task::AwaitSync { .. }
+        | Task::Promote
+        | Task::MoveLeadership
+        | Task::Remove
+        | Task::Defragment
+        | Task::Reserve
+        | Task::AwaitReturn => return None,
+    })
+}
+
+pub(crate) fn unseal_command(
+    address: &str,
+    view: &ClusterView,
+    registration: &Registration,
+) -> Option<String> {
+    of_backend(view.kind).unseal_command(endpoint(address, registration), false)
+}
+
+fn endpoint<'a>(address: &'a str, registration: &'a Registration) -> Endpoint<'a> {
+    Endpoint {
+        address,
+        ca_file: registration.ca_file.as_deref(),
+    }
+}

@@ -1,0 +1,29 @@
+//! Version numbers, as far as upgrades compare them.
+
+/// Major, minor and, if it is given, patch number of a version such as `v2.0.3` or `1.17.0+ent`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Release(Vec<u64>);
+
+impl Release {
+    /// `None` without at least two numbers at the start.
+    pub(crate) fn parse(version: &str) -> Option<Self> {
+        let version = version.trim_start_matches('v');
+        let numbers = version
+            .split(|c: char| !c.is_ascii_digit() && c != '.')
+            .next()?;
+        let numbers = numbers.split('.').map_while(|it| it.parse().ok());
+        let numbers: Vec<u64> = numbers.take(3).collect();
+        (numbers.len() >= 2).then_some(Self(numbers))
+    }
+
+    /// `3.6` includes `3.6.14`.
+    pub(crate) fn includes(&self, version: &str) -> bool {
+        Self::parse(version).is_some_and(|other| other.0.starts_with(&self.0))
+    }
+
+    /// Major and minor number.
+    pub(crate) fn series(&self) -> (u64, u64) {
+        let number = |at: usize| self.0.get(at).copied().unwrap_or(0);
+        (number(0), number(1))
+    }
+}
