@@ -14,7 +14,8 @@ pub trait Host<C: RaftTypeConfig>: Send + Sync + 'static {
     /// Identity of the cluster, the same on every node; `None` if the program has none.
     fn cluster_id(&self) -> Option<String>;
 
-    /// Identity of this node's data or process; changes when either is replaced.
+    /// Identity of this process, for example a random value. It must differ after each restart, and only
+    /// then: Quorate takes another value as proof of a restart.
     fn instance(&self) -> String;
 
     /// The member's id as operators write it: `node-1`.

@@ -200,6 +200,26 @@ impl Driver for Agent {
         }
     }
 
+    async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
+        let url = match &self.multi_group {
+            Some(multi_group) if multi_group.has_many_groups() => multi_group.url_of(member),
+            _ => self.memory().url_of(member),
+        }?;
+        let token = self.connection.token.as_ref();
+        let identity = probe::identity(&self.client, token, &url, deadline)
+            .await
+            .ok()?;
+        let is_member = identity.member == member.as_str();
+        identity.instance.filter(|_| is_member)
+    }
+
+    async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
+        self.client
+            .connections()
+            .is_listening(address, deadline)
+            .await
+    }
+
     fn cluster_id(&self) -> Option<String> {
         self.memory().cluster_id.clone()
     }

@@ -17,6 +17,7 @@
 //! - `replacement`: notices that another cluster took the place of the polled one
 //! - `history`: several leaders, and former voters that respond
 //! - `replication`: proof that a leader replicates to members now
+//! - `metrics_page`: the start time of a process, and labels, from its metrics
 //! - `wire_text`: safe reading of IDs and lists from responses
 
 pub(crate) mod adaptive_timeout;
@@ -26,6 +27,7 @@ pub(crate) mod check;
 pub(crate) mod cluster;
 pub(crate) mod events;
 pub(crate) mod history;
+pub(crate) mod metrics_page;
 pub(crate) mod node;
 pub(crate) mod notes;
 pub(crate) mod observation;

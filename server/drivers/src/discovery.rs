@@ -278,6 +278,14 @@ impl Driver for DiscoveringDriver {
             .await
     }
 
+    async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
+        self.shared.driver.instance(member, deadline).await
+    }
+
+    async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
+        self.shared.driver.is_listening(address, deadline).await
+    }
+
     fn cluster_id(&self) -> Option<String> {
         self.shared.driver.cluster_id()
     }

@@ -45,6 +45,7 @@ use crate::{
         address_book::Preference,
         backend::{Backend, State},
         cluster::Cluster,
+        metrics_page,
         observation::Poll,
     },
     http::{Connections, Http2},
@@ -198,6 +199,12 @@ impl Backend for Etcd {
 
     async fn confirm_replication(&self, members: &[MemberId], deadline: Duration) -> Vec<MemberId> {
         self.confirm_replicated(members, deadline).await
+    }
+
+    async fn instance(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<String> {
+        let page = self.read_metrics(url, wait).await?;
+        let id = metrics_page::label(&page, "etcd_server_id", "server_id")?;
+        metrics_page::process_start(&page).filter(|_| id == member.as_str())
     }
 
     async fn check(&self) -> Vec<Diagnosis> {

@@ -189,6 +189,16 @@ pub fn origin(text: &str) -> Result<Url, ConnectError> {
     if plain { Ok(url) } else { Err(wrong()) }
 }
 
+/// An API or Raft address as a URL. Of several, separated by commas, the first counts.
+fn socket_url(address: &str) -> Option<Url> {
+    let first = address.split(',').next()?.trim();
+    if first.contains("://") {
+        return Url::parse(first).ok();
+    }
+    let host_and_port = first.strip_prefix("tls:").unwrap_or(first);
+    Url::parse(&format!("tcp://{host_and_port}")).ok()
+}
+
 /// Whether `address` ends with a port. Parsing drops the scheme's default port, so only the text shows
 /// whether there was one.
 pub(crate) fn has_port(address: &str) -> bool {

@@ -78,6 +78,18 @@ pub trait Driver: Send + Sync {
         deadline: Duration,
     ) -> Option<Vec<MemberId>>;
 
+    /// Identifies the running process of `member`, as that member itself reports it now. `None` if it
+    /// does not respond, or reports nothing of the kind. Polls do not call this.
+    async fn instance(&self, _member: &MemberId, _deadline: Duration) -> Option<String> {
+        None
+    }
+
+    /// Whether a TCP connection to `address` succeeds: a URL, `host:port` or `tls:host:port`. Names
+    /// are resolved, and addresses refused, as for members.
+    async fn is_listening(&self, _address: &str, _deadline: Duration) -> bool {
+        false
+    }
+
     /// The ID of the polled cluster, once a member has reported one.
     fn cluster_id(&self) -> Option<String> {
         None

@@ -248,6 +248,10 @@ impl Backend for Openbao {
         self.confirm_replicated(members, deadline).await
     }
 
+    async fn instance(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<String> {
+        self.read_process_start(member, url, wait).await
+    }
+
     async fn check(&self) -> Vec<Diagnosis> {
         self.diagnose().await
     }

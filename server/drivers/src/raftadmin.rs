@@ -187,6 +187,10 @@ impl Driver for Raftadmin {
         Some(Self::confirm_replication(self, members, deadline).await)
     }
 
+    async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
+        self.clients.reads.is_listening(address, deadline).await
+    }
+
     async fn diagnose(&self) -> Vec<Diagnosis> {
         self.check().await
     }

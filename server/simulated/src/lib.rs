@@ -105,6 +105,19 @@ impl Cluster {
         self.with(|world| world.revive(id));
     }
 
+    /// Ends the process and starts it again, so fast that no poll misses it.
+    pub fn restart(&self, id: &str) {
+        self.with(|world| {
+            world.set_running(id, Running::Killed);
+            world.revive(id);
+        });
+    }
+
+    /// Makes the member report this version. Default: "1". For an upgrade, also restart it.
+    pub fn set_version(&self, id: &str, version: &str) {
+        self.with(|world| world.node(id, |node| version.clone_into(&mut node.version)));
+    }
+
     /// Separates these members from all others. Quorate still reaches all of them.
     pub fn partition(&self, ids: &[&str]) {
         self.with(|world| world.partition(ids));
@@ -314,6 +327,20 @@ impl Driver for Simulated {
         deadline: Duration,
     ) -> Option<Vec<MemberId>> {
         Some(following(&self.observe(deadline).await))
+    }
+
+    async fn instance(&self, member: &MemberId, _deadline: Duration) -> Option<String> {
+        poll::instance(&self.cluster.lock(), member)
+    }
+
+    async fn is_listening(&self, address: &str, _deadline: Duration) -> bool {
+        let address = address.strip_prefix("http://").unwrap_or(address);
+        let listens = |node: &Node| node.running != Running::Killed && !node.hidden;
+        let world = self.cluster.lock();
+        world
+            .nodes
+            .values()
+            .any(|node| node.address == address && listens(node))
     }
 
     async fn diagnose(&self) -> Vec<Diagnosis> {

@@ -41,6 +41,7 @@ pub(super) struct Node {
     pub members: Vec<Member>,
     /// Grows with every restart.
     pub instance: u64,
+    pub version: String,
 }
 
 impl Node {
@@ -64,6 +65,7 @@ impl Node {
             heard: now,
             members: Vec::new(),
             instance: 1,
+            version: "1".to_owned(),
         }
     }
 

@@ -30,7 +30,8 @@ pub(super) fn build_observation(world: &World) -> Observation {
         .filter(|report| report.answered())
         .max_by_key(|report| priority(report))
         .map(|report| report.id.clone());
-    let membership = witness.and_then(|id| world.nodes.get(&id)).map(|node| {
+    let witness = witness.and_then(|id| world.nodes.get(&id));
+    let membership = witness.map(|node| {
         let members = node.members.iter().cloned();
         Membership::simple(
             members
@@ -42,7 +43,7 @@ pub(super) fn build_observation(world: &World) -> Observation {
     Observation {
         kind: Kind::Simulated,
         program: None,
-        version: Some("1".to_owned()),
+        version: witness.map(|node| node.version.clone()),
         taken_at: clock::now(),
         membership,
         membership_remembered: false,
@@ -51,6 +52,11 @@ pub(super) fn build_observation(world: &World) -> Observation {
         notes,
         capabilities: capabilities(world),
     }
+}
+
+/// The instance that the member reports, if it answers.
+pub(super) fn instance(world: &World, id: &MemberId) -> Option<String> {
+    report(world, id, world.nodes.get(id)?)?.says?.instance
 }
 
 /// Prefers the leader, then the most advanced node.
@@ -146,7 +152,7 @@ fn self_report(world: &World, id: &MemberId, node: &Node) -> SelfReport {
         revision: Some(Membership::hash(&node.members)),
         instance: Some(format!("{id}-{}", node.instance)),
         fault: node.fault.clone(),
-        version: Some("1".to_owned()),
+        version: Some(node.version.clone()),
         raft_address: None,
         ..SelfReport::default()
     }

@@ -324,3 +324,22 @@ async fn seeds_describe_members_and_their_faults() {
     assert_eq!(applied(2), None);
     assert_eq!(applied(0).unwrap() - applied(3).unwrap(), 5);
 }
+
+#[tokio::test(start_paused = true)]
+async fn upgraded_member_has_new_instance_and_version() {
+    let cluster = Cluster::healthy(3, 0);
+    let (driver, id) = (cluster.driver(), "n2".into());
+    let before = driver.instance(&id, DEADLINE).await.unwrap();
+    assert_eq!(driver.instance(&id, DEADLINE).await.unwrap(), before);
+    cluster.set_version("n2", "2");
+    cluster.restart("n2");
+    assert_ne!(driver.instance(&id, DEADLINE).await.unwrap(), before);
+    let nodes = poll(&cluster).await.nodes.into_iter();
+    let versions: Vec<_> = nodes.filter_map(|node| node.says?.version).collect();
+    assert_eq!(versions, ["1", "2", "1"]);
+
+    assert!(driver.is_listening("10.0.0.2:7000", DEADLINE).await);
+    cluster.kill("n2");
+    assert_eq!(driver.instance(&id, DEADLINE).await, None);
+    assert!(!driver.is_listening("10.0.0.2:7000", DEADLINE).await);
+}

@@ -18,6 +18,7 @@ use quorate_demo::{
 use quorate_domain::{
     cluster::{ClusterName, Kind, Thresholds},
     health::Registration,
+    maintenance::HostCommands,
     permission::AccessRole,
 };
 use quorate_drivers::{Connection, Secret};
@@ -171,6 +172,7 @@ fn setup(cluster: &supervisor::Demo) -> anyhow::Result<ClusterSetup> {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            hosts: HostCommands::default(),
         },
         driver: quorate_drivers::connect(connection)?,
         join_allowed: vec!["http://127.0.0.0/8:*".to_owned()],

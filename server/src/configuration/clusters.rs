@@ -10,7 +10,9 @@ use quorate_domain::{
 use quorate_drivers::{Connection, Login, Lookups, Secret, discovery::Seed};
 use serde::Deserialize;
 
-use super::{Problems, TimeSpan, polling::PollingSection, thresholds::ThresholdsSection};
+use super::{
+    Problems, TimeSpan, hosts::HostsSection, polling::PollingSection, thresholds::ThresholdsSection,
+};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -39,6 +41,7 @@ pub struct ClusterSection {
     active_interval: Option<TimeSpan>,
     details_interval: Option<TimeSpan>,
     thresholds: ThresholdsSection,
+    hosts: HostsSection,
 }
 
 /// One cluster as configured. Its secrets are not read yet.
@@ -203,6 +206,7 @@ impl ClusterSection {
             thresholds: std::mem::take(&mut self.thresholds).thresholds(path, problems),
             read_only: self.read_only,
             ca_file: self.ca_file.as_deref().map(absolute_path),
+            hosts: std::mem::take(&mut self.hosts).commands(kind?, path, problems),
         };
         Some(Cluster {
             registration,

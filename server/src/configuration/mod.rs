@@ -12,6 +12,7 @@ mod approvals;
 mod audit;
 mod clusters;
 mod environment;
+mod hosts;
 mod identity;
 mod notify;
 mod polling;

@@ -18,6 +18,7 @@ pub struct ThresholdsSection {
     leader_changes_warn: Option<u64>,
     versions_warn: Option<TimeSpan>,
     manual_step_timeout: Option<TimeSpan>,
+    voters_in_maintenance: Option<u64>,
 }
 
 impl ThresholdsSection {
@@ -47,6 +48,11 @@ impl ThresholdsSection {
                 problems.check_span(format_args!("{path}.thresholds.{key}"), span, allowed_ms);
             }
         }
+        let voters_in_maintenance = self
+            .voters_in_maintenance
+            .unwrap_or(usual.voters_in_maintenance);
+        let key = format!("{path}.thresholds.voters_in_maintenance");
+        problems.check_range(key, voters_in_maintenance, 1..=10);
         Thresholds {
             lag_warn: self.lag_warn.unwrap_or(usual.lag_warn),
             lag_promote: self.lag_promote.unwrap_or(usual.lag_promote),
@@ -60,6 +66,7 @@ impl ThresholdsSection {
                 .unwrap_or(usual.leader_changes_warn),
             versions_warn_ms: ms(self.versions_warn, usual.versions_warn_ms),
             manual_step_timeout_ms: ms(self.manual_step_timeout, usual.manual_step_timeout_ms),
+            voters_in_maintenance,
         }
     }
 }

@@ -135,6 +135,14 @@ impl Driver for ReloadingDriver {
         self.current().confirm_replication(members, deadline).await
     }
 
+    async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
+        self.current().instance(member, deadline).await
+    }
+
+    async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
+        self.current().is_listening(address, deadline).await
+    }
+
     fn cluster_id(&self) -> Option<String> {
         self.current().cluster_id()
     }

@@ -13,6 +13,7 @@ use quorate_control::{ClusterSetup, Control, PollIntervals};
 use quorate_domain::{
     cluster::{ClusterName, Kind, Thresholds},
     health::Registration,
+    maintenance::HostCommands,
     permission::{AccessRole, Grant},
 };
 use quorate_simulated::Cluster;
@@ -66,6 +67,7 @@ impl Running {
                 thresholds: Thresholds::default(),
                 read_only: false,
                 ca_file: None,
+                hosts: HostCommands::default(),
             },
             driver: cluster.driver(),
             polling: PollIntervals::default(),

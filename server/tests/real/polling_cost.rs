@@ -8,6 +8,7 @@ use quorate_demo::supervisor::{Demo, Options};
 use quorate_domain::{
     cluster::{ClusterName, Kind, Thresholds},
     health::Registration,
+    maintenance::HostCommands,
     permission::AccessRole,
 };
 use quorate_drivers::{Connection, Secret, connect};
@@ -52,6 +53,7 @@ fn setup(connection: Connection) -> ClusterSetup {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            hosts: HostCommands::default(),
         },
         driver: connect(connection).unwrap(),
         polling: PollIntervals::default(),

@@ -51,6 +51,8 @@ pub struct BackendProfile {
     pub has_follower_snapshots: bool,
     /// Raft is a library in a program that reports its own name.
     pub is_named_by_program: bool,
+    /// kubeadm runs it as a static pod.
+    pub is_part_of_kubeadm: bool,
     /// It runs inside Quorate: it needs no seeds, and the lag of its members is a setting.
     pub is_simulated: bool,
 }
@@ -105,6 +107,7 @@ impl Kind {
             keeps_snapshots: false,
             has_follower_snapshots: false,
             is_named_by_program: false,
+            is_part_of_kubeadm: false,
             is_simulated: false,
         };
         match self {
@@ -126,6 +129,7 @@ impl Kind {
                 needs_index_from_leader: true,
                 has_follower_snapshots: true,
                 ignores_lost_leader_as_learner: true,
+                is_part_of_kubeadm: true,
                 ..usual
             },
             Self::Openziti => BackendProfile {

@@ -131,6 +131,14 @@ impl Driver for Changed {
         self.driver.confirm_replication(members, deadline).await
     }
 
+    async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
+        self.driver.instance(member, deadline).await
+    }
+
+    async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
+        self.driver.is_listening(address, deadline).await
+    }
+
     async fn diagnose(&self) -> Vec<Diagnosis> {
         self.driver.diagnose().await
     }

@@ -12,6 +12,7 @@ use quorate_domain::{
     cluster::{ClusterName, Kind, Thresholds},
     health::Registration,
     job::{Change, ChangeState},
+    maintenance::HostCommands,
     permission::{AccessRole, Grant},
     view::{ClusterView, LeaderStatus},
 };
@@ -228,6 +229,7 @@ pub fn settings_with(directory: &std::path::Path, driver: Arc<dyn Driver>) -> Se
                 thresholds: Thresholds::default(),
                 read_only: false,
                 ca_file: None,
+                hosts: HostCommands::default(),
             },
             driver,
             join_allowed: vec!["10.0.0.0/16:7000".to_owned()],

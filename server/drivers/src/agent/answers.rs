@@ -36,6 +36,8 @@ pub(super) struct Identity {
     pub cluster_id: Option<String>,
     #[serde(deserialize_with = "identifier")]
     pub member: String,
+    #[serde(default, deserialize_with = "optional_identifier")]
+    pub instance: Option<String>,
     /// Its Raft address, in the form a membership uses.
     #[serde(default, deserialize_with = "optional_identifier")]
     pub raft_address: Option<String>,

@@ -7,7 +7,8 @@ use quorate_domain::{
     action::Action,
     change,
     cluster::{ClusterName, Kind, MemberId, Thresholds},
-    health::{ClusterState, Memory, Registration, remember},
+    health::{ClusterState, Memory, OpenWork, Registration, remember},
+    maintenance::HostCommands,
     observation::Observation,
     view::render,
 };
@@ -43,14 +44,21 @@ pub fn evaluate(identity: &[u8], view: &[u8]) -> bool {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        hosts: HostCommands::default(),
     };
     let now = clock::now();
-    let memory = remember(Memory::default(), &registration, &observation, &[], now);
+    let memory = remember(
+        Memory::default(),
+        &registration,
+        &observation,
+        &OpenWork::default(),
+        now,
+    );
     let state = ClusterState {
         registration,
         observation: Some(observation),
         memory,
-        overrides: Vec::new(),
+        work: OpenWork::default(),
         running_change: None,
     };
     let view = render(&state, now);

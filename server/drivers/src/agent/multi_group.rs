@@ -99,6 +99,13 @@ impl MultiGroup {
         self.state().host_addresses.clone()
     }
 
+    /// The address of a host.
+    pub fn url_of(&self, host: &MemberId) -> Option<Url> {
+        let fleet = self.write();
+        let found = fleet.hosts().find(|it| &*it.id == host.as_str())?;
+        origin(&found.address).ok()
+    }
+
     /// Forgets all hosts and groups, to continue with another cluster.
     pub fn forget(&self) {
         let has_many_groups = self.has_many_groups();

@@ -117,6 +117,11 @@ pub(crate) trait Backend: Sized + Send + Sync {
     /// The results of `quorate check`, as [`Driver::diagnose`].
     async fn check(&self) -> Vec<Diagnosis>;
 
+    /// Identifies the process of `member` at `url`, as [`Driver::instance`].
+    async fn instance(&self, _member: &MemberId, _url: &Url, _wait: Duration) -> Option<String> {
+        None
+    }
+
     /// Finds the ID of a node that answered without one.
     async fn identify(&self, _url: &Url, _wait: Duration) -> Option<MemberId> {
         None
@@ -235,6 +240,18 @@ impl<B: Backend> Driver for PolledDriver<B> {
         deadline: Duration,
     ) -> Option<Vec<MemberId>> {
         Some(self.backend.confirm_replication(members, deadline).await)
+    }
+
+    async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
+        let url = self.backend.cluster().state().url_of(member)?;
+        self.backend.instance(member, &url, deadline).await
+    }
+
+    async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
+        self.backend
+            .connections()
+            .is_listening(address, deadline)
+            .await
     }
 
     fn cluster_id(&self) -> Option<String> {

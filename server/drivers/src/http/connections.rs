@@ -25,9 +25,10 @@ use super::{
     address_policy::{AddressPolicy, CheckedResolver, NotAllowed},
     call::Call,
     error::{HttpError, chain},
-    handshake::read_certificate_end,
+    handshake::{connect, read_certificate_end},
     rate_limits::RateLimits,
     servers::{KnownServers, ServerFacts, certificate_end},
+    socket_url,
     tls::{self, TlsError},
 };
 use crate::{Connection, discovery::names::HostResolver};
@@ -309,12 +310,24 @@ impl Connections {
     /// The end of the certificate at an address that the cluster reported, by a handshake without a
     /// request. `protocol` is offered by ALPN.
     pub(crate) async fn certificate_end_at(&self, url: &Url, protocol: &str) -> Option<Timestamp> {
-        let resolver = CheckedResolver {
+        let reading = read_certificate_end(self.resolver(), url, protocol);
+        timeout(CONNECT_TIMEOUT, reading).await.ok().flatten()
+    }
+
+    /// As [`Driver::is_listening`](crate::Driver::is_listening).
+    pub(crate) async fn is_listening(&self, address: &str, wait: Duration) -> bool {
+        let Some(url) = socket_url(address) else {
+            return false;
+        };
+        let connected = timeout(wait, connect(self.resolver(), &url)).await;
+        matches!(connected, Ok(Some(_)))
+    }
+
+    fn resolver(&self) -> CheckedResolver {
+        CheckedResolver {
             names: self.names.clone(),
             policy: Arc::clone(&self.cluster.policy),
-        };
-        let reading = read_certificate_end(resolver, url, protocol);
-        timeout(CONNECT_TIMEOUT, reading).await.ok().flatten()
+        }
     }
 
     /// The end of Quorate's own client certificate.

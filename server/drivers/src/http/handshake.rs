@@ -21,13 +21,8 @@ use url::Url;
 
 use super::{address_policy::CheckedResolver, servers::certificate_end, tls::PROVIDER};
 
-/// The end of the certificate at `url`; `None` if the port shows none or the address is not allowed.
-/// `protocol` is offered by ALPN.
-pub(super) async fn read_certificate_end(
-    resolver: CheckedResolver,
-    url: &Url,
-    protocol: &str,
-) -> Option<Timestamp> {
+/// A TCP connection to the host and port of `url`; `None` if it fails or the address is not allowed.
+pub(super) async fn connect(resolver: CheckedResolver, url: &Url) -> Option<TcpStream> {
     let host = url.host_str()?.trim_matches(['[', ']']);
     let port = url.port_or_known_default()?;
     let addresses: Vec<SocketAddr> = match host.parse::<IpAddr>() {
@@ -42,7 +37,18 @@ pub(super) async fn read_certificate_end(
             found.map(|it| SocketAddr::new(it.ip(), port)).collect()
         }
     };
-    let stream = TcpStream::connect(addresses.as_slice()).await.ok()?;
+    TcpStream::connect(addresses.as_slice()).await.ok()
+}
+
+/// The end of the certificate at `url`; `None` if the port shows none or the address is not allowed.
+/// `protocol` is offered by ALPN.
+pub(super) async fn read_certificate_end(
+    resolver: CheckedResolver,
+    url: &Url,
+    protocol: &str,
+) -> Option<Timestamp> {
+    let host = url.host_str()?.trim_matches(['[', ']']);
+    let stream = connect(resolver, url).await?;
     let reader = Arc::new(CertificateReader::default());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER));
     let builder = builder.with_safe_default_protocol_versions().ok()?;

@@ -127,3 +127,20 @@ fn follows_reported_address_only_if_as_safe() {
         );
     }
 }
+
+#[tokio::test]
+async fn every_form_of_address_finds_the_listener() {
+    let client = Client::new(&connection()).unwrap();
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let at = listener.local_addr().unwrap();
+    let (connections, wait) = (client.connections(), Duration::from_secs(5));
+    for address in [
+        format!("{at}"),
+        format!("tls:{at}"),
+        format!("https://{at},https://other.example:2380"),
+    ] {
+        assert!(connections.is_listening(&address, wait).await, "{address}");
+    }
+    drop(listener);
+    assert!(!connections.is_listening(&at.to_string(), wait).await);
+}

@@ -6,11 +6,16 @@
 use std::time::Duration;
 
 use quorate_domain::cluster::{Member, MemberId, Membership};
+use reqwest::header::HeaderValue;
 use serde::Deserialize;
 use url::Url;
 
-use super::{Openbao, answers::raft_address, probe::NodeResponse};
-use crate::common::{observation::Poll, wire_text::optional_identifier};
+use super::{
+    Openbao,
+    answers::raft_address,
+    probe::{NO_FORWARDING, NodeResponse},
+};
+use crate::common::{metrics_page, observation::Poll, wire_text::optional_identifier};
 
 /// Each node reports this gauge only for itself.
 const OWN_GAUGE: &str = "raft_storage.stats.applied_index";
@@ -41,6 +46,23 @@ impl Openbao {
     pub(super) async fn read_own_id(&self, url: &Url, wait: Duration) -> Option<MemberId> {
         let metrics = self.node(url, wait).get("sys/metrics").json().await;
         own_id(metrics.ok()?)
+    }
+
+    /// `None` unless `member` itself answers. A standby that would forward the request redirects it
+    /// instead, and a node without `prometheus_retention_time` refuses the format.
+    pub(super) async fn read_process_start(
+        &self,
+        member: &MemberId,
+        url: &Url,
+        wait: Duration,
+    ) -> Option<String> {
+        let call = self.node(url, wait).get("sys/metrics?format=prometheus");
+        let call = call.header(NO_FORWARDING, HeaderValue::from_static("true"));
+        let reply = call.send().await.ok()?.success().ok()?;
+        let page = std::str::from_utf8(&reply.body).ok()?;
+        // The gauge is missing in the first seconds of a process.
+        let id = metrics_page::label(page, &OWN_GAUGE.replace('.', "_"), "peer_id");
+        metrics_page::process_start(page).filter(|_| id.is_none_or(|id| id == member.as_str()))
     }
 }
 

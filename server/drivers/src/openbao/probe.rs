@@ -33,7 +33,8 @@ const HEALTH: &str = "sys/health";
 /// Makes a standby answer itself. Those of Vault, and of OpenBao with `disable_standby_reads`,
 /// normally forward the request for the configuration to the leader. They answer late if the leader
 /// does not respond, and the response proves nothing about the standby.
-const NO_FORWARDING: HeaderName = HeaderName::from_static("x-vault-no-request-forwarding");
+pub(super) const NO_FORWARDING: HeaderName =
+    HeaderName::from_static("x-vault-no-request-forwarding");
 
 /// The response of one node.
 pub(super) type NodeResponse = node::NodeResponse<ServerStatus>;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use quorate_domain::{
     cluster::{ClusterName, Thresholds},
-    health::{ClusterState, Memory, Registration, Verdict, remember},
+    health::{ClusterState, Memory, OpenWork, Registration, Verdict, remember},
+    maintenance::HostCommands,
     observation::{Note, Observation},
     view::{ClusterView, render},
 };
@@ -54,6 +55,7 @@ pub fn lasting_view(observation: &Observation) -> ClusterView {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        hosts: HostCommands::default(),
     };
     let (mut observation, mut memory) = (observation.clone(), Memory::default());
     for _ in 0..30 {
@@ -62,14 +64,20 @@ pub fn lasting_view(observation: &Observation) -> ClusterView {
         for node in &mut observation.nodes {
             node.at = now;
         }
-        memory = remember(memory, &registration, &observation, &[], now);
+        memory = remember(
+            memory,
+            &registration,
+            &observation,
+            &OpenWork::default(),
+            now,
+        );
     }
     let now = observation.taken_at;
     let state = ClusterState {
         registration,
         observation: Some(observation),
         memory,
-        overrides: Vec::new(),
+        work: OpenWork::default(),
         running_change: None,
     };
     render(&state, now)

@@ -9,7 +9,10 @@ use std::{
 
 use quorate_domain::{
     cluster::{ClusterName, Thresholds},
-    health::{ClusterState, Finding, FindingCode, Memory, Registration, Verdict, remember},
+    health::{
+        ClusterState, Finding, FindingCode, Memory, OpenWork, Registration, Verdict, remember,
+    },
+    maintenance::HostCommands,
     view::{ClusterView, render},
 };
 use quorate_drivers::{Depth, Driver};
@@ -38,12 +41,13 @@ impl WatchedCluster {
             thresholds,
             read_only: false,
             ca_file: None,
+            hosts: HostCommands::default(),
         };
         let state = ClusterState {
             registration,
             observation: None,
             memory: Memory::default(),
-            overrides: Vec::new(),
+            work: OpenWork::default(),
             running_change: None,
         };
         Self {
@@ -71,7 +75,13 @@ impl WatchedCluster {
         let now = observation.taken_at;
         let memory = std::mem::take(&mut self.state.memory);
         let registration = &self.state.registration;
-        self.state.memory = remember(memory, registration, &observation, &[], now);
+        self.state.memory = remember(
+            memory,
+            registration,
+            &observation,
+            &OpenWork::default(),
+            now,
+        );
         self.state.observation = Some(observation);
         render(&self.state, now)
     }

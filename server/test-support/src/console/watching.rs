@@ -10,6 +10,7 @@ use quorate_control::{ClusterSetup, PollIntervals};
 use quorate_domain::{
     cluster::{ClusterName, Kind, Thresholds},
     health::Registration,
+    maintenance::HostCommands,
     permission::AccessRole,
 };
 use quorate_drivers::{Connection, Driver, Secret};
@@ -97,6 +98,7 @@ impl Console {
                 thresholds: Thresholds::default(),
                 read_only: false,
                 ca_file: None,
+                hosts: HostCommands::default(),
             },
             driver,
             polling: PollIntervals::default(),

@@ -3,7 +3,8 @@
 use quorate_domain::{
     action::Action,
     cluster::{ClusterName, Thresholds},
-    health::{ClusterState, Registration, remember},
+    health::{ClusterState, OpenWork, Registration, remember},
+    maintenance::HostCommands,
     observation::Observation,
     preflight::{self, Check, Level, ReasonCode},
     view::{self, ClusterView},
@@ -20,7 +21,7 @@ pub fn first_view_of(observation: &Observation) -> ClusterView {
         Default::default(),
         &state.registration,
         observation,
-        &[],
+        &OpenWork::default(),
         now,
     );
     view::render(&state, now)
@@ -35,12 +36,13 @@ fn state_of(observation: &Observation) -> ClusterState {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        hosts: HostCommands::default(),
     };
     ClusterState {
         registration,
         observation: Some(observation.clone()),
         memory: Default::default(),
-        overrides: Vec::new(),
+        work: OpenWork::default(),
         running_change: None,
     }
 }

@@ -4,6 +4,7 @@ mod audit;
 mod environment;
 mod error_messages;
 mod example_files;
+mod hosts;
 
 use std::{path::Path, time::Duration};
 

@@ -9,6 +9,7 @@ use quorate_control::{ClusterSetup, PollIntervals};
 use quorate_domain::{
     cluster::{ClusterName, Kind, Thresholds},
     health::Registration,
+    maintenance::HostCommands,
     permission::AccessRole,
     timestamp::Timestamp,
 };
@@ -35,6 +36,7 @@ fn setup(seed: String) -> ClusterSetup {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            hosts: HostCommands::default(),
         },
         driver: connect(connection).unwrap(),
         join_allowed: Vec::new(),

@@ -12,6 +12,7 @@ use quorate_control::{ClusterSetup, PollIntervals};
 use quorate_domain::{
     cluster::{ClusterName, Kind, Thresholds},
     health::Registration,
+    maintenance::HostCommands,
     permission::AccessRole,
 };
 use quorate_drivers::{Connection, Secret};
@@ -304,6 +305,7 @@ fn member(seed: String) -> ClusterSetup {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            hosts: HostCommands::default(),
         },
         driver: quorate_drivers::connect(connection).unwrap(),
         join_allowed: Vec::new(),

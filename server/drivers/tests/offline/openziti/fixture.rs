@@ -11,7 +11,8 @@ use quorate_domain::{
     action::Action,
     change::prepare,
     cluster::{ClusterName, Kind, Thresholds},
-    health::{ClusterState, Memory, Registration, remember},
+    health::{ClusterState, Memory, OpenWork, Registration, remember},
+    maintenance::HostCommands,
     observation::Observation,
     preflight::{self, Check, Level, ReasonCode},
     view::{ClusterView, render},
@@ -93,14 +94,21 @@ pub fn view_of(observation: Observation) -> ClusterView {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        hosts: HostCommands::default(),
     };
     let at = observation.taken_at;
-    let memory = remember(Memory::default(), &registration, &observation, &[], at);
+    let memory = remember(
+        Memory::default(),
+        &registration,
+        &observation,
+        &OpenWork::default(),
+        at,
+    );
     let state = ClusterState {
         registration,
         observation: Some(observation),
         memory,
-        overrides: Vec::new(),
+        work: OpenWork::default(),
         running_change: None,
     };
     render(&state, at)

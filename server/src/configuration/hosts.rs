@@ -1,0 +1,93 @@
+//! `[clusters.hosts]`: the shell commands that plans print for the machines of the members.
+
+use quorate_domain::{cluster::Kind, control_chars::is_control_or_bidi, maintenance::HostCommands};
+use serde::Deserialize;
+
+use super::Problems;
+
+const MEMBER_PLACEHOLDERS: &[&str] = &["name", "host"];
+
+/// The kubelet stops a static pod some seconds after its manifest has gone.
+const KUBEADM_STOP: &str = "mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/etcd.yaml && \
+                            while pgrep -x etcd >/dev/null; do sleep 1; done";
+const KUBEADM_START: &str = "mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/etcd.yaml";
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct HostsSection {
+    deployment: Option<String>,
+    data_dir: Option<String>,
+    stop: Option<String>,
+    start: Option<String>,
+    join: Option<String>,
+    namespace: Option<String>,
+}
+
+impl HostsSection {
+    /// `path` is the key of the cluster.
+    pub fn commands(self, kind: Kind, path: &str, problems: &mut Problems) -> HostCommands {
+        let preset = preset(self.deployment.as_deref(), kind).unwrap_or_else(|problem| {
+            problems.add(format_args!("{path}.hosts.deployment"), problem);
+            HostCommands::default()
+        });
+        let mut checked = |key: &str, text: Option<String>, placeholders: &[&str]| {
+            if let Some(problem) = text.as_deref().and_then(|it| problem_of(it, placeholders)) {
+                problems.add(format_args!("{path}.hosts.{key}"), problem);
+            }
+            text
+        };
+        HostCommands {
+            data_dir: checked("data_dir", self.data_dir, MEMBER_PLACEHOLDERS).or(preset.data_dir),
+            stop: checked("stop", self.stop, MEMBER_PLACEHOLDERS).or(preset.stop),
+            start: checked("start", self.start, MEMBER_PLACEHOLDERS).or(preset.start),
+            join: checked("join", self.join, &["name", "host", "options"]),
+            namespace: checked("namespace", self.namespace, &[]).or(preset.namespace),
+        }
+    }
+}
+
+fn preset(deployment: Option<&str>, kind: Kind) -> Result<HostCommands, String> {
+    match deployment {
+        None | Some("custom") => Ok(HostCommands::default()),
+        Some("kubeadm") if kind.profile().is_part_of_kubeadm => Ok(HostCommands {
+            data_dir: Some("/var/lib/etcd".to_owned()),
+            stop: Some(KUBEADM_STOP.to_owned()),
+            start: Some(KUBEADM_START.to_owned()),
+            // The options belong into the manifest, and `kubeadm join` would add the member again.
+            join: None,
+            namespace: Some("kube-system".to_owned()),
+        }),
+        Some("kubeadm") => Err(format!(
+            "kubeadm does not run {}; set stop and start instead",
+            kind.as_str()
+        )),
+        Some(other) => Err(format!(
+            "expected \"custom\" or \"kubeadm\"; found \"{other}\""
+        )),
+    }
+}
+
+/// Does not quote `text`: a command may contain a secret.
+fn problem_of(text: &str, allowed: &[&str]) -> Option<String> {
+    if text.trim().is_empty() || text.chars().any(is_control_or_bidi) {
+        return Some("expected one line of text without control characters".to_owned());
+    }
+    let unknown = placeholders(text).find(|name| !allowed.contains(name))?;
+    let expected = match allowed {
+        [] => "none".to_owned(),
+        _ => format!("{{{}}}", allowed.join("} or {")),
+    };
+    Some(format!(
+        "unknown placeholder {{{unknown}}}; expected {expected}"
+    ))
+}
+
+/// Words in braces, except the shell's own `${word}`.
+fn placeholders(text: &str) -> impl Iterator<Item = &str> {
+    text.match_indices('{').filter_map(move |(at, _)| {
+        let (before, rest) = text.split_at(at);
+        let (name, _) = rest.strip_prefix('{')?.split_once('}')?;
+        let is_word = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphabetic() || c == '_');
+        (is_word && !before.ends_with('$')).then_some(name)
+    })
+}

@@ -1,0 +1,51 @@
+//! The keys for maintenance and plans.
+
+use super::*;
+
+fn cluster(kind: &str, lines: &str) -> String {
+    format!("[[clusters]]\nname = \"a\"\nkind = \"{kind}\"\nseeds = [\"http://a:1\"]\n{lines}\n")
+}
+
+#[test]
+fn explicit_keys_replace_those_of_kubeadm() {
+    let start = "start-etcd {name} ${HOME} '{{.ID}}' && { true; }";
+    let lines = format!("[clusters.hosts]\ndeployment = \"kubeadm\"\nstart = \"{start}\"");
+    let configuration = Configuration::parse(&cluster("etcd", &lines), []).unwrap();
+    let hosts = &configuration.clusters[0].registration.hosts;
+    assert_eq!(hosts.start.as_deref(), Some(start));
+    assert_eq!(hosts.data_dir.as_deref(), Some("/var/lib/etcd"));
+    assert!(hosts.stop.as_ref().unwrap().contains("manifests/etcd.yaml"));
+}
+
+#[test]
+fn invalid_keys_name_the_expected_value() {
+    for (line, expected) in [
+        (
+            "hosts.deployment = \"kubeadm\"",
+            "hosts.deployment: kubeadm does not run openbao; set stop and start instead",
+        ),
+        (
+            "hosts.deployment = \"helm\"",
+            "hosts.deployment: expected \"custom\" or \"kubeadm\"; found \"helm\"",
+        ),
+        (
+            "hosts.start = \"bao server {options}\"",
+            "hosts.start: unknown placeholder {options}; expected {name} or {host}",
+        ),
+        (
+            "hosts.namespace = \"{name}\"",
+            "hosts.namespace: unknown placeholder {name}; expected none",
+        ),
+        (
+            "hosts.stop = \"true\\rfalse\"",
+            "hosts.stop: expected one line of text without control characters",
+        ),
+        (
+            "thresholds.voters_in_maintenance = 0",
+            "thresholds.voters_in_maintenance: expected 1 to 10, found 0",
+        ),
+    ] {
+        let found = problems(&cluster("openbao", line));
+        assert_eq!(found, [format!("clusters[0].{expected}")]);
+    }
+}
