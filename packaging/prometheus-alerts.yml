@@ -23,8 +23,9 @@ groups:
           summary: "The state of {{ $labels.cluster }} is unknown"
           description: "Quorate cannot reach enough of its members to know whether it has a quorum."
 
+      # Not for a maintenance or a plan, unless it is overdue or something else fails meanwhile.
       - alert: QuorateClusterAtRisk
-        expr: quorate_cluster_verdict == 1
+        expr: quorate_cluster_verdict == 1 unless quorate_cluster_risk_planned == 1
         for: 5m
         labels:
           severity: warning
@@ -36,7 +37,7 @@ groups:
       - alert: QuorateClusterCriticalIssue
         expr: >-
           quorate_cluster_findings_by_severity{severity="critical"} > 0
-          and on (instance, cluster) quorate_cluster_verdict == 0
+          and on (instance, cluster) (quorate_cluster_verdict == 0 or quorate_cluster_risk_planned == 1)
         for: 5m
         labels:
           severity: warning

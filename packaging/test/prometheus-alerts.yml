@@ -59,6 +59,38 @@ tests:
         eval_time: 10m
         exp_alerts: []
 
+  - name: a maintenance has no alert until it is overdue or something else fails
+    interval: 30s
+    input_series:
+      - series: 'quorate_cluster_verdict{job="quorate", instance="a", cluster="patched"}'
+        values: 1x40
+      - series: 'quorate_cluster_risk_planned{job="quorate", instance="a", cluster="patched"}'
+        values: 1x20 0x20
+      - series: 'quorate_cluster_verdict{job="quorate", instance="a", cluster="locked-out"}'
+        values: 1x40
+      - series: 'quorate_cluster_risk_planned{job="quorate", instance="a", cluster="locked-out"}'
+        values: 1x40
+      - series: 'quorate_cluster_findings_by_severity{job="quorate", instance="a", cluster="locked-out", severity="critical"}'
+        values: 1x40
+    alert_rule_test:
+      - alertname: QuorateClusterAtRisk
+        eval_time: 10m
+        exp_alerts: []
+      - alertname: QuorateClusterAtRisk
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { job: quorate, instance: a, cluster: patched, severity: warning }
+            exp_annotations:
+              summary: "patched is at risk"
+              description: "It works, but a voter is missing, or an issue reduces its availability."
+      - alertname: QuorateClusterCriticalIssue
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { job: quorate, instance: a, cluster: locked-out, severity: warning }
+            exp_annotations:
+              summary: "locked-out has critical issues"
+              description: "They do not reduce its availability yet. The Issues page of Quorate lists them."
+
   - name: Quorate is down, has issues, or shows no clusters
     interval: 30s
     input_series:

@@ -71,7 +71,7 @@ fn driver_notes() -> Vec<String> {
         UnhealthyMembers,
         MissingPermission, CredentialExpires, CredentialEnded, ClientCertificateExpires,
         RemovalScheduled, TwoClusters, ClusterReplaced, Alarm, SourceFailed, InvalidResponse, MaybeNoMember,
-        LeftOutside, SeveralLeaders, FormerVoter, BackendError, EvidenceMissing,
+        LeftOutside, SeveralLeaders, FormerVoter, BackendError, EvidenceMissing, RemovesSilentMembers,
     );
     all.iter().map(|note| format!("note {note}")).collect()
 }

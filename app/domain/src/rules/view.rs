@@ -161,6 +161,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     view.title = title(observation);
     view.version.clone_from(&observation.version);
     view.revision = observation.revision();
+    view.removes_after_ms = observation.removes_after_ms();
     view.observed_at = Some(observation.taken_at);
     view.age_ms = Some(status.age_ms());
     view.quorum = findings::safe_quorum(status, &found);

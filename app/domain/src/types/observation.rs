@@ -47,6 +47,15 @@ impl Observation {
         replacement.or_else(|| Some(self.membership.as_ref()?.revision.clone()))
     }
 
+    /// After how many milliseconds the backend may remove a member that stays away.
+    #[must_use]
+    pub fn removes_after_ms(&self) -> Option<u64> {
+        self.notes.iter().find_map(|note| match note {
+            Note::RemovesSilentMembers { after_ms } => Some(*after_ms),
+            _ => None,
+        })
+    }
+
     /// Adds the last known membership to a poll of a driver that has none, for example after a restart.
     /// Such a driver names nodes by their address; they get the ID of the member that was there.
     pub fn use_remembered(&mut self, membership: Membership) {
@@ -253,6 +262,8 @@ pub enum Note {
     ClientCertificateExpires { at: Timestamp },
     /// The backend removes this member by itself at this time, unless it returns.
     RemovalScheduled { member: MemberId, at: Timestamp },
+    /// The backend may remove a member by itself that stays away this long, in milliseconds.
+    RemovesSilentMembers { after_ms: u64 },
     /// The seeds belong to different clusters.
     TwoClusters { addresses: Vec<String> },
     /// Different nodes claim to lead, in this cluster or another.

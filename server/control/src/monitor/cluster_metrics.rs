@@ -2,7 +2,7 @@
 //! number of them.
 
 use quorate_domain::{
-    health::{Severity, Verdict},
+    health::{Finding, Severity, Verdict},
     view::{ClusterView, MemberState},
 };
 
@@ -20,6 +20,16 @@ pub(crate) fn update(view: &ClusterView) {
     };
     gauge("quorate_cluster_verdict", verdict);
     gauge("quorate_cluster_findings", number(view.findings.len()));
+    let is_planned = view.verdict == Verdict::AtRisk && is_risk_planned(&view.findings);
+    gauge("quorate_cluster_risk_planned", number(is_planned.into()));
+    gauge(
+        "quorate_cluster_members_in_maintenance",
+        number(view.maintenance.len()),
+    );
+    gauge(
+        "quorate_cluster_plans_open",
+        number(view.plan.is_some().into()),
+    );
     let participating = f64::from(view.quorum.participating);
     gauge("quorate_cluster_voters_participating", participating);
     // Not a number if the membership is unknown; 0 would raise an alarm.
@@ -44,6 +54,12 @@ pub(crate) fn update(view: &ClusterView) {
     }
 }
 
+/// Whether a maintenance or a plan explains all that reduces the availability.
+fn is_risk_planned(findings: &[Finding]) -> bool {
+    let is_problem = |it: &Finding| it.code.affects_verdict() && it.severity >= Severity::Warning;
+    findings.iter().any(|it| it.muted) && !findings.iter().any(is_problem)
+}
+
 /// Updates the number of findings about Quorate itself.
 pub(crate) fn update_own_findings(severities: impl Iterator<Item = Severity> + Clone) {
     for severity in Severity::ALL {
@@ -55,4 +71,39 @@ pub(crate) fn update_own_findings(severities: impl Iterator<Item = Severity> + C
 
 fn number(count: usize) -> f64 {
     f64::from(u32::try_from(count).unwrap_or(u32::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_domain::{health::FindingCode, timestamp::Timestamp};
+
+    use super::*;
+
+    fn finding(code: FindingCode, severity: Severity, muted: bool) -> Finding {
+        Finding {
+            code,
+            member: None,
+            since: Timestamp::default(),
+            severity,
+            muted,
+            text: String::new(),
+            hint: None,
+            next_steps: Vec::new(),
+            restriction: None,
+        }
+    }
+
+    #[test]
+    fn other_failure_or_overdue_maintenance_is_not_planned() {
+        assert!(!is_risk_planned(&[]));
+        let stopped = finding(FindingCode::MemberUnreachable, Severity::Info, true);
+        for (code, severity, expected) in [
+            (FindingCode::PlainHttp, Severity::Warning, true),
+            (FindingCode::MemberUnreachable, Severity::Critical, false),
+            (FindingCode::MaintenanceOverdue, Severity::Warning, false),
+        ] {
+            let findings = [stopped.clone(), finding(code, severity, false)];
+            assert_eq!(is_risk_planned(&findings), expected, "{code:?}");
+        }
+    }
 }

@@ -13,16 +13,14 @@ use crate::common::observation::Poll;
 /// milliseconds.
 const SILENT_MS: u64 = 10_000;
 
-/// The removals that autopilot has scheduled.
+/// Whether autopilot may remove any member, and the removals that it has scheduled.
 pub(super) fn scheduled(poll: &Poll<'_, Openbao>, settings: &AutopilotSettings) -> Vec<Note> {
     let limit = go_duration_ms(&settings.dead_server_last_contact_threshold);
-    let autopilot = poll.details.and_then(|details| details.autopilot.as_ref());
-    let (Some(limit), Some(autopilot)) =
-        (limit.filter(|_| settings.cleanup_dead_servers), autopilot)
-    else {
+    let Some(limit) = limit.filter(|_| settings.cleanup_dead_servers) else {
         return Vec::new();
     };
     let silence = |member: &Member| {
+        let autopilot = poll.details?.autopilot.as_ref()?;
         let server = autopilot.servers.get(member.id.as_str())?;
         contact_ms(server, poll.details?.age()).filter(|silent| *silent > SILENT_MS)
     };
@@ -38,6 +36,10 @@ pub(super) fn scheduled(poll: &Poll<'_, Openbao>, settings: &AutopilotSettings) 
         .count();
     let mut removable = removable_voters(voters, settings.min_quorum);
     let mut notes = Vec::new();
+    // `min_quorum` does not protect learners.
+    if removable > 0 || poll.members().len() > voters {
+        notes.push(Note::RemovesSilentMembers { after_ms: limit });
+    }
     for (member, silent_ms) in silent {
         if member.role.votes() {
             if removable == 0 {

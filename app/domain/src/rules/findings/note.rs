@@ -148,6 +148,8 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             Severity::Warning,
             text::source_failed(source, why, hint, *kept),
         ),
+        // Only a maintenance warns of it.
+        Note::RemovesSilentMembers { .. } => return,
         // `access` merges them.
         Note::InvalidResponse { .. } => return,
         Note::MaybeNoMember { member } => {

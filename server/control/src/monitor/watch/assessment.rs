@@ -142,6 +142,7 @@ const fn is_problem(note: &Note) -> bool {
             | Note::ClientCertificateExpires { .. }
             | Note::Alarm { .. }
             | Note::EvidenceMissing { .. }
+            | Note::RemovesSilentMembers { .. }
             | Note::SourceFailed { .. }
     )
 }

@@ -38,6 +38,9 @@ pub async fn check_real_cluster(version: Version) {
     checks::assert_reports_healthy_cluster(&driver, &expected).await;
     checks::rejects_unknown_member(&driver, dir.path()).await;
     let follower = cluster.follower().await;
+    let follower_id = cluster.id(&follower).into();
+    let instance = driver.instance(&follower_id, checks::DEADLINE).await;
+    assert!(instance.is_some());
     cluster.node(&follower).process.freeze();
     checks::assert_only_failed_member_is_silent(&driver, &cluster.id(&follower)).await;
     cluster.node(&follower).process.thaw();
@@ -45,6 +48,10 @@ pub async fn check_real_cluster(version: Version) {
         observation.nodes.iter().all(|node| node.answered()) && claims(observation).len() == 1
     })
     .await;
+    assert_eq!(
+        driver.instance(&follower_id, checks::DEADLINE).await,
+        instance
+    );
     // etcd allows one learner at a time.
     let member = cluster.id("n4").into();
     let removed = apply(&driver, Action::Remove { member }, dir.path()).await;

@@ -214,6 +214,7 @@ async fn d3_cause_openbao_autopilot_removes_silent_member() {
     assert_eq!(cluster.put(&leader, path, clean_up).await.0, 204);
     let mut watched = WatchedCluster::new(driver(&cluster));
     watched.assert_no_findings().await;
+    assert_eq!(watched.poll().await.removes_after_ms, Some(60_000));
     let has = |view: &ClusterView, code| view.findings.iter().any(|it| it.code == code);
 
     // "Start n4 before that"
