@@ -9,8 +9,8 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use quorate_control::{
-    ApprovalPolicy, AuditSink, ClusterSetup, Control, ReportPlan, ReportRecipient, Retention,
-    SnapshotLimits, SnapshotSchedule, StorageSettings,
+    ApprovalPolicy, AuditSink, ClusterSetup, Control, DefragmentSchedule, ReportPlan,
+    ReportRecipient, Retention, SnapshotLimits, SnapshotSchedule, StorageSettings,
     step_up::{RelyingParty, StepUpRules},
 };
 use tokio_util::sync::CancellationToken;
@@ -75,6 +75,7 @@ pub struct Settings {
     /// Where snapshots can be stored.
     pub storage: Vec<StorageSettings>,
     pub schedules: Vec<SnapshotSchedule>,
+    pub defragmentation: Vec<DefragmentSchedule>,
     pub session_idle: Duration,
     pub session_absolute: Duration,
     /// Which changes need approval by other people.
@@ -108,6 +109,7 @@ impl Settings {
             snapshots: SnapshotLimits::default(),
             storage: Vec::new(),
             schedules: Vec::new(),
+            defragmentation: Vec::new(),
             session_idle: sessions::IDLE,
             session_absolute: sessions::ABSOLUTE,
             approvals: ApprovalPolicy::default(),
@@ -158,6 +160,7 @@ impl Application {
             approvals: settings.approvals,
             storage: settings.storage,
             schedules: settings.schedules,
+            defragmentation: settings.defragmentation,
             role_mapping: settings.identity.role_mapping().cloned(),
             configuration: settings.configuration,
         };

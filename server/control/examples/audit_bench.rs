@@ -149,6 +149,7 @@ async fn main() {
         approvals: quorate_control::ApprovalPolicy::default(),
         storage: Vec::new(),
         schedules: Vec::new(),
+        defragmentation: Vec::new(),
         role_mapping: None,
         configuration: None,
     };

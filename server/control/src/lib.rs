@@ -69,6 +69,7 @@ pub use monitor::{
 pub use notify::{
     Notification, NotificationReceiver, Notifications, NotifiedIssue, ReceiverSettings,
 };
+pub use plans::defragmentation::DefragmentSchedule;
 pub use quorate_audit_log::{
     clock::Clock,
     copies::{

@@ -8,8 +8,8 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     Access, Accounts, AuditAdministration, AuditLog, AuditSink, Changes, Control, ControlError,
-    Core, Database, Monitor, Notifications, Result, Schedules, Services, Sessions, Settings,
-    SignIn, Snapshots, StepUp,
+    Core, Database, DefragmentSchedule, Monitor, Notifications, Result, Schedules, Services,
+    Sessions, Settings, SignIn, Snapshots, StepUp,
     auth::{
         passwords::Passwords,
         store::{
@@ -32,6 +32,7 @@ use crate::{
         watch,
     },
     notify::store::NotificationTable,
+    plans,
     snapshots::{
         self, SnapshotPlan, schedules,
         store::{ScheduleTable, SnapshotTable},
@@ -52,8 +53,9 @@ impl Control {
     /// `AlreadyRunning`, `File`, `Store`, `AuditUnavailable`, and `Invalid` for a `join_allowed`
     /// entry that is neither an address nor a network.
     pub async fn start(settings: Settings) -> Result<Self> {
+        let defragmentation = settings.defragmentation.clone();
         let control = Self::start_watching(settings).await?;
-        control.start_acting();
+        control.start_acting(defragmentation);
         Ok(control)
     }
 
@@ -66,9 +68,10 @@ impl Control {
         settings: Settings,
         copies: Vec<Arc<dyn AuditSink>>,
     ) -> Result<Self> {
+        let defragmentation = settings.defragmentation.clone();
         let control = Self::start_watching(settings).await?;
         control.audit_log.start_copies(copies).await?;
-        control.start_acting();
+        control.start_acting(defragmentation);
         Ok(control)
     }
 
@@ -255,9 +258,10 @@ impl Control {
     }
 
     /// Starts the loops that begin changes and delete snapshots.
-    fn start_acting(&self) {
+    fn start_acting(&self, defragmentation: Vec<DefragmentSchedule>) {
         let loops = &self.core.loops;
         loops.spawn(approvals::run(self.changes.clone()));
+        loops.spawn(plans::defragmentation::run(self.clone(), defragmentation));
         loops.spawn(self.snapshots.clone().run());
         loops.spawn(schedules::run(self.schedules.clone()));
     }

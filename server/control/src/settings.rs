@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use quorate_object_storage::StorageSettings;
 
-use crate::{ApprovalPolicy, ClusterSetup, RoleMapping, SnapshotSchedule};
+use crate::{ApprovalPolicy, ClusterSetup, DefragmentSchedule, RoleMapping, SnapshotSchedule};
 
 /// What [`Control`](crate::Control) needs to start.
 pub struct Settings {
@@ -20,6 +20,7 @@ pub struct Settings {
     /// Where snapshots can be stored.
     pub storage: Vec<StorageSettings>,
     pub schedules: Vec<SnapshotSchedule>,
+    pub defragmentation: Vec<DefragmentSchedule>,
     /// Roles of users without a local account; `None` if everyone has one.
     pub role_mapping: Option<RoleMapping>,
     /// Start of the digest of the configuration in use, for the audit log; `None` if there is none.
@@ -39,6 +40,7 @@ impl Settings {
             approvals: ApprovalPolicy::default(),
             storage: Vec::new(),
             schedules: Vec::new(),
+            defragmentation: Vec::new(),
             role_mapping: None,
             configuration: None,
         }

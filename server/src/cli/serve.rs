@@ -74,6 +74,8 @@ async fn serve(configuration: Configuration) -> anyhow::Result<Exit> {
     settings.snapshots = configuration.snapshots;
     settings.storage = configuration.storage;
     settings.schedules = configuration.schedules;
+    let configured = configuration.clusters.into_iter();
+    settings.defragmentation = configured.filter_map(|it| it.defragment).collect();
     let application = Application::build(settings).await?;
     tracing::info!(address = application.address(), "listening");
     service_manager::report_ready();

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
-use quorate_control::PollIntervals;
+use quorate_control::{DefragmentSchedule, PollIntervals};
 use quorate_domain::{
     cluster::{ClusterName, Kind},
     health::Registration,
@@ -11,7 +11,8 @@ use quorate_drivers::{Connection, Login, Lookups, Secret, discovery::Seed};
 use serde::Deserialize;
 
 use super::{
-    Problems, TimeSpan, hosts::HostsSection, polling::PollingSection, thresholds::ThresholdsSection,
+    Problems, TimeSpan, defragment::DefragmentSection, hosts::HostsSection,
+    polling::PollingSection, thresholds::ThresholdsSection,
 };
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -42,6 +43,7 @@ pub struct ClusterSection {
     details_interval: Option<TimeSpan>,
     thresholds: ThresholdsSection,
     hosts: HostsSection,
+    defragment: DefragmentSection,
 }
 
 /// One cluster as configured. Its secrets are not read yet.
@@ -50,6 +52,7 @@ pub struct Cluster {
     pub registration: Registration,
     pub join_allowed: Vec<String>,
     pub polling: PollIntervals,
+    pub defragment: Option<DefragmentSchedule>,
     access: ClusterSection,
     /// The DNS server of `server.resolver`.
     resolver: Option<SocketAddr>,
@@ -208,7 +211,9 @@ impl ClusterSection {
             ca_file: self.ca_file.as_deref().map(absolute_path),
             hosts: std::mem::take(&mut self.hosts).commands(kind?, path, problems),
         };
+        let defragment = std::mem::take(&mut self.defragment);
         Some(Cluster {
+            defragment: defragment.schedule(&registration, path, problems),
             registration,
             join_allowed: std::mem::take(&mut self.join_allowed),
             polling,

@@ -11,6 +11,7 @@
 mod approvals;
 mod audit;
 mod clusters;
+mod defragment;
 mod environment;
 mod hosts;
 mod identity;

@@ -85,7 +85,7 @@ impl SnapshotsSection {
     }
 }
 
-const fn megabytes(count: u64) -> u64 {
+pub const fn megabytes(count: u64) -> u64 {
     count.saturating_mul(1024 * 1024)
 }
 

@@ -51,6 +51,8 @@ pub struct BackendProfile {
     pub has_follower_snapshots: bool,
     /// Raft is a library in a program that reports its own name.
     pub is_named_by_program: bool,
+    /// Its store returns unused space only by a defragmentation.
+    pub has_defragmentation: bool,
     /// kubeadm runs it as a static pod.
     pub is_part_of_kubeadm: bool,
     /// It runs inside Quorate: it needs no seeds, and the lag of its members is a setting.
@@ -107,6 +109,7 @@ impl Kind {
             keeps_snapshots: false,
             has_follower_snapshots: false,
             is_named_by_program: false,
+            has_defragmentation: false,
             is_part_of_kubeadm: false,
             is_simulated: false,
         };
@@ -129,6 +132,7 @@ impl Kind {
                 needs_index_from_leader: true,
                 has_follower_snapshots: true,
                 ignores_lost_leader_as_learner: true,
+                has_defragmentation: true,
                 is_part_of_kubeadm: true,
                 ..usual
             },

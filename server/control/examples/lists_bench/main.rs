@@ -68,6 +68,7 @@ fn settings(directory: &Path, clusters: &[Cluster]) -> Settings {
         approvals: ApprovalPolicy::default(),
         storage: Vec::new(),
         schedules: Vec::new(),
+        defragmentation: Vec::new(),
         role_mapping: None,
         configuration: None,
     }

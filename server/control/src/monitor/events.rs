@@ -311,6 +311,7 @@ mod tests {
             approvals: ApprovalPolicy::default(),
             storage: Vec::new(),
             schedules: Vec::new(),
+            defragmentation: Vec::new(),
             role_mapping: None,
             configuration: None,
         };

@@ -21,7 +21,7 @@ use crate::{
 
 mod background;
 
-pub(crate) use background::{run, schedule_of};
+pub(crate) use background::{run, schedule_of, schedule_operator};
 
 #[derive(Clone)]
 pub struct Schedules {

@@ -241,6 +241,7 @@ pub fn settings_with(directory: &std::path::Path, driver: Arc<dyn Driver>) -> Se
         approvals: quorate_control::ApprovalPolicy::default(),
         storage: Vec::new(),
         schedules: Vec::new(),
+        defragmentation: Vec::new(),
         role_mapping: None,
         configuration: None,
     }

@@ -52,6 +52,7 @@ async fn console(data_dir: PathBuf, idle_ms: u64, absolute_ms: u64) -> Control {
         approvals: quorate_control::ApprovalPolicy::default(),
         storage: Vec::new(),
         schedules: Vec::new(),
+        defragmentation: Vec::new(),
         role_mapping: None,
         configuration: None,
     })

@@ -18,6 +18,18 @@ fn explicit_keys_replace_those_of_kubeadm() {
 }
 
 #[test]
+fn defragmentation_needs_only_a_valid_schedule() {
+    let text = cluster("etcd", "defragment.schedule = \"0 3 * * *\"");
+    let configuration = Configuration::parse(&text, []).unwrap();
+    let schedule = configuration.clusters[0].defragment.as_ref().unwrap();
+    assert_eq!(schedule.min_unused_percent, 45);
+    assert_eq!(schedule.min_unused_bytes, 100 * 1024 * 1024);
+    let found = problems(&cluster("etcd", "defragment.schedule = \"nightly\""));
+    let expected = "clusters[0].defragment.schedule: expected five fields";
+    assert!(found[0].starts_with(expected), "{found:?}");
+}
+
+#[test]
 fn invalid_keys_name_the_expected_value() {
     for (line, expected) in [
         (
@@ -39,6 +51,14 @@ fn invalid_keys_name_the_expected_value() {
         (
             "hosts.stop = \"true\\rfalse\"",
             "hosts.stop: expected one line of text without control characters",
+        ),
+        (
+            "defragment.schedule = \"0 3 * * *\"",
+            "defragment.schedule: openbao has no defragmentation",
+        ),
+        (
+            "defragment.min_unused_percent = 100",
+            "defragment.min_unused_percent: expected 0 to 99, found 100",
         ),
         (
             "thresholds.voters_in_maintenance = 0",

@@ -1,6 +1,7 @@
 //! etcd membership changes through Quorate: the printed manual steps work as described, and changes that
 //! would damage the cluster are rejected although etcd permits them.
 
+mod defragmentation;
 mod naming;
 mod repair;
 

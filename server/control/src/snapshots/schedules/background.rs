@@ -167,7 +167,8 @@ impl Schedules {
         if let Some(reason) = reason_to_wait(&view) {
             return Err(reason);
         }
-        let (operator, reason) = (operator(schedule), format!("Schedule {}", schedule.name));
+        let operator = schedule_operator(&schedule.name);
+        let reason = format!("Schedule {}", schedule.name);
         let submitted = self.submit(&operator, schedule, monitor, &reason);
         let change = submitted.await.map_err(|error| error.problem().title)?;
         let ended = self.ended(&change.id).await;
@@ -192,12 +193,12 @@ impl Schedules {
 }
 
 /// Quorate itself, on behalf of the schedule.
-fn operator(schedule: &SnapshotSchedule) -> Operator {
+pub(crate) fn schedule_operator(name: &str) -> Operator {
     Operator {
         actor: Actor {
             issuer: "console".to_owned(),
             subject: SUBJECT.to_owned(),
-            name: format!("{NAME_PREFIX}{}", schedule.name),
+            name: format!("{NAME_PREFIX}{name}"),
             means: AuthMethod::Console,
         },
         grants: crate::everywhere(&[AccessRole::Operator]),

@@ -1,0 +1,140 @@
+//! Starts a rolling defragmentation on a schedule, if enough space is unused.
+//!
+//! Nothing is saved: a run that was missed is not made up for, because it would fall into busy hours.
+
+use std::time::Duration;
+
+use quorate_domain::{
+    cluster::ClusterName,
+    observation::StoreSize,
+    plan::{Goal, PlanRequest},
+};
+use quorate_schedule::{Failure, Progress, Schedule};
+
+use crate::{Control, snapshots::schedules::schedule_operator};
+
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+/// A refused run is tried again until this long after its time, in milliseconds.
+const START_WITHIN_MS: u64 = 10 * 60_000;
+
+/// When the members of one cluster are defragmented.
+#[derive(Clone, Debug)]
+pub struct DefragmentSchedule {
+    pub cluster: ClusterName,
+    pub timing: Schedule,
+    /// The store of some voter must reach both limits.
+    pub min_unused_percent: u64,
+    pub min_unused_bytes: u64,
+}
+
+impl DefragmentSchedule {
+    fn is_worthwhile(&self, store: &StoreSize) -> bool {
+        let unused = store.bytes.saturating_sub(store.bytes_in_use);
+        let percent = unused.saturating_mul(100).checked_div(store.bytes);
+        unused >= self.min_unused_bytes && percent.is_some_and(|it| it >= self.min_unused_percent)
+    }
+}
+
+/// Runs all schedules until Quorate stops.
+pub(crate) async fn run(control: Control, schedules: Vec<DefragmentSchedule>) {
+    let core = &control.core;
+    let mut progress = vec![Progress::new(core.now()); schedules.len()];
+    while !schedules.is_empty() && core.wait_unless_stopping(CHECK_EVERY).await {
+        for (schedule, progress) in schedules.iter().zip(&mut progress) {
+            if !core.stopping.is_cancelled() {
+                run_if_due(&control, schedule, progress).await;
+            }
+        }
+    }
+}
+
+async fn run_if_due(control: &Control, schedule: &DefragmentSchedule, progress: &mut Progress) {
+    let (cluster, now) = (&schedule.cluster, control.core.now());
+    let Some(planned) = schedule.timing.due(cluster.as_str(), progress, now) else {
+        return;
+    };
+    if now.since(planned) > START_WITHIN_MS {
+        tracing::warn!(%cluster, "skipping a scheduled defragmentation that could not start in time");
+    } else if let Err(error) = submit_if_worthwhile(control, schedule).await {
+        tracing::warn!(error, %cluster, "cannot start a scheduled defragmentation");
+        let before = progress.failed.as_ref().map_or(0, |it| it.attempts);
+        progress.failed = Some(Failure {
+            at: now,
+            attempts: before.saturating_add(1),
+            error,
+        });
+        return;
+    }
+    progress.done_up_to = planned;
+    progress.failed = None;
+}
+
+/// The error is a text for people.
+async fn submit_if_worthwhile(
+    control: &Control,
+    schedule: &DefragmentSchedule,
+) -> Result<(), String> {
+    let (operator, cluster) = (
+        schedule_operator("defragmentation"),
+        schedule.cluster.as_str(),
+    );
+    let view = control.monitor.view(&operator, cluster).await;
+    let view = view.map_err(|error| error.problem().title)?;
+    if let Some(open) = &view.plan {
+        return Err(format!("the plan \"{}\" is still open", open.title));
+    }
+    let voters = view.members.iter().filter(|member| member.role.votes());
+    let stores: Vec<StoreSize> = voters.filter_map(|member| member.store).collect();
+    if stores.is_empty() {
+        return Err("no voter reports the size of its store".to_owned());
+    }
+    if !stores.iter().any(|store| schedule.is_worthwhile(store)) {
+        tracing::info!(cluster, "too little space is unused for a defragmentation");
+        return Ok(());
+    }
+    let request = PlanRequest {
+        goal: Goal::Defragment,
+        group: None,
+        revision: view.revision.map(|revision| revision.0),
+        digest: None,
+        reason: format!(
+            "At least {} % of a store is unused",
+            schedule.min_unused_percent
+        ),
+        ticket: None,
+    };
+    let submitted = control.plans.submit(&operator, cluster, &request).await;
+    submitted.map(drop).map_err(|error| error.problem().title)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn store_must_reach_both_limits() {
+        let schedule = DefragmentSchedule {
+            cluster: "a".into(),
+            timing: Schedule::new("0 3 * * *", "UTC", 0).unwrap(),
+            min_unused_percent: 45,
+            min_unused_bytes: 100,
+        };
+        for (bytes, bytes_in_use, expected) in [
+            (1_000, 550, true),
+            (1_000, 551, false),
+            (200, 100, true),
+            (199, 100, false),
+            (100, 200, false),
+            (0, 0, false),
+        ] {
+            let store = StoreSize {
+                bytes,
+                bytes_in_use,
+                quota_bytes: 0,
+            };
+            assert_eq!(schedule.is_worthwhile(&store), expected, "{store:?}");
+        }
+    }
+}
