@@ -201,7 +201,7 @@ impl Backend for Etcd {
         self.confirm_replicated(members, deadline).await
     }
 
-    async fn instance(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<String> {
+    async fn process_start(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<String> {
         let page = self.read_metrics(url, wait).await?;
         let id = metrics_page::label(&page, "etcd_server_id", "server_id")?;
         metrics_page::process_start(&page).filter(|_| id == member.as_str())

@@ -248,7 +248,7 @@ impl Backend for Openbao {
         self.confirm_replicated(members, deadline).await
     }
 
-    async fn instance(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<String> {
+    async fn process_start(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<String> {
         self.read_process_start(member, url, wait).await
     }
 

@@ -18,10 +18,12 @@ use url::Url;
 use super::{
     cluster::{Cluster, ClusterState},
     history::former_urls,
+    metrics_page::is_same_start,
     node::{NodeResponse, NodeStatus, membership_source},
     observation::Poll,
     peer_ports::PeerPorts,
     pulse::Pulse,
+    recent::Recent,
     replacement::Decision,
 };
 use crate::{
@@ -117,8 +119,13 @@ pub(crate) trait Backend: Sized + Send + Sync {
     /// The results of `quorate check`, as [`Driver::diagnose`].
     async fn check(&self) -> Vec<Diagnosis>;
 
-    /// Identifies the process of `member` at `url`, as [`Driver::instance`].
-    async fn instance(&self, _member: &MemberId, _url: &Url, _wait: Duration) -> Option<String> {
+    /// When the process of `member` at `url` began, from its metrics. For [`Driver::instance`].
+    async fn process_start(
+        &self,
+        _member: &MemberId,
+        _url: &Url,
+        _wait: Duration,
+    ) -> Option<String> {
         None
     }
 
@@ -193,6 +200,8 @@ pub(crate) struct PolledDriver<B: Backend> {
     backend: B,
     pulse: Pulse<B>,
     peer_ports: Mutex<PeerPorts>,
+    /// The first start time that was read of each member's process.
+    starts: Mutex<Recent<MemberId, String>>,
 }
 
 impl<B: Backend> PolledDriver<B> {
@@ -201,6 +210,7 @@ impl<B: Backend> PolledDriver<B> {
             backend,
             pulse: Pulse::default(),
             peer_ports: Mutex::default(),
+            starts: Mutex::default(),
         }
     }
 }
@@ -244,7 +254,15 @@ impl<B: Backend> Driver for PolledDriver<B> {
 
     async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
         let url = self.backend.cluster().state().url_of(member)?;
-        self.backend.instance(member, &url, deadline).await
+        let start = self.backend.process_start(member, &url, deadline).await?;
+        let mut starts = self.starts.lock().unwrap_or_else(PoisonError::into_inner);
+        if !starts
+            .get(member)
+            .is_some_and(|known| is_same_start(known, &start))
+        {
+            starts.insert(member.clone(), start);
+        }
+        starts.get(member).cloned()
     }
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {

@@ -1,7 +1,10 @@
 //! Reads a page of metrics in the text format of Prometheus. No I/O.
 
-/// When the process began, in seconds with hundredths. Go computes it from the boot time at each read,
-/// so a step of the machine's clock moves it by whole seconds.
+/// The largest forward step of a machine's clock that is not taken for a restart, in seconds. With a larger
+/// limit, one in a hundred restarts within that time would go unnoticed.
+const CLOCK_STEP_SECONDS: u64 = 5;
+
+/// When the process began, in seconds with hundredths.
 pub(crate) fn process_start(page: &str) -> Option<String> {
     let mut lines = page.lines();
     let value = lines.find_map(|line| line.strip_prefix("process_start_time_seconds "))?;
@@ -9,6 +12,19 @@ pub(crate) fn process_start(page: &str) -> Option<String> {
     (1.0..1e12)
         .contains(&seconds)
         .then(|| format!("{seconds:.2}"))
+}
+
+/// Whether two results of [`process_start`] are of one process. Go adds the boot time at each read, so a
+/// correction of the machine's clock moves the result by whole seconds.
+pub(crate) fn is_same_start(before: &str, now: &str) -> bool {
+    fn parts(start: &str) -> Option<(u64, &str)> {
+        let (seconds, hundredths) = start.split_once('.')?;
+        Some((seconds.parse().ok()?, hundredths))
+    }
+    let both = parts(before).zip(parts(now));
+    both.is_some_and(|(before, now)| {
+        before.1 == now.1 && now.0.saturating_sub(before.0) <= CLOCK_STEP_SECONDS
+    })
 }
 
 /// The value of `label` in the first series whose name ends with `metric`.
@@ -31,6 +47,19 @@ mod tests {
         assert_eq!(start("1.798364186e+09").as_deref(), Some("1798364186.00"));
         for bad in ["", "0", "NaN", "1e300"] {
             assert_eq!(start(bad), None, "{bad}");
+        }
+    }
+
+    #[test]
+    fn corrected_clock_is_no_restart() {
+        for (now, expected) in [
+            ("1000.07", true),
+            ("1001.07", true),
+            ("900.07", true),
+            ("1000.52", false),
+            ("1006.07", false),
+        ] {
+            assert_eq!(is_same_start("1000.07", now), expected, "{now}");
         }
     }
 
