@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
-use quorate_control::PollIntervals;
+use quorate_control::{DefragmentSchedule, PollIntervals};
 use quorate_domain::{
     cluster::{ClusterName, Kind},
     health::Registration,
@@ -10,7 +10,10 @@ use quorate_domain::{
 use quorate_drivers::{Connection, Login, Lookups, Secret, discovery::Seed};
 use serde::Deserialize;
 
-use super::{Problems, TimeSpan, polling::PollingSection, thresholds::ThresholdsSection};
+use super::{
+    Problems, TimeSpan, defragment::DefragmentSection, hosts::HostsSection,
+    polling::PollingSection, thresholds::ThresholdsSection,
+};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -39,6 +42,8 @@ pub struct ClusterSection {
     active_interval: Option<TimeSpan>,
     details_interval: Option<TimeSpan>,
     thresholds: ThresholdsSection,
+    hosts: HostsSection,
+    defragment: DefragmentSection,
 }
 
 /// One cluster as configured. Its secrets are not read yet.
@@ -47,6 +52,7 @@ pub struct Cluster {
     pub registration: Registration,
     pub join_allowed: Vec<String>,
     pub polling: PollIntervals,
+    pub defragment: Option<DefragmentSchedule>,
     access: ClusterSection,
     /// The DNS server of `server.resolver`.
     resolver: Option<SocketAddr>,
@@ -203,8 +209,11 @@ impl ClusterSection {
             thresholds: std::mem::take(&mut self.thresholds).thresholds(path, problems),
             read_only: self.read_only,
             ca_file: self.ca_file.as_deref().map(absolute_path),
+            hosts: std::mem::take(&mut self.hosts).commands(kind?, path, problems),
         };
+        let defragment = std::mem::take(&mut self.defragment);
         Some(Cluster {
+            defragment: defragment.schedule(&registration, path, problems),
             registration,
             join_allowed: std::mem::take(&mut self.join_allowed),
             polling,
