@@ -6,11 +6,11 @@ mod results;
 
 use std::{io::Write as _, path::PathBuf, process::ExitCode};
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 
 use crate::{
     compile, golang, step, system,
-    test::{Tier, journeys},
+    test::{self, Tier, journeys},
     toolchain, tools,
     workspace::Workspace,
 };
@@ -32,11 +32,12 @@ const IN_BROWSER: [(&str, &str); 10] = [
 const ENDURANCE: &str = "endurance";
 const SNAPSHOT: &str = "snapshot";
 /// Measurements outside of the browser.
-const OTHERS: [(&str, &str); 4] = [
+const OTHERS: [(&str, &str); 5] = [
     ("build", "the first `cargo xtask demo` in a new checkout"),
     ("audit", "speed of the audit log"),
     ("lists", "processor time of lists with a year of snapshots"),
     ("agents", "what the agents cost their hosts"),
+    ("restart", "time that Quorate adds to a rolling restart"),
 ];
 
 struct Options<'a> {
@@ -91,7 +92,7 @@ fn usage() -> String {
         .collect();
     format!(
         "usage: cargo xtask bench [NAME…] [--seconds N] [--runs N] [--program PATH]\n{names}\
-         Without a name: all but the last six. --seconds sets the length of each observation, \
+         Without a name: all but the last seven. --seconds sets the length of each observation, \
          --runs the number of elections, --program measures a finished program."
     )
 }
@@ -123,6 +124,11 @@ fn measure(workspace: &Workspace, options: &Options, results: &Results) -> anyho
     }
     if options.names.contains(&"agents") {
         agents(workspace)?;
+    }
+    if options.names.contains(&"restart") {
+        // It needs the fixtures of the tests of plans, and prints its own results.
+        let ended = test::run(workspace, &["--soak", "plans::benchmark"])?;
+        ensure!(ended == ExitCode::SUCCESS, "the rolling restart has failed");
     }
     let files: Vec<String> = IN_BROWSER
         .iter()

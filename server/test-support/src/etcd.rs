@@ -265,6 +265,14 @@ impl Cluster {
         peer
     }
 
+    /// Gives a node that has never run the name that a printed command has chosen for it.
+    pub fn rename(&mut self, name: &str, new_name: &str) {
+        let data = self.dir.path().join(new_name);
+        assert!(!data.exists(), "{new_name} was a member before");
+        let node = self.node_mut(name);
+        (node.name, node.data) = (new_name.to_owned(), data);
+    }
+
     /// Starts a node that was added to the cluster and returns its id when it responds.
     pub async fn start_new_member(&mut self, name: &str) -> String {
         let (all, at) = (self.peers(), self.at(name));

@@ -12,6 +12,7 @@ mod hashicorp_raft;
 mod moved_voter;
 mod openbao;
 mod openraft;
+mod plans;
 mod polling_cost;
 mod program;
 mod raftadmin;

@@ -139,6 +139,13 @@ impl Node {
         self
     }
 
+    /// From its next start on, a stopped node runs this program.
+    pub fn set_program(&mut self, program: &Path) {
+        assert!(!self.runs(), "{} still runs", self.id);
+        program.clone_into(&mut self.program);
+        self.process = Process::new(program, self.config.with_extension("log"));
+    }
+
     /// From its next start on, the node reports `address` as its API address.
     pub fn advertise(&mut self, address: &str) {
         self.advertised = Some(address.to_owned());

@@ -120,6 +120,12 @@ impl Processes {
         self.dead.insert(id, node.address);
     }
 
+    /// Restarts a dead node with its data.
+    pub async fn restart(&mut self, id: u64) {
+        let address = self.dead.remove(&id).expect("it is dead");
+        self.run(id, &address, &[]).await;
+    }
+
     /// Resumes frozen nodes and restarts dead ones with their data.
     pub async fn revive(&mut self) {
         for id in self.nodes.keys() {

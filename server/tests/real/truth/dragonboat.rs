@@ -1,4 +1,4 @@
-//! The example of the Dragonboat agent with one group, one process per host.
+//! The example of the Dragonboat agent with one process per host. Truth rounds have one group.
 
 use std::{
     collections::BTreeMap,
@@ -22,7 +22,7 @@ use tempfile::TempDir;
 use super::{
     accidents::{AccidentSubject, Writer},
     disks::Disks,
-    options::Options,
+    options::{Faults, Options},
     subject::{Effect, Fault, Subject, tail},
 };
 
@@ -39,15 +39,25 @@ struct Host {
 
 pub struct Dragonboat {
     hosts: BTreeMap<&'static str, Host>,
+    groups: usize,
     http: reqwest::Client,
     disks: Disks,
     _logs: TempDir,
 }
 
 pub async fn start(options: &Options) -> Dragonboat {
+    start_hosts(&HOSTS, 1, options.faults).await
+}
+
+/// The first three hosts run all groups. The others are not started.
+pub async fn with_spares(names: &[&'static str], groups: usize) -> Dragonboat {
+    start_hosts(names, groups, Faults::Ordinary).await
+}
+
+async fn start_hosts(names: &[&'static str], groups: usize, faults: Faults) -> Dragonboat {
     let program = tools::path("dragonboat-node");
     let logs = tempfile::tempdir().unwrap();
-    let host = |name| {
+    let host = |name: &'static str| {
         let address = free_host();
         let host = Host {
             process: Process::new(&program, logs.path().join(name)),
@@ -57,9 +67,10 @@ pub async fn start(options: &Options) -> Dragonboat {
         (name, host)
     };
     let mut cluster = Dragonboat {
-        hosts: HOSTS.map(host).into(),
+        hosts: names.iter().copied().map(host).collect(),
+        groups,
         http: console::client(),
-        disks: Disks::new(&HOSTS, options.faults),
+        disks: Disks::new(names, faults),
         _logs: logs,
     };
     for name in HOSTS {
@@ -72,25 +83,35 @@ pub async fn start(options: &Options) -> Dragonboat {
 }
 
 impl Dragonboat {
-    fn process(&mut self, name: &str) -> &mut Process {
+    pub fn origin(&self, name: &str) -> String {
+        format!("http://{}", self.hosts[name].agent)
+    }
+
+    /// The name of the host with this Raft address.
+    pub fn host_at(&self, raft: &str) -> &'static str {
+        let mut names = self.hosts.keys().copied();
+        names.find(|name| self.hosts[name].raft == raft).unwrap()
+    }
+
+    pub fn process(&mut self, name: &str) -> &mut Process {
         &mut self.hosts.get_mut(name).unwrap().process
     }
 
-    fn data(&self, name: &str) -> PathBuf {
+    pub fn data(&self, name: &str) -> PathBuf {
         self.disks.path().join(name).join("data")
     }
 
-    fn restart(&mut self, name: &str) {
-        let known =
-            |(name, host): (&&str, &Host)| format!("{name}={}@http://{}", host.raft, host.agent);
-        let known: Vec<String> = self.hosts.iter().map(known).collect();
-        let initial: Vec<&str> = self.hosts.values().map(|it| it.raft.as_str()).collect();
+    /// Only the initial hosts are configured. They discover the others.
+    pub fn restart(&mut self, name: &str) {
+        let known = HOSTS.map(|it| format!("{it}={}@{}", self.hosts[it].raft, self.origin(it)));
+        let initial = HOSTS.map(|it| self.hosts[it].raft.clone());
         let arguments = [
             "host".to_owned(),
             "--switches".to_owned(),
             // Dragonboat has no default. Elections take 1 to 2 s, as with the other libraries.
             "--rtt=100".to_owned(),
             format!("--name={name}"),
+            format!("--groups={}", self.groups),
             format!("--dir={}", self.data(name).display()),
             format!("--raft={}", self.hosts[name].raft),
             format!("--listen={}", self.hosts[name].agent),
@@ -101,7 +122,7 @@ impl Dragonboat {
         self.process(name).start(&arguments);
     }
 
-    async fn wait_until_it_responds(&self, member: &str) {
+    pub async fn wait_until_it_responds(&self, member: &str) {
         let start = Instant::now();
         while self.last_index(member).await.is_none() {
             assert!(start.elapsed().as_secs() < 30, "{}", self.logs());
@@ -127,7 +148,7 @@ impl Dragonboat {
     }
 
     /// Calls a test hook, which bypasses the agent. `None` if it fails.
-    async fn switch(&self, name: &str, switch: &str) -> Option<Value> {
+    pub async fn switch(&self, name: &str, switch: &str) -> Option<Value> {
         let url = format!("http://{}/switches/{switch}", self.hosts[name].agent);
         let response = self.http.get(url).timeout(Duration::from_secs(2)).send();
         response.await.ok()?.json().await.ok()
@@ -139,8 +160,7 @@ impl Subject for Dragonboat {
     const KIND: Kind = Kind::Agent;
 
     fn seeds(&self) -> Vec<String> {
-        let hosts = self.hosts.values();
-        hosts.map(|host| format!("http://{}", host.agent)).collect()
+        HOSTS.map(|name| self.origin(name)).to_vec()
     }
 
     fn driver(&self, seeds: Vec<String>) -> Arc<dyn Driver> {

@@ -1,6 +1,6 @@
 //! A hashicorp/raft program with the embedded agent.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::Driver;
@@ -27,11 +27,19 @@ pub struct HashicorpRaft {
     disks: Disks,
 }
 
-/// Voters a, b and c, joined through Quorate.
 pub async fn start(options: &Options) -> HashicorpRaft {
-    // The library's defaults.
     let disks = Disks::new(&VOTERS, options.faults);
-    let mut nodes = Nodes::with_disks("1s", Some(disks.path().to_owned()));
+    HashicorpRaft {
+        nodes: three_voters(Some(disks.path().to_owned())).await,
+        ports: BTreeMap::new(),
+        disks,
+    }
+}
+
+/// Voters a, b and c, joined through Quorate.
+pub async fn three_voters(disks: Option<PathBuf>) -> Nodes {
+    // The library's defaults.
+    let mut nodes = Nodes::with_disks("1s", disks);
     let driver = watching::driver(Kind::Agent, nodes.origins(), TOKEN);
     let console = Console::start(Kind::Agent, driver).await;
     for member in ["b", "c"] {
@@ -41,11 +49,7 @@ pub async fn start(options: &Options) -> HashicorpRaft {
         console.done(&act("promote", member)).await;
     }
     console.running.stop().await;
-    HashicorpRaft {
-        nodes,
-        ports: BTreeMap::new(),
-        disks,
-    }
+    nodes
 }
 
 impl HashicorpRaft {

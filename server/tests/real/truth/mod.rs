@@ -8,15 +8,15 @@ mod accidents;
 pub mod certificates;
 mod claim_checker;
 mod disks;
-mod dragonboat;
+pub mod dragonboat;
 mod etcd;
-mod hashicorp_raft;
+pub mod hashicorp_raft;
 mod openbao;
 mod openraft;
 mod options;
 mod raftadmin;
 mod round;
-mod subject;
+pub mod subject;
 
 /// The tests `NAME`, a short round, and `NAME::soak_round`, a long one.
 macro_rules! round {

@@ -1,0 +1,137 @@
+//! OpenBao and Vault with their default timings.
+
+use std::path::{Path, PathBuf};
+
+use quorate_test_support::{
+    console,
+    openbao::{Cluster, Node, Seal, Shape},
+};
+use serde_json::json;
+
+use super::{Machine, Machines, Setup, State, Writer, count_missing};
+
+/// A node that unseals itself can restart between two polls. Then only its metrics prove the restart.
+const METRICS: &str =
+    "telemetry {\n  prometheus_retention_time = \"1m\"\n  disable_hostname = true\n}\n";
+
+pub struct Openbao {
+    pub cluster: Cluster,
+    /// The program that a node runs after its next start.
+    pub installed: PathBuf,
+    /// `bao` or `vault`.
+    command: &'static str,
+}
+
+impl Openbao {
+    pub async fn new(command: &'static str, program: PathBuf, seal: Seal) -> Self {
+        let options = match (command, seal) {
+            ("vault", _) => "disable_mlock = true\n",
+            (_, Seal::Static) => METRICS,
+            (_, Seal::Shamir) => "",
+        };
+        let shape = Shape {
+            program: Some(program.clone()),
+            seal,
+            learners: 0,
+            default_timing: true,
+            options: options.to_owned(),
+            ..Shape::default()
+        };
+        let mut cluster = Cluster::start(shape).await;
+        let leader = cluster.leader().await.unwrap();
+        let store = json!({ "type": "kv" });
+        let (status, text) = cluster.put(&leader, "sys/mounts/plans", store).await;
+        assert_eq!(status, 204, "{text}");
+        for id in ["n4", "n5"] {
+            let spare = Node::new(&program, folder(&cluster), id, &cluster.shape);
+            cluster.nodes.push(spare);
+        }
+        Self {
+            cluster,
+            installed: program,
+            command,
+        }
+    }
+
+    /// The file with the API address of the node that started last.
+    fn address_file(&self) -> PathBuf {
+        folder(&self.cluster).join("address")
+    }
+
+    /// Runs the real program as on the machine of that node, where the node is its default address. Adds the
+    /// unseal key, because the program asks for it only on a terminal.
+    fn script(&self) -> String {
+        let (program, address) = (&self.installed, self.address_file());
+        let key = self.cluster.unseal_key.as_deref().unwrap_or_default();
+        format!(
+            "if [ \"$2\" = unseal ]; then set -- \"$@\" {key}; fi\n\
+             VAULT_ADDR=$(cat {address:?}) exec {program:?} \"$@\""
+        )
+    }
+}
+
+fn folder(cluster: &Cluster) -> &Path {
+    cluster.nodes[0].data_dir().parent().unwrap()
+}
+
+impl Machines for Openbao {
+    fn setup(&self) -> Setup {
+        let kind = match self.command {
+            "vault" => "vault",
+            _ => "openbao",
+        };
+        let nodes = self.cluster.nodes.iter();
+        let machines = nodes.map(|node| Machine::at(&node.id, node.api.clone()));
+        Setup {
+            backend: kind,
+            kind,
+            token: Some(self.cluster.operator.clone()),
+            data_dir: folder(&self.cluster).join("{name}"),
+            join: Some("machine join"),
+            program: Some((self.command, self.script())),
+            machines: machines.collect(),
+        }
+    }
+
+    fn writer(&self) -> Writer {
+        let (http, token) = (console::client(), self.cluster.root.clone());
+        Box::new(move |origin: &str, number: usize| {
+            let request = http.put(format!("{origin}/v1/plans/key-{number}"));
+            let request = request.header("X-Vault-Token", &token);
+            request.json(&json!({ "value": "x" }))
+        })
+    }
+
+    async fn state(&self) -> Option<State> {
+        let leader = self.cluster.leader().await?;
+        let members = self.cluster.members(&leader).await.into_iter();
+        let voters = members.filter_map(|(id, votes)| votes.then_some(id));
+        let voters = voters.collect();
+        Some(State { leader, voters })
+    }
+
+    async fn lost_writes(&self, leader: &str, count: usize) -> usize {
+        count_missing(count, async |number| {
+            let path = format!("plans/key-{number}");
+            self.cluster.get(leader, &path).await.0 == 200
+        })
+        .await
+    }
+
+    fn kill(&mut self, name: &str) {
+        self.cluster.node_mut(name).kill();
+    }
+
+    async fn stop(&mut self, name: &str) {
+        self.cluster.node_mut(name).stop().await;
+    }
+
+    async fn start(&mut self, name: &str) {
+        std::fs::write(self.address_file(), &self.cluster.node(name).api).unwrap();
+        let node = self.cluster.node_mut(name);
+        node.set_program(&self.installed);
+        node.start();
+        let responds = async |it: &Cluster| it.health(name).await.is_some();
+        self.cluster.until("it responds", 60, responds).await;
+    }
+}

@@ -1,0 +1,89 @@
+//! Plans on real clusters, carried out as a user would: through REST and the command line, and with the
+//! commands of the manual steps as they are printed. A client writes all the time.
+
+mod benchmark;
+mod client;
+mod etcd;
+mod machines;
+mod site;
+mod upgrades;
+
+use quorate_test_support::{etcd::Version, openbao::Seal, tools};
+use serde_json::json;
+
+use machines::{Dragonboat, Etcd, HashicorpRaft, Machines, Openbao, Openraft};
+use site::{Restart, Site};
+
+impl<M: Machines> Site<M> {
+    async fn replace_dead_follower(&mut self) {
+        let state = self.state().await;
+        let mut voters = state.voters.into_iter();
+        let dead = voters.rfind(|name| *name != state.leader).unwrap();
+        self.kill(&dead).await;
+        self.replace("replace a dead member", &dead).await;
+    }
+
+    async fn replace(&mut self, title: &str, member: &str) {
+        let goal = json!({ "goal": "replace", "member": member, "with": [self.spare()] });
+        self.carry_out(title, goal).await;
+        let voters = self.state().await.voters;
+        assert_eq!(voters.len(), 3, "{voters:?}");
+        assert!(voters.iter().all(|name| name != member), "{voters:?}");
+    }
+}
+
+async fn replace_and_restart(machines: impl Machines, restart: Restart) {
+    let mut site = Site::start(machines).await;
+    site.replace_dead_follower().await;
+    let leader = site.state().await.leader;
+    site.replace("replace the leader", &leader).await;
+    site.restart(restart, None).await;
+    site.finish().await;
+}
+
+mod defaults {
+    use super::{Etcd, Site, Version};
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn dead_etcd_member_is_replaced_with_one_command() {
+        let mut machines = Etcd::new(Version::V3_6).await;
+        machines.has_join_command = false;
+        let mut site = Site::start(machines).await;
+        site.replace_dead_follower().await;
+        let starts = site.commands.iter().filter(|it| it.contains("etcd --name"));
+        assert_eq!(starts.count(), 1, "{:?}", site.commands);
+        site.finish().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn etcd_members_are_replaced_and_restarted() {
+    replace_and_restart(Etcd::new(Version::V3_6).await, Restart::Commands).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn openbao_members_are_replaced_and_restarted() {
+    let machines = Openbao::new("bao", tools::path("bao"), Seal::Shamir).await;
+    replace_and_restart(machines, Restart::Commands).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn vault_members_are_replaced_and_restarted() {
+    let machines = Openbao::new("vault", tools::path("vault"), Seal::Shamir).await;
+    replace_and_restart(machines, Restart::Commands).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hashicorp_raft_members_are_replaced_and_restarted() {
+    replace_and_restart(HashicorpRaft::new().await, Restart::Exec).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn dragonboat_hosts_are_replaced_and_restarted() {
+    replace_and_restart(Dragonboat::new().await, Restart::Exec).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn openraft_members_are_replaced_and_restarted() {
+    replace_and_restart(Openraft::new().await, Restart::Exec).await;
+}

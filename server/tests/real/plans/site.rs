@@ -1,0 +1,318 @@
+//! A cluster with its machines, Quorate, a client and a receiver of notifications, and the administrator who
+//! carries out plans there.
+
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use axum::{Json, Router};
+use quorate_test_support::console::{self, watching::until};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+
+use super::{
+    client::Client,
+    machines::{Hooks, Machine, Machines, Setup, State},
+};
+use crate::program::Program;
+
+const LONGEST_GAP: Duration = Duration::from_secs(3);
+/// As in docs/notifications.md.
+const NOTIFICATION_DELAY: Duration = Duration::from_secs(5);
+const STEP_SECONDS: u64 = 120;
+/// The zone of the first machine. The others have none in common with it.
+pub const FIRST_ZONE: &str = "zone-0";
+
+/// Who restarts the members.
+#[derive(Clone, Copy)]
+pub enum Restart {
+    /// The administrator, with the commands of the steps.
+    Commands,
+    /// `quorate ctl restart --exec`.
+    Exec,
+}
+
+/// The issues of all notifications.
+type Notified = Arc<Mutex<Vec<Value>>>;
+
+pub struct Site<M> {
+    pub hooks: Hooks<M>,
+    /// The commands of manual steps that have run.
+    pub commands: Vec<String>,
+    pub backend: &'static str,
+    program: Program,
+    http: reqwest::Client,
+    client: Client,
+    spares: VecDeque<Machine>,
+    notified: Notified,
+    /// The ID of the member that was killed.
+    dead: Option<String>,
+    /// When the first plan was created. Times have a fixed length, so their texts can be compared.
+    first_plan: Option<String>,
+}
+
+/// Starts a webhook receiver and returns its URL.
+async fn receiver(notified: Notified) -> String {
+    let router = Router::new().fallback(move |Json(body): Json<Value>| {
+        let issues = body["issues"].as_array().unwrap().iter().cloned();
+        notified.lock().unwrap().extend(issues);
+        async {}
+    });
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, router).await });
+    url
+}
+
+fn configuration(setup: &Setup, receiver: &str) -> String {
+    let voters = &setup.machines[..3];
+    let seeds: Vec<&str> = voters.iter().map(|it| it.origin.as_str()).collect();
+    let zone = |(at, it): (usize, &Machine)| format!("{:?} = \"zone-{at}\"", it.name);
+    let zones: Vec<String> = voters.iter().enumerate().map(zone).collect();
+    let (kind, zones, data_dir) = (setup.kind, zones.join(", "), &setup.data_dir);
+    let token = setup.token.as_ref().map(|_| "token_file = \"DIR/token\"");
+    let join = setup.join.map(|join| format!("join = {join:?}"));
+    let (token, join) = (token.unwrap_or_default(), join.unwrap_or_default());
+    format!(
+        r#"
+[[notify]]
+name = "on-call"
+to = "webhook"
+url = "{receiver}"
+severity = "warning"
+
+[[clusters]]
+name = "real"
+kind = "{kind}"
+seeds = {seeds:?}
+zones = {{ {zones} }}
+join_allowed = ["http://127.0.0.0/8:*"]
+{token}
+
+[clusters.hosts]
+data_dir = {data_dir:?}
+stop = "machine stop {{name}}"
+start = "machine start {{name}}"
+{join}
+"#
+    )
+}
+
+/// The first step that is not done, and its position.
+fn current(plan: &Value) -> Option<(usize, &Value)> {
+    let mut steps = plan["steps"].as_array().unwrap().iter().enumerate();
+    steps.find(|(_, step)| step["state"] != "done")
+}
+
+/// What distinguishes the states of a plan in which the administrator may have to act.
+fn progress(plan: &Value) -> Value {
+    let step = current(plan).map(|(at, step)| json!([at, step["command"]]));
+    json!([plan["state"], step])
+}
+
+impl<M: Machines> Site<M> {
+    pub async fn start(machines: M) -> Self {
+        let mut setup = machines.setup();
+        let notified = Notified::default();
+        let configuration = configuration(&setup, &receiver(Arc::clone(&notified)).await);
+        let token = setup.token.as_deref().unwrap_or_default();
+        let program = Program::start(&configuration, &[("token", token)]).await;
+        let origins = setup.machines.iter().map(|it| it.origin.clone()).collect();
+        let site = Self {
+            client: Client::start(origins, machines.writer()),
+            hooks: Hooks::start(machines).await,
+            commands: Vec::new(),
+            backend: setup.backend,
+            program,
+            http: console::client(),
+            spares: setup.machines.split_off(3).into(),
+            notified,
+            dead: None,
+            first_plan: None,
+        };
+        let has_written = async || (site.client.count() > 0).then_some(());
+        until("the first write", 60, has_written).await;
+        site.wait_until_healthy().await;
+        site
+    }
+
+    pub async fn state(&self) -> State {
+        self.hooks.state().await
+    }
+
+    pub async fn wait_until_healthy(&self) -> Value {
+        let is_ok = |view: &Value| view["verdict"] == "ok";
+        let what = "the cluster is healthy";
+        self.program.wait_for_view("real", what, is_ok).await
+    }
+
+    /// The address of an unused machine. The next `machine join` starts it.
+    pub fn spare(&mut self) -> String {
+        let spare = self.spares.pop_front().unwrap();
+        self.hooks.joining.push_back(spare.name);
+        spare.address
+    }
+
+    /// Kills a member, and waits until the receiver is notified of it.
+    pub async fn kill(&mut self, name: &str) {
+        let view = self.get("/clusters/real").await;
+        let mut members = view["members"].as_array().unwrap().iter();
+        // The hosts of a program with many groups are not among the members, and their ID is their name.
+        let found = members.find(|it| it["name"] == name);
+        let id = found.map_or(name, |it| it["id"].as_str().unwrap());
+        self.hooks.machines.kill(name);
+        self.dead = Some(id.to_owned());
+        until("the notification of the dead member", 90, async || {
+            // Without a reader, the next poll could be 15 s away.
+            self.get("/clusters/real").await;
+            let notified = self.notified.lock().unwrap();
+            notified.iter().any(|it| it["member"] == id).then_some(())
+        })
+        .await;
+    }
+
+    pub async fn get(&self, path: &str) -> Value {
+        let url = format!("{}/api/v1{path}", self.program.address);
+        let request = self.http.get(url).bearer_auth(&self.program.token);
+        let response = request.send().await.unwrap();
+        assert_eq!(response.status(), 200, "{path}");
+        console::json(response).await
+    }
+
+    /// Returns the response, which must have this status.
+    pub async fn post(&self, path: &str, body: &Value, status: u16) -> Value {
+        let url = format!("{}/api/v1{path}", self.program.address);
+        let request = self.http.post(url).bearer_auth(&self.program.token);
+        let response = request.json(body).send().await.unwrap();
+        let (found, response) = (response.status(), console::json(response).await);
+        assert_eq!(found, status, "{path} {body}: {response:#}");
+        response
+    }
+
+    /// Previews a plan and submits it.
+    pub async fn submit(&self, mut goal: Value) -> Value {
+        goal["dry_run"] = json!(true);
+        let preview = self.post("/clusters/real/plans", &goal, 200).await;
+        goal["dry_run"] = json!(false);
+        goal["digest"] = preview["digest"].clone();
+        goal["reason"] = json!("patch night");
+        self.post("/clusters/real/plans", &goal, 202).await
+    }
+
+    /// Waits for the next step, state or command of a plan.
+    pub async fn next(&self, plan: &Value) -> Value {
+        let path = format!("/plans/{}", plan["id"].as_str().unwrap());
+        let has_moved = |now: &Value| progress(now) != progress(plan);
+        let read = || self.get(&path);
+        quorate_test_support::wait::for_value("the next step", STEP_SECONDS, read, has_moved).await
+    }
+
+    /// Carries out the manual steps until the plan no longer runs.
+    async fn follow(&mut self, mut plan: Value) -> Value {
+        while plan["state"] == "running" || plan["state"] == "waiting" {
+            if plan["state"] == "waiting" {
+                self.act(&plan).await;
+            }
+            plan = self.next(&plan).await;
+        }
+        plan
+    }
+
+    async fn act(&mut self, plan: &Value) {
+        let (_, step) = current(plan).unwrap();
+        let command = step["command"].as_str();
+        let command = command.unwrap_or_else(|| panic!("no command: {step:#}"));
+        self.hooks.run(command).await;
+        self.commands.push(command.to_owned());
+        // Quorate must find the proof of a restart itself.
+        if step["needs_confirmation"] == true && step["task"]["task"] != "restart" {
+            let path = format!("/plans/{}/confirm", plan["id"].as_str().unwrap());
+            self.post(&path, &json!({}), 200).await;
+        }
+    }
+
+    /// Carries out a plan that must succeed, and returns it.
+    pub async fn carry_out(&mut self, title: &str, goal: Value) -> Value {
+        let start = Instant::now();
+        let plan = self.submit(goal).await;
+        let plan = self.follow(plan).await;
+        self.check(title, &plan, start).await;
+        plan
+    }
+
+    /// Restarts all members, or upgrades them to `version`. Returns the plan.
+    pub async fn restart(&mut self, restart: Restart, version: Option<&str>) -> Value {
+        let mut voters = self.state().await.voters;
+        self.hooks.stopped.clear();
+        let title = version.map_or("restart".to_owned(), |it| format!("upgrade to {it}"));
+        let plan = match restart {
+            Restart::Commands => {
+                let goal = json!({ "goal": "restart", "version": version });
+                self.carry_out(&title, goal).await
+            }
+            Restart::Exec => self.restart_with_exec(&title, version).await,
+        };
+        let mut stopped = self.hooks.stopped.clone();
+        stopped.sort();
+        voters.sort();
+        assert_eq!(stopped, voters, "each member restarts once");
+        plan
+    }
+
+    async fn restart_with_exec(&mut self, title: &str, version: Option<&str>) -> Value {
+        let (start, command) = (Instant::now(), self.hooks.restart_command());
+        let mut arguments = vec!["restart", "real", "--exec", command.as_str()];
+        arguments.extend(["--reason", "patch night", "--yes", "--wait"]);
+        arguments.extend(version.into_iter().flat_map(|it| ["--version", it]));
+        let (code, output) = self.hooks.serve(self.program.ctl(&arguments)).await;
+        assert_eq!(code, 0, "{output}");
+        let plan = self.get("/plans").await["items"][0].clone();
+        self.check(title, &plan, start).await;
+        plan
+    }
+
+    /// Prints the figures of a plan that has just ended, and checks that it has disturbed nobody.
+    async fn check(&mut self, title: &str, plan: &Value, start: Instant) {
+        let (writes, gap) = self.client.writes_since(start);
+        assert_eq!(plan["state"], "succeeded", "{title}: {plan:#}");
+        eprintln!(
+            "{}, {title}: {} steps in {:.1} s, {writes} writes, longest gap {:.2} s",
+            self.backend,
+            plan["steps"].as_array().unwrap().len(),
+            start.elapsed().as_secs_f64(),
+            gap.as_secs_f64()
+        );
+        assert!(gap <= LONGEST_GAP, "{title}: no write for {gap:?}");
+        let leaders = &self.hooks.stopped_leaders;
+        assert!(leaders.is_empty(), "{title}: {leaders:?} stopped as leader");
+        let created = plan["created_at"].as_str().unwrap();
+        self.first_plan.get_or_insert_with(|| created.to_owned());
+        self.check_notifications();
+        self.wait_until_healthy().await;
+    }
+
+    fn check_notifications(&self) {
+        let notified = self.notified.lock().unwrap();
+        let is_of_dead =
+            |issue: &Value| self.dead.as_ref().is_some_and(|it| issue["member"] == *it);
+        let is_new = |issue: &Value| issue["since"].as_str() >= self.first_plan.as_deref();
+        let caused = notified.iter().filter(|it| is_new(it) && !is_of_dead(it));
+        let caused: Vec<&Value> = caused.collect();
+        assert!(caused.is_empty(), "a plan has notified: {caused:#?}");
+    }
+
+    pub async fn check_writes(&self) {
+        let (count, leader) = (self.client.count(), self.state().await.leader);
+        let lost = self.hooks.machines.lost_writes(&leader, count).await;
+        eprintln!("{}: {lost} of {count} writes lost", self.backend);
+        assert_eq!(lost, 0);
+    }
+
+    /// Checks that no write is lost, and that the last plan has caused no late notification.
+    pub async fn finish(self) {
+        tokio::join!(self.check_writes(), tokio::time::sleep(NOTIFICATION_DELAY));
+        self.check_notifications();
+    }
+}

@@ -1,0 +1,95 @@
+//! Upgrades with the real programs of both versions.
+
+use std::{
+    path::Path,
+    process::Command,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use quorate_test_support::{console, etcd::Version, openbao::Seal, tools};
+use serde_json::{Value, json};
+
+use super::{
+    machines::{Etcd, Machines, Openbao},
+    site::{Restart, Site},
+};
+
+/// The version that a program reports, like `3.6.14`.
+fn version_of(program: &Path) -> String {
+    let output = Command::new(program).arg("--version").output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    let mut words = text.split_whitespace().map(|it| it.trim_start_matches('v'));
+    let is_version = |word: &&str| word.starts_with(|c: char| c.is_ascii_digit());
+    words.find(is_version).expect(&text).to_owned()
+}
+
+/// Upgrades all members, and checks that the snapshot comes first and the leader last.
+async fn upgrade<M: Machines>(site: &mut Site<M>, restart: Restart, version: &str) {
+    let leader = site.state().await.leader;
+    let plan = site.restart(restart, Some(version)).await;
+    assert_eq!(site.hooks.stopped.last(), Some(&leader));
+    let first = &plan["steps"][0];
+    assert_eq!(first["task"]["task"], "snapshot", "{plan:#}");
+    let snapshots = site.get("/snapshots").await;
+    assert!(first["change"].is_string(), "{first:#}");
+    assert_eq!(snapshots["items"][0]["change"], first["change"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn etcd_is_upgraded_one_minor_version_at_a_time() {
+    let mut site = Site::start(Etcd::new(Version::V3_5).await).await;
+    let newest = version_of(&Version::V3_7.program());
+    let skipping = json!({ "goal": "restart", "version": newest, "dry_run": true });
+    let problem = site.post("/clusters/real/plans", &skipping, 422).await;
+    let checks = problem["checks"].to_string();
+    assert!(checks.contains("3.6"), "{problem:#}");
+    for (installed, restart) in [
+        (Version::V3_6, Restart::Commands),
+        (Version::V3_7, Restart::Exec),
+    ] {
+        let version = version_of(&installed.program());
+        site.hooks.machines.installed = installed;
+        upgrade(&mut site, restart, &version).await;
+        for name in site.state().await.voters {
+            let status = site.hooks.machines.cluster.status(&name).await.unwrap();
+            assert_eq!(status["version"], version, "{name}");
+        }
+    }
+    site.finish().await;
+}
+
+/// Records the version of the active node, each time that it changes.
+async fn record_leader_versions(origins: Vec<String>, versions: Arc<Mutex<Vec<String>>>) {
+    let http = console::client();
+    for origin in origins.iter().cycle() {
+        let response = http.get(format!("{origin}/v1/sys/health")).send().await;
+        if let Some(active) = response.ok().filter(|it| it.status() == 200) {
+            let health: Value = active.json().await.unwrap_or_default();
+            let mut versions = versions.lock().unwrap();
+            versions.extend(health["version"].as_str().map(str::to_owned));
+            versions.dedup();
+        }
+        tokio::time::sleep(Duration::from_millis(30)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn openbao_upgrade_never_returns_to_an_older_leader() {
+    let (old, new) = (tools::path("bao-2.6"), tools::path("bao"));
+    let expected = [version_of(&old), version_of(&new)];
+    let machines = Openbao::new("bao", old, Seal::Shamir).await;
+    let voters = machines.cluster.nodes[..3].iter();
+    let origins = voters.map(|node| node.api.clone()).collect();
+    let versions = Arc::new(Mutex::new(Vec::new()));
+    tokio::spawn(record_leader_versions(origins, Arc::clone(&versions)));
+    let mut site = Site::start(machines).await;
+    site.hooks.machines.installed = new;
+    upgrade(&mut site, Restart::Commands, &expected[1]).await;
+    for name in site.state().await.voters {
+        let (_, health) = site.hooks.machines.cluster.get(&name, "sys/health").await;
+        assert_eq!(health["version"], expected[1], "{name}");
+    }
+    site.finish().await;
+    assert_eq!(*versions.lock().unwrap(), expected);
+}
