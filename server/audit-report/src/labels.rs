@@ -75,7 +75,6 @@ impl Words {
         match (self.0, action) {
             (Language::Chinese, _) => self.named(&label, member),
             (_, "transfer") => format!("{label} to {member}"),
-            (_, "override_set" | "override_lifted") => format!("{label} of {member}"),
             _ => format!("{label} {member}"),
         }
     }
@@ -88,7 +87,7 @@ fn capitalized(text: &str) -> String {
 }
 
 /// Recorded actions with their labels. Without an English label, the recorded name is readable.
-pub const ACTIONS: [(&str, &str, &str); 61] = [
+pub const ACTIONS: [(&str, &str, &str); 76] = [
     ("add_learner", "", "添加学习成员"),
     ("promote", "", "提升为投票成员"),
     ("demote", "", "降为学习成员"),
@@ -176,6 +175,21 @@ pub const ACTIONS: [(&str, &str, &str); 61] = [
     ("change_cancelled", "", "撤回变更"),
     ("change_wait_cancelled", "", "取消等待变更结果"),
     ("cancel", "", "撤回变更"),
-    ("override_set", "Override state", "手动设定状态"),
-    ("override_lifted", "End override", "取消手动状态"),
+    ("maintenance_start", "Start maintenance", "开始维护"),
+    ("maintenance_requested", "Maintenance requested", "申请维护"),
+    ("maintenance_started", "Maintenance started", "维护已开始"),
+    ("maintenance_forced", "Maintenance forced", "强制开始维护"),
+    ("maintenance_end", "End maintenance", "结束维护"),
+    ("maintenance_released", "Maintenance released", "维护已释放"),
+    ("maintenance_ended", "Maintenance ended", "维护已结束"),
+    ("plan", "Plan", "计划"),
+    ("plan_requested", "Plan requested", "提交计划"),
+    ("plan_approved", "Plan approved", "批准计划"),
+    ("plan_denied", "Plan denied", "拒绝计划"),
+    ("plan_step_done", "Step of a plan done", "计划步骤已完成"),
+    ("plan_paused", "Plan paused", "暂停计划"),
+    ("plan_resumed", "Plan resumed", "继续计划"),
+    ("plan_confirmed", "Step of a plan confirmed", "确认计划步骤"),
+    ("plan_cancelled", "Plan cancelled", "取消计划"),
+    ("plan_ended", "Plan ended", "计划已结束"),
 ];

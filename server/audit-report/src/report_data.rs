@@ -31,14 +31,15 @@ const ACCESS: [&str; 9] = [
     "token_",
 ];
 /// The same of other actions of administrators that auditors ask about.
-const ADMINISTRATION: [&str; 8] = [
+const ADMINISTRATION: [&str; 9] = [
     "audit_acknowledged",
     "audit_entries_removed",
     "audit_hold_",
     "audit_key_",
     "audit_person_erased",
     "clock_set",
-    "override_",
+    "maintenance_",
+    "plan_",
     "snapshot_",
 ];
 

@@ -75,11 +75,7 @@ impl Core {
             }
             done
         };
-        tokio::spawn(both)
-            .await
-            .unwrap_or(Err(ControlError::Internal {
-                doing: "saving a change to the database",
-            }))
+        detached("saving a change to the database", both).await
     }
 
     /// Adds to entry `seq`, which was written from `draft`, that its action failed.
@@ -89,6 +85,21 @@ impl Core {
         draft.text = format!("Not done: {error}.");
         self.refused(draft).await;
     }
+}
+
+/// Runs `work` in a task of its own, so that a caller who disconnects does not leave it half done.
+pub(crate) async fn detached<T: Send + 'static>(
+    doing: &'static str,
+    work: impl Future<Output = Result<T>> + Send + 'static,
+) -> Result<T> {
+    let done = tokio::spawn(work).await;
+    done.unwrap_or(Err(ControlError::Internal { doing }))
+}
+
+/// Lists sort by it. `Uuid::now_v7` would stay ahead after the clock has returned from a jump.
+pub(crate) fn new_id() -> String {
+    let context = uuid::ContextV7::new().with_additional_precision();
+    uuid::Uuid::new_v7(uuid::Timestamp::now(context)).to_string()
 }
 
 /// The duration in milliseconds, as times and entries count them.

@@ -10,7 +10,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::{Access, ApprovalPolicy, Core, Monitor, Result, StepUp, auth::Scope};
 
-mod actions;
+pub(crate) mod actions;
 pub(crate) mod approvals;
 pub(crate) mod cache;
 pub(crate) mod jobs;

@@ -12,6 +12,10 @@ const FOLDERS: &[(&str, &[&str])] = &[
     ("audit", &["base", "auth", "monitor"]),
     ("notify", &["base", "auth", "monitor"]),
     ("changes", &["base", "auth", "monitor"]),
+    (
+        "plans",
+        &["base", "auth", "monitor", "changes", "snapshots"],
+    ),
     ("snapshots", &["base", "auth", "monitor", "changes"]),
 ];
 /// Each of these imports none of those before it.

@@ -1,7 +1,7 @@
 //! The use cases: watch, preview, submit, record. Independent of HTTP and Leptos.
 //!
 //! [`Services`] has one service per subject, and each holds only the services that it needs. The
-//! folders import in one direction, which `layers.rs` tests: `snapshots → changes → monitor → auth →
+//! folders import in one direction, which `layers.rs` tests: `plans → snapshots → changes → monitor → auth →
 //! base`. `audit` and `notify` use `monitor`. Only the files next to this one use all of them.
 //!
 //! Authorization and audit happen here: the browser, the REST API and the command line call the
@@ -21,6 +21,7 @@ mod layers;
 mod lifecycle;
 mod monitor;
 mod notify;
+mod plans;
 mod settings;
 mod snapshots;
 #[cfg(feature = "test-hooks")]
@@ -70,6 +71,7 @@ pub use notify::{
     Notification, NotificationReceiver, Notifications, NotifiedIssue, ReceiverSettings,
 };
 pub use plans::defragmentation::DefragmentSchedule;
+pub use plans::{Plans, maintenance::Maintenances};
 pub use quorate_audit_log::{
     clock::Clock,
     copies::{
@@ -106,8 +108,10 @@ pub struct Services {
     pub audit_administration: AuditAdministration,
     pub audit_log: AuditLog,
     pub changes: Changes,
+    pub maintenance: Maintenances,
     pub monitor: Monitor,
     pub notifications: Notifications,
+    pub plans: Plans,
     pub schedules: Schedules,
     pub sessions: Sessions,
     pub sign_in: SignIn,

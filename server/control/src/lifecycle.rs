@@ -8,7 +8,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     Access, Accounts, AuditAdministration, AuditLog, AuditSink, Changes, Control, ControlError,
-    Core, Database, DefragmentSchedule, Monitor, Notifications, Result, Schedules, Services,
+    Core, Database, DefragmentSchedule, Monitor, Notifications, Plans, Result, Schedules, Services,
     Sessions, Settings, SignIn, Snapshots, StepUp,
     auth::{
         passwords::Passwords,
@@ -90,6 +90,8 @@ impl Control {
         }
         // Before the first poll, which would take the effect of an open change for one from outside.
         let awaiting_approval = jobs::resume(&control.changes).await?;
+        control.maintenance.load().await?;
+        control.plans.load().await?;
         control.start_loops(events);
         for waiting in awaiting_approval {
             approvals::restore(&control.changes, waiting).await?;
@@ -201,7 +203,10 @@ impl Control {
             #[cfg(feature = "test-hooks")]
             timeout_override: Arc::default(),
         };
+        let plans = Plans::new(&changes, &database);
         let services = Services {
+            maintenance: plans.maintenance.clone(),
+            plans,
             audit_administration: AuditAdministration {
                 core: Arc::clone(&core),
                 access: access.clone(),
@@ -261,7 +266,12 @@ impl Control {
     fn start_acting(&self, defragmentation: Vec<DefragmentSchedule>) {
         let loops = &self.core.loops;
         loops.spawn(approvals::run(self.changes.clone()));
-        loops.spawn(plans::defragmentation::run(self.clone(), defragmentation));
+        self.maintenance.continue_loaded();
+        self.plans.continue_loaded();
+        loops.spawn(plans::defragmentation::run(
+            self.plans.clone(),
+            defragmentation,
+        ));
         loops.spawn(self.snapshots.clone().run());
         loops.spawn(schedules::run(self.schedules.clone()));
     }

@@ -15,18 +15,18 @@ pub(crate) mod events;
 mod groups;
 pub(crate) mod join_rules;
 pub(crate) mod member_names;
-mod overrides;
 pub(crate) mod problems;
 pub(crate) mod store;
 pub(crate) mod viewers;
 pub(crate) mod watch;
+mod work;
 
 use events::EventLog;
 use problems::{FailingReceivers, KnownProblems};
 use store::ClusterTable;
 pub(crate) use watch::{ClusterMonitor, POLL_WAIT};
 
-/// The monitored clusters: status, activity, problems and manual overrides.
+/// The monitored clusters: status, activity and problems.
 #[derive(Clone)]
 pub struct Monitor {
     pub(crate) core: Arc<Core>,

@@ -226,7 +226,7 @@ impl Delivery {
         let clusters = current.of_clusters.iter();
         let clusters = clusters.filter(|it| settings.selector.covers(&it.name, &it.tags));
         let of_clusters = clusters.flat_map(|cluster| {
-            let findings = cluster.findings.iter().cloned();
+            let findings = cluster.findings.iter().filter(|it| !it.muted).cloned();
             findings.map(|finding| (Some(cluster.name.clone()), finding))
         });
         let of_quorate = current.of_quorate.iter().cloned();

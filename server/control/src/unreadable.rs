@@ -11,7 +11,8 @@ use std::{
 
 use futures::TryStreamExt as _;
 use quorate_domain::{
-    cluster::Membership, event::Event, health::Override, job::Change, permission::Grant,
+    cluster::Membership, event::Event, job::Change, maintenance::Maintenance, permission::Grant,
+    plan::Plan,
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -23,6 +24,7 @@ use crate::{
     changes::{approvals::ApprovalRequest, jobs::StepResponse},
     monitor::watch::{PollSummary, SavedAddresses},
     notify::ReceiverState,
+    plans::store::Requester,
     snapshots::ScheduleState,
 };
 
@@ -52,7 +54,10 @@ const COLUMNS: &[Column] = &[
     column::<Membership>("clusters", "membership", UNKNOWN),
     column::<PollSummary>("clusters", "summary", UNKNOWN),
     column::<SavedAddresses>("clusters", "addresses", UNKNOWN),
-    column::<Override>("overrides", "document", DELETE_ROW),
+    column::<Maintenance>("maintenance", "document", DELETE_ROW),
+    column::<Requester>("maintenance", "requester", DELETE_ROW),
+    column::<Plan>("plans", "document", DELETE_ROW),
+    column::<Requester>("plans", "requester", DELETE_ROW),
     column::<ReceiverState>("notification_receivers", "state", DELETE_ROW),
     column::<Snapshot>("snapshots", "document", DELETE_ROW),
     column::<ScheduleState>("schedules", "state", DELETE_ROW),

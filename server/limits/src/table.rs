@@ -196,6 +196,15 @@ pub static WAITING_APPROVALS: Limit = Limit::new(
     "The change is rejected until another one is approved, denied or cancelled.",
 );
 
+/// Requests for maintenance that wait or are granted; each is checked twice a second.
+pub static OPEN_MAINTENANCE: Limit = Limit::new(
+    "open-maintenance",
+    1_000,
+    "requests for maintenance that have not ended",
+    per(Holder::Person, 500),
+    "The request is rejected until another one has ended.",
+);
+
 /// Snapshots and audit log exports that clients download from the disk.
 pub static DOWNLOADS: Limit = Limit::new(
     "downloads",
@@ -310,6 +319,7 @@ pub static ALL: &[&Limit] = &[
     &SNAPSHOT_UNPACKED,
     &SNAPSHOT_SILENCE,
     &WAITING_APPROVALS,
+    &OPEN_MAINTENANCE,
     &DOWNLOADS,
     &DOWNLOAD_BYTES,
     &PASSKEYS,

@@ -217,9 +217,9 @@ pub fn waits_for_restart(name: &str, id: &str) -> String {
 }
 
 #[must_use]
-pub fn waits_for_return(name: &str, is_back: bool) -> String {
-    match is_back {
-        true => format!("{name} is back, and must replicate for 10 s without a break."),
-        false => format!("{name} does not replicate yet."),
+pub fn waits_for_return(absent: Option<&str>) -> String {
+    match absent {
+        Some(name) => format!("{name} does not replicate yet."),
+        None => "Replication must go on for 10 s without a break.".to_owned(),
     }
 }

@@ -136,6 +136,12 @@ pub(crate) fn new_members_needed(needed: usize, given: usize) -> String {
     }
 }
 
+pub(crate) fn learner_in_the_way(backend: &str, learner: &str) -> String {
+    format!(
+        "{backend} accepts one learner by default, and {learner} is one. Use it as the new member, or remove it first."
+    )
+}
+
 pub(crate) fn zone_is_empty(zone: &str) -> String {
     format!("No member is in the zone {zone}.")
 }

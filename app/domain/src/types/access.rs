@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{Verb, selector::ClusterSelector};
+use crate::types::{Action, PartOf, Verb, selector::ClusterSelector};
 
 /// A user's role in Quorate. (A member's role in a cluster is [`crate::types::Role`].)
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -118,4 +118,15 @@ pub enum Permission {
     ReadAudit,
     /// Approve or deny requests of others.
     Approve,
+}
+
+impl Permission {
+    /// What the requester of a change needs. A maintenance includes its moves of leadership.
+    #[must_use]
+    pub const fn of_change(action: &Action, part_of: Option<&PartOf>) -> Self {
+        match (action, part_of) {
+            (Action::Transfer { .. }, Some(PartOf::Maintenance(_))) => Self::Maintain,
+            _ => Self::Act(action.verb()),
+        }
+    }
 }

@@ -12,6 +12,18 @@ pub struct ApprovalRequirement {
     pub execute_within_ms: u64,
 }
 
+impl ApprovalRequirement {
+    /// What satisfies both.
+    #[must_use]
+    pub fn strictest(self, other: Self) -> Self {
+        Self {
+            approvals: self.approvals.max(other.approvals),
+            expires_after_ms: self.expires_after_ms.min(other.expires_after_ms),
+            execute_within_ms: self.execute_within_ms.min(other.execute_within_ms),
+        }
+    }
+}
+
 /// The approval requirement as a preview shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Needed {

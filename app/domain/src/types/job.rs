@@ -87,6 +87,9 @@ pub struct Change {
     pub waiting_for: Option<String>,
     /// The result, in words.
     pub outcome: Option<String>,
+    /// It has ended without a request to the cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unsent: bool,
     pub requested_by: Actor,
     pub reason: String,
     pub ticket: Option<String>,

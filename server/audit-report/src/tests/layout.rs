@@ -108,8 +108,8 @@ fn sample(changes: usize) -> ReportData {
             "The roles of groups changed. Denied: the group contractors.",
         ),
         (
-            "override_set",
-            "The state of payments-vault-eu-west-1-c was set to down for 1 hour.",
+            "maintenance_forced",
+            "Maintenance of payments-vault-eu-west-1-c: The members may stop.",
         ),
     ] {
         log.event(action, "succeeded", text);
@@ -155,7 +155,7 @@ fn lists_every_change_to_access() {
         "Token revoked Token backup was revoked.",
         "Session ended Session 5e551f0a77c2b9d4 of operator-2 was ended.",
         "Roles of groups changed The roles of groups changed. Denied: the group contractors.",
-        "Override state The state of",
+        "Maintenance forced Maintenance of",
     ] {
         assert!(text.contains(expected), "{expected}\n{text}");
     }

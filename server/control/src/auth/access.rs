@@ -191,7 +191,7 @@ impl Access {
         change: &Change,
         cluster: Scope<'_>,
     ) -> Result<Option<&'static str>> {
-        let permission = Permission::Act(change.action.verb());
+        let permission = Permission::of_change(&change.action, change.part_of.as_ref());
         if !self
             .has_permission(operator, permission, Some(cluster))
             .await?

@@ -267,6 +267,7 @@ fn verb_of(protected_action: &ProtectedAction) -> &'static str {
     match protected_action {
         ProtectedAction::Change { action, .. } => action.verb().as_str(),
         ProtectedAction::Approve { .. } => "approve",
+        ProtectedAction::Plan { .. } | ProtectedAction::ApprovePlan { .. } => "plan",
         ProtectedAction::Passkey { .. } => "passkey_added",
         ProtectedAction::Link { .. } => "link_created",
         ProtectedAction::Erase { .. } => "audit_person_erased",
@@ -284,8 +285,12 @@ fn about(draft: &mut Draft, protected_action: &ProtectedAction) {
             request,
         } => request.add_to(draft, cluster, action),
         ProtectedAction::Approve { change, .. } => draft.change = Some(change.clone()),
-        ProtectedAction::Download { cluster, .. } => draft.cluster = Some(cluster.clone()),
-        ProtectedAction::Passkey { .. } | ProtectedAction::Link { .. } => {}
+        ProtectedAction::Download { cluster, .. } | ProtectedAction::Plan { cluster, .. } => {
+            draft.cluster = Some(cluster.clone())
+        }
+        ProtectedAction::Passkey { .. }
+        | ProtectedAction::Link { .. }
+        | ProtectedAction::ApprovePlan { .. } => {}
         ProtectedAction::Erase { reason, .. } | ProtectedAction::Acknowledge { reason } => {
             draft.reason = Some(reason.clone());
         }

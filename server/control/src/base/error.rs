@@ -1,7 +1,13 @@
 //! Errors of the use cases, and their translation to the public problem format.
 
 use quorate_audit_log::LogError;
-use quorate_domain::{job::ChangeState, preflight::Check, problem::Problem, text::CONFIRM_RESTORE};
+use quorate_domain::{
+    job::ChangeState,
+    maintenance::StopPreview,
+    preflight::{Check, Level},
+    problem::Problem,
+    text::CONFIRM_RESTORE,
+};
 
 /// The result of a use case.
 pub type Result<T, E = ControlError> = std::result::Result<T, E>;
@@ -39,6 +45,10 @@ pub enum ControlError {
     Moved { moved: Vec<String> },
     #[error("refused by a rule")]
     Refused { checks: Vec<Check> },
+    #[error("{}", preview.sentence)]
+    Blocked { preview: Box<StopPreview> },
+    #[error("{what}")]
+    WrongState { what: String, hint: &'static str },
     #[error("new members are not allowed at {address}")]
     AddressNotAllowed { address: String, hint: String },
     #[error("this change is not waiting for approval: it is {}", crate::wording::change_state(*state))]
@@ -93,17 +103,50 @@ impl ControlError {
         match self {
             Self::Moved { moved } => problem.moved.clone_from(moved),
             Self::Refused { checks } => problem.checks.clone_from(checks),
+            Self::Blocked { preview } => {
+                problem.blocking = preview
+                    .clusters
+                    .iter()
+                    .filter(|it| !it.ready)
+                    .cloned()
+                    .collect();
+                let refusals = problem
+                    .blocking
+                    .iter()
+                    .flat_map(|it| it.checks_of(Level::Refuse));
+                problem.checks = refusals.cloned().collect();
+            }
             Self::StepUpNeeded { ask } => problem.step_up.clone_from(ask),
             _ => {}
         }
         problem
     }
 
+    /// The title as a full sentence.
+    pub(crate) fn sentence(&self) -> String {
+        match self {
+            Self::Refused { .. } => self.title(),
+            Self::Blocked { .. } => {
+                let refusal = self.problem().checks.into_iter().next();
+                refusal.map_or_else(|| self.title(), |it| it.text)
+            }
+            _ => format!("It was not started: {}.", self.title()),
+        }
+    }
+
+    /// The text of the audit entry about a request that this error refuses.
+    pub(crate) fn audit_text(&self) -> String {
+        match self {
+            Self::Refused { .. } => format!("Refused: {}", self.title()),
+            other => format!("Refused: {other}."),
+        }
+    }
+
     fn title(&self) -> String {
         match self {
             Self::Refused { checks } => checks
                 .iter()
-                .find(|check| check.level == quorate_domain::preflight::Level::Refuse)
+                .find(|check| check.level == Level::Refuse)
                 .map_or_else(|| self.to_string(), |check| check.text.clone()),
             Self::StoreDamaged { .. } => "the database of Quorate is damaged".to_owned(),
             Self::File { .. } => "a file of Quorate cannot be used".to_owned(),
@@ -183,6 +226,16 @@ impl ControlError {
                 "refused",
                 "Nothing was sent. Fix what the checks report, then preview again.".to_owned(),
             ),
+            Self::Blocked { preview } => (
+                422,
+                "maintenance-blocked",
+                match preview.clusters.iter().any(|it| it.is_final) {
+                    true => "Nothing was reserved, and waiting does not help.",
+                    false => "Nothing was reserved. Try again later, or wait for your turn with --wait.",
+                }
+                .to_owned(),
+            ),
+            Self::WrongState { hint, .. } => (409, "wrong-state", (*hint).to_owned()),
             Self::AddressNotAllowed { hint, .. } => (422, "address-not-allowed", hint.clone()),
             Self::NotWaiting { .. } => (
                 409,

@@ -101,12 +101,25 @@ pub(super) const MIGRATIONS: &[&str] = &[
      CREATE INDEX snapshots_by_cluster ON snapshots (cluster, id);
      CREATE INDEX snapshots_with_file ON snapshots (id) WHERE file IS NOT NULL;
 
-     CREATE TABLE overrides (
+     CREATE TABLE maintenance (
+         id TEXT PRIMARY KEY,
          cluster TEXT NOT NULL,
-         member TEXT NOT NULL,
+         open INTEGER NOT NULL,
          document TEXT NOT NULL,
-         PRIMARY KEY (cluster, member)
-     ) STRICT, WITHOUT ROWID;
+         requester TEXT NOT NULL
+     ) STRICT;
+     CREATE INDEX maintenance_by_cluster ON maintenance (cluster, id);
+     CREATE INDEX open_maintenance ON maintenance (id) WHERE open = 1;
+
+     CREATE TABLE plans (
+         id TEXT PRIMARY KEY,
+         cluster TEXT NOT NULL,
+         open INTEGER NOT NULL,
+         document TEXT NOT NULL,
+         requester TEXT NOT NULL
+     ) STRICT;
+     CREATE INDEX plans_by_cluster ON plans (cluster, id);
+     CREATE INDEX open_plans ON plans (id) WHERE open = 1;
 
      CREATE TABLE break_glass (
          hash TEXT PRIMARY KEY,

@@ -5,10 +5,12 @@
 
 use quorate_domain::{
     action::Action,
+    approval::Approvals,
     audit::AuthMethod,
     change::{self, Preview},
     cluster::ClusterName,
-    job::Change,
+    job::{Change, ChangeId},
+    plan::PartOf,
     view::ClusterView,
 };
 
@@ -22,12 +24,39 @@ use crate::{
 mod access;
 mod approval;
 mod change_request;
-mod request;
+pub(crate) mod request;
 
 use change_request::ChangeRequest;
 use request::{trimmed, validate_action};
 
+/// The plan or the maintenance that requests a change. The change needs no approval and no step-up of
+/// its own, and may use the slot that its plan holds.
+pub(crate) struct Mandate {
+    pub(crate) part_of: PartOf,
+    pub(crate) approvals: Option<Approvals>,
+}
+
 impl Changes {
+    /// Like [`Changes::submit`], for a step of a plan or of a maintenance.
+    pub(crate) async fn submit_part(
+        &self,
+        operator: &Operator,
+        target: (&ClusterName, &Action),
+        request: ChangeParameters,
+        mandate: Mandate,
+    ) -> Result<Change> {
+        let mut request = ChangeRequest::new(self, operator, target, request);
+        request.mandate = Some(mandate);
+        request.run().await
+    }
+
+    /// The change that `operator` has requested with this idempotency key.
+    pub(crate) async fn by_key(&self, operator: &Operator, key: &str) -> Result<Option<ChangeId>> {
+        self.change_table
+            .change_of_key(&key_owner(operator), key)
+            .await
+    }
+
     /// Shows the state before and after, with checks and steps, based on a fresh poll. Changes
     /// nothing.
     ///
@@ -121,6 +150,10 @@ impl Changes {
         request.proof = Some(proof);
         request.run().await
     }
+}
+
+fn key_owner(operator: &Operator) -> String {
+    format!("{}:{}", operator.actor.issuer, operator.actor.subject)
 }
 
 /// The note of a preview whose change requires a step-up proof.

@@ -24,6 +24,7 @@ mod run;
 mod settle;
 pub(crate) mod steps;
 
+pub(crate) use confirm::CONFIRM_WITHIN;
 pub(crate) use ending::Ending;
 pub(crate) use records::{audited_state, change_event};
 pub(crate) use response::StepResponse;

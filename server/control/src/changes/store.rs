@@ -140,6 +140,15 @@ impl ChangeTable {
             .map_err(ControlError::store("reading an Idempotency-Key"))
     }
 
+    pub(crate) async fn change_of_key(&self, actor: &str, key: &str) -> Result<Option<ChangeId>> {
+        let change = sqlx::query_as("SELECT change FROM idempotency WHERE actor = ? AND key = ?");
+        let found = self
+            .0
+            .row("reading an Idempotency-Key", change.bind(actor).bind(key))
+            .await?;
+        Ok(found.map(|(id,)| ChangeId(id)))
+    }
+
     /// Deletes the keys of finished changes that were requested before `moment`; from then on a
     /// repeated request is a new one. The ID of a change starts with its time.
     pub(crate) async fn delete_old_keys(&self, moment: Timestamp) -> Result<()> {

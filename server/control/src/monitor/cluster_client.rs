@@ -93,6 +93,17 @@ impl ClusterClient {
         }
     }
 
+    pub(crate) async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
+        let reading = self.driver.instance(member, deadline);
+        tokio::time::timeout(deadline + CONFIRM_GRACE, reading)
+            .await
+            .ok()?
+    }
+
+    pub(crate) async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
+        self.driver.is_listening(address, deadline).await
+    }
+
     /// Sends one changing request and waits at most `longest`.
     pub(crate) async fn send(
         &self,

@@ -45,7 +45,6 @@ pub(crate) async fn load_monitors(
         let known = table.state(&name).await?;
         let client = ClusterClient::new(setup.driver);
         let monitor = ClusterMonitor::new(registration, client, rules, setup.polling, known);
-        monitor.load_overrides(table).await?;
         if clusters.insert(name.clone(), Arc::new(monitor)).is_some() {
             return Err(ControlError::invalid(
                 format!("two clusters are named {name}"),
@@ -72,16 +71,20 @@ impl ClusterMonitor {
 
     /// Checks that the configuration allows the new member's address.
     pub(crate) fn may_join(&self, action: &Action) -> Result<()> {
-        let Action::AddLearner { address, .. } = action else {
-            return Ok(());
-        };
+        match action {
+            Action::AddLearner { address, .. } => self.may_join_at(address),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn may_join_at(&self, address: &str) -> Result<()> {
         let rules = &self.join_allowed;
         let allows = |address| rules.iter().any(|rule| rule.allows(&address));
         if Address::parse(address).is_some_and(allows) {
             return Ok(());
         }
         Err(ControlError::AddressNotAllowed {
-            address: address.clone(),
+            address: address.to_owned(),
             hint: correction(address, rules),
         })
     }

@@ -12,6 +12,7 @@ use quorate_audit_log::MAX_PAGE_SIZE;
 use quorate_domain::{
     cluster::ClusterName,
     groups::{Class, Fleet, GroupRow},
+    plan::OpenPlan,
     timestamp::Timestamp,
     view::ClusterView,
 };
@@ -36,7 +37,9 @@ const MAX_MONITORED: usize = 64;
 /// The monitored groups of one program.
 #[derive(Default)]
 pub(crate) struct Groups {
-    monitors: Mutex<BTreeMap<String, Arc<ClusterMonitor>>>,
+    pub(super) monitors: Mutex<BTreeMap<String, Arc<ClusterMonitor>>>,
+    /// The open plans of single groups, monitored or not.
+    pub(super) plans: Mutex<BTreeMap<String, OpenPlan>>,
 }
 
 /// Who needs the monitor of a group.

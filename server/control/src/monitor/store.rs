@@ -1,12 +1,11 @@
-//! Rows of monitored clusters: their state at the last poll, manual overrides, and events.
+//! Rows of monitored clusters: their state at the last poll, and events.
 
 use std::path::Path;
 
 use quorate_database::{signed, unsigned};
 use quorate_domain::{
-    cluster::{ClusterName, MemberId, Membership},
+    cluster::{ClusterName, Membership},
     event::Event,
-    health::Override,
     timestamp::Timestamp,
 };
 use sqlx::{Connection as _, FromRow, sqlite::SqliteRow};
@@ -87,53 +86,6 @@ impl ClusterTable {
         .bind(state.addresses.as_ref().map(Json));
         let doing = "saving the state of a cluster";
         self.0.execute(doing, upsert).await
-    }
-
-    pub(crate) async fn overrides(&self, cluster: &ClusterName) -> Result<Vec<Override>> {
-        let overrides =
-            sqlx::query_as("SELECT document FROM overrides WHERE cluster = ? ORDER BY member")
-                .bind(cluster.as_str());
-        let doing = "reading overrides";
-        self.0.documents(doing, overrides).await
-    }
-
-    pub(crate) async fn set_override(
-        &self,
-        cluster: &ClusterName,
-        manual: &Override,
-    ) -> Result<()> {
-        let replace = sqlx::query(
-            "INSERT OR REPLACE INTO overrides (cluster, member, document) VALUES (?, ?, ?)",
-        )
-        .bind(cluster.as_str())
-        .bind(manual.member.as_str())
-        .bind(Json(manual));
-        self.0.execute("saving an override", replace).await
-    }
-
-    pub(crate) async fn delete_override(
-        &self,
-        cluster: &ClusterName,
-        member: &MemberId,
-    ) -> Result<()> {
-        let delete = sqlx::query("DELETE FROM overrides WHERE cluster = ? AND member = ?")
-            .bind(cluster.as_str())
-            .bind(member.as_str());
-        self.0.execute("deleting an override", delete).await
-    }
-
-    /// Deletes exactly this expired override; one that was set again in the meantime stays.
-    pub(crate) async fn delete_expired_override(
-        &self,
-        cluster: &ClusterName,
-        expired: &Override,
-    ) -> Result<()> {
-        let delete =
-            sqlx::query("DELETE FROM overrides WHERE cluster = ? AND member = ? AND document = ?")
-                .bind(cluster.as_str())
-                .bind(expired.member.as_str())
-                .bind(Json(expired));
-        self.0.execute("deleting an override", delete).await
     }
 }
 

@@ -9,7 +9,7 @@ use parking_lot::{Mutex, RwLock};
 use quorate_domain::{
     action::Action,
     cluster::{ClusterName, Membership},
-    health::{ClusterState, Memory, Registration},
+    health::{ClusterState, Memory, OpenWork, Registration},
     job::ChangeId,
     timestamp::Timestamp,
     view::{ClusterView, render},
@@ -123,7 +123,7 @@ impl ClusterMonitor {
             registration: registration.clone(),
             observation: None,
             memory,
-            overrides: Vec::new(),
+            work: OpenWork::default(),
             running_change: None,
         };
         Self {
@@ -166,17 +166,17 @@ impl ClusterMonitor {
         restore(&mut self.state.write().memory, known.summary.as_ref());
         *self.summary.lock() = known.summary;
         *self.last_membership.lock() = known.membership;
-        self.load_overrides(table).await
+        Ok(())
     }
 
     /// The monitor of one group of a program: has the program's registration and its own driver.
     pub(crate) fn of_group(program: &Self, group: &str, client: ClusterClient) -> Self {
         let (registration, rules) = (program.registration.clone(), program.join_allowed.clone());
         let (intervals, known) = (program.intervals(), SavedClusterState::default());
-        Self {
-            group: Some(group.to_owned()),
-            ..Self::new(registration, client, rules, intervals, known)
-        }
+        let mut monitor = Self::new(registration, client, rules, intervals, known);
+        monitor.group = Some(group.to_owned());
+        monitor.state.get_mut().work = program.work_of(group);
+        monitor
     }
 
     pub(crate) fn name(&self) -> &ClusterName {

@@ -11,7 +11,8 @@ use quorate_domain::{
 };
 use quorate_schedule::{Failure, Progress, Schedule};
 
-use crate::{Control, snapshots::schedules::schedule_operator};
+use super::Plans;
+use crate::snapshots::schedules::schedule_operator;
 
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// A refused run is tried again until this long after its time, in milliseconds.
@@ -36,26 +37,26 @@ impl DefragmentSchedule {
 }
 
 /// Runs all schedules until Quorate stops.
-pub(crate) async fn run(control: Control, schedules: Vec<DefragmentSchedule>) {
-    let core = &control.core;
+pub(crate) async fn run(plans: Plans, schedules: Vec<DefragmentSchedule>) {
+    let core = &plans.core;
     let mut progress = vec![Progress::new(core.now()); schedules.len()];
     while !schedules.is_empty() && core.wait_unless_stopping(CHECK_EVERY).await {
         for (schedule, progress) in schedules.iter().zip(&mut progress) {
             if !core.stopping.is_cancelled() {
-                run_if_due(&control, schedule, progress).await;
+                run_if_due(&plans, schedule, progress).await;
             }
         }
     }
 }
 
-async fn run_if_due(control: &Control, schedule: &DefragmentSchedule, progress: &mut Progress) {
-    let (cluster, now) = (&schedule.cluster, control.core.now());
+async fn run_if_due(plans: &Plans, schedule: &DefragmentSchedule, progress: &mut Progress) {
+    let (cluster, now) = (&schedule.cluster, plans.core.now());
     let Some(planned) = schedule.timing.due(cluster.as_str(), progress, now) else {
         return;
     };
     if now.since(planned) > START_WITHIN_MS {
         tracing::warn!(%cluster, "skipping a scheduled defragmentation that could not start in time");
-    } else if let Err(error) = submit_if_worthwhile(control, schedule).await {
+    } else if let Err(error) = submit_if_worthwhile(plans, schedule).await {
         tracing::warn!(error, %cluster, "cannot start a scheduled defragmentation");
         let before = progress.failed.as_ref().map_or(0, |it| it.attempts);
         progress.failed = Some(Failure {
@@ -70,15 +71,12 @@ async fn run_if_due(control: &Control, schedule: &DefragmentSchedule, progress: 
 }
 
 /// The error is a text for people.
-async fn submit_if_worthwhile(
-    control: &Control,
-    schedule: &DefragmentSchedule,
-) -> Result<(), String> {
+async fn submit_if_worthwhile(plans: &Plans, schedule: &DefragmentSchedule) -> Result<(), String> {
     let (operator, cluster) = (
         schedule_operator("defragmentation"),
         schedule.cluster.as_str(),
     );
-    let view = control.monitor.view(&operator, cluster).await;
+    let view = plans.monitor.view(&operator, cluster).await;
     let view = view.map_err(|error| error.problem().title)?;
     if let Some(open) = &view.plan {
         return Err(format!("the plan \"{}\" is still open", open.title));
@@ -103,7 +101,7 @@ async fn submit_if_worthwhile(
         ),
         ticket: None,
     };
-    let submitted = control.plans.submit(&operator, cluster, &request).await;
+    let submitted = plans.submit(&operator, cluster, &request).await;
     submitted.map(drop).map_err(|error| error.problem().title)
 }
 

@@ -48,11 +48,7 @@ pub fn demand(
             expires_after_ms: rule.expires_after_ms,
             execute_within_ms: rule.execute_within_ms,
         });
-    requirements.reduce(|one, other| ApprovalRequirement {
-        approvals: one.approvals.max(other.approvals),
-        expires_after_ms: one.expires_after_ms.min(other.expires_after_ms),
-        execute_within_ms: one.execute_within_ms.min(other.execute_within_ms),
-    })
+    requirements.reduce(ApprovalRequirement::strictest)
 }
 
 /// Everything an approval is bound to. If any of it changes, the approval is no longer valid.

@@ -23,7 +23,7 @@ mod queue;
 mod target;
 
 pub use progress::{Stability, is_back, observe, state_at};
-pub use queue::{Queued, is_overtaken, must_yield};
+pub use queue::{Queued, is_overtaken, is_queueing, must_yield};
 pub use target::{is_at_host, members_of};
 
 /// A stop of members of one cluster.

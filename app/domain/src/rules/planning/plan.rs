@@ -23,7 +23,7 @@ mod progress;
 mod rolling;
 
 use draft::Draft;
-pub use executor::{Evidence, Next, StepChange, Work, has_other_members, next};
+pub use executor::{Evidence, Next, StepChange, Work, has_other_members, next, within_time};
 pub use progress::{advance, end, resume, summary};
 
 /// What a plan is made for.

@@ -2,7 +2,7 @@
 
 use super::say;
 use crate::text::{duration, entries, listed};
-use crate::types::{NextStep, Statement, Timestamp};
+use crate::types::{NextStep, Statement};
 
 /// A member that does not answer.
 #[derive(Clone, Copy, Debug)]

@@ -5,6 +5,7 @@ use quorate_domain::{
     action::{Action, Verb},
     cluster::ClusterName,
     job::ChangeId,
+    plan::PlanRequest,
 };
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -28,6 +29,19 @@ pub enum ProtectedAction {
         change: ChangeId,
         basis: String,
         /// The approver's comment.
+        reason: Option<String>,
+    },
+    /// A whole plan. `title` and `verbs` are those of its steps.
+    Plan {
+        cluster: ClusterName,
+        request: Box<PlanRequest>,
+        title: String,
+        verbs: Vec<Verb>,
+    },
+    /// Approval of another person's plan; `basis` is its digest.
+    ApprovePlan {
+        plan: String,
+        basis: String,
         reason: Option<String>,
     },
     /// A new passkey for the user.
@@ -79,6 +93,17 @@ impl ProtectedAction {
                 basis,
                 reason,
             } => json!([LABEL, "approve", change, basis, reason]),
+            Self::Plan {
+                cluster,
+                request,
+                verbs,
+                ..
+            } => json!([LABEL, "plan", cluster, request, verbs]),
+            Self::ApprovePlan {
+                plan,
+                basis,
+                reason,
+            } => json!([LABEL, "approve plan", plan, basis, reason]),
             Self::Passkey { name } => json!([LABEL, "passkey", name]),
             Self::Link { account } => json!([LABEL, "link", account]),
             Self::Erase {
@@ -115,6 +140,8 @@ impl ProtectedAction {
                 format!("{}{what} in {place}", verb(action.verb()))
             }
             Self::Approve { change, .. } => format!("approve change {change}"),
+            Self::Plan { cluster, title, .. } => format!("run the plan \"{title}\" in {cluster}"),
+            Self::ApprovePlan { plan, .. } => format!("approve plan {plan}"),
             Self::Passkey { name } => format!("add the passkey {name}"),
             Self::Link { account } => format!("create a sign-in link for {account}"),
             // Without the name: this text is recorded and would identify the person forever.

@@ -25,7 +25,7 @@ impl ChangeRequest {
                 .await;
             return Err(ControlError::NotSignedIn);
         };
-        let permission = Permission::Act(verb);
+        let permission = self.permission();
         if allows(&grants, permission, Some(monitor.scope())) {
             return Ok(());
         }

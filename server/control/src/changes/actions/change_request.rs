@@ -15,15 +15,15 @@ use quorate_domain::{
     view::ClusterView,
 };
 use serde_json::{Value, json};
-use uuid::Uuid;
 
 use super::{
-    check_member,
+    Mandate, check_member, key_owner,
     request::{bad_fingerprint, has_own_fingerprint, validate_action, validate_request},
 };
 use crate::{
     ChangeParameters, Changes, ControlError, Operator, Result,
     auth::step_up::{Evidence, ProofId, ProtectedAction, add_evidence},
+    base::{detached, new_id},
     changes::{
         jobs::{self, audited_state, snapshot_running},
         store::{IdempotencyKey, SlotResult},
@@ -40,6 +40,7 @@ pub(super) struct ChangeRequest {
     pub(super) action: Action,
     pub(super) request: ChangeParameters,
     pub(super) proof: Option<ProofId>,
+    pub(super) mandate: Option<Mandate>,
 }
 
 impl ChangeRequest {
@@ -56,16 +57,16 @@ impl ChangeRequest {
             action: action.clone(),
             request,
             proof: None,
+            mandate: None,
         }
     }
 
-    /// Runs in its own task, so that a caller who disconnects does not leave a half-started change.
     pub(super) async fn run(self) -> Result<Change> {
-        tokio::spawn(self.submit())
-            .await
-            .unwrap_or(Err(ControlError::Internal {
-                doing: "deciding on a change",
-            }))
+        detached("deciding on a change", self.submit()).await
+    }
+
+    pub(super) fn permission(&self) -> Permission {
+        Permission::of_change(&self.action, self.mandate.as_ref().map(|it| &it.part_of))
     }
 
     async fn submit(mut self) -> Result<Change> {
@@ -82,7 +83,8 @@ impl ChangeRequest {
             return Ok(first);
         }
         monitor.poll(POLL_WAIT).await;
-        let view = monitor.view(self.changes.core.now());
+        let mut view = monitor.view(self.changes.core.now());
+        view.plan.take_if(|_| self.mandate.is_some());
         self.action = member_names::with_member_id(&view, self.action)?;
         if check_member(&view, &self.action).is_ok() {
             has_own_fingerprint(&self.action, &self.request)?;
@@ -94,6 +96,9 @@ impl ChangeRequest {
 
     /// Checks the step-up proof, if this action requires one.
     async fn check_proof(&self) -> Result<Option<Evidence>> {
+        if self.mandate.is_some() {
+            return Ok(None);
+        }
         let protected_action = ProtectedAction::Change {
             cluster: self.cluster.clone(),
             action: self.action.clone(),
@@ -107,7 +112,7 @@ impl ChangeRequest {
 
     /// Checks the permission and the format of the request.
     async fn check_access(&self) -> Result<Arc<ClusterMonitor>> {
-        let permission = Permission::Act(self.action.verb());
+        let permission = self.permission();
         let found = self
             .changes
             .monitor
@@ -160,12 +165,8 @@ impl ChangeRequest {
             Some(storage) => json!([content, storage]),
             None => content,
         };
-        let actor = format!(
-            "{}:{}",
-            self.operator.actor.issuer, self.operator.actor.subject
-        );
         Some(IdempotencyKey {
-            actor,
+            actor: key_owner(&self.operator),
             key,
             digest: secrets::digest(&content.to_string()),
         })
@@ -223,8 +224,7 @@ impl ChangeRequest {
                     moved.join(" ")
                 )
             }
-            ControlError::Refused { .. } => format!("Refused: {}", error.problem().title),
-            other => format!("Refused: {other}."),
+            other => other.audit_text(),
         };
         let mut draft = self.draft(EntryKind::Refusal, text);
         draft.outcome = Some(Outcome::Refused);
@@ -249,7 +249,7 @@ impl ChangeRequest {
         // The configuration approves the runs of its schedules.
         let is_scheduled = self.operator.actor.means == AuthMethod::Console;
         let demand = self.changes.approval_demand(monitor, self.action.verb());
-        if let Some(demand) = demand.filter(|_| !is_scheduled) {
+        if let Some(demand) = demand.filter(|_| !is_scheduled && self.mandate.is_none()) {
             let with = (demand, proved);
             return self.await_approval(monitor, view, key, with).await;
         }
@@ -262,7 +262,15 @@ impl ChangeRequest {
         }
         let mut draft = self.draft(EntryKind::Intent, format!("{}.", change.title));
         draft.change = Some(change.id.clone());
+        draft.approvals = change
+            .approvals
+            .iter()
+            .flat_map(|it| it.given.clone())
+            .collect();
         draft.seen = audited_state(view, &change.checks);
+        if let (Some(seen), Some(part_of)) = (draft.seen.as_object_mut(), &change.part_of) {
+            seen.insert("part_of".to_owned(), json!(part_of));
+        }
         add_evidence(&mut draft, proved.as_ref());
         draft.sent = serde_json::to_value(&change.prepared.step).unwrap_or(Value::Null);
         let intent = match self.changes.core.log.begin(draft).await {
@@ -320,7 +328,9 @@ impl ChangeRequest {
         let title = preview.title.strip_suffix(&suffix);
         let title = title.unwrap_or(&preview.title);
         Change {
-            id: new_change_id(),
+            id: ChangeId(new_id()),
+            part_of: self.mandate.as_ref().map(|it| it.part_of.clone()),
+            is_unsent: false,
             cluster: self.cluster.clone(),
             group: self.request.group.clone(),
             action: self.action.clone(),
@@ -347,7 +357,7 @@ impl ChangeRequest {
             outcome_seq: None,
             snapshot: None,
             storage: self.storage(view.kind),
-            approvals: None,
+            approvals: self.mandate.as_ref().and_then(|it| it.approvals.clone()),
         }
     }
 }
@@ -359,10 +369,4 @@ fn check_refusals(checks: &[Check]) -> Result<()> {
     Err(ControlError::Refused {
         checks: checks.to_vec(),
     })
-}
-
-/// Lists sort by it. `Uuid::now_v7` would stay ahead after the clock has returned from a jump.
-fn new_change_id() -> ChangeId {
-    let context = uuid::ContextV7::new().with_additional_precision();
-    ChangeId(Uuid::new_v7(uuid::Timestamp::now(context)).to_string())
 }

@@ -1,9 +1,7 @@
 //! Validates the limits and the format of a request before the cluster is polled.
 
 use quorate_audit_log::escape;
-use quorate_domain::{
-    action::Action, change::PreviewBasis, cluster::MemberId, control_chars::is_control_or_bidi,
-};
+use quorate_domain::{action::Action, change::PreviewBasis, control_chars::is_control_or_bidi};
 
 use crate::{ChangeParameters, ControlError, Result};
 
@@ -13,27 +11,64 @@ const NAME_LONGEST: usize = 256;
 const KEY_LONGEST: usize = 255;
 
 pub(super) fn validate_action(action: &Action) -> Result<()> {
-    let sound = |text: &str| {
-        (1..=NAME_LONGEST).contains(&text.len()) && !text.chars().any(is_control_or_bidi)
-    };
-    if !action.member().map(MemberId::as_str).is_none_or(sound) {
-        return Err(ControlError::invalid(
-            "this is not the ID or name of a member",
-            "Use an ID or name from the list of members.",
-        ));
+    action
+        .member()
+        .map_or(Ok(()), |it| validate_name(it.as_str()))?;
+    match action {
+        Action::AddLearner { address, .. } => validate_address(address),
+        _ => Ok(()),
     }
+}
+
+fn is_sound(text: &str) -> bool {
+    (1..=NAME_LONGEST).contains(&text.len()) && !text.chars().any(is_control_or_bidi)
+}
+
+pub(crate) fn validate_name(name: &str) -> Result<()> {
+    if is_sound(name) {
+        return Ok(());
+    }
+    Err(ControlError::invalid(
+        "this is not a valid ID or name",
+        "Use an ID or name as the list of members shows it.",
+    ))
+}
+
+pub(crate) fn validate_address(address: &str) -> Result<()> {
     // Credentials in an address would end up in the audit log.
-    let reachable =
-        |text: &str| sound(text) && !text.contains(|c: char| c.is_whitespace() || c == '@');
-    if let Action::AddLearner { address, .. } = action
-        && !reachable(address)
-    {
-        return Err(ControlError::invalid(
-            "this is not a valid address",
-            "Give host and port without user name or password. If the backend uses URLs, also give the scheme.",
-        ));
+    if is_sound(address) && !address.contains(|c: char| c.is_whitespace() || c == '@') {
+        return Ok(());
     }
-    Ok(())
+    Err(ControlError::invalid(
+        "this is not a valid address",
+        "Give host and port without user name or password. If the backend uses URLs, also give the scheme.",
+    ))
+}
+
+/// Trims both, and requires a reason.
+pub(crate) fn validate_reason(reason: &mut String, ticket: &mut Option<String>) -> Result<()> {
+    *reason = optional_reason(reason)?.ok_or_else(|| {
+        ControlError::invalid(
+            "a reason is missing",
+            "Give a short reason. It is saved in the audit log.",
+        )
+    })?;
+    *ticket = ticket
+        .as_deref()
+        .map(str::trim)
+        .filter(|it| !it.is_empty())
+        .map(str::to_owned);
+    Ok(escape::readable(
+        "ticket",
+        ticket.as_deref().unwrap_or_default(),
+        TICKET_LONGEST,
+    )?)
+}
+
+pub(crate) fn optional_reason(reason: &str) -> Result<Option<String>> {
+    let reason = reason.trim();
+    escape::readable("reason", reason, REASON_LONGEST)?;
+    Ok((!reason.is_empty()).then(|| reason.to_owned()))
 }
 
 pub(super) fn trimmed(request: &ChangeParameters) -> ChangeParameters {
@@ -50,16 +85,7 @@ pub(super) fn trimmed(request: &ChangeParameters) -> ChangeParameters {
 }
 
 pub(super) fn validate_request(request: &ChangeParameters) -> Result<()> {
-    if request.reason.is_empty() {
-        return Err(ControlError::invalid(
-            "a reason is missing",
-            "Give a short reason. It is saved in the audit log.",
-        ));
-    }
-    escape::readable("reason", &request.reason, REASON_LONGEST)?;
-    if let Some(ticket) = &request.ticket {
-        escape::readable("ticket", ticket, TICKET_LONGEST)?;
-    }
+    validate_reason(&mut request.reason.clone(), &mut request.ticket.clone())?;
     let graphic = |key: &str| {
         (1..=KEY_LONGEST).contains(&key.len()) && key.bytes().all(|byte| byte.is_ascii_graphic())
     };

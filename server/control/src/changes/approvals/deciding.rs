@@ -18,6 +18,7 @@ use super::{
 use crate::{
     Changes, ControlError, Operator, Result,
     auth::step_up::{Evidence, ProofId, ProtectedAction, add_evidence},
+    base::detached,
     monitor::{ClusterMonitor, POLL_WAIT},
     wording,
 };
@@ -127,13 +128,8 @@ impl Changes {
     }
 }
 
-/// Runs a decision in its own task, so that a caller who disconnects does not leave it half done.
 async fn run(deciding: impl Future<Output = Result<Change>> + Send + 'static) -> Result<Change> {
-    tokio::spawn(deciding)
-        .await
-        .unwrap_or(Err(ControlError::Internal {
-            doing: "deciding on an approval",
-        }))
+    detached("deciding on an approval", deciding).await
 }
 
 impl DecisionTask {

@@ -6,27 +6,35 @@ use quorate_domain::permission::{Grant, Permission, allows};
 
 use super::MAX_NAMES;
 use crate::{
-    Changes, Operator, Result,
+    Changes, ControlError, Operator, Result,
     auth::{access::local_person, store::UsedLink},
     monitor::ClusterMonitor,
 };
 
 impl Changes {
-    /// Whether `person` may be the same as one of `others`: one of them created the sign-in link
-    /// that the other recently used, or a third person created both links.
-    pub(super) async fn may_be_same_person(
+    /// Two users count as one person for a while if one created the sign-in link that the other used, or
+    /// if a third created both links.
+    pub(crate) async fn require_another_person(
         &self,
         person: &str,
-        others: impl IntoIterator<Item = &str>,
-    ) -> Result<bool> {
+        requester: &String,
+        approved: &[String],
+    ) -> Result<()> {
         let links = self.step_up.recent_links().await?;
         let own = with_link_creators(person, &links);
-        let mut others = others.into_iter();
-        Ok(others.any(|other| !own.is_disjoint(&with_link_creators(other, &links))))
+        let mut others = std::iter::once(requester).chain(approved);
+        if others.all(|other| own.is_disjoint(&with_link_creators(other, &links))) {
+            return Ok(());
+        }
+        Err(ControlError::AnotherPersonNeeded {
+            what: "you count as the same person as the requester or an approver, because one of you recently used a sign-in link that the other created"
+                .to_owned(),
+            hint: "Nothing was done. Ask another user with the role approver on this cluster.",
+        })
     }
 
     /// Possible approvers other than `operator`, as text; only the first few.
-    pub(super) async fn approvers(
+    pub(crate) async fn approvers(
         &self,
         operator: &Operator,
         monitor: &ClusterMonitor,

@@ -20,7 +20,7 @@ use crate::{Operator, monitor::POLL_WAIT, wording};
 
 /// Longer than any backend needs with default settings. OpenBao takes 15 s if the token may not
 /// write to its cubbyhole.
-const CONFIRM_WITHIN: Duration = Duration::from_secs(20);
+pub(crate) const CONFIRM_WITHIN: Duration = Duration::from_secs(20);
 /// Generous, because the change fails without this poll.
 const LAST_POLL_WAIT: Duration = Duration::from_secs(10);
 
@@ -34,7 +34,7 @@ impl Job {
                 "Nothing was sent, because Quorate was stopped.".to_owned()
             }
         };
-        Some(Ending::failed(text, None))
+        Some(Ending::unsent(text))
     }
 
     async fn reason_not_to_send(&self, change: &Change) -> Option<String> {
@@ -99,7 +99,7 @@ impl Job {
             tracing::error!(%error, change = %self.id, "cannot read permissions");
             Some("the permissions of the requester could not be read")
         })?;
-        Some(Ending::failed(format!("Nothing was sent: {why}."), None))
+        Some(Ending::unsent(format!("Nothing was sent: {why}.")))
     }
 }
 

@@ -23,6 +23,7 @@ pub(crate) struct Ending {
     pub(crate) text: String,
     pub(crate) exchange: Exchange,
     pub(crate) snapshot: Option<String>,
+    is_unsent: bool,
 }
 
 impl Ending {
@@ -32,6 +33,13 @@ impl Ending {
 
     pub(crate) fn failed(text: impl Into<String>, exchange: Option<Exchange>) -> Self {
         Self::new(ChangeState::Failed, text, exchange)
+    }
+
+    pub(crate) fn unsent(text: impl Into<String>) -> Self {
+        Self {
+            is_unsent: true,
+            ..Self::failed(text, None)
+        }
     }
 
     pub(crate) fn unknown(text: impl Into<String>, exchange: Option<Exchange>) -> Self {
@@ -58,6 +66,7 @@ impl Ending {
             text: text.into(),
             exchange: exchange.unwrap_or_default(),
             snapshot: None,
+            is_unsent: false,
         }
     }
 }
@@ -76,7 +85,7 @@ impl Job {
         let recorded = self.changes.core.log.complete(&draft, RECORD_TIMEOUT).await;
         change.outcome_seq = recorded.as_ref().ok().map(|entry| entry.seq);
         steps::end(&mut change, ending.state, ending.text, self.now());
-        change.snapshot = ending.snapshot;
+        (change.snapshot, change.is_unsent) = (ending.snapshot, ending.is_unsent);
         if recorded.is_ok() {
             self.save_ended(&change).await;
         } else {

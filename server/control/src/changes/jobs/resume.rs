@@ -120,7 +120,7 @@ fn after_restart(mut ending: Ending) -> Ending {
 impl Changes {
     /// Its intent was never recorded, so it was never sent.
     async fn cancel_unsent(&self, mut change: Change) {
-        change.state = ChangeState::Cancelled;
+        (change.state, change.is_unsent) = (ChangeState::Cancelled, true);
         change.outcome =
             Some("Quorate stopped before this change was recorded. Nothing was sent.".to_owned());
         change.ended_at = Some(self.core.now());

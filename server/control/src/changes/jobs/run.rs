@@ -61,10 +61,7 @@ pub(super) async fn run(job: Job, operator: Operator, intent: Intent) -> Option<
         return Some(ending);
     }
     if job.changes.cancelled_waits.lock().contains(&job.id) {
-        return Some(Ending::failed(
-            "Nothing was sent: a user cancelled it.",
-            None,
-        ));
+        return Some(Ending::unsent("Nothing was sent: a user cancelled it."));
     }
     let timeout = job.changes.confirm_timeout(change.prepared.timeout_ms);
     let target = job.changes.snapshots.target(&job);

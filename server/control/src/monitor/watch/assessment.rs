@@ -3,11 +3,10 @@
 
 use std::{collections::BTreeSet, sync::PoisonError};
 
-use quorate_audit_log::DeletionPermit;
 use quorate_domain::{
     cluster::Membership,
     event::EventKind,
-    health::{Override, remember},
+    health::remember,
     observation::{Note, Observation, ResponseStatus},
     timestamp::Timestamp,
     view::{ClusterView, LeaderStatus, MemberView, render},
@@ -38,12 +37,11 @@ pub(super) fn apply_observation(
     let has_noted_problem = observation.notes.iter().any(is_problem);
     let is_missing = |note: &Note| matches!(note, Note::MissingPermission { .. });
     let lacks_permission = observation.notes.iter().any(is_missing);
-    let permit = service.core.log.deletion_permit();
     let Assessment {
         view,
         membership,
         has_new_addresses,
-    } = assess(monitor, observation, permit.as_ref(), now);
+    } = assess(monitor, observation, now);
     if monitor.group.is_none() {
         cluster_metrics::update(&view);
     }
@@ -56,7 +54,6 @@ pub(super) fn apply_observation(
 pub(super) fn assess(
     monitor: &ClusterMonitor,
     mut observation: Observation,
-    permit: Option<&DeletionPermit>,
     now: Timestamp,
 ) -> Assessment {
     let fleet = monitor.client.groups();
@@ -83,17 +80,12 @@ pub(super) fn assess(
     }
     let view = {
         let mut state = monitor.state.write();
-        monitor.state_queue.drop_overrides(ended_overrides(
-            &mut state.overrides,
-            membership.as_ref(),
-            permit,
-        ));
         let previous = std::mem::take(&mut state.memory).without_future(now);
         state.memory = remember(
             previous,
             &monitor.registration,
             &observation,
-            &state.overrides,
+            &state.work,
             now,
         );
         let history = &mut state.memory.history;
@@ -145,20 +137,6 @@ const fn is_problem(note: &Note) -> bool {
             | Note::RemovesSilentMembers { .. }
             | Note::SourceFailed { .. }
     )
-}
-
-/// Removes overrides that have expired or whose member is gone: a later member with the same id
-/// must not inherit them. A membership that no node reported in this poll proves nothing.
-fn ended_overrides(
-    overrides: &mut Vec<Override>,
-    reported: Option<&Membership>,
-    permit: Option<&DeletionPermit>,
-) -> Vec<Override> {
-    let is_over = |set: &mut Override| {
-        permit.is_some_and(|permit| set.until <= permit.now())
-            || reported.is_some_and(|reported| reported.member(&set.member).is_none())
-    };
-    overrides.extract_if(.., is_over).collect()
 }
 
 /// Reports what changed since the last poll as events, and saves the state. Events of a group go

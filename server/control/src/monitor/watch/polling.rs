@@ -190,7 +190,7 @@ impl ClusterMonitor {
             return None;
         }
         let now = observation.taken_at;
-        let assessment = assess(self, observation, None, now);
+        let assessment = assess(self, observation, now);
         if assessment.membership.is_some() {
             *self.last_membership.lock() = assessment.membership;
         }

@@ -148,7 +148,13 @@ fn cached_membership_finding_has_its_time() {
     let observation = state.observation.as_mut().expect("polled");
     observation.membership_remembered = true;
     let now = observation.taken_at;
-    state.memory = remember(state.memory, &state.registration, observation, &[], now);
+    state.memory = remember(
+        state.memory,
+        &state.registration,
+        observation,
+        &OpenWork::default(),
+        now,
+    );
     assert_eq!(state.memory.membership_reported_at, reported_at);
     let view = render(&state, now);
     let text = &view.findings[0].text;

@@ -31,6 +31,17 @@ pub fn must_yield(older: &[Queued], clusters: &[ClusterName]) -> bool {
     clusters.iter().any(|it| taken.contains(it))
 }
 
+/// Whether only other requests for maintenance block the stop.
+#[must_use]
+pub fn is_queueing(verdict: &StopVerdict) -> bool {
+    let mut refusals = verdict.checks_of(Level::Refuse).map(|it| it.code);
+    // The running change moves leadership for the other maintenance.
+    matches!(
+        refusals.next(),
+        Some(ReasonCode::InMaintenance | ReasonCode::EarlierRequest)
+    ) && refusals.all(|it| it == ReasonCode::ChangeRunning)
+}
+
 /// Whether nothing blocks `request` but short maintenance that began after it had arrived. `open`
 /// has all maintenance that has not ended.
 #[must_use]
@@ -41,14 +52,10 @@ pub fn is_overtaken(
     now: Timestamp,
 ) -> bool {
     verdicts.iter().filter(|it| !it.ready).all(|verdict| {
-        // The running change is the move of leadership for the other maintenance.
-        let mut refusals = verdict.checks_of(Level::Refuse).map(|it| it.code);
-        let is_reserved = refusals.next() == Some(ReasonCode::InMaintenance)
-            && refusals.all(|it| it == ReasonCode::ChangeRunning);
         let mut granted = open.iter().filter(|other| {
             other.is_granted() && other.members.iter().any(|it| it.cluster == verdict.cluster)
         });
-        is_reserved
+        is_queueing(verdict)
             && granted.all(|other| {
                 let ends_soon = |until: Timestamp| until > now && until.since(now) <= SHORT_MS;
                 other.granted_at > Some(request.created_at) && other.until.is_some_and(ends_soon)

@@ -9,7 +9,7 @@ use crate::rules::preflight::{self, projected_quorum};
 use crate::types::{
     Action, ChangeState, Check, ClusterView, Finding, FindingCode, Goal, Hazard, Level,
     Maintenance, MemberId, MemberState, MemberView, Plan, PlanStep, Quorum, ReasonCode,
-    Registration, Release, Role, StopReason, Task, Timestamp, WaitReason,
+    Registration, Release, Role, StopReason, Task, Timestamp, Verb, WaitReason,
 };
 
 /// How long a member must be in sync, in milliseconds. etcd accepts the next change only after its
@@ -87,11 +87,20 @@ pub fn next(plan: &Plan, evidence: &Evidence<'_>, now: Timestamp) -> Next {
         // The change has a time limit of its own.
         return Next::Wait(executor.while_running(change));
     }
-    let is_late = step
-        .started_at
-        .is_some_and(|at| now.since(at) > step.timeout_ms);
-    match executor.decide() {
-        Next::Wait(reason) if is_late && reason != WaitReason::Settling => {
+    within_time(plan, executor.decide(), now)
+}
+
+/// Turns a wait into a stop once the current step has used up its time.
+#[must_use]
+pub fn within_time(plan: &Plan, next: Next, now: Timestamp) -> Next {
+    let is_late = |(_, step): (usize, &PlanStep)| {
+        step.started_at
+            .is_some_and(|at| now.since(at) > step.timeout_ms)
+    };
+    match next {
+        Next::Wait(reason)
+            if reason != WaitReason::Settling && plan.current().is_some_and(is_late) =>
+        {
             Next::Stop(StopReason::Timeout(reason))
         }
         other => other,
@@ -220,8 +229,12 @@ impl Executor<'_> {
                 None => Next::Finish(None),
             },
             Task::Remove => {
-                let is_gone = !roles(view).contains_key(&self.id())
-                    && (self.member().is_none() || self.evidence.change.is_some());
+                // A removed node that is still connected may be listed as a learner.
+                let is_removed = |it: &StepChange| {
+                    it.state == ChangeState::Succeeded && it.action.verb() == Verb::Remove
+                };
+                let is_gone =
+                    self.member().is_none() || self.evidence.change.is_some_and(is_removed);
                 self.change_of_follower(is_gone, Action::Remove { member: self.id() })
             }
             Task::Defragment => {
@@ -331,9 +344,7 @@ impl Executor<'_> {
                 Next::Again
             }
             ChangeState::Succeeded if is_transfer => Next::Stop(StopReason::ChangeFailed(outcome)),
-            ChangeState::Succeeded
-                if matches!(action, Action::Promote { .. } | Action::Remove { .. }) =>
-            {
+            ChangeState::Succeeded if action.verb() == Verb::Promote => {
                 Next::Stop(StopReason::OtherMembers)
             }
             ChangeState::Succeeded => Next::Finish(None),
@@ -371,7 +382,7 @@ impl Executor<'_> {
         let stop = Stop {
             members: std::slice::from_ref(&id),
             maintenance: own.map(|it| it.id.as_str()),
-            may_transfer: is_reserving,
+            may_transfer: true,
             ..Stop::default()
         };
         // Another member may fail between the grant and the restart.
@@ -386,7 +397,10 @@ impl Executor<'_> {
         };
         match obstacle {
             Some(reason) => Next::Wait(reason),
-            None if is_reserving => Next::Start(Work::Maintenance(id)),
+            // After an election, repeating the request moves leadership away again.
+            None if is_reserving || maintenance::transfer(self.view, stop.members).is_some() => {
+                Next::Start(Work::Maintenance(id))
+            }
             None => Next::Wait(WaitReason::Person),
         }
     }

@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 
 use super::{
     draft::{Draft, Planned, Who},
-    invalid,
+    invalid, refusal,
 };
 use crate::rules::planning::project::Edit;
 use crate::text;
@@ -52,6 +52,11 @@ impl Draft<'_> {
             .iter()
             .filter(|it| it.answering && view.group.is_none())
         {
+            let is_reused =
+                |entry: &String| member.is_at(entry.rsplit('=').next().unwrap_or(entry));
+            if goal.with().iter().any(is_reused) {
+                continue;
+            }
             let who = Who {
                 name: member.name.clone(),
                 id: Some(member.id.clone()),
@@ -118,6 +123,14 @@ impl Draft<'_> {
             member: id.clone(),
         };
         let quorum = self.view.quorum.clone();
+        // For a single change it is a warning. A plan would fail after it has removed a voter.
+        let learner = self.view.members.iter().find(|it| !it.votes());
+        if let Some(learner) = learner.filter(|_| rules.has_one_learner_slot) {
+            return Err(refusal(
+                ReasonCode::LearnerLimit,
+                text::learner_in_the_way(self.view.backend(), &learner.name),
+            ));
+        }
         self.accept(super::executor::check_change(&self.view, &action), &quorum)?;
         let who = Who {
             name: id

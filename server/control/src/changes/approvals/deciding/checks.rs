@@ -139,22 +139,19 @@ impl DecisionTask {
         Err(self.rejected(&pending.change, error).await)
     }
 
-    /// The creator of a sign-in link may have used it, so for a while the two count as one person.
     pub(super) async fn require_another_person(&self, pending: &PendingChange) -> Result<()> {
         let request = &pending.approval_request;
-        let others = std::iter::once(&request.person).chain(&request.approved);
-        let same = self
-            .changes
-            .may_be_same_person(&pending.person, others.map(String::as_str));
-        if !same.await? {
-            return Ok(());
+        let required = self.changes.require_another_person(
+            &pending.person,
+            &request.person,
+            &request.approved,
+        );
+        match required.await {
+            Err(error @ ControlError::AnotherPersonNeeded { .. }) => {
+                Err(self.rejected(&pending.change, error).await)
+            }
+            other => other,
         }
-        let error = ControlError::AnotherPersonNeeded {
-            what: "you count as the same person as the requester or an approver, because one of you recently used a sign-in link that the other created"
-                .to_owned(),
-            hint: "Nothing was done. Ask another user with the role approver on this cluster.",
-        };
-        Err(self.rejected(&pending.change, error).await)
     }
 
     /// Checks the step-up proof, if an approval requires one.
@@ -174,11 +171,7 @@ impl DecisionTask {
 
     /// Records that the decision is rejected because of `error`, and returns `error`.
     pub(super) async fn rejected(&self, change: &Change, error: ControlError) -> ControlError {
-        let text = match &error {
-            ControlError::Refused { .. } => format!("Refused: {}", error.problem().title),
-            other => format!("Refused: {other}."),
-        };
-        self.record_rejection(change, text).await;
+        self.record_rejection(change, error.audit_text()).await;
         error
     }
 

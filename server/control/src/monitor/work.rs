@@ -1,0 +1,72 @@
+//! The maintenance and the plan of a cluster, as its rules see them. The groups of a program share
+//! those of the program.
+
+use std::sync::PoisonError;
+
+use quorate_domain::{
+    groups::Fleet, health::OpenWork, maintenance::Reservation, plan::OpenPlan, view::ClusterView,
+};
+
+use super::ClusterMonitor;
+
+impl ClusterMonitor {
+    pub(crate) fn set_maintenance(&self, reservations: Vec<Reservation>) {
+        self.state.write().work.maintenance = reservations;
+        self.share_work();
+    }
+
+    pub(crate) fn set_plan(&self, group: Option<&str>, plan: Option<OpenPlan>) {
+        match (group, plan) {
+            (None, plan) => self.state.write().work.plan = plan,
+            (Some(group), Some(plan)) => {
+                drop(self.groups.plans.lock().insert(group.to_owned(), plan))
+            }
+            (Some(group), None) => drop(self.groups.plans.lock().remove(group)),
+        }
+        self.share_work();
+    }
+
+    /// Under the lock of the monitors, so that a new one misses nothing.
+    fn share_work(&self) {
+        for (group, monitor) in self.groups.monitors.lock().iter() {
+            monitor.state.write().work = self.work_of(group);
+            monitor.tick();
+        }
+        self.tick();
+    }
+
+    pub(super) fn work_of(&self, group: &str) -> OpenWork {
+        let mut work = self.state.read().work.clone();
+        work.plan = work
+            .plan
+            .or_else(|| self.groups.plans.lock().get(group).cloned());
+        work
+    }
+
+    /// For decisions about a whole program: a change or a plan of any group counts as its own.
+    pub(crate) fn with_work_of_groups(&self, mut view: ClusterView) -> ClusterView {
+        let running = self
+            .groups
+            .monitors
+            .lock()
+            .values()
+            .find_map(|it| it.running_change());
+        view.running_change = view.running_change.or(running);
+        let plans = self.groups.plans.lock();
+        view.plan = view.plan.or_else(|| {
+            plans
+                .values()
+                .max_by_key(|it| it.state.is_active())
+                .cloned()
+        });
+        view
+    }
+
+    /// Calls `read` with the groups, if this is a program with many. It must not render a view.
+    pub(crate) fn with_fleet<T>(&self, read: impl FnOnce(Option<&Fleet>) -> T) -> T {
+        match self.client.groups() {
+            Some(fleet) => read(Some(&fleet.read().unwrap_or_else(PoisonError::into_inner))),
+            None => read(None),
+        }
+    }
+}

@@ -1,0 +1,198 @@
+//! Work of several steps: plans, and the maintenance that they and other callers reserve. The domain
+//! crate decides; this folder polls, records, saves, and starts ordinary changes.
+//!
+//! Each open plan and each open maintenance has a task of its own, which starts again from the store
+//! after a restart of Quorate.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use parking_lot::Mutex;
+use quorate_audit_log::Draft;
+use quorate_domain::{
+    audit::{EntryKind, Outcome},
+    permission::{Permission, allows},
+    plan::{self, Plan, PlanState},
+};
+use serde_json::json;
+
+use crate::{Changes, ControlError, Core, Database, Maintenances, Monitor, Operator, Page, Result};
+
+mod approvals;
+mod commands;
+pub(crate) mod defragmentation;
+pub(crate) mod maintenance;
+mod run;
+pub(crate) mod store;
+mod submit;
+
+use store::{Requester, WorkTable};
+
+/// Plans: preview, submit, approve, run, pause.
+#[derive(Clone)]
+pub struct Plans {
+    core: Arc<Core>,
+    monitor: Monitor,
+    changes: Changes,
+    pub(crate) maintenance: Maintenances,
+    table: WorkTable,
+    open: Arc<Mutex<BTreeMap<String, Arc<PlanRun>>>>,
+    /// Held from the check that no plan is open until the new one is.
+    submitting: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// An open plan.
+struct PlanRun {
+    plan: Mutex<Plan>,
+    /// Held by the task or the command that changes the plan.
+    requester: tokio::sync::Mutex<Requester>,
+}
+
+impl PlanRun {
+    fn plan(&self) -> Plan {
+        self.plan.lock().clone()
+    }
+}
+
+impl Plans {
+    pub(crate) fn new(changes: &Changes, database: &Database) -> Self {
+        Self {
+            core: Arc::clone(&changes.core),
+            monitor: changes.monitor.clone(),
+            changes: changes.clone(),
+            maintenance: Maintenances::new(changes, WorkTable::of_maintenance(database.clone())),
+            table: WorkTable::of_plans(database.clone()),
+            open: Arc::default(),
+            submitting: Arc::default(),
+        }
+    }
+
+    /// # Errors
+    /// `NotFound` also for plans of clusters `operator` may not see; `Store`.
+    pub async fn get(&self, operator: &Operator, id: &str) -> Result<Plan> {
+        let open = self.open.lock().get(id).map(|it| it.plan());
+        let found = match open {
+            Some(plan) => Some(plan),
+            None => self.table.by_id::<Plan>(id).await?,
+        };
+        let found = found.filter(|it| self.monitor.sees(operator, &it.cluster));
+        found.ok_or_else(|| ControlError::not_found("plan", id))
+    }
+
+    /// The plans that have not ended, oldest first.
+    #[must_use]
+    pub fn open(&self, operator: &Operator) -> Vec<Plan> {
+        let plans: Vec<Plan> = self.open.lock().values().map(|it| it.plan()).collect();
+        let is_visible = |it: &Plan| self.monitor.sees(operator, &it.cluster);
+        plans.into_iter().filter(is_visible).collect()
+    }
+
+    /// Newest first.
+    ///
+    /// # Errors
+    /// `NotFound` also for clusters `operator` may not see; `Store`.
+    pub async fn list(
+        &self,
+        operator: &Operator,
+        cluster: Option<&str>,
+        after: Option<&str>,
+        limit: u32,
+    ) -> Result<Page<Plan>> {
+        let page = self
+            .table
+            .page::<Plan>(&self.monitor, operator, cluster, (after, limit));
+        let page = page.await?;
+        let open = self.open.lock();
+        Ok(page.map(|saved| open.get(&saved.id).map_or(saved, |it| it.plan())))
+    }
+
+    /// Whether the grants of `operator` permit every step of `plan`.
+    #[must_use]
+    pub fn allows(&self, operator: &Operator, plan: &Plan) -> bool {
+        let scope = Some(self.monitor.scope(&plan.cluster));
+        permissions(plan).all(|it| allows(&operator.grants, it, scope))
+    }
+
+    /// Reads the open plans. Their clusters show them from now on.
+    pub(crate) async fn load(&self) -> Result<()> {
+        for (plan, requester) in self.table.open::<Plan>().await? {
+            self.add(plan, requester);
+        }
+        Ok(())
+    }
+
+    /// Continues the plans that [`Plans::load`] has read.
+    pub(crate) fn continue_loaded(&self) {
+        let open: Vec<_> = self.open.lock().values().cloned().collect();
+        for run in open {
+            self.core.loops.spawn(self.clone().run(run));
+        }
+    }
+
+    fn add(&self, plan: Plan, requester: Requester) -> Arc<PlanRun> {
+        let run = Arc::new(PlanRun {
+            plan: Mutex::new(plan.clone()),
+            requester: tokio::sync::Mutex::new(requester),
+        });
+        self.open.lock().insert(plan.id.clone(), Arc::clone(&run));
+        self.show(&run, plan);
+        run
+    }
+
+    /// Writes the audit entry, saves `plan`, and shows it. After an error, the old state applies.
+    async fn update(
+        &self,
+        run: &PlanRun,
+        plan: Plan,
+        requester: &Requester,
+        draft: Option<Draft>,
+    ) -> Result<()> {
+        let (table, is_open) = (&self.table, !plan.state.is_final());
+        let row = (plan.id.as_str(), &plan.cluster, is_open);
+        table
+            .record_and_save(&self.core, draft, row, (&plan, requester))
+            .await?;
+        self.show(run, plan);
+        Ok(())
+    }
+
+    fn show(&self, run: &PlanRun, plan: Plan) {
+        if let Some(program) = self.monitor.clusters.get(&plan.cluster) {
+            program.set_plan(plan.group.as_deref(), plan::summary(&plan));
+        }
+        let ended = plan.state.is_final().then(|| plan.id.clone());
+        *run.plan.lock() = plan;
+        if let Some(id) = ended {
+            self.open.lock().remove(&id);
+        }
+        self.core.tick();
+    }
+
+    /// Whether the plan with this ID has not ended.
+    fn is_open(&self, id: &str) -> bool {
+        self.open.lock().contains_key(id)
+    }
+}
+
+/// A role that may transfer leadership may also start maintenance.
+fn permissions(plan: &Plan) -> impl Iterator<Item = Permission> + use<> {
+    plan::verbs(plan).into_iter().map(Permission::Act)
+}
+
+/// An audit entry about `plan`: by `operator`, or by Quorate.
+fn draft(operator: Option<&Operator>, action: &str, plan: &Plan, what: &str) -> Draft {
+    let text = format!("{}: {what}", plan.title);
+    let mut draft = match operator {
+        Some(operator) => Draft::by(operator, EntryKind::Console, action, text),
+        None => Draft::console(action, text),
+    };
+    draft.outcome = Some(match plan.state {
+        PlanState::Stopped => Outcome::Failed,
+        _ => Outcome::Succeeded,
+    });
+    draft.cluster = Some(plan.cluster.clone());
+    draft.group.clone_from(&plan.group);
+    draft.ticket.clone_from(&plan.ticket);
+    let step = plan.current().map(|(at, _)| at + 1);
+    draft.sent = json!({"plan": plan.id, "digest": plan.digest, "step": step});
+    draft
+}

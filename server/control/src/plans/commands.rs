@@ -1,0 +1,187 @@
+//! Pause, resume, cancel and confirm. They need the permissions of the plan itself.
+
+use std::sync::Arc;
+
+use quorate_audit_log::Draft;
+use quorate_domain::{
+    job::ChangeState,
+    plan::{self, Next, Plan, PlanState, Task},
+};
+
+use super::{PlanRun, Plans, draft, store::Requester};
+use crate::{ControlError, Decision, Operator, Result, base::detached, changes::actions::request};
+
+#[derive(Clone, Copy)]
+enum Command {
+    Pause,
+    Resume,
+    Cancel,
+    Confirm,
+}
+
+impl Plans {
+    /// Starts no further step, and frees the cluster for other changes. A running change goes on.
+    ///
+    /// # Errors
+    /// `NotFound`, `NotAllowed`, `Invalid`, `WrongState`, `AuditUnavailable`, `Store`.
+    pub async fn pause(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
+        self.command(Command::Pause, operator, id, decision).await
+    }
+
+    /// Continues a paused plan. A change whose result is still unknown is requested again.
+    ///
+    /// # Errors
+    /// As [`Plans::pause`].
+    pub async fn resume(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
+        self.command(Command::Resume, operator, id, decision).await
+    }
+
+    /// Ends the plan. Nothing is rolled back.
+    ///
+    /// # Errors
+    /// As [`Plans::pause`].
+    pub async fn cancel(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
+        self.command(Command::Cancel, operator, id, decision).await
+    }
+
+    /// Confirms that the current manual step was carried out.
+    ///
+    /// # Errors
+    /// As [`Plans::pause`].
+    pub async fn confirm(
+        &self,
+        operator: &Operator,
+        id: &str,
+        decision: &Decision,
+    ) -> Result<Plan> {
+        self.command(Command::Confirm, operator, id, decision).await
+    }
+
+    async fn command(
+        &self,
+        command: Command,
+        operator: &Operator,
+        id: &str,
+        decision: &Decision,
+    ) -> Result<Plan> {
+        let plan = self.get(operator, id).await?;
+        self.require_permissions(operator, &plan).await?;
+        let reason = request::optional_reason(&decision.reason)?;
+        let (plans, operator) = (self.clone(), operator.clone());
+        detached("changing a plan", async move {
+            let done = plans.carry_out(command, &operator, &plan, reason).await;
+            match done {
+                Err(error @ ControlError::WrongState { .. }) => {
+                    Err(plans.refused(&operator, &plan.cluster, error).await)
+                }
+                other => other,
+            }
+        })
+        .await
+    }
+
+    async fn carry_out(
+        &self,
+        command: Command,
+        operator: &Operator,
+        seen: &Plan,
+        reason: Option<String>,
+    ) -> Result<Plan> {
+        let run = self.running(seen)?;
+        let requester = run.requester.lock().await;
+        let mut plan = run.plan();
+        let entry = |action: &str, what: &str| Draft {
+            reason: reason.clone(),
+            ..draft(Some(operator), action, &run.plan(), what)
+        };
+        let entry = match (command, plan.state) {
+            (Command::Cancel, state) if !state.is_final() => {
+                let outcome = format!("Cancelled by {}.", operator.actor.name);
+                let entry = entry("plan_cancelled", "cancelled.");
+                return self
+                    .end(
+                        &run,
+                        &requester,
+                        (PlanState::Cancelled, outcome),
+                        Some(entry),
+                    )
+                    .await;
+            }
+            (Command::Pause, state) if state.is_active() => {
+                plan.state = PlanState::Paused;
+                plan.waiting_for = Some(format!("Paused by {}.", operator.actor.name));
+                entry("plan_paused", "paused.")
+            }
+            (Command::Resume, PlanState::Paused) => {
+                let facts = self.read_facts(&mut plan, &requester.operator()).await?;
+                let change = facts.and_then(|it| it.change);
+                plan::resume(
+                    &mut plan,
+                    change.is_some_and(|it| it.state == ChangeState::Unknown),
+                );
+                entry("plan_resumed", "resumed.")
+            }
+            // The step may have ended by itself meanwhile, and the next one is not confirmed.
+            (Command::Confirm, PlanState::Running | PlanState::Waiting)
+                if position(seen) == position(&plan) =>
+            {
+                let what = format!("step {} was confirmed.", position(&plan) + 1);
+                let entry = entry("plan_confirmed", &what);
+                self.confirm_step(&mut plan, &requester, operator).await?;
+                entry
+            }
+            _ => return Err(wrong_state(&plan)),
+        };
+        self.update(&run, plan.clone(), &requester, Some(entry))
+            .await?;
+        Ok(plan)
+    }
+
+    async fn confirm_step(
+        &self,
+        plan: &mut Plan,
+        requester: &Requester,
+        operator: &Operator,
+    ) -> Result<()> {
+        let facts = self.read_facts(plan, &requester.operator()).await?;
+        let task = plan.current().map(|(_, step)| step.task.clone());
+        match (task, facts) {
+            (Some(Task::Restart), Some(facts)) => {
+                let id = facts.maintenance.map(|it| it.id).unwrap_or_default();
+                self.maintenance.confirm_restart(operator, &id).await
+            }
+            (Some(Task::StartNode { .. } | Task::StopNode), Some(facts)) => {
+                facts.with(|evidence| {
+                    plan::advance(plan, &Next::Finish(None), evidence, self.core.now())
+                });
+                Ok(())
+            }
+            _ => Err(ControlError::WrongState {
+                what: "the current step of this plan cannot be confirmed".to_owned(),
+                hint: "It continues by itself when the cluster shows its result.",
+            }),
+        }
+    }
+
+    pub(super) fn running(&self, plan: &Plan) -> Result<Arc<PlanRun>> {
+        let run = self.open.lock().get(&plan.id).cloned();
+        run.ok_or_else(|| wrong_state(plan))
+    }
+}
+
+fn position(plan: &Plan) -> usize {
+    plan.current().map_or(plan.steps.len(), |(at, _)| at)
+}
+
+pub(super) fn wrong_state(plan: &Plan) -> ControlError {
+    let state = match plan.state {
+        PlanState::Proposed | PlanState::AwaitingApproval => "is waiting for approval",
+        PlanState::Running | PlanState::Waiting => "is running",
+        PlanState::Paused => "is paused",
+        PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled => "has ended",
+    };
+    ControlError::WrongState {
+        what: format!("this plan {state}"),
+        hint: "Nothing was done. Read the plan again to see its state.",
+    }
+}

@@ -1,0 +1,305 @@
+//! Grants a maintenance in all its clusters or in none.
+//!
+//! The members are reserved under the clusters' decision locks, so that no other request and no change
+//! relies on them. What takes long comes after that: moving leadership, and the proof that the other
+//! voters replicate. Then everything is checked once more.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use futures::future::join_all;
+use quorate_audit_log::Draft;
+use quorate_domain::{
+    action::{Action, Verb},
+    cluster::{ClusterName, MemberId},
+    maintenance::{self, Maintenance, MaintenanceTarget, Queued, Stop, StopPreview, StopVerdict},
+    preflight::{Check, Level, ReasonCode},
+    text,
+};
+use serde_json::json;
+
+use super::{Maintenances, clusters_of, draft};
+use crate::{
+    ControlError, Operator, Result,
+    auth::step_up::ProtectedAction,
+    changes::jobs::{CONFIRM_WITHIN, audited_state},
+    monitor::{ClusterMonitor, POLL_WAIT},
+    plans::store::Requester,
+};
+
+pub(super) const INSTANCE_WITHIN: Duration = Duration::from_secs(2);
+
+/// The voters of each cluster to which its leader has just replicated.
+type Proofs = BTreeMap<ClusterName, Vec<MemberId>>;
+
+impl Maintenances {
+    /// The caller holds the lock of `requester`. A maintenance that is granted already stays so after
+    /// an error.
+    pub(super) async fn grant(
+        &self,
+        it: Maintenance,
+        requester: &Requester,
+        operator: &Operator,
+    ) -> Result<()> {
+        let id = it.id.clone();
+        let granted = self.reserve_and_grant(it, requester, operator).await;
+        self.edit(&id, |entry| entry.is_reserved = false);
+        granted
+    }
+
+    async fn reserve_and_grant(
+        &self,
+        mut it: Maintenance,
+        requester: &Requester,
+        operator: &Operator,
+    ) -> Result<()> {
+        let (monitors, force) = (self.monitors_of(&it), it.request.force);
+        let require = |preview: StopPreview| match preview.ready || force {
+            true => Ok(preview),
+            false => Err(ControlError::Blocked {
+                preview: Box::new(preview),
+            }),
+        };
+        poll(&monitors).await;
+        self.update_members(&mut it, &monitors);
+        {
+            let mut locks = Vec::new();
+            for monitor in &monitors {
+                locks.push(monitor.decision_lock.lock().await);
+            }
+            require(self.judge_in_turn(&it, operator))?;
+            self.edit(&it.id, |entry| {
+                entry.is_reserved = true;
+                // Those of a granted maintenance have their evidence of a restart.
+                if !entry.maintenance.is_granted() {
+                    entry.maintenance.members.clone_from(&it.members);
+                }
+            });
+        }
+        let moves = monitors
+            .iter()
+            .map(|monitor| self.move_leadership(monitor, &it, operator));
+        let failures: Vec<Option<String>> = join_all(moves).await;
+        let proofs = join_all(monitors.iter().map(|monitor| self.prove(monitor, &it))).await;
+        let proofs: Proofs = proofs.into_iter().flatten().collect();
+        let mut instances = Vec::new();
+        for member in &it.members {
+            let monitor = monitors.iter().find(|it| *it.name() == member.cluster);
+            instances.extend(monitor.map(|it| it.client.instance(&member.id, INSTANCE_WITHIN)));
+        }
+        let instances = join_all(instances).await;
+        poll(&monitors).await;
+        let mut verdicts = self.verdicts(&it, operator, Some(&proofs));
+        for (verdict, failure) in verdicts.iter_mut().zip(failures) {
+            if let Some(failure) = failure.filter(|_| verdict.ready) {
+                block(
+                    verdict,
+                    ReasonCode::IsLeader,
+                    text::leadership_cannot_move(&failure),
+                );
+            }
+        }
+        let preview = require(self.preview_of(&it, verdicts))?;
+        for (member, instance) in it.members.iter_mut().zip(instances) {
+            member.instance = instance;
+        }
+        self.record_grant(it, requester, operator, &preview).await
+    }
+
+    async fn record_grant(
+        &self,
+        mut it: Maintenance,
+        requester: &Requester,
+        operator: &Operator,
+        preview: &StopPreview,
+    ) -> Result<()> {
+        let (clusters, force) = (clusters_of(&it), it.request.force);
+        // The checks have taken a while.
+        self.require_permission(operator, &clusters, force, "maintenance_start")
+            .await?;
+        let now = self.core.now();
+        let until = now.plus_ms(it.request.duration_ms);
+        it.granted_at.get_or_insert(now);
+        (it.until, it.released_at, it.waiting_for) = (Some(until), None, None);
+        let checks = || preview.clusters.iter().flat_map(|it| &it.checks);
+        let warnings = checks().filter(|it| it.level > Level::Allow);
+        it.warnings = warnings.map(|it| it.text.clone()).collect();
+        let action = if force {
+            "maintenance_forced"
+        } else {
+            "maintenance_started"
+        };
+        let what = format!(
+            "The members may stop. It is due to end at {}.",
+            until.in_words()
+        );
+        let monitors = self.monitors_of(&it);
+        let states: BTreeMap<_, _> = monitors
+            .iter()
+            .map(|it| (it.name(), audited_state(&it.view(now), &[])))
+            .collect();
+        let codes: Vec<_> = checks()
+            .map(|it| json!({"code": it.code, "level": it.level}))
+            .collect();
+        let entry = Draft {
+            reason: Some(it.request.reason.clone()),
+            seen: json!({"clusters": states, "checks": codes}),
+            ..draft(Some(operator), action, &it, &what)
+        };
+        self.update(it, requester, Some(entry)).await
+    }
+
+    /// A zone or a host may have other members than when the request arrived.
+    fn update_members(&self, it: &mut Maintenance, monitors: &[Arc<ClusterMonitor>]) {
+        for monitor in monitors {
+            let view = monitor.view(self.core.now());
+            let members = maintenance::members_of(&it.request.target, &view, &monitor.registration);
+            // Otherwise the check refuses the members that are gone.
+            if !members.is_empty() {
+                it.members.retain(|member| member.cluster != view.name);
+                it.members.extend(members);
+            }
+        }
+        it.members
+            .retain(|member| self.monitor.clusters.contains_key(&member.cluster));
+    }
+
+    async fn prove(
+        &self,
+        monitor: &ClusterMonitor,
+        it: &Maintenance,
+    ) -> Option<(ClusterName, Vec<MemberId>)> {
+        let voters =
+            maintenance::required_voters(&monitor.view(self.core.now()), &members_in(it, monitor));
+        if voters.is_empty() || it.request.force {
+            return None;
+        }
+        let proven = monitor
+            .client
+            .confirm_replication(&voters, CONFIRM_WITHIN)
+            .await?;
+        Some((monitor.name().clone(), proven))
+    }
+
+    /// The answer by the last polls, with regard to older requests.
+    pub(super) fn judge_in_turn(&self, it: &Maintenance, operator: &Operator) -> StopPreview {
+        let mut verdicts = self.verdicts(it, operator, None);
+        let has_turn = it.is_granted() || it.plan.is_some() || verdicts.iter().any(|it| !it.ready);
+        if !has_turn && maintenance::must_yield(&self.older(it, operator), &clusters_of(it)) {
+            for verdict in &mut verdicts {
+                block(verdict, ReasonCode::EarlierRequest, text::earlier_request());
+            }
+        }
+        self.preview_of(it, verdicts)
+    }
+
+    fn older(&self, it: &Maintenance, operator: &Operator) -> Vec<Queued> {
+        let waiting: Vec<Maintenance> = {
+            let open = self.open.lock();
+            let older = open.range(..it.id.clone()).map(|(_, entry)| entry);
+            let older = older.filter(|it| !it.is_retrying && !it.is_reserved);
+            let older = older.map(|it| &it.maintenance);
+            older
+                .filter(|it| !it.is_granted() && it.request.wait_ms.is_some())
+                .cloned()
+                .collect()
+        };
+        let (open, now) = (self.all_open(), self.core.now());
+        let queued = |other: &Maintenance| Queued {
+            clusters: clusters_of(other),
+            is_next: maintenance::is_overtaken(
+                other,
+                &self.verdicts(other, operator, None),
+                &open,
+                now,
+            ),
+        };
+        waiting.iter().map(queued).collect()
+    }
+
+    fn verdicts(
+        &self,
+        it: &Maintenance,
+        operator: &Operator,
+        proofs: Option<&Proofs>,
+    ) -> Vec<StopVerdict> {
+        let verdict = |monitor: &Arc<ClusterMonitor>| {
+            let view = monitor.with_work_of_groups(monitor.view(self.core.now()));
+            let stop = Stop {
+                members: &members_in(it, monitor),
+                is_one_unit: !matches!(it.request.target, MaintenanceTarget::Members { .. }),
+                maintenance: Some(&it.id),
+                plan: it.plan.as_deref(),
+                may_transfer: self.may_transfer(monitor, it, operator),
+                proven: proofs
+                    .and_then(|it| it.get(monitor.name()))
+                    .map(Vec::as_slice),
+                duration_ms: it.request.duration_ms,
+            };
+            monitor.with_fleet(|fleet| maintenance::check(&view, fleet, &stop))
+        };
+        self.monitors_of(it).iter().map(verdict).collect()
+    }
+
+    fn preview_of(&self, it: &Maintenance, verdicts: Vec<StopVerdict>) -> StopPreview {
+        let monitors = self.monitors_of(it);
+        let ages = monitors.iter().filter_map(|it| it.age(self.core.now()));
+        let mut preview =
+            maintenance::preview(&it.request.target, verdicts, ages.max().unwrap_or(0));
+        if let MaintenanceTarget::Members { cluster, .. } = &it.request.target {
+            let members = it.members.iter().map(|it| it.name.clone()).collect();
+            let named = MaintenanceTarget::Members {
+                cluster: cluster.clone(),
+                members,
+            };
+            preview.sentence = text::stop_sentence(&named, usize::from(!preview.ready));
+        }
+        preview.title.clone_from(&it.title);
+        preview
+    }
+
+    /// A maintenance must not get around the approval or the step-up of a transfer. A plan has both.
+    pub(super) fn may_transfer(
+        &self,
+        monitor: &ClusterMonitor,
+        it: &Maintenance,
+        operator: &Operator,
+    ) -> bool {
+        let transfer = ProtectedAction::Change {
+            cluster: monitor.name().clone(),
+            action: Action::Transfer { member: None },
+            request: Box::default(),
+        };
+        let is_guarded = self
+            .changes
+            .approval_demand(monitor, Verb::Transfer)
+            .is_some()
+            || self.changes.step_up.is_needed(operator, &transfer);
+        it.plan.is_some() || !is_guarded
+    }
+
+    pub(super) fn monitors_of(&self, it: &Maintenance) -> Vec<Arc<ClusterMonitor>> {
+        let clusters = clusters_of(it);
+        clusters
+            .iter()
+            .filter_map(|it| self.monitor.clusters.get(it))
+            .cloned()
+            .collect()
+    }
+}
+
+/// A poll that does not finish leaves an old state, which the checks refuse.
+async fn poll(monitors: &[Arc<ClusterMonitor>]) {
+    join_all(monitors.iter().map(|it| it.poll(POLL_WAIT))).await;
+}
+
+pub(super) fn members_in(it: &Maintenance, monitor: &ClusterMonitor) -> Vec<MemberId> {
+    let members = it.members.iter().filter(|it| it.cluster == *monitor.name());
+    members.map(|it| it.id.clone()).collect()
+}
+
+fn block(verdict: &mut StopVerdict, code: ReasonCode, text: String) {
+    (verdict.ready, verdict.text) = (false, text.clone());
+    verdict
+        .checks
+        .insert(0, Check::new(Level::Refuse, code, text));
+}

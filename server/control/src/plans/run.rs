@@ -1,0 +1,373 @@
+//! The task of an open plan: collects the evidence about its current step, asks the executor, and
+//! starts what it decides.
+
+use std::{sync::Arc, time::Duration};
+
+use quorate_audit_log::Draft;
+use quorate_domain::{
+    action::Action,
+    change::Expectation,
+    cluster::MemberId,
+    job::Change,
+    maintenance::{Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
+    plan::{
+        self, Evidence, Next, PartOf, Plan, PlanState, PlanStep, PlanStepKind, StepChange,
+        StopReason, Task, WaitReason, Work,
+    },
+    text,
+    view::ClusterView,
+};
+
+use super::{
+    PlanRun, Plans, draft,
+    maintenance::{LONGEST_MS, SHORTEST_MS},
+    permissions,
+    store::Requester,
+};
+use crate::{
+    ChangeParameters, Operator, Result, changes::actions::Mandate, monitor::ClusterMonitor,
+};
+
+const CHECK_EVERY: Duration = Duration::from_millis(300);
+/// The pause after an error, such as a refused change.
+const RETRY_AFTER: Duration = Duration::from_secs(3);
+const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+
+/// What was read for one decision.
+pub(super) struct Facts {
+    monitor: Arc<ClusterMonitor>,
+    pub(super) view: ClusterView,
+    pub(super) change: Option<StepChange>,
+    pub(super) maintenance: Option<Maintenance>,
+    is_listening: bool,
+}
+
+impl Facts {
+    pub(super) fn with<T>(&self, decide: impl FnOnce(&Evidence<'_>) -> T) -> T {
+        self.monitor.with_fleet(|fleet| {
+            decide(&Evidence {
+                view: &self.view,
+                registration: &self.monitor.registration,
+                fleet,
+                change: self.change.as_ref(),
+                maintenance: self.maintenance.as_ref(),
+                is_listening: self.is_listening,
+            })
+        })
+    }
+}
+
+impl Plans {
+    pub(super) async fn run(self, run: Arc<PlanRun>) {
+        let id = run.plan().id;
+        while self.is_open(&id) {
+            let pause = self.step(&run).await.unwrap_or_else(|error| {
+                tracing::warn!(%error, plan = id, "a plan cannot go on yet");
+                RETRY_AFTER
+            });
+            if !self.core.wait_unless_stopping(pause).await {
+                return;
+            }
+        }
+    }
+
+    /// Returns how long to wait until the next decision.
+    async fn step(&self, run: &PlanRun) -> Result<Duration> {
+        let requester = run.requester.lock().await;
+        let (before, operator) = (run.plan(), requester.operator());
+        let is_expired = before
+            .approvals
+            .as_ref()
+            .is_some_and(|it| it.until <= self.core.now());
+        if before.state == PlanState::AwaitingApproval && is_expired {
+            let outcome = "It was not approved in time.".to_owned();
+            self.end(run, &requester, (PlanState::Cancelled, outcome), None)
+                .await?;
+        }
+        if !before.state.is_active() || self.core.stopping.is_cancelled() {
+            return Ok(CHECK_EVERY * 3);
+        }
+        let mut plan = before.clone();
+        let facts = self.read_facts(&mut plan, &operator).await?;
+        let now = self.core.now();
+        let mut next = match &facts {
+            None => Next::Stop(StopReason::ClusterGone),
+            Some(facts) => facts.with(|evidence| plan::next(&plan, evidence, now)),
+        };
+        let is_ending = matches!(next, Next::Done | Next::Stop(_));
+        if !is_ending && !self.is_still_permitted(&plan, &operator).await? {
+            next = Next::Stop(StopReason::PermissionLost);
+        }
+        let Some(facts) = facts.filter(|_| !matches!(next, Next::Stop(_))) else {
+            let step = plan.current().map(|(_, step)| step);
+            let outcome = match (&next, step) {
+                (Next::Stop(reason), Some(step)) => text::stop_reason(reason, step),
+                _ => String::new(),
+            };
+            self.end(run, &requester, (PlanState::Stopped, outcome), None)
+                .await?;
+            return Ok(Duration::ZERO);
+        };
+        let mut pause = match next {
+            Next::Wait(_) => CHECK_EVERY,
+            _ => Duration::ZERO,
+        };
+        if let Next::Start(work) = &next
+            && let Err(error) = self.start(&mut plan, work, &facts.view, &operator).await
+        {
+            let refused = Next::Wait(WaitReason::Refused(error.sentence()));
+            (next, pause) = (plan::within_time(&plan, refused, now), RETRY_AFTER);
+        }
+        facts.with(|evidence| plan::advance(&mut plan, &next, evidence, now));
+        let entry = entry_for(&next, &before, &plan);
+        if entry.is_some() || needs_saving(&before, &plan) {
+            self.update(run, plan, &requester, entry).await?;
+        } else if plan != before {
+            self.show(run, plan);
+        }
+        Ok(pause)
+    }
+
+    /// `None` if the cluster is no longer configured. Links the step to work that it had started just
+    /// before Quorate stopped.
+    pub(super) async fn read_facts(
+        &self,
+        plan: &mut Plan,
+        operator: &Operator,
+    ) -> Result<Option<Facts>> {
+        let at = plan
+            .current()
+            .map_or(plan.steps.len().saturating_sub(1), |(at, _)| at);
+        let reserved = plan
+            .steps
+            .iter()
+            .take(at + 1)
+            .rposition(|it| it.task == Task::Reserve);
+        let reserved = reserved.and_then(|at| Some((at, plan.steps.get_mut(at)?)));
+        let mut maintenance = None;
+        if let Some((at, step)) = reserved {
+            let found = self.maintenance.of_step(&holder(&plan.id, at));
+            step.maintenance = found.or(step.maintenance.take());
+            if let Some(id) = &step.maintenance {
+                maintenance = self.maintenance.find(id).await?;
+            }
+        }
+        let Some(step) = plan.steps.get_mut(at) else {
+            return Ok(None);
+        };
+        let Some(monitor) = self
+            .monitor
+            .monitor_of(&plan.cluster, step.group.as_deref())
+        else {
+            return Ok(None);
+        };
+        if step.change.is_none() && step.kind == PlanStepKind::Change {
+            step.change = self
+                .changes
+                .by_key(operator, &change_key(&plan.id, at, step))
+                .await?;
+        }
+        // Before the view, so that the view shows the effect of a change that has ended.
+        let change = match &step.change {
+            Some(id) => Some(describe(self.changes.find(id).await?)),
+            None => None,
+        };
+        let is_listening = match &step.task {
+            Task::StartNode { address } => {
+                monitor.client.is_listening(address, CONNECT_WITHIN).await
+            }
+            _ => false,
+        };
+        let view = monitor.with_work_of_groups(self.monitor.fresh(&monitor).await);
+        Ok(Some(Facts {
+            monitor,
+            view,
+            change,
+            maintenance,
+            is_listening,
+        }))
+    }
+
+    async fn is_still_permitted(&self, plan: &Plan, operator: &Operator) -> Result<bool> {
+        let (access, scope) = (&self.changes.access, self.monitor.scope(&plan.cluster));
+        for permission in permissions(plan) {
+            if !access
+                .has_permission(operator, permission, Some(scope))
+                .await?
+            {
+                return Ok(false);
+            }
+        }
+        for approval in plan.approvals.iter().flat_map(|it| &it.given) {
+            if !access.may_still_approve(&approval.by, scope).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn start(
+        &self,
+        plan: &mut Plan,
+        work: &Work,
+        view: &ClusterView,
+        operator: &Operator,
+    ) -> Result<()> {
+        let Some((at, step)) = plan.current() else {
+            return Ok(());
+        };
+        let mut step = step.clone();
+        match work {
+            Work::Change(action) => {
+                let change = self.start_change(plan, (at, &step), action, (view, operator));
+                step.change = Some(change.await?.id);
+            }
+            Work::Maintenance(member) => {
+                let request = maintenance_request(plan, (at, &step), member);
+                let granted = self
+                    .maintenance
+                    .start_for(operator, request, Some(plan.id.clone()));
+                step.maintenance = Some(granted.await?.id);
+            }
+        }
+        plan.steps.splice(at..=at, [step]);
+        Ok(())
+    }
+
+    async fn start_change(
+        &self,
+        plan: &Plan,
+        (at, step): (usize, &PlanStep),
+        action: &Action,
+        (view, operator): (&ClusterView, &Operator),
+    ) -> Result<Change> {
+        let request = ChangeParameters {
+            revision: Some(view.revision.clone().unwrap_or_default().0),
+            reason: plan.reason.clone(),
+            ticket: plan.ticket.clone(),
+            idempotency_key: Some(change_key(&plan.id, at, step)),
+            group: step.group.clone(),
+            ..ChangeParameters::default()
+        };
+        let mandate = Mandate {
+            part_of: PartOf::Plan(plan.id.clone()),
+            approvals: plan.approvals.clone(),
+        };
+        self.changes
+            .submit_part(operator, (&plan.cluster, action), request, mandate)
+            .await
+    }
+
+    /// Ends the plan before its last step. `by`: the caller who ends it, and the entry for that.
+    pub(super) async fn end(
+        &self,
+        run: &PlanRun,
+        requester: &Requester,
+        (state, outcome): (PlanState, String),
+        by: Option<Draft>,
+    ) -> Result<Plan> {
+        let mut plan = run.plan();
+        let has_begun = plan.state != PlanState::AwaitingApproval;
+        let facts = self.read_facts(&mut plan, &requester.operator()).await?;
+        // A wait for a new member would hold the slot for an hour.
+        let step = plan.current().map(|(_, step)| step);
+        if let Some(step) = step.filter(|it| matches!(it.task, Task::AddLearner { .. }))
+            && let Some(id) = &step.change
+            && !self.changes.find(id).await?.state.is_final()
+        {
+            self.changes.cancel_wait(id).await?;
+        }
+        let view = facts.as_ref().filter(|_| has_begun).map(|it| &it.view);
+        plan::end(&mut plan, state, outcome.clone(), view, self.core.now());
+        let entry = by.unwrap_or_else(|| draft(None, "plan_ended", &plan, &outcome));
+        self.update(run, plan.clone(), requester, Some(entry))
+            .await?;
+        if let Some(own) = facts.and_then(|it| it.maintenance) {
+            self.maintenance
+                .release(None, &own.id, MaintenanceEnd::default())
+                .await?;
+        }
+        Ok(plan)
+    }
+}
+
+fn describe(change: Change) -> StepChange {
+    let new_member = match change.prepared.expectation {
+        Expectation::MemberHasRole { member, .. } => member,
+        _ => None,
+    };
+    StepChange {
+        is_unsent: change.is_unsent,
+        action: change.action,
+        state: change.state,
+        text: change.outcome.or(change.waiting_for),
+        new_member,
+    }
+}
+
+fn maintenance_request(
+    plan: &Plan,
+    (at, step): (usize, &PlanStep),
+    member: &MemberId,
+) -> MaintenanceRequest {
+    MaintenanceRequest {
+        target: MaintenanceTarget::Members {
+            cluster: plan.cluster.clone(),
+            members: vec![member.to_string()],
+        },
+        duration_ms: step.timeout_ms.clamp(SHORTEST_MS, LONGEST_MS),
+        reason: plan.reason.clone(),
+        ticket: plan.ticket.clone(),
+        holder: Some(holder(&plan.id, at)),
+        wait_ms: None,
+        force: false,
+        needs_restart: true,
+    }
+}
+
+fn holder(plan: &str, step: usize) -> String {
+    format!("{plan}/{}", step + 1)
+}
+
+fn change_key(plan: &str, at: usize, step: &PlanStep) -> String {
+    format!("{}/{}", holder(plan, at), step.attempt)
+}
+
+/// Changes have audit entries of their own.
+fn entry_for(next: &Next, before: &Plan, plan: &Plan) -> Option<Draft> {
+    let text = || {
+        plan.outcome
+            .as_ref()
+            .or(plan.waiting_for.as_ref())
+            .cloned()
+            .unwrap_or_default()
+    };
+    match (next, before.current()) {
+        _ if plan.state.is_final() => Some(draft(None, "plan_ended", plan, &text())),
+        (Next::Pause(_), _) => Some(draft(None, "plan_paused", plan, &text())),
+        (Next::Finish(_), Some((at, step))) if step.kind != PlanStepKind::Change => {
+            let what = format!("step {} is done: {}.", at + 1, step.text);
+            Some(draft(None, "plan_step_done", before, &what))
+        }
+        _ => None,
+    }
+}
+
+/// What a plan waits for changes often, and the next decision finds it again.
+fn needs_saving(before: &Plan, plan: &Plan) -> bool {
+    let durable = |it: &PlanStep| {
+        (
+            it.state,
+            it.started_at,
+            it.attempt,
+            it.change.clone(),
+            it.maintenance.clone(),
+        )
+    };
+    before.state != plan.state
+        || !before
+            .steps
+            .iter()
+            .map(durable)
+            .eq(plan.steps.iter().map(durable))
+}

@@ -1,0 +1,374 @@
+//! Previews a plan, and saves it after the checks of a change: permission, fresh poll, the state that
+//! the caller saw, step-up, audit entry.
+
+use std::sync::Arc;
+
+use futures::{StreamExt as _, stream};
+use quorate_domain::{
+    action::Verb,
+    approval::{ApprovalRequirement, Approvals, Needed},
+    cluster::ClusterName,
+    control_chars::is_control_or_bidi,
+    permission::Permission,
+    plan::{self, Goal, Plan, PlanRequest, PlanState, Subject, Task},
+    preflight::{Check, Level, ReasonCode},
+    text,
+    view::ClusterView,
+};
+use serde_json::json;
+
+use super::{Plans, draft, permissions, store::Requester};
+use crate::{
+    ControlError, Operator, Result,
+    auth::step_up::{ProofId, ProtectedAction, add_evidence},
+    base::{detached, new_id},
+    changes::{actions::request, approvals::waiting_for, jobs::audited_state},
+    monitor::{ClusterMonitor, POLL_WAIT},
+};
+
+/// The action of audit entries about refused requests.
+pub(super) const REFUSAL: &str = "plan";
+/// More new members than any Raft cluster has.
+const MAX_NEW_MEMBERS: usize = 32;
+/// Each group of a plan is polled for its preview, and has about five steps.
+const MAX_GROUPS: usize = 1_000;
+
+impl Plans {
+    /// All steps that reach `goal`, based on a fresh poll. Changes nothing.
+    ///
+    /// # Errors
+    /// `NotFound`, `Invalid`; `Refused` if there is no safe plan; `AddressNotAllowed`.
+    pub async fn preview(
+        &self,
+        operator: &Operator,
+        cluster: &str,
+        group: Option<&str>,
+        goal: &Goal,
+    ) -> Result<Plan> {
+        let monitor = self.monitor_of(operator, cluster, group).await?;
+        validate_goal(goal)?;
+        let view = self.monitor.view_for_change(&monitor).await;
+        let mut plan = self.propose(&monitor, view, goal).await?;
+        if let Some(demand) = self.approval_demand(&monitor, &plan) {
+            plan.needs_approval = Some(Needed {
+                needed: demand.approvals,
+                from: self.changes.approvers(operator, &monitor).await?,
+                expires_after_ms: demand.expires_after_ms,
+            });
+        }
+        Ok(plan)
+    }
+
+    /// Plans again, compares with what the caller saw, records the plan and starts it, unless it needs
+    /// approval.
+    ///
+    /// # Errors
+    /// Those of [`Plans::preview`]; `NotAllowed`, `Moved`, `StepUpNeeded`, `AuditUnavailable`, `Store`.
+    pub async fn submit(
+        &self,
+        operator: &Operator,
+        cluster: &str,
+        request: &PlanRequest,
+    ) -> Result<Plan> {
+        let submit = self
+            .clone()
+            .record(operator.clone(), cluster.into(), request.clone(), None);
+        detached("submitting a plan", submit).await
+    }
+
+    /// Like [`Plans::submit`], with a step-up proof for exactly this request, which it consumes.
+    ///
+    /// # Errors
+    /// Those of [`Plans::submit`].
+    pub async fn submit_with_proof(
+        &self,
+        operator: &Operator,
+        proof: ProofId,
+        protected_action: &ProtectedAction,
+    ) -> Result<Plan> {
+        let doing = "submitting a plan";
+        let ProtectedAction::Plan {
+            cluster, request, ..
+        } = protected_action
+        else {
+            return Err(ControlError::Internal { doing });
+        };
+        let submit = self.clone().record(
+            operator.clone(),
+            cluster.clone(),
+            (**request).clone(),
+            Some(proof),
+        );
+        detached(doing, submit).await
+    }
+
+    async fn record(
+        self,
+        operator: Operator,
+        cluster: ClusterName,
+        mut request: PlanRequest,
+        proof: Option<ProofId>,
+    ) -> Result<Plan> {
+        let monitor = self
+            .monitor_of(&operator, cluster.as_str(), request.group.as_deref())
+            .await?;
+        // Every plan needs at least this.
+        let needed = (Permission::Act(Verb::Transfer), Some(&cluster));
+        self.monitor
+            .require_permission(&operator, needed, REFUSAL)
+            .await?;
+        validate_request(&mut request)?;
+        let _deciding = monitor.decision_lock.lock().await;
+        monitor.poll(POLL_WAIT).await;
+        let view = monitor.view(self.core.now());
+        let seen = audited_state(&view, &[]);
+        let mut plan = match self.check(&monitor, view, &request).await {
+            Ok(plan) => plan,
+            Err(error) => return Err(self.refused(&operator, &cluster, error).await),
+        };
+        self.require_permissions(&operator, &plan).await?;
+        let protected_action = ProtectedAction::Plan {
+            cluster: cluster.clone(),
+            request: Box::new(request.clone()),
+            title: plan.title.clone(),
+            verbs: plan::verbs(&plan),
+        };
+        let proved = self
+            .changes
+            .step_up
+            .require(&operator, &protected_action, proof.as_ref())
+            .await?;
+        let requester = Requester::of(&self.changes.access, &operator).await?;
+        let _submitting = self.submitting.lock().await;
+        if let Err(error) = self.require_no_other_plan(&plan) {
+            return Err(self.refused(&operator, &cluster, error).await);
+        }
+        self.begin(&monitor, &mut plan, &operator, request);
+        let what = format!("requested, with {} steps.", plan.steps.len());
+        let mut draft = draft(Some(&operator), "plan_requested", &plan, &what);
+        (draft.reason, draft.seen) = (Some(plan.reason.clone()), seen);
+        // An entry has a limited size, and each step gets entries of its own.
+        let steps: Vec<&str> = plan
+            .steps
+            .iter()
+            .take(50)
+            .map(|it| it.text.as_str())
+            .collect();
+        draft.sent =
+            json!({"plan": plan.id, "digest": plan.digest, "goal": plan.goal, "steps": steps});
+        add_evidence(&mut draft, proved.as_ref());
+        let row = (plan.id.as_str(), &cluster, true);
+        self.table
+            .record_and_save(&self.core, Some(draft), row, (&plan, &requester))
+            .await?;
+        let run = self.add(plan.clone(), requester);
+        self.core.loops.spawn(self.clone().run(run));
+        Ok(plan)
+    }
+
+    fn begin(
+        &self,
+        monitor: &ClusterMonitor,
+        plan: &mut Plan,
+        operator: &Operator,
+        request: PlanRequest,
+    ) {
+        let now = self.core.now();
+        (plan.id, plan.created_at) = (new_id(), Some(now));
+        (plan.reason, plan.ticket) = (request.reason, request.ticket);
+        plan.requested_by = Some(operator.actor.clone());
+        plan.approvals = self.approval_demand(monitor, plan).map(|demand| Approvals {
+            needed: demand.approvals,
+            until: now.plus_ms(demand.expires_after_ms),
+            digest: plan.digest.clone(),
+            seq: None,
+            given: Vec::new(),
+            denied: None,
+        });
+        plan.waiting_for = plan.approvals.as_ref().map(waiting_for);
+        plan.state = match plan.approvals {
+            Some(_) => PlanState::AwaitingApproval,
+            None => PlanState::Running,
+        };
+    }
+
+    async fn check(
+        &self,
+        monitor: &Arc<ClusterMonitor>,
+        view: ClusterView,
+        request: &PlanRequest,
+    ) -> Result<Plan> {
+        let moved = |text: String| Err(ControlError::Moved { moved: vec![text] });
+        if let Some((previewed, now)) = request.revision.as_ref().zip(view.revision.as_ref())
+            && previewed != now.as_str()
+        {
+            return moved(text::moved_membership(previewed, now.as_str()));
+        }
+        let plan = self.propose(monitor, view, &request.goal).await?;
+        match &request.digest {
+            Some(previewed) if *previewed != plan.digest => {
+                moved("The members or the steps are no longer those of the preview.".to_owned())
+            }
+            _ => Ok(plan),
+        }
+    }
+
+    async fn propose(
+        &self,
+        monitor: &Arc<ClusterMonitor>,
+        view: ClusterView,
+        goal: &Goal,
+    ) -> Result<Plan> {
+        let (view, registration) = (monitor.with_work_of_groups(view), &monitor.registration);
+        let hosts = plan::leaving_hosts(goal, &view, registration);
+        let mut names = monitor.with_fleet(|fleet| {
+            let of_hosts = hosts.iter().filter_map(|host| Some(fleet?.groups_of(host)));
+            of_hosts.flatten().collect::<Vec<_>>()
+        });
+        let mut seen = std::collections::BTreeSet::new();
+        names.retain(|name| seen.insert(name.clone()));
+        if names.len() > MAX_GROUPS {
+            return Err(ControlError::invalid(
+                format!(
+                    "the plan would change {} groups, and the limit is {MAX_GROUPS}",
+                    names.len()
+                ),
+                "Make a plan for each group.",
+            ));
+        }
+        let read = |group: String| async move {
+            let monitor = self.monitor.monitor_of(monitor.name(), Some(&group))?;
+            Some(self.monitor.view_for_change(&monitor).await)
+        };
+        let groups: Vec<_> = stream::iter(names).map(read).buffered(8).collect().await;
+        let groups: Option<Vec<ClusterView>> = groups.into_iter().collect();
+        let groups = groups.ok_or(ControlError::Internal {
+            doing: "reading the groups of a host",
+        })?;
+        let planned = monitor.with_fleet(|fleet| {
+            let subject = Subject {
+                view: &view,
+                registration,
+                fleet,
+                groups: &groups,
+            };
+            plan::plan(goal, &subject)
+        });
+        let plan = planned.map_err(|checks| ControlError::Refused { checks })?;
+        for step in &plan.steps {
+            if let Task::AddLearner { address } | Task::Join { address } = &step.task {
+                monitor.may_join_at(address)?;
+            }
+        }
+        Ok(plan)
+    }
+
+    /// A plan of a whole program and one of a group exclude each other too.
+    fn require_no_other_plan(&self, plan: &Plan) -> Result<()> {
+        let open: Vec<Plan> = self.open.lock().values().map(|it| it.plan()).collect();
+        let overlaps =
+            |it: &&Plan| it.group.is_none() || plan.group.is_none() || it.group == plan.group;
+        let Some(other) = open
+            .iter()
+            .filter(|it| it.cluster == plan.cluster)
+            .find(overlaps)
+        else {
+            return Ok(());
+        };
+        let check = Check::new(
+            Level::Refuse,
+            ReasonCode::PlanRunning,
+            text::plan_is_open(&other.title),
+        );
+        Err(ControlError::Refused {
+            checks: vec![check],
+        })
+    }
+
+    pub(super) async fn require_permissions(&self, operator: &Operator, plan: &Plan) -> Result<()> {
+        for permission in permissions(plan) {
+            let needed = (permission, Some(&plan.cluster));
+            self.monitor
+                .require_permission(operator, needed, REFUSAL)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Records that a request is refused because of `error`, and returns `error`.
+    pub(super) async fn refused(
+        &self,
+        operator: &Operator,
+        cluster: &ClusterName,
+        error: ControlError,
+    ) -> ControlError {
+        let mut draft = quorate_audit_log::Draft::refusal(operator, REFUSAL, error.audit_text());
+        draft.cluster = Some(cluster.clone());
+        self.core.refused(draft).await;
+        error
+    }
+
+    /// The strictest requirement of any step. It applies to Quorate's own schedules too.
+    fn approval_demand(
+        &self,
+        monitor: &ClusterMonitor,
+        plan: &Plan,
+    ) -> Option<ApprovalRequirement> {
+        let verbs = plan::verbs(plan).into_iter();
+        let demands = verbs.filter_map(|verb| self.changes.approval_demand(monitor, verb));
+        demands.reduce(ApprovalRequirement::strictest)
+    }
+
+    async fn monitor_of(
+        &self,
+        operator: &Operator,
+        cluster: &str,
+        group: Option<&str>,
+    ) -> Result<Arc<ClusterMonitor>> {
+        match group {
+            Some(_) => self.monitor.changeable(operator, cluster, group).await,
+            None => self.monitor.visible(operator, cluster).cloned(),
+        }
+    }
+}
+
+fn validate_goal(goal: &Goal) -> Result<()> {
+    let name = match goal {
+        Goal::Replace { member: name, .. } | Goal::Evacuate { zone: name, .. } => Some(name),
+        Goal::Restart { version } => version.as_ref(),
+        Goal::Resize { .. } | Goal::Defragment => None,
+    };
+    name.map_or(Ok(()), |name| request::validate_name(name))?;
+    if goal.with().len() > MAX_NEW_MEMBERS {
+        return Err(ControlError::invalid(
+            format!("a plan adds at most {MAX_NEW_MEMBERS} members"),
+            "Name fewer new members.",
+        ));
+    }
+    goal.with()
+        .iter()
+        .try_for_each(|it| request::validate_address(it))
+}
+
+fn validate_request(request: &mut PlanRequest) -> Result<()> {
+    validate_goal(&request.goal)?;
+    request::validate_reason(&mut request.reason, &mut request.ticket)?;
+    match request.digest.as_ref().or(request.revision.as_ref()) {
+        Some(_)
+            if request
+                .revision
+                .iter()
+                .any(|it| it.len() > 256 || it.contains(is_control_or_bidi)) =>
+        {
+            Err(ControlError::invalid(
+                "the revision is not valid",
+                "Send the revision of the cluster's view.",
+            ))
+        }
+        Some(_) => Ok(()),
+        None => Err(ControlError::invalid(
+            "revision and digest are both missing",
+            "Send the revision of the view, or the digest of the preview, on which your decision is based.",
+        )),
+    }
+}
