@@ -7,11 +7,15 @@ use quorate_control::{Operator, everywhere};
 use quorate_domain::{
     action::Action,
     audit::{AuthMethod, Entry, EntryKind},
+    maintenance::MaintenanceEnd,
     permission::AccessRole,
 };
 use quorate_drivers::Secret;
 
-use crate::fixture::{CLUSTER, Fixture, person, promote, session_of, source};
+use crate::{
+    fixture::{CLUSTER, Fixture, person, promote, session_of, source},
+    maintenance,
+};
 
 struct Ledger<'a> {
     fixture: &'a Fixture,
@@ -73,21 +77,17 @@ async fn every_change_writes_exactly_its_entries() {
     assert!(fixture.ask(&fixture.ada, &promote("n4")).await.is_err());
     ledger.made(&[("promote", EntryKind::Refusal)]).await;
 
-    let hour = Duration::from_secs(3_600);
-    let set =
-        fixture
-            .control
-            .monitor
-            .set_override(&fixture.ada, CLUSTER, "n3", "disk is replaced", hour);
-    set.await.unwrap();
-    ledger.made(&[("override_set", EntryKind::Console)]).await;
-    let lift = fixture
-        .control
-        .monitor
-        .lift_override(&fixture.ada, CLUSTER, "n3");
-    lift.await.unwrap();
+    let granted = maintenance::grant(&fixture, &maintenance::request("n3")).await;
     ledger
-        .made(&[("override_lifted", EntryKind::Console)])
+        .made(&[("maintenance_started", EntryKind::Console)])
+        .await;
+    maintenance::end(&fixture, &granted, MaintenanceEnd::default()).await;
+    ledger
+        .made(&[("maintenance_released", EntryKind::Console)])
+        .await;
+    maintenance::end_at_once(&fixture, &granted).await;
+    ledger
+        .made(&[("maintenance_ended", EntryKind::Console)])
         .await;
 
     let everything = quorate_domain::audit::Filter::default();

@@ -21,19 +21,19 @@ use crate::{
 };
 
 /// The code and the member of a finding.
-type Subject = (FindingCode, Option<&'static str>);
+pub type Subject = (FindingCode, Option<&'static str>);
 
-const N2_SILENT: Subject = (FindingCode::MemberUnreachable, Some("n2"));
-const N4_SILENT: Subject = (FindingCode::MemberUnreachable, Some("n4"));
+pub const N2_SILENT: Subject = (FindingCode::MemberUnreachable, Some("n2"));
+pub const N4_SILENT: Subject = (FindingCode::MemberUnreachable, Some("n4"));
 
-struct Receiver {
+pub struct Receiver {
     settings: ReceiverSettings,
     is_down: AtomicBool,
     accepted: Mutex<Vec<Notification>>,
 }
 
 impl Receiver {
-    fn new() -> Arc<Self> {
+    pub fn new() -> Arc<Self> {
         Arc::new(Self {
             settings: ReceiverSettings {
                 name: "on-call".to_owned(),
@@ -47,7 +47,7 @@ impl Receiver {
     }
 
     /// How often it received the start and the end of this finding.
-    fn reports_about(&self, subject: Subject) -> (usize, usize) {
+    pub fn reports_about(&self, subject: Subject) -> (usize, usize) {
         let (code, member) = subject;
         let accepted = self.accepted.lock().unwrap();
         let issues = accepted
@@ -61,7 +61,7 @@ impl Receiver {
         (started.len(), ended.len())
     }
 
-    async fn wait_for_reports(&self, subject: Subject, expected: (usize, usize)) {
+    pub async fn wait_for_reports(&self, subject: Subject, expected: (usize, usize)) {
         until("the receiver is notified", || async {
             (self.reports_about(subject) == expected).then_some(())
         })
@@ -85,7 +85,7 @@ impl NotificationReceiver for Receiver {
     }
 }
 
-async fn notify(fixture: &Fixture, receiver: &Arc<Receiver>) {
+pub async fn notify(fixture: &Fixture, receiver: &Arc<Receiver>) {
     let receiver: Arc<dyn NotificationReceiver> = receiver.clone();
     let started = fixture.control.notifications.start_for_tests(receiver);
     started.await.unwrap();

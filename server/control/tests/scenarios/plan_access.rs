@@ -1,0 +1,172 @@
+//! Who may start a plan, and how long the requester's rights last.
+
+use std::time::Duration;
+
+use quorate_control::{ControlError, Operator, everywhere};
+use quorate_domain::{
+    action::Verb,
+    audit::EntryKind,
+    permission::AccessRole,
+    plan::{Plan, PlanState},
+};
+
+use crate::{
+    approvals::{self, because, rule},
+    fixture::{Fixture, person, remove, source},
+    plan_interruptions::change_outside,
+    plans::{
+        NEW_NODE, complete, fixture, replace, sent, submit, submit_as, wait_for_state, with_account,
+    },
+    step_up::{by_password, challenge_id, create_user, move_session, proofs, rules},
+};
+
+/// A plan of ada whose promotion and removal need an approval, and a user who can give it.
+async fn awaiting_approval() -> (Fixture, Plan, Operator) {
+    let fixture = with_account(approvals::fixture(rule(1)).await).await;
+    let plan = submit(&fixture, &replace("n3")).await;
+    assert_eq!(plan.state, PlanState::AwaitingApproval);
+    (fixture, plan, approvals::approver("bob"))
+}
+
+/// Starts a plan as `requester`, and returns when it waits at its first step.
+async fn waiting_plan(fixture: &Fixture, requester: &Operator) -> Plan {
+    let plan = submit_as(fixture, requester, &replace("n3")).await.unwrap();
+    wait_for_state(fixture, &plan, PlanState::Waiting).await
+}
+
+async fn assert_stops_before_next_change(fixture: &Fixture, plan: &Plan) {
+    fixture.cluster.spare(NEW_NODE);
+    let stopped = wait_for_state(fixture, plan, PlanState::Stopped).await;
+    assert!(stopped.outcome.is_some());
+    assert!(sent(fixture).is_empty());
+}
+
+#[tokio::test]
+async fn plan_needs_the_permission_of_every_step() {
+    let fixture = fixture(3, 0).await;
+    // Operators may add and promote, but not remove.
+    let olga = person("olga", AccessRole::Operator);
+    let refused = submit_as(&fixture, &olga, &replace("n3")).await;
+    assert!(matches!(refused, Err(ControlError::NotAllowed { .. })));
+    let plan = waiting_plan(&fixture, &fixture.ada).await;
+    let refused = fixture
+        .control
+        .plans
+        .cancel(&olga, &plan.id, &because("not mine"))
+        .await;
+    assert!(matches!(refused, Err(ControlError::NotAllowed { .. })));
+}
+
+#[tokio::test]
+async fn one_approval_by_another_user_covers_all_steps() {
+    let (fixture, plan, bob) = awaiting_approval().await;
+    let (plans, reason) = (&fixture.control.plans, because("checked the steps"));
+    let ada_as_approver = Operator {
+        grants: everywhere(&[AccessRole::Admin, AccessRole::Approver]),
+        ..fixture.ada.clone()
+    };
+    let own = plans.approve(&ada_as_approver, &plan.id, &reason).await;
+    assert!(matches!(own, Err(ControlError::OwnRequest)), "{own:?}");
+    plans.approve(&bob, &plan.id, &reason).await.unwrap();
+    complete(&fixture, &plan).await;
+    assert_eq!(
+        sent(&fixture),
+        [Verb::AddLearner, Verb::Promote, Verb::Remove]
+    );
+    let entries = fixture.entries().await;
+    assert_eq!(
+        entries
+            .iter()
+            .filter(|it| it.action == "plan_approved")
+            .count(),
+        1
+    );
+}
+
+#[tokio::test]
+async fn approval_is_void_after_membership_change() {
+    let (fixture, plan, bob) = awaiting_approval().await;
+    fixture.cluster.spare(NEW_NODE);
+    change_outside(&fixture, remove("n4")).await;
+    // The plan may have noticed the change already, and then rejects the approval.
+    let _approved = fixture
+        .control
+        .plans
+        .approve(&bob, &plan.id, &because("checked the steps"))
+        .await;
+    wait_for_state(&fixture, &plan, PlanState::Stopped).await;
+    assert_eq!(sent(&fixture), [Verb::Remove]);
+}
+
+#[tokio::test]
+async fn one_step_up_covers_all_steps() {
+    let fixture = fixture(3, 0).await;
+    let control = &fixture.control;
+    control.step_up.set_rules(rules());
+    let challenge = challenge_id(submit_as(&fixture, &fixture.ada, &replace("n3")).await);
+    assert!(control.plans.open(&fixture.ada).is_empty());
+    let passed = by_password(&fixture, &fixture.ada, &challenge).await;
+    let ada = move_session(control, &fixture.ada, "s-2").await;
+    let (proof, action) = control.step_up.prove(&ada, passed).await.unwrap();
+    let plan = control
+        .plans
+        .submit_with_proof(&ada, proof.clone(), &action)
+        .await
+        .unwrap();
+    complete(&fixture, &plan).await;
+    assert_eq!(proofs(&fixture).await.len(), 1);
+    assert!(
+        control
+            .plans
+            .submit_with_proof(&ada, proof, &action)
+            .await
+            .is_err()
+    );
+}
+
+#[tokio::test]
+async fn plan_outlives_the_session() {
+    let fixture = fixture(3, 0).await;
+    let bob = create_user(&fixture.control, "bob", "bob-1").await;
+    let plan = waiting_plan(&fixture, &bob).await;
+    assert!(fixture.control.sessions.sign_out("bob-1").await.unwrap());
+    complete(&fixture, &plan).await;
+    let story = fixture.story().await.into_iter();
+    let intents = story.filter(|entry| entry.kind == EntryKind::Intent);
+    let actors: Vec<_> = intents.map(|entry| entry.actor.name).collect();
+    assert_eq!(actors, ["bob"; 3]);
+}
+
+#[tokio::test]
+async fn plan_stops_when_the_account_is_disabled() {
+    let fixture = fixture(3, 0).await;
+    let bob = create_user(&fixture.control, "bob", "bob-1").await;
+    let plan = waiting_plan(&fixture, &bob).await;
+    fixture
+        .control
+        .accounts
+        .disable(&fixture.ada, "bob", true)
+        .await
+        .unwrap();
+    assert_stops_before_next_change(&fixture, &plan).await;
+}
+
+#[tokio::test]
+async fn plan_stops_when_the_token_is_revoked() {
+    let fixture = fixture(3, 0).await;
+    let (control, ada) = (&fixture.control, &fixture.ada);
+    let (grants, life) = (everywhere(&[AccessRole::Admin]), Duration::from_secs(3_600));
+    let (_, secret) = control
+        .accounts
+        .create_token(ada, "robot", grants, life)
+        .await
+        .unwrap();
+    let robot = control
+        .access
+        .operator_by_token(&secret, source("10.0.0.2"))
+        .await
+        .unwrap();
+    let plan = waiting_plan(&fixture, &robot).await;
+    control.accounts.revoke_token(ada, "robot").await.unwrap();
+    assert_stops_before_next_change(&fixture, &plan).await;
+}
