@@ -29,6 +29,15 @@ pub async fn fixture(voters: usize, learners: usize) -> Fixture {
     with_account(Fixture::of(Cluster::healthy(voters, learners)).await).await
 }
 
+/// An upgrade needs versions with a minor number.
+async fn with_release(voters: usize, learners: usize) -> Fixture {
+    let cluster = Cluster::healthy(voters, learners);
+    for (member, _) in cluster.members() {
+        cluster.set_version(&member, "1.0");
+    }
+    with_account(Fixture::of(cluster).await).await
+}
+
 /// Replaces the member with a node that does not run yet.
 pub fn replace(member: &str) -> Goal {
     Goal::Replace {
@@ -233,10 +242,10 @@ async fn evacuation_promotes_learner_of_another_zone() {
 
 #[tokio::test]
 async fn upgrade_orders_snapshot_broken_learner_follower_leader() {
-    let fixture = fixture(3, 1).await;
+    let fixture = with_release(3, 1).await;
     kill(&fixture, "n3").await;
     let goal = Goal::Restart {
-        version: Some("2".to_owned()),
+        version: Some("1.1".to_owned()),
     };
     let plan = preview(&fixture, &goal).await.unwrap();
     assert_eq!(plan.steps[0].task, Task::Snapshot);
@@ -263,8 +272,8 @@ mod full {
 
     #[tokio::test]
     async fn upgrade_takes_one_member_at_a_time() {
-        let fixture = fixture(3, 0).await;
-        let version = Some("2".to_owned());
+        let fixture = with_release(3, 0).await;
+        let version = Some("1.1".to_owned());
         let plan = submit(&fixture, &Goal::Restart { version }).await;
         let plan = complete(&fixture, &plan).await;
         assert_eq!(restart_order(&plan).last(), Some(&"n1"));
