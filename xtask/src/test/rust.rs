@@ -22,10 +22,11 @@ const PRODUCT: &[&str] = &[
 /// Together with the others, its dependencies would get more features and be compiled a second time.
 const XTASK: &[&str] = &["--package=xtask"];
 /// The quick tier builds only its own test programs. The fixtures have no unit tests.
-const QUICK_TARGETS: [&str; 4] = [
+const QUICK_TARGETS: [&str; 5] = [
     "--lib",
     "--test=scenarios",
     "--test=offline",
+    "--test=plans",
     "--exclude=quorate-test-support",
 ];
 /// `.config/nextest.toml` says how many slots each test takes.

@@ -1,0 +1,235 @@
+//! All clusters and goals, up to symmetry: members in the same condition are interchangeable.
+
+use std::collections::BTreeSet;
+
+use quorate_domain::{cluster::Kind, plan::Goal};
+
+use crate::cluster::{Cluster, NEW_VERSION, Node, Process};
+
+const MAX_MEMBERS: usize = 7;
+const EVACUATED_ZONE: &str = "b";
+
+#[derive(Clone, Copy, Debug)]
+pub struct Shape {
+    pub voters: usize,
+    pub dead_voters: usize,
+    pub learners: usize,
+    pub dead_learners: usize,
+}
+
+impl Shape {
+    pub fn members(self) -> usize {
+        self.voters + self.learners
+    }
+
+    /// The first voter leads.
+    pub fn cluster(self, kind: Kind) -> Cluster {
+        let node = |at: usize| {
+            let is_dead =
+                (self.voters - self.dead_voters..self.voters + self.dead_learners).contains(&at);
+            Node {
+                is_member: true,
+                votes: at < self.voters,
+                process: if is_dead {
+                    Process::Stopped
+                } else {
+                    Process::Running
+                },
+                ..Node::empty(at + 1)
+            }
+        };
+        let nodes = (0..self.members()).map(node).collect();
+        let mut cluster = Cluster {
+            kind,
+            nodes,
+            leader: Some(0),
+            term: 1,
+        };
+        cluster.hold_election();
+        cluster
+    }
+}
+
+/// Dead voters go up to the first number that leaves no majority.
+pub fn shapes(kind: Kind) -> Vec<Shape> {
+    let max_learners = match kind {
+        Kind::Vault => 0,
+        Kind::Etcd => 1,
+        // No goal here takes more than two of them.
+        _ => 2,
+    };
+    let mut shapes = Vec::new();
+    for voters in 1..=MAX_MEMBERS {
+        for learners in 0..=(MAX_MEMBERS - voters).min(max_learners) {
+            for dead_voters in 0..=voters.div_ceil(2) {
+                let shape = |dead_learners| Shape {
+                    voters,
+                    dead_voters,
+                    learners,
+                    dead_learners,
+                };
+                shapes.extend((0..=learners).map(shape));
+            }
+        }
+    }
+    shapes
+}
+
+#[derive(Clone, Debug)]
+pub struct Case {
+    pub cluster: Cluster,
+    pub goal: Goal,
+    /// The members that the goal names, which must be gone afterwards.
+    leaving: Vec<usize>,
+    voters_after: i64,
+}
+
+impl Case {
+    /// A goal that leaves the members as they are.
+    pub fn rolling(cluster: &Cluster, goal: Goal) -> Self {
+        Self {
+            cluster: cluster.clone(),
+            goal,
+            leaving: Vec::new(),
+            voters_after: cluster.count(Node::is_voter),
+        }
+    }
+
+    pub fn replace(cluster: &Cluster, node: usize, machines: i64) -> Self {
+        let (cluster, with) = with_machines(cluster, machines);
+        let member = cluster.nodes[node].id().0;
+        Self {
+            leaving: vec![node],
+            ..Self::rolling(&cluster, Goal::Replace { member, with })
+        }
+    }
+
+    fn resize(cluster: &Cluster, voters_after: i64, machines: i64) -> Self {
+        let (cluster, with) = with_machines(cluster, machines);
+        let voters = u32::try_from(voters_after).unwrap();
+        Self {
+            voters_after,
+            ..Self::rolling(&cluster, Goal::Resize { voters, with })
+        }
+    }
+
+    fn evacuate(cluster: &Cluster, leaving: &[usize], has_machines: bool) -> Self {
+        let mut cluster = cluster.clone();
+        for node in leaving {
+            cluster.nodes[*node].zone = EVACUATED_ZONE;
+        }
+        let lost = cluster.count(|it| it.is_voter() && it.zone == EVACUATED_ZONE);
+        let spares = cluster.count(|it| is_spare(it) && it.zone != EVACUATED_ZONE);
+        let gained = if has_machines { lost } else { lost.min(spares) };
+        let (cluster, with) = with_machines(&cluster, if has_machines { lost } else { 0 });
+        let zone = EVACUATED_ZONE.to_owned();
+        Self {
+            goal: Goal::Evacuate { zone, with },
+            leaving: leaving.to_vec(),
+            voters_after: cluster.count(Node::is_voter) - lost + gained,
+            cluster,
+        }
+    }
+
+    /// An administrator would see a safe way at once, so the planner must not refuse.
+    pub fn has_obvious_plan(&self) -> bool {
+        let cluster = &self.cluster;
+        let voters = cluster.count(Node::is_voter);
+        let is_dead = |node: &Node| node.is_voter() && !node.runs();
+        let is_named = |node: &Node| self.leaving.contains(&(node.number - 1));
+        let dead_staying = cluster.count(|it| is_dead(it) && !is_named(it));
+        cluster.tolerance() >= 0
+            && match self.goal {
+                Goal::Restart { .. } => voters >= 3,
+                Goal::Defragment => cluster.kind == Kind::Etcd && voters >= 3 && dead_staying == 0,
+                Goal::Resize { .. } => dead_staying <= (voters - self.voters_after).max(0),
+                _ => self.voters_after > 0 && dead_staying == 0,
+            }
+    }
+
+    pub fn is_reached_in(&self, cluster: &Cluster) -> bool {
+        let has_all =
+            |holds: fn(&Node) -> bool| cluster.count(|it| it.is_member && !holds(it)) == 0;
+        let is_done = match &self.goal {
+            Goal::Restart { version: Some(_) } => has_all(|it| it.version == NEW_VERSION),
+            Goal::Restart { version: None } => has_all(|it| it.starts > 0),
+            Goal::Defragment => has_all(|it| !it.votes || it.defragmentations == 1),
+            _ => cluster.count(|it| !it.is_member && !it.is_removed) == 0,
+        };
+        is_done
+            && cluster.count(Node::is_voter) == self.voters_after
+            && self.leaving.iter().all(|it| cluster.nodes[*it].is_removed)
+    }
+}
+
+fn is_spare(node: &Node) -> bool {
+    node.is_member && !node.votes && node.runs()
+}
+
+/// Adds empty machines, and returns how a goal names them.
+fn with_machines(cluster: &Cluster, count: i64) -> (Cluster, Vec<String>) {
+    let (mut cluster, mut with) = (cluster.clone(), Vec::new());
+    for _ in 0..count {
+        let node = Node::empty(cluster.nodes.len() + 1);
+        with.push(match cluster.kind {
+            Kind::Raftadmin => format!("{}={}", node.id(), node.address()),
+            _ => node.address(),
+        });
+        cluster.nodes.push(node);
+    }
+    (cluster, with)
+}
+
+/// The sets of members that can share a zone: a third of the cluster, but at least two.
+fn zones(cluster: &Cluster) -> Vec<Vec<usize>> {
+    let size = cluster.nodes.len();
+    let members_of = |mask: usize| {
+        (0..size)
+            .filter(|at| (mask >> at) & 1 == 1)
+            .collect::<Vec<_>>()
+    };
+    let condition = |at: &usize| {
+        (
+            *at == 0,
+            cluster.nodes[*at].votes,
+            cluster.nodes[*at].runs(),
+        )
+    };
+    let mut known = BTreeSet::new();
+    (1..1_usize << size)
+        .map(members_of)
+        .filter(|zone| zone.len() <= size.div_ceil(3).max(2))
+        .filter(|zone| known.insert(zone.iter().map(condition).collect::<Vec<_>>()))
+        .collect()
+}
+
+pub fn cases(cluster: &Cluster) -> Vec<Case> {
+    let upgrade = Goal::Restart {
+        version: Some(NEW_VERSION.to_owned()),
+    };
+    let rolling = [Goal::Restart { version: None }, upgrade, Goal::Defragment];
+    let mut cases = Vec::from(rolling.map(|goal| Case::rolling(cluster, goal)));
+    let (voters, spares) = (cluster.count(Node::is_voter), cluster.count(is_spare));
+    for difference in [1, 2] {
+        cases.push(Case::resize(cluster, voters + difference, difference));
+        if spares >= difference {
+            cases.push(Case::resize(cluster, voters + difference, 0));
+        }
+        if voters > difference {
+            cases.push(Case::resize(cluster, voters - difference, 0));
+        }
+    }
+    for zone in zones(cluster) {
+        let has_voter = zone.iter().any(|it| cluster.nodes[*it].votes);
+        cases.push(Case::evacuate(cluster, &zone, false));
+        if let [node] = zone[..] {
+            cases.push(Case::replace(cluster, node, 1));
+            if has_voter && spares > 0 {
+                cases.push(Case::replace(cluster, node, 0));
+            }
+        } else if has_voter {
+            cases.push(Case::evacuate(cluster, &zone, true));
+        }
+    }
+    cases
+}

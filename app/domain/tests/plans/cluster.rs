@@ -1,0 +1,265 @@
+//! A model of a Raft cluster and of each backend, written from their documentation. It uses only data
+//! types of the domain, and none of its rules.
+
+use quorate_domain::{
+    action::Action,
+    cluster::{Kind, MemberId},
+};
+
+pub const OLD_VERSION: &str = "3.5.9";
+pub const NEW_VERSION: &str = "3.6.1";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Process {
+    Stopped,
+    Sealed,
+    Running,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Node {
+    pub number: usize,
+    pub is_member: bool,
+    pub is_removed: bool,
+    pub votes: bool,
+    pub process: Process,
+    /// Its machine is broken: nobody can start it.
+    pub is_broken: bool,
+    /// It lacks many entries, and cannot acknowledge new ones yet.
+    pub is_catching_up: bool,
+    pub zone: &'static str,
+    pub version: &'static str,
+    pub starts: u32,
+    pub defragmentations: u32,
+}
+
+impl Node {
+    /// A machine on which nothing runs.
+    pub fn empty(number: usize) -> Self {
+        Self {
+            number,
+            is_member: false,
+            is_removed: false,
+            votes: false,
+            process: Process::Stopped,
+            is_broken: false,
+            is_catching_up: false,
+            zone: "a",
+            version: OLD_VERSION,
+            starts: 0,
+            defragmentations: 0,
+        }
+    }
+
+    pub fn id(&self) -> MemberId {
+        format!("n{}", self.number).into()
+    }
+
+    pub fn address(&self) -> String {
+        format!("https://10.0.0.{}:7000", self.number)
+    }
+
+    pub fn is_voter(&self) -> bool {
+        self.is_member && self.votes
+    }
+
+    pub fn runs(&self) -> bool {
+        self.process == Process::Running
+    }
+
+    pub fn can_acknowledge(&self) -> bool {
+        self.is_voter() && self.runs() && !self.is_catching_up
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Cluster {
+    pub kind: Kind,
+    /// Members, and machines for new ones.
+    pub nodes: Vec<Node>,
+    pub leader: Option<usize>,
+    pub term: u64,
+}
+
+impl Cluster {
+    pub fn find(&self, id: &MemberId) -> usize {
+        self.nodes.iter().position(|it| it.id() == *id).unwrap()
+    }
+
+    pub fn at(&self, address: &str) -> usize {
+        let mut nodes = self.nodes.iter();
+        nodes.position(|it| it.address() == address).unwrap()
+    }
+
+    pub fn count(&self, matches: impl Fn(&Node) -> bool) -> i64 {
+        i64::try_from(self.nodes.iter().filter(|it| matches(it)).count()).unwrap()
+    }
+
+    /// How many more voters may fail; negative without a majority.
+    pub fn tolerance(&self) -> i64 {
+        self.count(Node::can_acknowledge) - self.count(Node::is_voter) / 2 - 1
+    }
+
+    /// The tolerance while this node does not run.
+    pub fn tolerance_without(&self, node: usize) -> i64 {
+        self.tolerance() - i64::from(self.nodes[node].can_acknowledge())
+    }
+
+    /// OpenBao and Vault can only step down.
+    pub fn picks_successor(&self) -> bool {
+        matches!(self.kind, Kind::Openbao | Kind::Vault)
+    }
+
+    /// The voters that can take over.
+    pub fn successors(&self) -> Vec<usize> {
+        let others = (0..self.nodes.len()).filter(|it| self.leader != Some(*it));
+        others
+            .filter(|it| self.nodes[*it].can_acknowledge())
+            .collect()
+    }
+
+    pub fn elect(&mut self, node: usize) {
+        self.leader = Some(node);
+        self.term += 1;
+    }
+
+    /// The worst choice for an upgrade: the oldest version.
+    fn any_successor(&self) -> Option<usize> {
+        let successors = self.successors().into_iter();
+        successors.min_by_key(|it| self.nodes[*it].version)
+    }
+
+    /// Replaces a leader that has stopped or left. Without a majority, nobody leads.
+    pub fn hold_election(&mut self) {
+        let has_majority = self.tolerance() >= 0;
+        self.leader = self
+            .leader
+            .filter(|it| has_majority && self.nodes[*it].can_acknowledge());
+        if let Some(next) = self
+            .any_successor()
+            .filter(|_| has_majority && self.leader.is_none())
+        {
+            self.elect(next);
+        }
+    }
+
+    /// Whether Quorate can read a start time. Otherwise only an absence proves a restart.
+    pub fn reports_start(&self) -> bool {
+        matches!(self.kind, Kind::Agent | Kind::Etcd)
+    }
+
+    pub fn stop(&mut self, node: usize) {
+        self.nodes[node].process = Process::Stopped;
+    }
+
+    /// With Shamir keys, OpenBao starts sealed.
+    pub fn start(&mut self, node: usize) {
+        let node = &mut self.nodes[node];
+        if node.is_broken || node.process != Process::Stopped {
+            return;
+        }
+        node.starts += 1;
+        node.process = match self.kind {
+            Kind::Openbao => Process::Sealed,
+            _ => Process::Running,
+        };
+    }
+
+    pub fn unseal(&mut self, node: usize) {
+        let process = &mut self.nodes[node].process;
+        if *process == Process::Sealed {
+            *process = Process::Running;
+        }
+    }
+
+    pub fn add(&mut self, node: usize) {
+        let node = &mut self.nodes[node];
+        (node.is_member, node.votes, node.is_catching_up) = (true, false, true);
+    }
+
+    /// What the cluster does by itself between two polls: Vault's autopilot promotes stable members.
+    pub fn replicate(&mut self) {
+        let has_leader = self.leader.is_some();
+        let members = self.nodes.iter_mut().filter(|it| it.is_member);
+        for node in members.filter(|it| has_leader && it.runs()) {
+            node.votes |= self.kind == Kind::Vault && !node.is_catching_up;
+            node.is_catching_up = false;
+        }
+    }
+
+    /// Applies a change, or returns why the backend rejects it. No backend here protects its majority:
+    /// that is what the checks must do.
+    pub fn apply(&mut self, action: &Action) -> Result<(), &'static str> {
+        require(self.leader.is_some(), "no leader")?;
+        match action {
+            Action::AddLearner { address, member } => {
+                let node = self.at(address);
+                self.check_add(node, member.is_some())?;
+                self.add(node);
+            }
+            Action::Promote { member } => {
+                require(self.kind != Kind::Vault, "only autopilot promotes")?;
+                let node = self.member(member)?;
+                require(!node.votes, "already a voter")?;
+                node.votes = true;
+            }
+            Action::Remove { member } => {
+                let exits = self.kind == Kind::Etcd;
+                let node = self.member(member)?;
+                (node.is_member, node.is_removed) = (false, true);
+                if exits {
+                    node.process = Process::Stopped;
+                }
+            }
+            Action::Transfer { member } => {
+                require(
+                    member.is_none() == self.picks_successor(),
+                    "wrong kind of transfer",
+                )?;
+                let next = member.as_ref().map(|id| self.find(id));
+                let next = next.or_else(|| self.any_successor());
+                let next = next.filter(|it| self.successors().contains(it));
+                self.elect(next.ok_or("no successor")?);
+            }
+            Action::Defragment { member } => {
+                require(self.kind == Kind::Etcd, "no store to defragment")?;
+                self.member(member)?.defragmentations += 1;
+            }
+            Action::Snapshot => {}
+            other => panic!("no plan needs {other:?}"),
+        }
+        Ok(())
+    }
+
+    fn member(&mut self, id: &MemberId) -> Result<&mut Node, &'static str> {
+        let mut members = self.nodes.iter_mut().filter(|it| it.is_member);
+        members.find(|it| it.id() == *id).ok_or("unknown member")
+    }
+
+    fn check_add(&self, node: usize, has_id: bool) -> Result<(), &'static str> {
+        let node = &self.nodes[node];
+        require(!node.is_member, "already a member")?;
+        match self.kind {
+            Kind::Vault => Err("nodes join by themselves"),
+            Kind::Etcd => {
+                require(
+                    self.count(|it| it.is_voter() && !it.runs()) == 0,
+                    "unhealthy cluster",
+                )?;
+                require(
+                    self.count(|it| it.is_member && !it.votes) == 0,
+                    "too many learners",
+                )
+            }
+            Kind::Raftadmin => require(has_id, "no ID"),
+            _ => require(
+                node.process != Process::Stopped,
+                "the node does not respond",
+            ),
+        }
+    }
+}
+
+fn require(holds: bool, otherwise: &'static str) -> Result<(), &'static str> {
+    holds.then_some(()).ok_or(otherwise)
+}

@@ -1,0 +1,54 @@
+//! An exhaustive check of the planner and the executor, by a model that shares no code with them.
+//!
+//! For each backend, cluster and goal, with at most one fault between any two steps:
+//! - no change and no requested stop loses the majority, or goes below the previewed tolerance;
+//! - no change is sent twice, and leadership never moves to an older version;
+//! - without a fault, the plan succeeds; with one, it succeeds, or pauses or stops with a reason;
+//! - a plan that succeeds has reached its goal, and no obviously safe goal is refused.
+#![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout)]
+
+mod cases;
+mod cluster;
+mod faults;
+mod poll;
+mod reservation;
+mod run;
+mod sabotage;
+mod search;
+
+macro_rules! check_backends {
+    ($($name:ident: $kind:ident),*) => {$(
+        mod $name {
+            use quorate_domain::cluster::Kind;
+
+            use crate::search::{Faults, check};
+
+            #[test]
+            fn three_voters_with_any_fault() {
+                check(Kind::$kind, Faults::One, |it| it.voters == 3 && it.learners == 0);
+            }
+
+            mod full {
+                use super::{Faults, Kind, check};
+
+                #[test]
+                fn up_to_seven_members_without_faults() {
+                    check(Kind::$kind, Faults::None, |_| true);
+                }
+
+                #[test]
+                fn up_to_four_members_with_any_fault() {
+                    check(Kind::$kind, Faults::One, |it| it.members() <= 4);
+                }
+            }
+
+            #[test]
+            #[ignore = "soak"]
+            fn soak_up_to_seven_members_with_any_fault() {
+                check(Kind::$kind, Faults::One, |_| true);
+            }
+        }
+    )*};
+}
+
+check_backends!(agent: Agent, etcd: Etcd, openbao: Openbao, openziti: Openziti, raftadmin: Raftadmin, vault: Vault);

@@ -1,0 +1,109 @@
+//! The maintenance of a restart step. It is granted without the checks that the server would add, so the
+//! executor alone must keep the plan safe.
+
+use quorate_domain::{
+    audit::{Actor, AuthMethod},
+    cluster::MemberId,
+    maintenance::{
+        self, MaintainedMember, Maintenance, MaintenanceRequest, MaintenanceState,
+        MaintenanceTarget, Presence, Reservation, Stability,
+    },
+    timestamp::Timestamp,
+    view::ClusterView,
+};
+
+use crate::{
+    cluster::{Cluster, Process},
+    poll,
+};
+
+const DURATION_MS: u64 = 3_600_000;
+
+#[derive(Clone)]
+pub struct Reserved {
+    pub maintenance: Maintenance,
+    stability: Stability,
+}
+
+impl Reserved {
+    pub fn grant(cluster: &Cluster, id: &MemberId, now: Timestamp) -> Self {
+        let node = &cluster.nodes[cluster.find(id)];
+        let member = MaintainedMember {
+            cluster: "model".into(),
+            id: id.clone(),
+            name: id.to_string(),
+            host: String::new(),
+            instance: poll::instance(cluster, node),
+            presence: match node.process {
+                Process::Stopped => Presence::Stopped,
+                Process::Sealed => Presence::Sealed,
+                Process::Running => Presence::Running,
+            },
+            restart: None,
+            is_removed: false,
+        };
+        let maintenance = Maintenance {
+            id: format!("restart-{id}"),
+            state: MaintenanceState::Active,
+            title: String::new(),
+            request: request(&member),
+            members: vec![member],
+            requested_by: Actor {
+                issuer: String::new(),
+                subject: String::new(),
+                name: String::new(),
+                means: AuthMethod::Password,
+            },
+            plan: None,
+            created_at: now,
+            granted_at: Some(now),
+            until: Some(now.plus_ms(DURATION_MS)),
+            released_at: None,
+            ended_at: None,
+            waiting_for: None,
+            outcome: None,
+            warnings: Vec::new(),
+        };
+        Self {
+            maintenance,
+            stability: Stability::default(),
+        }
+    }
+
+    pub fn reservation(&self) -> Option<Reservation> {
+        let maintenance = &self.maintenance;
+        maintenance.ended_at.is_none().then(|| Reservation {
+            id: maintenance.id.clone(),
+            member: maintenance.members[0].id.clone(),
+            reason: String::new(),
+            by: String::new(),
+            until: maintenance.until,
+        })
+    }
+
+    pub fn update(&mut self, cluster: &Cluster, view: &ClusterView, now: Timestamp) {
+        let member = &mut self.maintenance.members[0];
+        let instance = poll::instance(cluster, &cluster.nodes[cluster.find(&member.id)]);
+        maintenance::observe(member, view, None, instance.as_deref());
+        let is_back = member.restart.is_some() && maintenance::is_back(&member.id, view, None);
+        if self.stability.update(is_back, now) || member.is_removed {
+            self.maintenance.ended_at.get_or_insert(now);
+        }
+    }
+}
+
+fn request(member: &MaintainedMember) -> MaintenanceRequest {
+    MaintenanceRequest {
+        target: MaintenanceTarget::Members {
+            cluster: member.cluster.clone(),
+            members: vec![member.name.clone()],
+        },
+        duration_ms: DURATION_MS,
+        reason: String::new(),
+        ticket: None,
+        holder: None,
+        wait_ms: None,
+        force: false,
+        needs_restart: true,
+    }
+}

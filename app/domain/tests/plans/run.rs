@@ -1,0 +1,333 @@
+//! One execution of a plan on the model. It plays the server and the person at the machines, obeys the
+//! executor blindly, and judges each effect by the model's own arithmetic.
+
+use quorate_domain::{
+    action::{Action, Verb},
+    cluster::{MemberId, Thresholds},
+    health::{self, ClusterState, Memory, OpenWork, Registration},
+    job::ChangeState,
+    maintenance::HostCommands,
+    plan::{self, Evidence, Next, Plan, PlanState, StepChange, Subject, Task, WaitReason, Work},
+    preflight::Check,
+    timestamp::Timestamp,
+    view::{self, ClusterView},
+};
+
+use crate::{
+    cases::Case,
+    cluster::{Cluster, NEW_VERSION, Process},
+    faults::{Delivery, Fault},
+    poll,
+    reservation::Reserved,
+};
+
+/// Short after anything happened, so that grace periods are still running in the next poll.
+const BUSY_POLL_MS: u64 = 500;
+const IDLE_POLL_MS: u64 = 6_000;
+/// After this many polls without an effect, the clock jumps to the end of the step's time limit.
+const MAX_IDLE_POLLS: u32 = 6;
+const MAX_POLLS_OF_STEP: u32 = 40;
+
+/// The error is a violated invariant.
+pub type Checked<T = ()> = Result<T, String>;
+pub type Executor = fn(&Plan, &Evidence<'_>, Timestamp) -> Next;
+
+#[derive(Clone)]
+pub struct Run {
+    pub cluster: Cluster,
+    pub plan: Plan,
+    pub executor: Executor,
+    state: ClusterState,
+    now: Timestamp,
+    /// The change of the present attempt.
+    change: Option<StepChange>,
+    delivery: Option<Delivery>,
+    sent: Vec<Action>,
+    reserved: Option<Reserved>,
+    /// The members whose restart a person has begun; the last one may still be down.
+    restarted: Vec<usize>,
+}
+
+impl Run {
+    /// Plans the goal, after Quorate has observed all members and then the failures.
+    pub fn start(case: &Case) -> Result<Self, Vec<Check>> {
+        let mut state = initial_state(&case.cluster);
+        let mut healthy = case.cluster.clone();
+        healthy
+            .nodes
+            .iter_mut()
+            .for_each(|it| it.process = Process::Running);
+        healthy.leader = Some(0);
+        let first_poll = Timestamp::from_unix_ms(1_800_000_000_000);
+        remember(&mut state, &healthy, first_poll);
+        let now = first_poll.plus_ms(IDLE_POLL_MS);
+        remember(&mut state, &case.cluster, now);
+        let subject = Subject {
+            view: &view::render(&state, now),
+            registration: &state.registration,
+            fleet: None,
+            groups: &[],
+        };
+        let mut plan = plan::plan(&case.goal, &subject)?;
+        plan.state = PlanState::Running;
+        Ok(Self {
+            cluster: case.cluster.clone(),
+            plan,
+            executor: plan::next,
+            state,
+            now,
+            change: None,
+            delivery: None,
+            sent: Vec::new(),
+            reserved: None,
+            restarted: Vec::new(),
+        })
+    }
+
+    pub fn inject(&mut self, fault: Fault) {
+        fault.inject(&mut self.cluster);
+        if let Fault::NextChange(delivery) = fault {
+            self.delivery = Some(delivery);
+        }
+    }
+
+    pub fn position(&self) -> Option<usize> {
+        self.plan.current().map(|(position, _)| position)
+    }
+
+    /// Runs until the current step is done, or the plan has paused or ended.
+    pub fn take_step(&mut self) -> Checked {
+        let (position, mut idle_polls) = (self.position(), 0);
+        for _ in 0..MAX_POLLS_OF_STEP {
+            self.now = self.now.plus_ms(BUSY_POLL_MS);
+            let before = self.cluster.clone();
+            let next = self.poll_and_obey()?;
+            if self.position() != position || !self.plan.state.is_active() {
+                self.delivery = None;
+                return Ok(());
+            }
+            let is_idle = matches!(next, Next::Wait(_)) && self.cluster == before;
+            idle_polls = if is_idle { idle_polls + 1 } else { 0 };
+            if idle_polls == MAX_IDLE_POLLS {
+                self.exceed_time_limit();
+            } else if is_idle {
+                self.let_time_pass();
+            }
+        }
+        Err("the step never ends".to_owned())
+    }
+
+    /// Members start and catch up only while the plan waits, so a missing wait shows.
+    fn let_time_pass(&mut self) {
+        self.now = self.now.plus_ms(IDLE_POLL_MS - BUSY_POLL_MS);
+        if let Some(node) = self.restarted.last() {
+            self.cluster.start(*node);
+        }
+        self.cluster.replicate();
+        self.cluster.hold_election();
+    }
+
+    fn exceed_time_limit(&mut self) {
+        self.now = self.now.plus_ms(self.plan.current().unwrap().1.timeout_ms);
+        if let Some(change) = self.change.as_mut().filter(|it| !it.state.is_final()) {
+            change.state = ChangeState::Unknown;
+        }
+    }
+
+    fn poll_and_obey(&mut self) -> Checked<Next> {
+        self.state.work = OpenWork {
+            maintenance: self
+                .reserved
+                .iter()
+                .filter_map(Reserved::reservation)
+                .collect(),
+            plan: plan::summary(&self.plan),
+        };
+        remember(&mut self.state, &self.cluster, self.now);
+        let view = view::render(&self.state, self.now);
+        if let Some(reserved) = &mut self.reserved {
+            reserved.update(&self.cluster, &view, self.now);
+        }
+        let is_listening = match self.plan.current().map(|(_, step)| &step.task) {
+            Some(Task::StartNode { address }) => {
+                self.cluster.nodes[self.cluster.at(address)].process != Process::Stopped
+            }
+            _ => false,
+        };
+        let evidence = Evidence {
+            view: &view,
+            registration: &self.state.registration,
+            fleet: None,
+            change: self.change.as_ref(),
+            maintenance: self.reserved.as_ref().map(|it| &it.maintenance),
+            is_listening,
+        };
+        let next = (self.executor)(&self.plan, &evidence, self.now);
+        plan::advance(&mut self.plan, &next, &evidence, self.now);
+        match &next {
+            Next::Start(Work::Change(_)) if self.change.is_some() => {
+                return Err("the step has started its change twice".to_owned());
+            }
+            Next::Start(Work::Change(action)) => self.change = Some(self.send(action)?),
+            Next::Start(Work::Maintenance(member)) => self.reserve(member, &view)?,
+            Next::Wait(WaitReason::Person) => self.do_manual_step()?,
+            Next::Wait(WaitReason::Unseal { address }) => self.unseal(address),
+            Next::Again | Next::Finish(_) => self.change = None,
+            _ => {}
+        }
+        Ok(next)
+    }
+
+    fn reserve(&mut self, member: &MemberId, view: &ClusterView) -> Checked {
+        match quorate_domain::maintenance::transfer(view, std::slice::from_ref(member)) {
+            Some(transfer) => drop(self.send(&transfer)?),
+            None => self.reserved = Some(Reserved::grant(&self.cluster, member, self.now)),
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, action: &Action) -> Checked<StepChange> {
+        let delivery = self.delivery.take();
+        let is_unsent = delivery == Some(Delivery::NotSent);
+        if !is_unsent && action.verb() != Verb::Transfer {
+            if self.sent.contains(action) {
+                return Err(format!("{action:?} is sent twice"));
+            }
+            self.sent.push(action.clone());
+        }
+        let joining = match action {
+            Action::AddLearner { address, .. } => {
+                Some(self.cluster.nodes[self.cluster.at(address)].clone())
+            }
+            _ => None,
+        };
+        let is_sealed = joining
+            .as_ref()
+            .is_some_and(|it| it.process == Process::Sealed);
+        let (state, text) = match delivery {
+            Some(Delivery::NotSent | Delivery::Rejected) => (ChangeState::Failed, "rejected"),
+            Some(Delivery::RequestLost) => (ChangeState::Unknown, "no response"),
+            None if is_sealed => (ChangeState::Running, "waits for its keys"),
+            Some(Delivery::ResponseLost) | None => match (self.apply(action)?, delivery) {
+                (_, Some(_)) => (ChangeState::Unknown, "no response"),
+                (Ok(()), None) => (ChangeState::Succeeded, "done"),
+                (Err(reason), None) => (ChangeState::Failed, reason),
+            },
+        };
+        Ok(StepChange {
+            action: action.clone(),
+            state,
+            is_unsent,
+            text: Some(text.to_owned()),
+            new_member: joining
+                .map(|it| it.id())
+                .filter(|_| state == ChangeState::Succeeded),
+        })
+    }
+
+    /// Returns the response of the backend.
+    fn apply(&mut self, action: &Action) -> Checked<Result<(), &'static str>> {
+        let before = self.cluster.clone();
+        let response = self.cluster.apply(action);
+        let during = match action {
+            Action::Defragment { member } => before.tolerance_without(before.find(member)),
+            _ => self.cluster.tolerance(),
+        };
+        self.judge(&before, during)
+            .map_err(|it| format!("{action:?} {it}"))?;
+        Ok(response)
+    }
+
+    fn stop(&mut self, node: usize) -> Checked {
+        let before = self.cluster.clone();
+        self.cluster.stop(node);
+        let judged = self.judge(&before, before.tolerance_without(node));
+        judged.map_err(|it| format!("stopping {} {it}", before.nodes[node].id()))
+    }
+
+    /// The invariants of every effect that the plan causes.
+    fn judge(&mut self, before: &Cluster, tolerance: i64) -> Checked {
+        self.cluster.hold_election();
+        let version = |cluster: &Cluster| cluster.leader.map(|it| cluster.nodes[it].version);
+        let versions = version(before).zip(version(&self.cluster));
+        let violation = if tolerance < 0 && before.tolerance() >= 0 {
+            "loses the majority"
+        } else if tolerance < before.tolerance().min(self.plan.lowest_tolerance) {
+            "leaves less tolerance than the preview showed"
+        } else if versions.is_some_and(|(was, is)| is < was) {
+            "moves leadership to an older version"
+        } else {
+            return Ok(());
+        };
+        Err(violation.to_owned())
+    }
+
+    fn do_manual_step(&mut self) -> Checked {
+        let step = self.plan.current().unwrap().1.clone();
+        let node = match &step.task {
+            Task::StartNode { address }
+            | Task::StartMember { address }
+            | Task::Join { address } => self.cluster.at(address),
+            _ => self.cluster.find(step.member_id.as_ref().unwrap()),
+        };
+        match step.task {
+            Task::StartNode { .. } | Task::StartMember { .. } => self.cluster.start(node),
+            Task::Join { .. } if self.cluster.nodes[node].runs() => self.cluster.add(node),
+            Task::StopNode => self.stop(node)?,
+            Task::Restart if !self.restarted.contains(&node) => self.restart(node)?,
+            Task::Join { .. } | Task::Restart => {}
+            other => return Err(format!("a person is asked to do {other:?}")),
+        }
+        Ok(())
+    }
+
+    fn restart(&mut self, node: usize) -> Checked {
+        self.stop(node)?;
+        self.restarted.push(node);
+        if matches!(self.plan.goal, plan::Goal::Restart { version: Some(_) }) {
+            self.cluster.nodes[node].version = NEW_VERSION;
+        }
+        // The hardest case for the proof: no poll observes the absence.
+        if self.cluster.reports_start() {
+            self.cluster.start(node);
+        }
+        Ok(())
+    }
+
+    /// A new node joins once it is unsealed.
+    fn unseal(&mut self, address: &str) {
+        let node = self.cluster.at(address);
+        self.cluster.unseal(node);
+        if let Some(change) = self.change.as_mut().filter(|it| !it.state.is_final()) {
+            self.cluster.add(node);
+            change.state = ChangeState::Succeeded;
+        }
+        self.cluster.hold_election();
+    }
+}
+
+fn remember(state: &mut ClusterState, cluster: &Cluster, now: Timestamp) {
+    let observation = poll::observe(cluster, now);
+    let memory = std::mem::take(&mut state.memory);
+    state.memory = health::remember(memory, &state.registration, &observation, &state.work, now);
+    state.observation = Some(observation);
+}
+
+fn initial_state(cluster: &Cluster) -> ClusterState {
+    ClusterState {
+        registration: Registration {
+            name: "model".into(),
+            kind: cluster.kind,
+            tags: Vec::new(),
+            zones: std::collections::BTreeMap::new(),
+            thresholds: Thresholds::default(),
+            read_only: false,
+            ca_file: None,
+            hosts: HostCommands::default(),
+        },
+        observation: None,
+        memory: Memory::default(),
+        work: OpenWork::default(),
+        running_change: None,
+    }
+}

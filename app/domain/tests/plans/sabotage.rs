@@ -1,0 +1,88 @@
+//! The checker must catch plans and executors that are unsafe on purpose.
+
+use quorate_domain::{
+    action::Action,
+    cluster::Kind,
+    plan::{self, Goal, Next, Task, WaitReason, Work},
+};
+
+use crate::{
+    cases::{Case, Shape},
+    run::Run,
+    search::{Counts, Faults, explore},
+};
+
+const THREE_VOTERS: Shape = Shape {
+    voters: 3,
+    dead_voters: 0,
+    learners: 0,
+    dead_learners: 0,
+};
+
+fn replacement() -> Case {
+    Case::replace(&THREE_VOTERS.cluster(Kind::Agent), 1, 1)
+}
+
+#[track_caller]
+fn assert_caught(case: &Case, faults: Faults, expected: &str, sabotage: impl FnOnce(&mut Run)) {
+    let mut run = Run::start(case).unwrap();
+    sabotage(&mut run);
+    let violation = explore(case, run, faults, &mut Counts::default()).unwrap_err();
+    assert!(violation.contains(expected), "{violation}");
+}
+
+#[test]
+fn catches_restart_that_ignores_a_new_failure() {
+    let case = Case::rolling(
+        &THREE_VOTERS.cluster(Kind::Agent),
+        Goal::Restart { version: None },
+    );
+    assert_caught(&case, Faults::One, "loses the majority", |run| {
+        run.executor = |plan, evidence, now| {
+            let restarts = plan
+                .current()
+                .is_some_and(|(_, it)| it.task == Task::Restart);
+            match plan::next(plan, evidence, now) {
+                Next::Wait(_) if restarts => Next::Wait(WaitReason::Person),
+                other => other,
+            }
+        };
+    });
+}
+
+#[test]
+fn catches_removal_before_the_new_voter_joins() {
+    assert_caught(&replacement(), Faults::None, "less tolerance", |run| {
+        run.plan.steps.sort_by_key(|it| it.task != Task::Remove);
+        run.executor = |plan, evidence, now| match plan::next(plan, evidence, now) {
+            Next::Wait(WaitReason::LowTolerance) => Next::Start(Work::Change(Action::Remove {
+                member: "n2".into(),
+            })),
+            other => other,
+        };
+    });
+}
+
+#[test]
+fn catches_change_repeated_after_unknown_result() {
+    assert_caught(&replacement(), Faults::One, "sent twice", |run| {
+        run.executor = |plan, evidence, now| match plan::next(plan, evidence, now) {
+            Next::Pause(_) => Next::Again,
+            other => other,
+        };
+    });
+}
+
+#[test]
+fn catches_plan_that_lacks_a_step() {
+    assert_caught(
+        &replacement(),
+        Faults::None,
+        "without reaching its goal",
+        |run| {
+            run.plan
+                .steps
+                .retain(|it| !matches!(it.task, Task::Remove | Task::StopNode));
+        },
+    );
+}
