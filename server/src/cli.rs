@@ -12,7 +12,6 @@ mod logs;
 mod notify;
 mod output;
 mod privileges;
-mod reserved;
 mod serve;
 mod service_manager;
 mod signals;

@@ -9,5 +9,5 @@ pub mod fuzzed;
 pub mod http;
 pub mod identity;
 
-/// The response to keys, commands and cluster kinds that are reserved for a later version.
+/// The response to configuration keys that are reserved for a later version.
 pub const NOT_IN_THIS_VERSION: &str = "not available in this version";

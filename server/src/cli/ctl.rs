@@ -4,12 +4,17 @@ mod approval;
 mod change;
 mod client;
 mod follow;
+mod maintenance;
+mod member_command;
+mod plans;
 mod show;
 mod snapshots;
+mod wait;
 
 use clap::{Args, Subcommand};
+use quorate_domain::plan::Goal;
 
-use super::{output, reserved};
+use super::output;
 use crate::cli::exit::Exit;
 use client::{Client, Failure};
 
@@ -38,12 +43,11 @@ enum Command {
     Show {
         /// Name of the cluster
         cluster: String,
-        /// Print the response as JSON
-        #[arg(long)]
-        json: bool,
         /// Raft group, in a program with many groups
         #[arg(long)]
         group: Option<String>,
+        #[command(flatten)]
+        read: ReadArgs,
     },
     /// List the Raft groups of a program with many groups
     Groups {
@@ -65,6 +69,24 @@ enum Command {
         #[command(flatten)]
         read: ReadArgs,
     },
+    /// Wait until every voter has replicated without a break for 10 s
+    Wait(wait::WaitArgs),
+    /// Ask whether members may be stopped, and reserve the answer
+    #[command(subcommand)]
+    Maintenance(maintenance::MaintenanceCommand),
+    #[command(flatten)]
+    Goal(plans::GoalCommand),
+    /// List plans, newest first
+    Plans {
+        /// Show only plans of this cluster
+        #[arg(long)]
+        cluster: Option<String>,
+        #[command(flatten)]
+        read: ReadArgs,
+    },
+    /// Show or control a plan
+    #[command(subcommand)]
+    Plan(plans::PlanCommand),
     /// Add a non-voting member
     AddLearner {
         /// Name of the cluster
@@ -83,8 +105,19 @@ enum Command {
     Demote(MemberChange),
     /// Remove a member
     Remove(MemberChange),
-    /// Defragment the store of a member (etcd)
-    Defragment(MemberChange),
+    /// Defragment the store of a member, or of all members (etcd)
+    Defragment {
+        /// Name of the cluster
+        cluster: String,
+        /// Name or ID of the member
+        #[arg(required_unless_present = "all", conflicts_with = "all")]
+        member: Option<String>,
+        /// All members, one after another, as a plan
+        #[arg(long)]
+        all: bool,
+        #[command(flatten)]
+        args: change::ChangeArgs,
+    },
     /// Check the data of the leader for inconsistencies (OpenZiti)
     CheckIntegrity(ClusterChange),
     /// Delete the old revisions of all keys (etcd)
@@ -152,8 +185,6 @@ enum Command {
         #[command(flatten)]
         read: ReadArgs,
     },
-    #[command(hide = true)]
-    Plan(reserved::AnyArgs),
     /// Approve a change that another user requested
     Approve(approval::DecisionArgs),
     /// Deny a change that waits for approval
@@ -194,42 +225,19 @@ impl ClusterChange {
     }
 }
 
-/// Arguments of all commands that read.
+// Arguments of all commands that read.
 #[derive(Clone, Debug, Args)]
 pub struct ReadArgs {
     /// Print the response as JSON
     #[arg(long)]
     json: bool,
-    /// Reserved, except for `show`.
-    #[arg(long, hide = true)]
-    group: Option<String>,
 }
 
 impl Ctl {
     pub fn run(self) -> Exit {
-        if self.command.is_reserved() {
-            return reserved::refuse();
-        }
         match Client::new(&self.url, self.ca_file.as_deref()) {
             Ok(client) => super::wait_for(async { Ok(execute(&client, self.command).await) }),
             Err(problem) => output::misused(&problem),
-        }
-    }
-}
-
-impl Command {
-    /// Commands and options that are reserved for later versions.
-    fn is_reserved(&self) -> bool {
-        match self {
-            Self::Plan(_) => true,
-            Self::Clusters(read)
-            | Self::Groups { read, .. }
-            | Self::Watch { read, .. }
-            | Self::Changes { read, .. }
-            | Self::Snapshots { read, .. }
-            | Self::Schedules(read)
-            | Self::Audit { read, .. } => read.group.is_some(),
-            _ => false,
         }
     }
 }
@@ -239,9 +247,9 @@ async fn execute(client: &Client, command: Command) -> Exit {
         Command::Clusters(read) => show::clusters(client, &read).await,
         Command::Show {
             cluster,
-            json,
             group,
-        } => show::cluster(client, &cluster, &ReadArgs { json, group }).await,
+            read,
+        } => show::cluster(client, &cluster, group.as_deref(), &read).await,
         Command::Groups {
             cluster,
             class,
@@ -249,6 +257,11 @@ async fn execute(client: &Client, command: Command) -> Exit {
             read,
         } => show::groups(client, &cluster, [("class", class), ("q", find)], &read).await,
         Command::Watch { cluster, read } => follow::cluster(client, &cluster, &read).await,
+        Command::Wait(args) => args.execute(client).await,
+        Command::Maintenance(command) => command.execute(client).await,
+        Command::Goal(command) => command.execute(client).await,
+        Command::Plans { cluster, read } => plans::all(client, cluster, &read).await,
+        Command::Plan(command) => command.execute(client).await,
         Command::Changes { cluster, read } => show::changes(client, cluster, &read).await,
         Command::Audit {
             from,
@@ -278,7 +291,18 @@ async fn execute(client: &Client, command: Command) -> Exit {
         Command::Promote(change) => change.request(client, "promote").await,
         Command::Demote(change) => change.request(client, "demote").await,
         Command::Remove(change) => change.request(client, "remove").await,
-        Command::Defragment(change) => change.request(client, "defragment").await,
+        Command::Defragment {
+            cluster,
+            member,
+            all,
+            args,
+        } => match member.filter(|_| !all) {
+            Some(member) => {
+                let fields = vec![("member", member)];
+                change::request(client, &cluster, "defragment", fields, &args).await
+            }
+            None => plans::request(client, &cluster, &Goal::Defragment, &args, None).await,
+        },
         Command::CheckIntegrity(change) => change.request(client, "check_integrity").await,
         Command::Compact(change) => change.request(client, "compact").await,
         Command::Disarm(change) => change.request(client, "disarm").await,
@@ -310,7 +334,6 @@ async fn execute(client: &Client, command: Command) -> Exit {
         Command::Approve(args) => approval::decide(client, "approve", &args).await,
         Command::Deny(args) => approval::decide(client, "deny", &args).await,
         Command::Cancel(args) => approval::decide(client, "cancel", &args).await,
-        Command::Plan(_) => return reserved::refuse(),
     };
     done.unwrap_or_else(|failure| failure.print())
 }

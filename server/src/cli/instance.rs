@@ -140,12 +140,12 @@ fn last_run(data_dir: &Path, file: &str) -> Option<String> {
 /// Roles and their clusters, for accounts and tokens.
 #[derive(Debug, Args)]
 pub struct Roles {
-    /// viewer, operator, admin, approver or auditor; repeatable
+    /// viewer, maintainer, operator, admin, approver or auditor; repeatable
     #[arg(
         long = "role",
         value_name = "ROLE",
         default_value = "viewer",
-        value_parser = parser(AccessRole::parse, "expected viewer, operator, admin, approver or auditor")
+        value_parser = parser(AccessRole::parse, "expected viewer, maintainer, operator, admin, approver or auditor")
     )]
     roles: Vec<AccessRole>,
     /// Cluster for which the roles are granted; repeatable

@@ -13,7 +13,7 @@ use url::Url;
 use crate::{
     http::{
         auth::sessions, cached_value::CachedValue, downloads::Downloads,
-        live::live_documents::LiveDocuments,
+        live::live_documents::LiveDocuments, rest::Evictions,
     },
     identity::{Identity, TrustedProxies},
 };
@@ -46,6 +46,8 @@ pub struct Shared {
     pub documents: Arc<LiveDocuments>,
     /// Downloads in progress.
     pub downloads: Downloads,
+    /// Evictions of pods that are being decided.
+    pub evictions: Evictions,
     /// How long a stream stays open before it has to reconnect through the sign-on proxy.
     pub streams_renewed: Duration,
     /// Cancelled when Quorate stops, which ends all streams.
@@ -79,6 +81,7 @@ impl Console {
             stream_pages: Slots::new(&STREAM_PAGES),
             documents: LiveDocuments::new(closing.clone()),
             downloads: Downloads::default(),
+            evictions: Evictions::default(),
             streams_renewed: proxy_settings.streams_renewed,
             closing,
             metrics,
@@ -103,6 +106,7 @@ impl Console {
             stream_pages: self.stream_pages.clone(),
             documents: Arc::clone(&self.documents),
             downloads: self.downloads.clone(),
+            evictions: self.evictions.clone(),
             streams_renewed: self.streams_renewed,
             closing: self.closing.clone(),
             metrics: self.metrics.clone(),

@@ -1,10 +1,7 @@
 //! Changes from the command line: a preview, a confirmation, the request, and the optional wait for
 //! its end.
 
-use std::{
-    io::{BufRead as _, IsTerminal as _, Write as _},
-    time::Duration,
-};
+use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
 use clap::Args;
 use quorate_app::words::actions as words;
@@ -15,37 +12,37 @@ use serde_json::{Value, json};
 use super::{
     client::{Client, Failure},
     show::{self, list},
+    wait::POLL_EVERY,
 };
 use crate::cli::{exit::Exit, output};
 
 /// The state of a change that needs approval by other people.
 const WAITING: &str = "waiting_approval";
-const POLL_EVERY: Duration = Duration::from_millis(300);
 
-/// Arguments of all commands that change a cluster.
+// Arguments of all commands that change a cluster.
 #[derive(Clone, Debug, Args)]
 pub struct ChangeArgs {
     /// Reason for the audit log
     #[arg(long, value_name = "TEXT", required_unless_present = "dry_run")]
-    reason: Option<String>,
+    pub reason: Option<String>,
     /// Related ticket, for the audit log
     #[arg(long, value_name = "TEXT")]
-    ticket: Option<String>,
+    pub ticket: Option<String>,
     /// Show the steps and checks without making the change
     #[arg(long)]
     dry_run: bool,
-    /// Wait until the change has ended
+    /// Wait until it has ended
     #[arg(long)]
-    wait: bool,
+    pub wait: bool,
     /// Do not ask for confirmation
     #[arg(long)]
     yes: bool,
     /// Print the response as JSON
     #[arg(long)]
-    json: bool,
+    pub json: bool,
     /// Raft group, in a program with many groups
     #[arg(long)]
-    group: Option<String>,
+    pub group: Option<String>,
     /// Storages for a snapshot, which only that command can name.
     #[arg(skip)]
     pub storage: Vec<String>,
@@ -68,21 +65,8 @@ pub async fn request(
     let preview = client
         .post(&["clusters", cluster, "preview"], &body, None)
         .await?;
-    match (args.json, args.dry_run) {
-        (true, true) => output::json(&preview),
-        (true, false) => {}
-        (false, _) => show_preview(&preview),
-    }
-    if is_refused(&preview) {
-        output::print_error("quorate: refused by a check; nothing was changed");
-        return Ok(Exit::Refused);
-    }
-    if args.dry_run {
-        return Ok(Exit::Done);
-    }
-    if !args.yes && !confirmed()? {
-        output::print_error("quorate: nothing was changed");
-        return Ok(Exit::Failed);
+    if let Some(exit) = review(&preview, step_text, args)? {
+        return Ok(exit);
     }
     body["fingerprint"] = preview.pointer("/fingerprint").cloned().unwrap_or_default();
     body["reason"] = json!(args.reason);
@@ -91,6 +75,32 @@ pub async fn request(
         body["storage"] = json!(args.storage);
     }
     submit(client, cluster, &body, args).await
+}
+
+/// Prints the preview of a change or a plan, and asks for confirmation. Returns the exit code if
+/// nothing is to be submitted.
+pub fn review(
+    preview: &Value,
+    step_text: fn(&Value) -> String,
+    args: &ChangeArgs,
+) -> Result<Option<Exit>, Failure> {
+    match (args.json, args.dry_run) {
+        (true, true) => output::json(preview),
+        (true, false) => {}
+        (false, _) => show_preview(preview, step_text),
+    }
+    if is_refused(preview) {
+        output::print_error("quorate: refused by a check; nothing was changed");
+        return Ok(Some(Exit::Refused));
+    }
+    if args.dry_run {
+        return Ok(Some(Exit::Done));
+    }
+    if !args.yes && !confirmed()? {
+        output::print_error("quorate: nothing was changed");
+        return Ok(Some(Exit::Failed));
+    }
+    Ok(None)
 }
 
 async fn submit(
@@ -102,13 +112,7 @@ async fn submit(
     let path = ["clusters", cluster, "changes"];
     let idempotency_key = format!("{:032x}", rand::random::<u128>());
     let submitted = client.post(&path, body, Some(&idempotency_key)).await;
-    let accepted = submitted.map_err(|failure| match failure {
-        Failure::NoAnswer(text) => Failure::Ended(
-            Exit::OutcomeUnknown,
-            format!("{text}; run `quorate ctl changes` before you try again"),
-        ),
-        other => other,
-    })?;
+    let accepted = submitted.map_err(|failure| failure.or_unknown("changes"))?;
     let id = show::text(&accepted, "/id");
     if !args.wait {
         let needs_approval = show::text(&accepted, "/state") == WAITING;
@@ -175,7 +179,12 @@ async fn wait_until_settled(client: &Client, id: &str, quiet: bool) -> Result<Va
     }
 }
 
-fn show_preview(preview: &Value) {
+fn step_text(step: &Value) -> String {
+    let parts = ["/lead", "/rest"].map(|part| show::text(step, part));
+    parts.join(" ")
+}
+
+pub fn show_preview(preview: &Value, step_text: fn(&Value) -> String) {
     output::print(show::text(preview, "/title"));
     for side in ["before", "after"] {
         output::print(format!(
@@ -183,16 +192,16 @@ fn show_preview(preview: &Value) {
             picture(preview.pointer(&format!("/{side}")))
         ));
     }
+    if let Some(lowest) = preview["lowest_tolerance"].as_i64() {
+        output::print(format!("  at its weakest: {}", tolerance(Some(lowest))));
+    }
     let checks = list(preview, "/checks");
     for check in checks {
         let level = Level::deserialize(&check["level"]).map_or("", words::level);
         output::print(format!("  {level:7}  {}", show::text(check, "/text")));
     }
     for (number, step) in list(preview, "/steps").iter().enumerate() {
-        let step = ["/lead", "/rest"]
-            .map(|part| show::text(step, part))
-            .join(" ");
-        output::print(format!("  {}. {step}", number + 1));
+        output::print(format!("  {}. {}", number + 1, step_text(step)));
     }
     let is_new = |note: &&Value| checks.iter().all(|check| check["text"] != **note);
     for note in list(preview, "/notes").iter().filter(is_new) {
@@ -218,18 +227,22 @@ fn picture(picture: Option<&Value>) -> String {
         names => format!(", learners {names}"),
     };
     let tolerates = picture.pointer("/quorum/tolerates").and_then(Value::as_i64);
-    let rest = match tolerates {
+    format!(
+        "voters {}{learners}; majority {}, {}",
+        named("voter"),
+        show::text(picture, "/quorum/majority"),
+        tolerance(tolerates),
+    )
+}
+
+fn tolerance(failures: Option<i64>) -> String {
+    match failures {
         Some(missing) if missing < 0 => format!("no quorum: {} missing", missing.abs()),
         Some(0) => "tolerates no failures".to_owned(),
         Some(1) => "tolerates 1 failure".to_owned(),
         Some(more) => format!("tolerates {more} failures"),
         None => "tolerance unknown".to_owned(),
-    };
-    format!(
-        "voters {}{learners}; majority {}, {rest}",
-        named("voter"),
-        show::text(picture, "/quorum/majority"),
-    )
+    }
 }
 
 fn is_refused(preview: &Value) -> bool {

@@ -49,6 +49,17 @@ impl Failure {
         self.exit()
     }
 
+    /// For a request that may have arrived: `list` is the command that shows whether it did.
+    pub fn or_unknown(self, list: &str) -> Self {
+        match self {
+            Self::NoAnswer(text) => Self::Ended(
+                Exit::OutcomeUnknown,
+                format!("{text}; run `quorate ctl {list}` before you try again"),
+            ),
+            other => other,
+        }
+    }
+
     fn exit(&self) -> Exit {
         match self {
             Self::Problem(problem) => exit_of(problem),

@@ -19,17 +19,26 @@ pub async fn clusters(client: &Client, read: &ReadArgs) -> Result<Exit, Failure>
     let all = client.get(&["clusters"], &query).await?;
     let fields = ["/name", "/verdict", "/leader_name", "/sentence"];
     Ok(print(read, &all, |all| {
-        output::table(&rows(items(all), fields));
+        let heading = ["cluster", "status", "leader", "summary"];
+        table(heading, rows(items(all), fields));
     }))
 }
 
-pub async fn cluster(client: &Client, name: &str, read: &ReadArgs) -> Result<Exit, Failure> {
-    let path = match &read.group {
-        Some(group) => vec!["clusters", name, "groups", group],
-        None => vec!["clusters", name],
-    };
-    let view = client.get(&path, &[]).await?;
+pub async fn cluster(
+    client: &Client,
+    name: &str,
+    group: Option<&str>,
+    read: &ReadArgs,
+) -> Result<Exit, Failure> {
+    let view = client.get(&view_path(name, group), &[]).await?;
     Ok(print(read, &view, lines))
+}
+
+pub fn view_path<'a>(cluster: &'a str, group: Option<&'a str>) -> Vec<&'a str> {
+    match group {
+        Some(group) => vec!["clusters", cluster, "groups", group],
+        None => vec!["clusters", cluster],
+    }
 }
 
 /// Prints a response, as JSON if requested, otherwise with `lines`.
@@ -51,6 +60,7 @@ fn lines(view: &Value) {
         output::print(text(view, "/leader_sentence"));
         members(view);
     }
+    open_work(view);
     for finding in list(view, "/findings") {
         let (severity, sentence) = (text(finding, "/severity"), text(finding, "/text"));
         output::print(format!("{severity}  {sentence}"));
@@ -58,9 +68,29 @@ fn lines(view: &Value) {
     }
 }
 
-/// Prints the next steps for a finding, in order.
-fn next_steps(finding: &Value) {
-    for (number, step) in list(finding, "/next_steps").iter().enumerate() {
+/// Prints the maintenance and the open plan of a cluster.
+fn open_work(view: &Value) {
+    for reservation in list(view, "/maintenance") {
+        let name = member_name(view, &reservation["member"]);
+        let [id, until, by, reason] =
+            ["/id", "/until", "/by", "/reason"].map(|field| text(reservation, field));
+        output::print(format!(
+            "maintenance {id}: {name} until {until}, by {by}: {reason}"
+        ));
+    }
+    if view["plan"].is_object() {
+        let [id, title, state, step, steps] =
+            ["/id", "/title", "/state", "/step", "/steps"].map(|field| text(&view["plan"], field));
+        let state = state.replace('_', " ");
+        output::print(format!(
+            "plan {id}: {title}; {state}, step {step} of {steps}"
+        ));
+    }
+}
+
+/// Prints the next steps of a finding or a plan, in order.
+pub fn next_steps(subject: &Value) {
+    for (number, step) in list(subject, "/next_steps").iter().enumerate() {
         output::print(format!("  {}. {}", number + 1, text(step, "/text")));
         if step.pointer("/command").is_some_and(Value::is_string) {
             output::print(format!("     {}", text(step, "/command")));
@@ -113,10 +143,12 @@ fn state_text(state: &Value) -> String {
 
 /// The display name of the leader; `-` if there is none.
 pub fn leader_name(view: &Value) -> String {
-    let leader = view.pointer("/leader/member");
-    let mut members = list(view, "/members").iter();
-    let found = members.find(|member| leader == member.pointer("/id"));
-    found.map_or_else(|| text(view, "/leader/member"), |it| text(it, "/name"))
+    member_name(view, &view["leader"]["member"])
+}
+
+fn member_name(view: &Value, id: &Value) -> String {
+    let found = list(view, "/members").iter().find(|it| it["id"] == *id);
+    found.map_or_else(|| text(id, ""), |it| text(it, "/name"))
 }
 
 /// Prints the hosts and group counts of a multi-group program.
@@ -182,6 +214,12 @@ pub async fn changes(
 ) -> Result<Exit, Failure> {
     let query = query([("cluster", cluster)], "100");
     let all = client.get(&["changes"], &query).await?;
+    Ok(print(read, &all, requests))
+}
+
+/// Prints a list of changes or plans.
+pub fn requests(page: &Value) {
+    let heading = ["created", "id", "state", "cluster", "title", "by"];
     let fields = [
         "/created_at",
         "/id",
@@ -190,9 +228,7 @@ pub async fn changes(
         "/title",
         "/requested_by/name",
     ];
-    Ok(print(read, &all, |all| {
-        output::table(&rows(items(all), fields));
-    }))
+    table(heading, rows(items(page), fields));
 }
 
 /// All pages, one after another.
@@ -225,7 +261,8 @@ pub async fn audit(
     ];
     let all = serde_json::json!({ "items": entries, "next": null });
     Ok(print(read, &all, |all| {
-        output::table(&rows(items(all), fields));
+        let heading = ["seq", "time", "kind", "actor", "action", "cluster", "text"];
+        table(heading, rows(items(all), fields));
     }))
 }
 
@@ -241,7 +278,7 @@ pub fn query<const N: usize>(
 }
 
 /// The fields of each item as one row.
-fn rows<const N: usize>(items: &[Value], fields: [&str; N]) -> Vec<Vec<String>> {
+pub fn rows<const N: usize>(items: &[Value], fields: [&str; N]) -> Vec<Vec<String>> {
     let row = |item| fields.map(|field| text(item, field)).to_vec();
     items.iter().map(row).collect()
 }

@@ -43,15 +43,6 @@ impl HttpError {
         )
     }
 
-    pub fn not_in_this_version() -> Self {
-        Self::new(
-            StatusCode::NOT_FOUND,
-            "not-in-this-version",
-            crate::NOT_IN_THIS_VERSION,
-            "A later version of Quorate will support this.",
-        )
-    }
-
     pub fn internal() -> Self {
         Self::new(
             StatusCode::INTERNAL_SERVER_ERROR,

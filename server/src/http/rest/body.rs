@@ -53,6 +53,11 @@ impl Fields {
         self.0.contains_key(name)
     }
 
+    /// A field of any type; null if it is absent.
+    pub fn value(&mut self, name: &str) -> Value {
+        self.0.remove(name).unwrap_or_default()
+    }
+
     /// A text, if the field is present and not null.
     ///
     /// # Errors
@@ -87,8 +92,7 @@ impl Fields {
     /// # Errors
     /// If it is not a list of texts.
     pub fn texts(&mut self, name: &str) -> Result<Option<Vec<String>>, HttpError> {
-        let value = self.0.remove(name).unwrap_or_default();
-        serde_json::from_value(value).map_err(|_| {
+        serde_json::from_value(self.value(name)).map_err(|_| {
             HttpError::malformed(
                 format!("`{name}` must be a list of strings."),
                 "Send a list like [\"a\", \"b\"].",

@@ -19,6 +19,7 @@ use serde_json::json;
 use super::{
     body::Fields,
     page::{self, Query},
+    uninterrupted,
 };
 use crate::http::{forms::approval::DecisionKind, guards::problems::HttpError, state::Console};
 
@@ -60,20 +61,11 @@ pub async fn submit(
             });
         }
     };
-    // A caller that disconnects must not interrupt a change between its audit entry and its
-    // request.
-    let submitted = tokio::spawn(async move {
-        console
-            .control
-            .changes
-            .submit(&operator, &name, &action, &body)
-            .await
-    });
-    let change = submitted.await.map_err(|error| {
-        tracing::error!("a change's request failed: {error}");
-        HttpError::internal()
-    })??;
-    Ok(accepted(&change))
+    let submit = async move {
+        let changes = &console.control.changes;
+        changes.submit(&operator, &name, &action, &body).await
+    };
+    Ok(accepted(&uninterrupted(submit).await?))
 }
 
 async fn read(
@@ -259,7 +251,7 @@ pub async fn decide(
     Ok(Json(kind.apply(&console, &operator, &id, &decision).await?))
 }
 
-async fn decision(request: Request) -> Result<Decision, HttpError> {
+pub async fn decision(request: Request) -> Result<Decision, HttpError> {
     let mut fields = Fields::of(request).await?;
     let decision = Decision {
         reason: fields.text("reason")?.unwrap_or_default(),

@@ -7,13 +7,14 @@ mod body;
 mod changes;
 mod clusters;
 mod events;
+mod eviction;
 mod groups;
 mod history;
+mod maintenance;
 mod openapi;
-mod overrides;
 mod page;
+mod plans;
 mod problems;
-mod reserved;
 mod snapshots;
 
 use axum::{
@@ -23,8 +24,10 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
+use quorate_control::ControlError;
 
 pub use bearer::bearer_token;
+pub use eviction::Evictions;
 pub use openapi::document;
 
 use crate::http::{
@@ -33,13 +36,15 @@ use crate::http::{
     router::{self, Route},
     state::Console,
 };
+use plans::PlanCommand;
 
 /// All authenticated routes below `/api/v1`.
 fn authenticated_routes() -> Vec<Route> {
     let decide = |kind: DecisionKind| post(changes::decide).layer(Extension(kind));
     let set_paused =
         |is_paused| post(snapshots::set_paused).layer(Extension(snapshots::Paused(is_paused)));
-    let mut routes = vec![
+    let plan = |command: PlanCommand| post(plans::decide).layer(Extension(command));
+    vec![
         Route::get("/clusters", get(clusters::list)),
         Route::get("/clusters/{name}", get(clusters::view)),
         Route::get("/clusters/{name}/groups", get(groups::list)),
@@ -48,14 +53,26 @@ fn authenticated_routes() -> Vec<Route> {
         Route::get("/clusters/{name}/history", get(history::list)),
         Route::post("/clusters/{name}/preview", post(changes::preview)),
         Route::post("/clusters/{name}/changes", post(changes::submit)),
-        Route::post("/clusters/{name}/overrides", post(overrides::set)),
-        Route::post("/clusters/{name}/overrides/lift", post(overrides::lift)),
+        Route::post("/clusters/{name}/plans", post(plans::submit)),
         Route::get("/problems", get(problems::list)),
         Route::get("/changes", get(changes::list)),
         Route::get("/changes/{id}", get(changes::one)),
         Route::post("/changes/{id}/approve", decide(DecisionKind::Approve)),
         Route::post("/changes/{id}/deny", decide(DecisionKind::Deny)),
         Route::post("/changes/{id}/cancel", decide(DecisionKind::Cancel)),
+        Route::get("/maintenance", get(maintenance::list)),
+        Route::post("/maintenance", post(maintenance::start)),
+        Route::get("/maintenance/{id}", get(maintenance::one)),
+        Route::post("/maintenance/{id}/end", post(maintenance::end)),
+        Route::post("/kubernetes/eviction", post(eviction::review)),
+        Route::get("/plans", get(plans::list)),
+        Route::get("/plans/{id}", get(plans::one)),
+        Route::post("/plans/{id}/pause", plan(PlanCommand::Pause)),
+        Route::post("/plans/{id}/resume", plan(PlanCommand::Resume)),
+        Route::post("/plans/{id}/cancel", plan(PlanCommand::Cancel)),
+        Route::post("/plans/{id}/confirm", plan(PlanCommand::Confirm)),
+        Route::post("/plans/{id}/approve", plan(PlanCommand::Approve)),
+        Route::post("/plans/{id}/deny", plan(PlanCommand::Deny)),
         Route::get("/snapshots", get(snapshots::list)),
         Route::get("/snapshots/{id}", get(snapshots::one)),
         Route::get("/snapshots/{id}/content", get(snapshots::content)),
@@ -75,9 +92,7 @@ fn authenticated_routes() -> Vec<Route> {
         Route::get("/audit/{seq}/proof", get(audit::proof)),
         Route::post("/audit/exports", post(audit::export)),
         Route::post("/audit/acknowledge", post(audit::acknowledge)),
-    ];
-    routes.extend(reserved::routes());
-    routes
+    ]
 }
 
 /// Method and path of everything below `/api/v1`, for the tests that compare it with the OpenAPI
@@ -102,6 +117,18 @@ pub fn routes(console: &Console) -> Router<Console> {
         .merge(guarded)
         .method_not_allowed_fallback(wrong_method)
         .layer(from_fn(page::refuse_repeated))
+}
+
+/// Runs `work` to its end even if the caller disconnects, which must not separate an audit entry
+/// from what it records.
+async fn uninterrupted<T: Send + 'static>(
+    work: impl Future<Output = Result<T, ControlError>> + Send + 'static,
+) -> Result<T, HttpError> {
+    let result = tokio::spawn(work).await.map_err(|error| {
+        tracing::error!("a request failed: {error}");
+        HttpError::internal()
+    })?;
+    Ok(result?)
 }
 
 async fn not_found() -> HttpError {

@@ -82,6 +82,14 @@ impl Query {
     }
 
     /// # Errors
+    /// If it is neither `true` nor `false`.
+    pub fn flag(&self, name: &str) -> Result<bool, HttpError> {
+        self.text(name).map_or(Ok(false), str::parse).map_err(|_| {
+            HttpError::malformed(format!("`{name}` is not valid."), "Use true or false.")
+        })
+    }
+
+    /// # Errors
     /// If it is not a number.
     pub fn number(&self, name: &str) -> Result<Option<u64>, HttpError> {
         self.text(name)

@@ -1,0 +1,173 @@
+//! `quorate ctl maintenance end`.
+
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::{Value, json};
+
+use super::{Target, print_state, report, state_line};
+use crate::{
+    cli::{
+        ctl::{
+            ReadArgs,
+            client::{Client, Failure},
+            show::{self, list, text},
+            wait::Waiter,
+        },
+        exit::Exit,
+        output,
+    },
+    configuration::TimeSpan,
+};
+
+#[derive(Debug, Args)]
+pub struct EndArgs {
+    #[command(flatten)]
+    target: Target,
+    /// Wait until the members have replicated again for 10 s
+    #[arg(long)]
+    wait: bool,
+    /// Give up waiting after this time
+    #[arg(long, value_name = "DURATION", default_value = "1h")]
+    timeout: TimeSpan,
+    /// Confirm that no restart is pending, in place of the proof of a restart
+    #[arg(long)]
+    confirm: bool,
+    /// End it at once, even if the members are not back; for administrators
+    #[arg(long)]
+    force: bool,
+    /// Only show which maintenance would end
+    #[arg(long)]
+    dry_run: bool,
+    /// Has no effect: the audit log has the reason of the start
+    #[arg(long = "reason", value_name = "TEXT")]
+    _reason: Option<String>,
+    /// Has no effect: this command never asks for confirmation
+    #[arg(long = "yes")]
+    _yes: bool,
+    #[command(flatten)]
+    read: ReadArgs,
+}
+
+impl EndArgs {
+    pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
+        let timeout = match self.wait {
+            true => self.timeout.duration(),
+            false => Duration::ZERO,
+        };
+        let mut waiter = Waiter::new(client, timeout);
+        let mut all = self.find(client, &mut waiter).await?;
+        if !self.dry_run {
+            let body = json!({ "confirm": self.confirm, "force": self.force });
+            for maintenance in &mut all {
+                let id = text(maintenance, "/id");
+                *maintenance = waiter.post(&["maintenance", &id, "end"], &body).await?;
+            }
+            for maintenance in all.iter_mut().filter(|_| self.wait) {
+                *maintenance = await_end(&mut waiter, &text(maintenance, "/id")).await?;
+            }
+        }
+        // An ID names one maintenance, a target any number of them.
+        Ok(match all.as_slice() {
+            [one] if self.target.is_single_word() => show::print(&self.read, one, print_state),
+            _ => show::print(&self.read, &json!({ "items": all, "next": null }), |_| {
+                all.iter().for_each(print_state);
+            }),
+        })
+    }
+
+    async fn find(&self, client: &Client, waiter: &mut Waiter<'_>) -> Result<Vec<Value>, Failure> {
+        let target = &self.target;
+        if let Some(id) = target.cluster.as_ref().filter(|_| target.is_single_word()) {
+            return Ok(vec![waiter.get(&["maintenance", id]).await?]);
+        }
+        let query = [("open", true.to_string())];
+        let open = waiter.retry(async || client.get(&["maintenance"], &query).await);
+        let open = open.await?;
+        let open = list(&open, "/items").iter();
+        let (mut own, others): (Vec<&Value>, Vec<&Value>) = open
+            .filter(|it| target.overlaps(it))
+            .partition(|it| target.owns(it));
+        // A request that waits for the same members is the next caller's.
+        if own.iter().any(|it| it["state"] != "waiting") {
+            own.retain(|it| it["state"] != "waiting");
+        }
+        if own.is_empty() {
+            // A wrong name must not pass for success. Any answer about the members shows that they exist.
+            match waiter.retry(async || target.preview(client).await).await {
+                Err(Failure::Problem(problem)) if problem.status == 422 => {}
+                other => drop(other?),
+            }
+            output::print_error("quorate: no maintenance is open for this target and holder");
+            for other in others {
+                let line = state_line(other);
+                output::print_error(format!("quorate: only its ID ends {line}"));
+            }
+        }
+        Ok(own.into_iter().cloned().collect())
+    }
+}
+
+impl Target {
+    fn names(&self, member: &Value) -> bool {
+        let is_named = |it: &String| member["name"] == *it || member["id"] == *it;
+        let is_in_cluster = member["cluster"].as_str() == self.cluster.as_deref();
+        let is_on_host = self.host.as_ref().is_some_and(|it| member["host"] == *it);
+        is_on_host || is_in_cluster && self.members.iter().any(is_named)
+    }
+
+    /// The maintenance was requested for this zone or host.
+    fn is_place_of(&self, maintenance: &Value) -> bool {
+        let (asked, own) = (&maintenance["target"], self.body());
+        let is_same = |field: &str| asked[field] == own[field];
+        self.members.is_empty() && ["cluster", "zone", "host"].into_iter().all(is_same)
+    }
+
+    fn overlaps(&self, maintenance: &Value) -> bool {
+        let mut members = list(maintenance, "/members").iter();
+        self.is_place_of(maintenance) || members.any(|it| self.names(it))
+    }
+
+    /// Ending it releases nothing that another holder or a plan relies on.
+    fn owns(&self, maintenance: &Value) -> bool {
+        let mut members = list(maintenance, "/members").iter();
+        maintenance["holder"].as_str() == self.holder.as_deref()
+            && maintenance["plan"].is_null()
+            && (self.is_place_of(maintenance) || members.all(|it| self.names(it)))
+    }
+}
+
+/// Returns the maintenance once it has ended.
+pub async fn await_end(waiter: &mut Waiter<'_>, id: &str) -> Result<Value, Failure> {
+    loop {
+        let maintenance = waiter.get(&["maintenance", id]).await?;
+        if maintenance["state"] == "ended" {
+            return Ok(maintenance);
+        }
+        report(waiter, &maintenance);
+        if !waiter.pause().await {
+            return Err(not_ended(&maintenance));
+        }
+    }
+}
+
+pub fn awaits_restart(maintenance: &Value) -> bool {
+    let mut members = list(maintenance, "/members").iter();
+    maintenance["needs_restart"] == true
+        && maintenance["state"] != "ended"
+        && members.any(|it| it["restart"].is_null() && it["is_removed"] != true)
+}
+
+/// The failure of a wait that is over, with the way to go on.
+pub fn not_ended(maintenance: &Value) -> Failure {
+    let id = text(maintenance, "/id");
+    let text = match awaits_restart(maintenance) {
+        true => format!(
+            "Quorate has seen no restart, so the members still count as stopped. If no restart is pending, run:\n  quorate ctl maintenance end {id} --confirm"
+        ),
+        false => format!(
+            "the members are not back yet; the maintenance ends by itself when they are. To wait for that, run:\n  quorate ctl maintenance end {id} --wait"
+        ),
+    };
+    Failure::Ended(Exit::Failed, text)
+}

@@ -1,0 +1,97 @@
+//! `quorate ctl maintenance run`: a maintenance around the caller's command.
+
+use clap::Args;
+use serde_json::json;
+use tokio::process::Command;
+
+use super::{
+    StartArgs,
+    end::{await_end, awaits_restart, not_ended},
+    print_state, print_warnings, state_line, stop_signals, withdraw,
+};
+use crate::cli::{
+    ctl::{
+        client::{Client, Failure},
+        member_command,
+        show::{self, list, text},
+        wait::Waiter,
+    },
+    exit::Exit,
+    output,
+};
+
+#[derive(Debug, Args)]
+pub struct RunArgs {
+    #[command(flatten)]
+    start: StartArgs,
+    /// The command restarts nothing, so do not wait for the proof of a restart
+    #[arg(long)]
+    no_restart: bool,
+    /// Runs on this machine, with MEMBER_NAME and MEMBER_HOST set
+    #[arg(last = true, required = true)]
+    command: Vec<String>,
+}
+
+impl RunArgs {
+    pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
+        let (start, timeout) = (&self.start, self.start.timeout.duration());
+        if start.dry_run {
+            return start.ask(client).await;
+        }
+        let mut body = start.body(!self.no_restart)?;
+        if start.target.holder.is_none() {
+            // Two runs of the same script must not share one maintenance.
+            body["holder"] = json!(format!("run-{:016x}", rand::random::<u64>()));
+        }
+        let stop = stop_signals()?;
+        let new_waiter = |timeout| Waiter::new(client, timeout).or_until(&stop);
+        let granted = start.await_turn(client, body, &stop).await?;
+        let id = text(&granted, "/id");
+        print_warnings(&granted);
+        output::print_error(format!("quorate: {}", state_line(&granted)));
+
+        let members = (list(&granted, "/members"), "name");
+        let ran = match stop.is_cancelled() {
+            true => Err("interrupted before the command ran".to_owned()),
+            false => member_command::run(self.process(), members, start.read.json, &stop).await,
+        };
+        let mut waiter = new_waiter(timeout);
+        let status = match ran {
+            Ok(status) => status,
+            Err(text) => {
+                withdraw(&mut waiter, &id).await?;
+                return Err(Failure::Ended(Exit::Failed, text));
+            }
+        };
+        let (path, body) = (["maintenance", id.as_str(), "end"], json!({}));
+        let released = waiter.post(&path, &body).await;
+        let mut maintenance = released.inspect_err(|_| {
+            output::print_error(format!(
+                "quorate: the maintenance is still open. To end it, run:\n  quorate ctl maintenance end {id}"
+            ));
+        })?;
+        if !status.success() {
+            output::print_error(format!("quorate: the command failed ({status})"));
+            if self.no_restart {
+                return Ok(Exit::Failed);
+            }
+            let proof = new_waiter(member_command::proof_timeout(status).min(timeout));
+            while awaits_restart(&maintenance) {
+                waiter.report("waiting for the proof of a restart");
+                if !proof.pause().await {
+                    return Err(not_ended(&maintenance));
+                }
+                maintenance = waiter.get(&["maintenance", &id]).await?;
+            }
+        }
+        let ended = await_end(&mut waiter, &id).await?;
+        Ok(show::print(&start.read, &ended, print_state))
+    }
+
+    fn process(&self) -> Command {
+        let mut words = self.command.iter().map(String::as_str);
+        let mut command = Command::new(words.next().unwrap_or_default());
+        command.args(words);
+        command
+    }
+}

@@ -1,0 +1,93 @@
+//! The caller's own command, which restarts members. It runs on the caller's machine.
+
+use std::{process::ExitStatus, time::Duration};
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use tokio::process::Command;
+use tokio_util::sync::CancellationToken;
+
+use crate::cli::output;
+
+/// The exit code of `ssh` when it loses its connection, as it often does to a host that reboots.
+const CONNECTION_LOST: i32 = 255;
+
+/// Names and hosts come from the cluster. A command passes them to `ssh` or to a remote shell, so
+/// they must not be readable as an option or as shell syntax.
+fn is_harmless(value: &str) -> bool {
+    let is_plain = |letter: char| letter.is_alphanumeric() || "-_.:@/[]".contains(letter);
+    !value.starts_with('-') && value.chars().all(is_plain)
+}
+
+/// The distinct values of a field, separated by spaces.
+fn variable(members: &[Value], field: &str) -> Result<String, String> {
+    let mut values = Vec::new();
+    for value in members.iter().filter_map(|it| it[field].as_str()) {
+        if !is_harmless(value) {
+            let value = output::plain(value);
+            return Err(format!(
+                "the command did not run, because \"{value}\" is not safe to pass to a shell"
+            ));
+        }
+        if !values.contains(&value) {
+            values.push(value);
+        }
+    }
+    Ok(values.join(" "))
+}
+
+/// Runs `command` to its end. Each of `members` has a `host`, and its name in `name_field`.
+///
+/// # Errors
+/// Why the command did not start.
+pub async fn run(
+    mut command: Command,
+    (members, name_field): (&[Value], &str),
+    is_json: bool,
+    stop: &CancellationToken,
+) -> Result<ExitStatus, String> {
+    command
+        .env("MEMBER_NAME", variable(members, name_field)?)
+        .env("MEMBER_HOST", variable(members, "host")?)
+        .env_remove("QUORATE_TOKEN");
+    if is_json {
+        command.stdout(std::io::stderr());
+    }
+    let failed = |error: std::io::Error| format!("cannot run the command: {error}");
+    let mut child = command.spawn().map_err(failed)?;
+    if let Some(status) = stop.run_until_cancelled(child.wait()).await {
+        return status.map_err(failed);
+    }
+    let id = child.id().and_then(|id| i32::try_from(id).ok());
+    if let Some(pid) = id.and_then(Pid::from_raw) {
+        // This fails only if it has just ended.
+        let _ = kill_process(pid, Signal::TERM);
+    }
+    child.wait().await.map_err(failed)
+}
+
+/// How long to wait for the proof of a restart after the command has failed.
+pub fn proof_timeout(status: ExitStatus) -> Duration {
+    match status.code() {
+        Some(CONNECTION_LOST) => Duration::from_secs(300),
+        _ => Duration::from_secs(5),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::variable;
+
+    #[test]
+    fn rejects_options_and_shell_syntax_in_names() {
+        let hosts = ["db-1.example", "fd00::1", "db-1.example"].map(|it| json!({ "host": it }));
+        let joined = variable(&hosts, "host");
+        assert_eq!(joined.as_deref(), Ok("db-1.example fd00::1"));
+        for host in ["-oProxyCommand", "a;b", "$(id)", "a b", "a\u{1b}"] {
+            let members = [json!({ "host": host })];
+            assert!(variable(&members, "host").is_err(), "{host}");
+        }
+    }
+}

@@ -1,0 +1,295 @@
+//! Plans from the command line: the goals with their preview and confirmation, and the commands for
+//! an existing plan.
+
+mod progress;
+
+use clap::{Args, Subcommand};
+use quorate_domain::plan::Goal;
+use serde_json::{Value, json};
+
+use super::{
+    ReadArgs,
+    change::{self, ChangeArgs},
+    client::{Client, Failure},
+    show::{self, list, text},
+};
+use crate::cli::{exit::Exit, output};
+
+// No doc comment, because clap would show it as the help of `ctl`.
+#[derive(Debug, Subcommand)]
+pub enum GoalCommand {
+    /// Replace a member with a new one or with a learner
+    Replace {
+        /// Name of the cluster
+        cluster: String,
+        /// Name or ID of the member
+        member: String,
+        /// Address of the new member, ID=ADDRESS, or the name of a learner
+        #[arg(long, value_name = "ADDRESS|LEARNER", required = true)]
+        with: Vec<String>,
+        #[command(flatten)]
+        args: ChangeArgs,
+    },
+    /// Change the number of voters
+    Resize {
+        /// Name of the cluster
+        cluster: String,
+        /// Number of voters afterwards
+        #[arg(long, value_name = "N")]
+        voters: u32,
+        /// Address of a new member, ID=ADDRESS, or the name of a learner; repeatable
+        #[arg(long, value_name = "ADDRESS|LEARNER", num_args = 1..)]
+        with: Vec<String>,
+        #[command(flatten)]
+        args: ChangeArgs,
+    },
+    /// Move all members out of a zone
+    Evacuate {
+        /// Name of the cluster
+        cluster: String,
+        /// The zone to leave
+        #[arg(long)]
+        zone: String,
+        /// Address of a new member, ID=ADDRESS, or the name of a learner; repeatable
+        #[arg(long, value_name = "ADDRESS|LEARNER", num_args = 1..)]
+        with: Vec<String>,
+        #[command(flatten)]
+        args: ChangeArgs,
+    },
+    /// Restart or upgrade all members, one after another
+    #[command(disable_version_flag = true)]
+    Restart {
+        /// Name of the cluster
+        cluster: String,
+        /// Version that each member must have after its restart
+        #[arg(id = "new_version", long = "version", value_name = "VERSION")]
+        version: Option<String>,
+        /// Shell command that restarts one member; implies --wait. Runs on this machine, with
+        /// MEMBER_NAME and MEMBER_HOST set
+        #[arg(long, value_name = "COMMAND")]
+        exec: Option<String>,
+        #[command(flatten)]
+        args: ChangeArgs,
+    },
+}
+
+impl GoalCommand {
+    pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
+        let (cluster, goal, args, exec) = match self {
+            Self::Replace {
+                cluster,
+                member,
+                with,
+                args,
+            } => (cluster, Goal::Replace { member, with }, args, None),
+            Self::Resize {
+                cluster,
+                voters,
+                with,
+                args,
+            } => (cluster, Goal::Resize { voters, with }, args, None),
+            Self::Evacuate {
+                cluster,
+                zone,
+                with,
+                args,
+            } => (cluster, Goal::Evacuate { zone, with }, args, None),
+            Self::Restart {
+                cluster,
+                version,
+                exec,
+                args,
+            } => (cluster, Goal::Restart { version }, args, exec),
+        };
+        request(client, &cluster, &goal, &args, exec.as_deref()).await
+    }
+}
+
+pub async fn request(
+    client: &Client,
+    cluster: &str,
+    goal: &Goal,
+    args: &ChangeArgs,
+    exec: Option<&str>,
+) -> Result<Exit, Failure> {
+    let path = ["clusters", cluster, "plans"];
+    let mut body = json!(goal);
+    body["group"] = json!(args.group);
+    body["dry_run"] = json!(true);
+    let preview = client.post(&path, &body, None).await?;
+    if let Some(exit) = change::review(&preview, step_text, args)? {
+        return Ok(exit);
+    }
+    body["dry_run"] = json!(false);
+    body["digest"] = preview["digest"].clone();
+    body["reason"] = json!(args.reason);
+    body["ticket"] = json!(args.ticket);
+    let submitted = client.post(&path, &body, None).await;
+    let plan = submitted.map_err(|failure| failure.or_unknown("plans"))?;
+    let id = text(&plan, "/id");
+    if args.wait || exec.is_some() {
+        return progress::follow(client, &id, exec, args.json).await;
+    }
+    print(&plan, args.json);
+    if plan["state"] == "awaiting_approval" {
+        return Ok(Exit::WaitsForApproval);
+    }
+    output::print_error(format!(
+        "quorate: `quorate ctl plan show {id} --wait` shows its steps and the commands to run"
+    ));
+    Ok(Exit::Done)
+}
+
+#[derive(Debug, Subcommand)]
+pub enum PlanCommand {
+    /// Show a plan with all its steps
+    Show {
+        /// ID of the plan, from `quorate ctl plans`
+        id: String,
+        /// Follow the plan until it has ended, is paused or needs an approval
+        #[arg(long)]
+        wait: bool,
+        #[command(flatten)]
+        read: ReadArgs,
+    },
+    /// Start no further step
+    Pause(PlanDecision),
+    /// Continue a paused plan
+    Resume {
+        #[command(flatten)]
+        decision: PlanDecision,
+        /// Shell command that restarts one member, as for `restart`; implies --wait
+        #[arg(long, value_name = "COMMAND")]
+        exec: Option<String>,
+    },
+    /// End a plan; completed steps are not undone
+    Cancel(PlanDecision),
+    /// Confirm that the current manual step is done
+    Confirm(PlanDecision),
+    /// Approve a plan that another user requested
+    Approve(PlanDecision),
+    /// Deny a plan that waits for approval
+    #[command(mut_arg("reason", |arg| arg.required(true)))]
+    Deny(PlanDecision),
+}
+
+#[derive(Debug, Args)]
+pub struct PlanDecision {
+    /// ID of the plan, from `quorate ctl plans`
+    id: String,
+    /// Reason for the audit log
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+    /// Expected digest of the plan; the command fails if the plan has another one
+    #[arg(long)]
+    digest: Option<String>,
+    /// Follow the plan until it has ended, is paused or needs an approval
+    #[arg(long)]
+    wait: bool,
+    /// Has no effect: this command never asks for confirmation
+    #[arg(long = "yes")]
+    _yes: bool,
+    #[command(flatten)]
+    read: ReadArgs,
+}
+
+impl PlanCommand {
+    pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
+        let (verb, decision, exec) = match self {
+            Self::Show { id, wait, read } if wait => {
+                return progress::follow(client, &id, None, read.json).await;
+            }
+            Self::Show { id, read, .. } => {
+                let plan = client.get(&["plans", &id], &[]).await?;
+                return Ok(show::print(&read, &plan, print_details));
+            }
+            Self::Pause(decision) => ("pause", decision, None),
+            Self::Resume { decision, exec } => ("resume", decision, exec),
+            Self::Cancel(decision) => ("cancel", decision, None),
+            Self::Confirm(decision) => ("confirm", decision, None),
+            Self::Approve(decision) => ("approve", decision, None),
+            Self::Deny(decision) => ("deny", decision, None),
+        };
+        let (id, is_json) = (decision.id.as_str(), decision.read.json);
+        // `--exec` also takes over a plan that runs: after its approval, or after a lost terminal.
+        if exec.is_some() && client.get(&["plans", id], &[]).await?["state"] != "paused" {
+            return progress::follow(client, id, exec.as_deref(), is_json).await;
+        }
+        let body = json!({ "reason": decision.reason, "digest": decision.digest });
+        let plan = client.post(&["plans", id, verb], &body, None).await?;
+        let goes_on = !matches!(verb, "pause" | "cancel" | "deny");
+        if goes_on && (decision.wait || exec.is_some()) {
+            return progress::follow(client, id, exec.as_deref(), is_json).await;
+        }
+        print(&plan, is_json);
+        Ok(Exit::Done)
+    }
+}
+
+pub async fn all(
+    client: &Client,
+    cluster: Option<String>,
+    read: &ReadArgs,
+) -> Result<Exit, Failure> {
+    let query = show::query([("cluster", cluster)], "100");
+    let page = client.get(&["plans"], &query).await?;
+    Ok(show::print(read, &page, show::requests))
+}
+
+fn step_text(step: &Value) -> String {
+    match step["group"].is_string() {
+        true => format!("{} ({})", text(step, "/text"), text(step, "/group")),
+        false => text(step, "/text"),
+    }
+}
+
+/// The first step that is not done, with its position from 0.
+fn current(plan: &Value) -> Option<(usize, &Value)> {
+    let mut steps = list(plan, "/steps").iter().enumerate();
+    steps.find(|(_, step)| step["state"] != "done")
+}
+
+/// Prints the state of a plan, and how to go on if it has stopped.
+fn print(plan: &Value, is_json: bool) {
+    if is_json {
+        return output::json(plan);
+    }
+    let state = text(plan, "/state").replace('_', " ");
+    let mut line = format!("plan {}: {state}.", text(plan, "/id"));
+    if let Some(detail) = plan["outcome"].as_str().or(plan["waiting_for"].as_str()) {
+        line = format!("{line} {}", output::plain(detail));
+    }
+    output::print(line);
+    show::next_steps(plan);
+}
+
+fn print_details(plan: &Value) {
+    change::show_preview(plan, |step| {
+        format!("[{}] {}", text(step, "/state"), step_text(step))
+    });
+    print(plan, false);
+    if let Some((_, step)) = current(plan).filter(|_| plan["state"] == "waiting") {
+        print_manual_step(plan, step);
+    }
+}
+
+/// Prints what a person has to do now.
+fn print_manual_step(plan: &Value, step: &Value) {
+    if step["detail"] != "" {
+        output::print(text(step, "/detail"));
+    }
+    if let Some(script) = step["command"].as_str() {
+        output::print(match step["host"].is_string() {
+            true => format!("Run on {}:\n", text(step, "/host")),
+            false => "Run:\n".to_owned(),
+        });
+        // Without indentation, which would change the meaning of a here-document.
+        for line in script.lines().chain([""]) {
+            output::print(output::plain(line));
+        }
+    }
+    if step["needs_confirmation"] == true {
+        let id = text(plan, "/id");
+        output::print(format!("Then run: quorate ctl plan confirm {id}"));
+    }
+}

@@ -1,0 +1,154 @@
+//! Follows a plan: prints each step once, and runs the caller's command for each restart.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::process::Command;
+use tokio_util::sync::CancellationToken;
+
+use super::{current, print, print_manual_step, step_text};
+use crate::cli::{
+    ctl::{
+        client::{Client, Failure},
+        member_command,
+        show::{list, text},
+        wait::{POLL_EVERY, Waiter},
+    },
+    exit::Exit,
+    output,
+};
+
+/// How long Quorate may be unreachable. The plan itself has a time limit for each step.
+const LONGEST_OUTAGE: Duration = Duration::from_secs(3_600);
+
+/// Returns when the plan has ended, is paused or needs an approval.
+pub async fn follow(
+    client: &Client,
+    id: &str,
+    exec: Option<&str>,
+    is_json: bool,
+) -> Result<Exit, Failure> {
+    let mut printed = Printed::default();
+    let mut restarted = None;
+    loop {
+        let plan = get(client, id).await?;
+        let manual = current(&plan).filter(|_| plan["state"] == "waiting");
+        let exec_now = exec.filter(|_| manual.is_some_and(|it| it.1["task"]["task"] == "restart"));
+        if !is_json {
+            printed.update(&plan, manual.filter(|_| exec_now.is_none()));
+        }
+        if let Some((script, (position, step))) = exec_now.zip(manual)
+            && restarted.replace(position) != Some(position)
+            && let Some(failure) = restart(client, id, script, (position, step), is_json).await?
+        {
+            output::print_error(format!("quorate: {failure}"));
+            let body = json!({ "reason": "The restart command failed." });
+            client.post(&["plans", id, "pause"], &body, None).await?;
+        }
+        if let Some(exit) = exit_of(&plan) {
+            print(&plan, is_json);
+            print_way_on(&plan, exec.is_some());
+            return Ok(exit);
+        }
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+}
+
+async fn get(client: &Client, id: &str) -> Result<Value, Failure> {
+    Waiter::new(client, LONGEST_OUTAGE)
+        .get(&["plans", id])
+        .await
+}
+
+fn exit_of(plan: &Value) -> Option<Exit> {
+    match plan["state"].as_str() {
+        Some("running" | "waiting") => None,
+        Some("succeeded") => Some(Exit::Done),
+        Some("awaiting_approval") => Some(Exit::WaitsForApproval),
+        _ => Some(Exit::Failed),
+    }
+}
+
+fn print_way_on(plan: &Value, has_exec: bool) {
+    let id = text(plan, "/id");
+    let option = if has_exec { "--exec COMMAND" } else { "--wait" };
+    let resume = format!("quorate ctl plan resume {id} {option}");
+    if plan["state"] == "paused" {
+        output::print_error(format!("quorate: to continue, run: {resume}"));
+        output::print_error(format!(
+            "quorate: to give up, run: quorate ctl plan cancel {id}"
+        ));
+    } else if plan["state"] == "awaiting_approval" && has_exec {
+        output::print_error(format!("quorate: after the approval, run: {resume}"));
+    }
+}
+
+/// Runs the command for one step. Returns its failure, unless the member has restarted anyway.
+async fn restart(
+    client: &Client,
+    id: &str,
+    script: &str,
+    (position, step): (usize, &Value),
+    is_json: bool,
+) -> Result<Option<String>, Failure> {
+    let mut command = Command::new("sh");
+    command.args(["-c", script]);
+    let member = (std::slice::from_ref(step), "member");
+    let status =
+        match member_command::run(command, member, is_json, &CancellationToken::new()).await {
+            Ok(status) if status.success() => return Ok(None),
+            Ok(status) => status,
+            Err(failure) => return Ok(Some(failure)),
+        };
+    let failure = format!(
+        "the command failed for {} ({status})",
+        text(step, "/member")
+    );
+    let mut proof = Waiter::new(client, member_command::proof_timeout(status));
+    proof.report(&format!("{failure}; waiting for the proof of a restart"));
+    loop {
+        let is_over = !proof.pause().await;
+        let plan = get(client, id).await?;
+        if plan["state"] != "waiting" || current(&plan).is_none_or(|it| it.0 != position) {
+            return Ok(None);
+        }
+        if is_over {
+            return Ok(Some(format!("{failure}, and Quorate has seen no restart")));
+        }
+    }
+}
+
+/// What has been printed, so that nothing is printed twice.
+#[derive(Default)]
+struct Printed {
+    steps: usize,
+    /// The position and the command of the last manual step.
+    manual: Option<(usize, Value)>,
+    waiting_for: String,
+}
+
+impl Printed {
+    fn update(&mut self, plan: &Value, manual: Option<(usize, &Value)>) {
+        let steps = list(plan, "/steps");
+        let begun = steps.iter().skip(self.steps);
+        for step in begun.take_while(|step| step["state"] != "pending") {
+            self.steps += 1;
+            let (number, total) = (self.steps, steps.len());
+            output::print(format!("step {number} of {total}: {}", step_text(step)));
+        }
+        if let Some((position, step)) = manual {
+            let shown = Some((position, step["command"].clone()));
+            if self.manual != shown {
+                print_manual_step(plan, step);
+                self.manual = shown;
+            }
+        }
+        if let Some(what) = plan["waiting_for"].as_str()
+            && plan["state"] == "running"
+            && what != self.waiting_for
+        {
+            output::print(format!("  {}", output::plain(what)));
+            what.clone_into(&mut self.waiting_for);
+        }
+    }
+}
