@@ -11,7 +11,9 @@
 mod approvals;
 mod audit;
 mod clusters;
+mod defragment;
 mod environment;
+mod hosts;
 mod identity;
 mod notify;
 mod polling;
