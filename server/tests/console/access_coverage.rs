@@ -7,14 +7,17 @@ use reqwest::RequestBuilder;
 use crate::examples::{self, Example, ExistingIds};
 
 const TABLE: &str = include_str!("access.txt");
-const ROLES: [Option<AccessRole>; 6] = [
+const ROLES: [Option<AccessRole>; 7] = [
     None,
     Some(AccessRole::Viewer),
     Some(AccessRole::Operator),
     Some(AccessRole::Admin),
     Some(AccessRole::Approver),
     Some(AccessRole::Auditor),
+    Some(AccessRole::Maintainer),
 ];
+/// The column for a maintainer in lines that have none.
+const VIEWER: usize = 1;
 
 /// How a user authenticates.
 struct Credentials {
@@ -43,7 +46,7 @@ async fn every_route_matches_access_table_for_every_role() {
             let example = example.unwrap_or_else(|| panic!("no example for {method} {path}"));
             let request = request(&console, method, &example, credentials.as_ref());
             let status = request.send().await.unwrap().status().as_u16().to_string();
-            if Some(&status) != expected.get(column) {
+            if Some(&status) != expected.get(column).or(expected.get(VIEWER)) {
                 wrong.push(format!(
                     "{method} {path} as {name}: {status}, not {expected:?}"
                 ));

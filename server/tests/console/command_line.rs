@@ -38,22 +38,6 @@ fn stderr(output: &Output) -> String {
 }
 
 #[test]
-fn unavailable_commands_name_the_later_version() {
-    for arguments in [
-        &["ctl", "plan", "c", "replace"][..],
-        &["ctl", "watch", "c", "--group", "1"],
-    ] {
-        let output = quorate(arguments, &[("QUORATE_TOKEN", "qt_x")]);
-        assert_eq!(output.status.code(), Some(2), "{arguments:?}");
-        assert_eq!(
-            stderr(&output).trim(),
-            "not available in this version",
-            "{arguments:?}"
-        );
-    }
-}
-
-#[test]
 fn wrong_usage_exits_with_2() {
     for arguments in [
         &["nothing"][..],

@@ -8,7 +8,6 @@ use serde_json::json;
 async fn rejects_bidi_and_control_characters_in_text() {
     let console = Running::start().await;
     let token = console.token(AccessRole::Admin).await;
-    let until = console.control.now().plus_ms(3_600_000).to_string();
     let change = |reason: &str, ticket: &str| {
         json!({
             "action": "promote", "member": "n4", "revision": "1", "reason": reason, "ticket": ticket,
@@ -20,8 +19,8 @@ async fn rejects_bidi_and_control_characters_in_text() {
         (changes, change("disk is broken", "OPS\u{200b}-7"), "U+200B"),
         (changes, change("one\u{2028}two", "OPS-7"), "U+2028"),
         (
-            "/clusters/sim/overrides",
-            json!({ "member": "n1", "until": until, "reason": "disk \u{2066}3n" }),
+            "/maintenance",
+            json!({ "cluster": "sim", "members": ["n2"], "reason": "disk \u{2066}3n" }),
             "U+2066",
         ),
     ] {

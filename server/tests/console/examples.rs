@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::permission::AccessRole;
+use quorate_domain::{
+    maintenance::{MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
+    permission::AccessRole,
+    plan::{Goal, PlanRequest},
+};
 use quorate_test_support::console::{CLUSTER, Running};
 use serde_json::{Value, json};
 
@@ -18,10 +22,12 @@ pub struct Example {
 pub struct ExistingIds {
     pub change: String,
     pub snapshot: String,
+    /// It is cancelled, so it blocks no other example.
+    pub plan: String,
 }
 
 impl ExistingIds {
-    /// Takes a snapshot, so that a change and a snapshot exist.
+    /// Takes a snapshot, so that a change and a snapshot exist, and makes a plan.
     pub async fn make(console: &Running) -> Self {
         use quorate_domain::action::Action;
 
@@ -59,8 +65,64 @@ impl ExistingIds {
         Self {
             snapshot: snapshot.unwrap_or_else(|| panic!("{change:?}")),
             change: id,
+            plan: cancelled_plan(console).await,
         }
     }
+}
+
+async fn cancelled_plan(console: &Running) -> String {
+    let actor = console.control.access.command_line_operator();
+    let plans = &console.control.plans;
+    // Nobody starts this node, so the plan changes nothing.
+    let goal = Goal::Replace {
+        member: "n3".to_owned(),
+        with: vec!["10.0.0.9:7000".to_owned()],
+    };
+    let preview = plans.preview(&actor, CLUSTER, None, &goal).await.unwrap();
+    let request = PlanRequest {
+        goal,
+        group: None,
+        revision: None,
+        digest: Some(preview.digest),
+        reason: "an example".to_owned(),
+        ticket: None,
+    };
+    let id = plans.submit(&actor, CLUSTER, &request).await.unwrap().id;
+    let decision = quorate_control::Decision::default();
+    plans.cancel(&actor, &id, &decision).await.unwrap();
+    id
+}
+
+/// Ends what earlier examples have started.
+async fn end_all_maintenance(console: &Running) {
+    let actor = console.control.access.command_line_operator();
+    let maintenance = &console.control.maintenance;
+    for open in maintenance.open(&actor) {
+        let (confirm, force) = (false, true);
+        let end = maintenance.end(&actor, &open.id, MaintenanceEnd { confirm, force });
+        end.await.unwrap();
+    }
+}
+
+/// A maintenance of the learner. It never ends by itself, so it writes no entry during a later example.
+async fn active_maintenance(console: &Running) -> String {
+    end_all_maintenance(console).await;
+    let actor = console.control.access.command_line_operator();
+    let request = MaintenanceRequest {
+        target: MaintenanceTarget::Members {
+            cluster: CLUSTER.into(),
+            members: vec!["n4".to_owned()],
+        },
+        duration_ms: 3_600_000,
+        reason: "an example".to_owned(),
+        ticket: None,
+        holder: None,
+        wait_ms: None,
+        force: true,
+        needs_restart: true,
+    };
+    let started = console.control.maintenance.start(&actor, &request).await;
+    started.unwrap().id
 }
 
 /// The example of a route. `unique` makes names unique that may exist only once.
@@ -72,6 +134,12 @@ pub async fn of(
     unique: &str,
 ) -> Option<Example> {
     let grants = json!([{ "role": "viewer", "clusters": ["*"], "tags": [] }]);
+    let id = match route {
+        _ if route.starts_with("/api/v1/maintenance/") => active_maintenance(console).await,
+        _ if route.starts_with("/api/v1/plans/") => existing.plan.clone(),
+        _ if route.contains("snapshots") => existing.snapshot.clone(),
+        _ => existing.change.clone(),
+    };
     let path = route
         .replace("{secret}", "no-such-secret")
         .replace("{group}", "1")
@@ -84,14 +152,7 @@ pub async fn of(
             },
         )
         .replace("{seq}", "1")
-        .replace(
-            "{id}",
-            if route.contains("snapshots") {
-                &existing.snapshot
-            } else {
-                &existing.change
-            },
-        );
+        .replace("{id}", &id);
     let promote = json!({ "action": "promote", "member": "n4" });
     let stale = "q1.stale";
     let body = match (method, route) {
@@ -118,14 +179,19 @@ pub async fn of(
         ("POST", "/api/v1/clusters/{name}/changes") => Some(
             json!({ "action": "promote", "member": "n4", "revision": "stale", "reason": "test" }),
         ),
-        ("POST", "/api/v1/clusters/{name}/overrides") => {
-            let until = console.control.now().plus_ms(3_600_000).to_string();
-            Some(json!({ "member": "n1", "until": until, "reason": "an example" }))
+        ("POST", "/api/v1/clusters/{name}/plans") => Some(json!({
+            "goal": "replace", "member": "n3", "with": ["10.0.0.9:7000"], "revision": "stale",
+            "reason": "test",
+        })),
+        ("POST", route) if route.starts_with("/api/v1/plans/") => Some(json!({ "reason": "test" })),
+        ("POST", "/api/v1/maintenance") => {
+            end_all_maintenance(console).await;
+            Some(json!({ "cluster": CLUSTER, "members": ["n4"], "reason": "an example" }))
         }
+        ("POST", "/api/v1/kubernetes/eviction") => Some(crate::eviction::review("web-0")),
         ("POST", "/api/v1/clusters/{name}/snapshots/release") => {
             Some(json!({ "history": "none", "reason": "a test" }))
         }
-        ("POST", "/api/v1/clusters/{name}/overrides/lift") => Some(json!({ "member": "n1" })),
         ("POST", "/clusters/{name}/override") => {
             return form(path, "member=n2&hours=1&reason=an+example");
         }

@@ -73,11 +73,6 @@ async fn every_error_has_code_hint_and_request_id() {
         (call("GET", "/api/v1/changes/nothing"), 404, "not-found"),
         (call("GET", "/api/v1/clusters/sim/groups"), 404, "not-found"),
         (
-            call("POST", "/api/v1/changes/x/pause"),
-            404,
-            "not-in-this-version",
-        ),
-        (
             call("DELETE", "/api/v1/clusters"),
             405,
             "method-not-allowed",
@@ -451,7 +446,7 @@ async fn unknown_numbers_are_null_in_json() {
         "role",
         "wanted_role",
         "state",
-        "override",
+        "maintenance",
         "term",
         "last_index",
         "applied_index",

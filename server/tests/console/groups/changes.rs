@@ -1,4 +1,4 @@
-//! Changes and overrides apply to one group.
+//! A change applies to one group, and a maintenance to all groups of a host.
 
 use super::*;
 
@@ -82,85 +82,28 @@ async fn change_and_audit_entry_name_the_group() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn state_override_applies_to_one_group_only() {
+async fn maintenance_of_host_covers_all_its_groups() {
     let hosts = FakeHosts::start(9).await;
     let groups_setup = GroupsSetup::with(&hosts).await;
     groups_setup.counts("ok", 9).await;
-    let admin = groups_setup.console.token(AccessRole::Admin).await;
-    let post = async |path: &str, body: Value| {
-        let url = format!(
-            "{}/api/v1/clusters/many/{path}",
-            groups_setup.console.address
-        );
-        let call = groups_setup
-            .console
-            .http
-            .post(url)
-            .bearer_auth(&admin)
-            .json(&body);
-        let response = call.send().await.unwrap();
-        let status = response.status().as_u16();
-        (status, response.text().await.unwrap())
-    };
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    let now = i64::try_from(now.unwrap().as_millis()).unwrap();
-    let tomorrow = Timestamp::from_unix_ms(now)
-        .plus_ms(24 * 3_600_000)
-        .to_string();
-    let change_body = |group: Option<&str>, member: &str| {
-        let mut body = json!({ "member": member, "until": tomorrow, "reason": "its disk" });
-        if let Some(group) = group {
-            body["group"] = json!(group);
+    let ctl = crate::ctl::Ctl::new(&groups_setup.console, AccessRole::Admin).await;
+    let start = |host: &str| format!("maintenance start many {host} --reason x --force");
+    ctl.expect(1, &start("host-9")).await;
+    let id = ctl.json(&start("host-1")).await["id"].clone();
+    let until_reserved = async |expected: &Value| {
+        for group in ["group-00001", "group-00004"] {
+            until(&format!("{group} shows {expected}"), async || {
+                let view = groups_setup.get(&format!("many/groups/{group}")).await;
+                let mut members = view["members"].as_array().unwrap().iter();
+                members.any(|it| it["id"] == "host-1" && it["maintenance"] == *expected)
+            })
+            .await;
         }
-        body
     };
-    until("the group is shown", async || {
-        let view = groups_setup.get("many/groups/group-00004").await;
-        view["members"].as_array().is_some_and(|it| it.len() == 3)
-    })
-    .await;
-    for (group, member, status) in [
-        (None, "host-1", 400),
-        (Some("group-00099"), "host-1", 404),
-        (Some("group-00004"), "host-9", 404),
-        (Some("group-00004"), "host-1", 200),
-    ] {
-        let (found, body) = post("overrides", change_body(group, member)).await;
-        assert_eq!(found, status, "{group:?} {member}: {body}");
-    }
-    let set = async |group: &str| {
-        let view = groups_setup.get(&format!("many/groups/{group}")).await;
-        let members = view["members"].as_array().unwrap().clone();
-        members
-            .iter()
-            .filter(|member| !member["override"].is_null())
-            .map(|member| member["id"].as_str().unwrap().to_owned())
-            .collect::<Vec<_>>()
-    };
-    assert_eq!(set("group-00004").await, ["host-1"]);
-    assert!(set("group-00001").await.is_empty());
-    let session = groups_setup.console.session(AccessRole::Admin).await;
-    let page = groups_setup
-        .console
-        .get("/clusters/many/groups/group-00004?member=host-1");
-    let page = page.header("cookie", &session).send().await.unwrap();
-    let page = page.text().await.unwrap();
-    assert!(
-        page.contains("name=\"group\" value=\"group-00004\""),
-        "{page}"
-    );
-
-    let lift = json!({ "member": "host-1", "group": "group-00004" });
-    let (status, body) = post("overrides/lift", lift).await;
-    assert_eq!(status, 204, "{body}");
-    assert!(set("group-00004").await.is_empty());
-    let audit = format!("{}/api/v1/audit?cluster=many", groups_setup.console.address);
-    let audit = groups_setup.console.http.get(audit).bearer_auth(&admin);
-    let audit: Value = audit.send().await.unwrap().json().await.unwrap();
-    for action in ["override_set", "override_lifted"] {
-        let mut entries = audit["items"].as_array().unwrap().iter();
-        let entry = entries.find(|entry| entry["action"] == action).unwrap();
-        assert_eq!(entry["group"], "group-00004", "{entry}");
-    }
+    until_reserved(&id).await;
+    let ask = "maintenance start many host-2 --dry-run";
+    ctl.expect(3, ask).await;
+    ctl.expect(0, "maintenance end many host-1 --force").await;
+    until_reserved(&Value::Null).await;
     groups_setup.console.stop().await;
 }

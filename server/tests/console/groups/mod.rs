@@ -11,7 +11,6 @@ use quorate_domain::{
     health::Registration,
     maintenance::HostCommands,
     permission::AccessRole,
-    timestamp::Timestamp,
 };
 use quorate_drivers::{Connection, Secret, connect};
 use quorate_test_support::{

@@ -4,7 +4,6 @@ import itertools
 import os
 import random
 import time
-from datetime import datetime, timedelta, timezone
 
 import requests
 import schemathesis
@@ -14,7 +13,9 @@ API = os.environ["QUORATE_URL"] + "/api/v1"
 CLUSTER = "real"
 SCHEDULE = "yearly"
 CHANGES = "/clusters/{name}/changes"
-OVERRIDES = "/clusters/{name}/overrides"
+PLANS = "/clusters/{name}/plans"
+MAINTENANCE = "/maintenance"
+HEADERS = {"Authorization": "Bearer " + os.environ["QUORATE_TOKEN"]}
 
 # Reasons to refuse a request that matches its schema, because they depend on the state of the server or
 # on the meaning of a text. `malformed` is never one of them.
@@ -22,10 +23,15 @@ REFUSALS = {
     # Unsafe changes, addresses outside `join_allowed`, and texts with invisible characters.
     CHANGES: {"invalid", "refused", "address-not-allowed", "idempotency-key-reused"},
     "/clusters/{name}/preview": {"invalid", "address-not-allowed"},
-    # `until` is relative to the current time.
-    OVERRIDES: {"invalid"},
-    # The digest must be that of the change.
+    PLANS: {"invalid", "refused", "address-not-allowed"},
+    # Unsafe stops, and durations and reasons, which a dry run does not need.
+    MAINTENANCE: {"invalid", "maintenance-blocked"},
+    # The digest must be that of the change or the plan.
     "/changes/{id}/cancel": {"invalid"},
+    **{
+        f"/plans/{{id}}/{verb}": {"invalid", "refused"}
+        for verb in ("pause", "resume", "cancel", "confirm", "approve", "deny")
+    },
     # An intact log has nothing to acknowledge.
     "/audit/acknowledge": {"invalid"},
     # `size` must be that of a checkpoint.
@@ -37,10 +43,21 @@ keys = itertools.count()
 
 
 def get(path):
-    headers = {"Authorization": "Bearer " + os.environ["QUORATE_TOKEN"]}
-    response = requests.get(API + path, headers=headers, timeout=70)
+    response = requests.get(API + path, headers=HEADERS, timeout=70)
     response.raise_for_status()
     return response.json()
+
+
+def post(path, body):
+    requests.post(API + path, json=body, headers=HEADERS, timeout=70)
+
+
+def end_open_work():
+    """Nobody carries out a manual step or ends a maintenance, so they would block all later changes."""
+    for plan in get("/plans?open=true")["items"]:
+        post(f"/plans/{plan['id']}/cancel", {})
+    for maintenance in get("/maintenance?open=true")["items"]:
+        post(f"/maintenance/{maintenance['id']}/end", {"force": True})
 
 
 def is_example(case):
@@ -65,6 +82,7 @@ def use_real_path(case):
 
 
 def use_real_body(case):
+    end_open_work()
     wait_until_idle()
     body = case.body
     view = get(f"/clusters/{CLUSTER}")
@@ -73,8 +91,11 @@ def use_real_body(case):
         body["member"] = choices.choice(view["members"])["name"]
     if "reason" in body:
         body["reason"] = "generated"
-    if case.path == OVERRIDES:
-        body["until"] = (datetime.now(timezone.utc) + timedelta(hours=1)).isoformat()
+    if case.path == MAINTENANCE and body.get("members") is not None:
+        body.update(cluster=CLUSTER, members=[choices.choice(view["members"])["name"]], duration_ms=60_000)
+    if case.path == PLANS:
+        body.pop("digest", None)
+        body["revision"] = view["revision"]
     if case.path == CHANGES:
         for name in ("fingerprint", "storage", "ticket"):
             body.pop(name, None)
@@ -91,7 +112,7 @@ def before_call(context, case, kwargs):
     if "path" not in invalid:
         use_real_path(case)
     is_valid = case.meta.generation.mode.is_positive
-    if is_valid and case.path.startswith("/clusters/") and isinstance(case.body, dict):
+    if is_valid and (case.path.startswith("/clusters/") or case.path == MAINTENANCE) and isinstance(case.body, dict):
         use_real_body(case)
 
 

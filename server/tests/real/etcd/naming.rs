@@ -20,13 +20,6 @@ fn id(view: &Value, name: &str) -> String {
     found["id"].as_str().unwrap().to_owned()
 }
 
-async fn post(console: &Console, path: &str, body: &Value) -> (u16, String) {
-    let path = format!("/api/v1/clusters/real/{path}");
-    let request = console.running.call("POST", &path).json(body);
-    let response = request.bearer_auth(&console.admin).send().await.unwrap();
-    (response.status().as_u16(), response.text().await.unwrap())
-}
-
 async fn followers(cluster: &Cluster) -> [String; 2] {
     let leader = leader(cluster).await;
     let names = ["n1", "n2", "n3"].map(str::to_owned);
@@ -43,20 +36,15 @@ async fn c3_names_shown_are_accepted_everywhere() {
     let (one_id, other_id) = (id(&view, &one), id(&view, &other));
     assert_ne!(one_id, one);
 
-    // An override that is set by REST and removed by the page's form.
-    let until = console.running.control.now().plus_ms(600_000);
-    let set = json!({ "member": one, "reason": "new disk", "until": until });
-    let (status, answer) = post(&console, "overrides", &set).await;
-    assert_eq!(status, 200, "{answer}");
-    assert!(answer.contains(&one_id), "{answer}");
+    // A maintenance, and the page of its member.
+    let start = ["maintenance", "start", "real", &one, "--reason", "new disk"];
+    let (code, printed) = ctl(&console, &[&start[..], &["--force"]].concat()).await;
+    assert_eq!(code, 0, "{printed}");
+    assert!(member(&console.view().await, &one_id)["maintenance"].is_string());
+    let (code, printed) = ctl(&console, &["maintenance", "end", "real", &one, "--force"]).await;
+    assert_eq!(code, 0, "{printed}");
     let session = console.running.session(AccessRole::Admin).await;
-    let form = console.running.post("/clusters/real/override");
-    let form = form.header("cookie", &session);
-    let form = form.header("content-type", "application/x-www-form-urlencoded");
-    let lifted = form.body(format!("member={one}&hours=0")).send().await;
-    let location = lifted.unwrap().headers()["location"].clone();
-    assert_eq!(location, format!("/clusters/real?member={one}"));
-    let page = console.running.get(location.to_str().unwrap());
+    let page = console.running.get(&format!("/clusters/real?member={one}"));
     let page = page.header("cookie", &session).send().await.unwrap();
     let page = page.text().await.unwrap();
     assert!(page.contains("inspector-title"), "the member is not shown");
@@ -65,7 +53,7 @@ async fn c3_names_shown_are_accepted_everywhere() {
             .to_string()
             .contains(&one_id)
     );
-    assert!(member(&console.view().await, &one_id)["override"].is_null());
+    assert!(member(&console.view().await, &one_id)["maintenance"].is_null());
 
     // Changes: a preview and its fingerprint, a revision, the command line.
     let transfer = act("transfer", &one);

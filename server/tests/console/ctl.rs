@@ -1,0 +1,85 @@
+//! Runs `quorate ctl` against a server, with arguments as they are typed in a shell.
+
+use std::process::Stdio;
+
+use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{CLUSTER, Running, until};
+use serde_json::Value;
+use tokio::process::{Child, Command};
+
+pub struct Ctl {
+    address: String,
+    pub token: String,
+}
+
+impl Ctl {
+    pub async fn new(console: &Running, role: AccessRole) -> Self {
+        Self {
+            address: console.address.clone(),
+            token: console.token(role).await,
+        }
+    }
+
+    /// `line` may begin with `quorate ctl`, as printed commands do.
+    pub fn spawn(&self, line: &str) -> Child {
+        let line = format!("exec \"$0\" ctl {}", line.trim_start_matches("quorate ctl"));
+        Command::new("sh")
+            .args(["-c", &line, env!("CARGO_BIN_EXE_quorate")])
+            .env("QUORATE_URL", &self.address)
+            .env("QUORATE_TOKEN", &self.token)
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap()
+    }
+
+    /// Like [`exits_with`], for a new process.
+    pub async fn expect(&self, code: i32, line: &str) -> String {
+        println!("{line}");
+        exits_with(code, self.spawn(line)).await
+    }
+
+    pub async fn json(&self, line: &str) -> Value {
+        let output = self.spawn(&format!("{line} --json")).wait_with_output();
+        let output = output.await.unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+        serde_json::from_slice(&output.stdout).unwrap()
+    }
+
+    pub async fn open_maintenance(&self) -> Vec<Value> {
+        let page = self.json("maintenance list").await;
+        page["items"].as_array().unwrap().clone()
+    }
+
+    pub async fn finding(&self, code: &str) -> Option<Value> {
+        let view = self.json(&format!("show {CLUSTER}")).await;
+        let mut findings = view["findings"].as_array().unwrap().iter();
+        findings.find(|it| it["code"] == code).cloned()
+    }
+
+    /// The commands of the next steps of a finding, once it is open.
+    pub async fn advised_commands(&self, code: &str) -> Vec<String> {
+        until(code, async || self.finding(code).await.is_some()).await;
+        let finding = self.finding(code).await.unwrap();
+        let steps = finding["next_steps"].as_array().unwrap().iter();
+        let commands = steps.filter_map(|it| it["command"].as_str());
+        commands.map(str::to_owned).collect()
+    }
+}
+
+/// Asserts the exit code, and returns stdout followed by stderr.
+pub async fn exits_with(code: i32, child: Child) -> String {
+    let output = child.wait_with_output().await.unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(code), "{text}");
+    text
+}
+
+/// The command in `text` that begins with `quorate ctl` and these words, and ends with its line.
+pub fn printed_command<'a>(text: &'a str, words: &str) -> &'a str {
+    let start = text.rfind(&format!("quorate ctl {words}"));
+    let start = start.unwrap_or_else(|| panic!("no `{words}` in: {text}"));
+    text[start..].lines().next().unwrap()
+}

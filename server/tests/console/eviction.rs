@@ -1,0 +1,93 @@
+//! The answers of the Kubernetes admission webhook. The pods are named like the simulated members.
+
+use quorate_domain::permission::AccessRole;
+use quorate_simulated::Fault;
+use quorate_test_support::console::{Running, json, until};
+use serde_json::{Value, json};
+
+use crate::ctl::Ctl;
+
+/// What the API server sends for an eviction.
+pub fn review(pod: &str) -> Value {
+    json!({
+        "apiVersion": "admission.k8s.io/v1",
+        "kind": "AdmissionReview",
+        "request": {
+            "uid": "a-request", "namespace": "raft", "name": pod, "dryRun": false,
+            "operation": "CREATE", "subResource": "eviction", "oldObject": null,
+            "object": { "apiVersion": "policy/v1", "kind": "Eviction", "deleteOptions": {} },
+        },
+    })
+}
+
+/// The message of the denial; `None` if the eviction is allowed.
+async fn denial(console: &Running, ctl: &Ctl, review: &Value, timeout: &str) -> Option<String> {
+    let path = format!("/api/v1/kubernetes/eviction?timeout={timeout}");
+    let call = console.call("POST", &path).bearer_auth(&ctl.token);
+    let answer = json(call.json(review).send().await.unwrap()).await;
+    assert_eq!(answer["apiVersion"], "admission.k8s.io/v1", "{answer}");
+    assert_eq!(answer["kind"], "AdmissionReview");
+    let response = &answer["response"];
+    assert_eq!(response["uid"], "a-request");
+    (response["allowed"] != true).then(|| {
+        assert_eq!(response["status"]["code"], 429, "{answer}");
+        response["status"]["message"].as_str().unwrap().to_owned()
+    })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn eviction_waits_while_another_voter_is_away() {
+    let console = Running::start().await;
+    let ctl = Ctl::new(&console, AccessRole::Maintainer).await;
+    let ask = async |review: &Value| denial(&console, &ctl, review, "10s").await;
+    let dry_runs = |pod: &str| {
+        let (mut by_request, mut by_option) = (review(pod), review(pod));
+        by_request["request"]["dryRun"] = json!(true);
+        by_option["request"]["object"]["deleteOptions"]["dryRun"] = json!(["All"]);
+        [by_request, by_option]
+    };
+    assert_eq!(ask(&review("web-0")).await, None);
+    for review in dry_runs("n2") {
+        assert_eq!(ask(&review).await, None);
+    }
+    let viewer = Ctl::new(&console, AccessRole::Viewer).await;
+    let refusal = denial(&console, &viewer, &review("n2"), "10s").await;
+    assert!(refusal.unwrap().contains("maintainer"));
+    assert!(ctl.open_maintenance().await.is_empty());
+
+    for _ in 0..2 {
+        assert_eq!(ask(&review("n2")).await, None);
+        let open = ctl.open_maintenance().await;
+        assert_eq!(open.len(), 1);
+        assert_eq!(open[0]["state"], "ending");
+        assert_eq!(open[0]["holder"], "raft/n2");
+        assert_eq!(open[0]["needs_restart"], true);
+    }
+    for review in dry_runs("n3").into_iter().chain([review("n3")]) {
+        let message = ask(&review).await.unwrap();
+        assert!(message.contains("n2 is in maintenance"), "{message}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn slow_grant_is_delivered_to_a_retry() {
+    let console = Running::start().await;
+    let ctl = Ctl::new(&console, AccessRole::Maintainer).await;
+    let leader = review("n1");
+    let ask = async |timeout: &str| denial(&console, &ctl, &leader, timeout).await;
+    console.cluster.next_change(Fault::Held);
+    for _ in 0..2 {
+        assert!(ask("1s").await.unwrap().contains("still checking"));
+    }
+    until("the transfer", async || !console.cluster.sent().is_empty()).await;
+    console.cluster.carry_out();
+    until("the grant", async || {
+        let open = ctl.open_maintenance().await;
+        open.iter().any(|it| it["state"] == "ending")
+    })
+    .await;
+    assert_eq!(ask("10s").await, None);
+    assert_eq!(console.cluster.sent().len(), 1);
+    let all = ctl.json("maintenance list --all").await;
+    assert_eq!(all["items"].as_array().unwrap().len(), 1);
+}

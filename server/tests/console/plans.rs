@@ -1,0 +1,155 @@
+//! Plans through the command line, on a simulated cluster with the voters n1 to n3 and the learner n4.
+
+use std::path::Path;
+
+use quorate_domain::{
+    action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
+};
+use quorate_test_support::console::{Running, until};
+use serde_json::Value;
+
+use crate::ctl::{Ctl, exits_with, printed_command};
+
+/// Its first step waits for a person to start n5.
+const REPLACE: &str = "replace sim n3 --with n5=10.0.0.5:7000";
+
+async fn with_admin(console: Running) -> (Running, Ctl) {
+    let admin = Ctl::new(&console, AccessRole::Admin).await;
+    (console, admin)
+}
+
+async fn newest(ctl: &Ctl) -> Value {
+    ctl.json("plans").await["items"][0].clone()
+}
+
+/// Returns the ID of the newest plan once it has this state.
+async fn until_state(ctl: &Ctl, state: &str) -> String {
+    until(state, async || newest(ctl).await["state"] == state).await;
+    newest(ctl).await["id"].as_str().unwrap().to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn plan_preview_changes_nothing() {
+    let (console, ctl) = with_admin(Running::start().await).await;
+    let preview = ctl.json(&format!("{REPLACE} --dry-run")).await;
+    let printed = ctl.expect(0, &format!("{REPLACE} --dry-run")).await;
+    for step in preview["steps"].as_array().unwrap() {
+        let text = step["text"].as_str().unwrap();
+        assert!(printed.contains(text), "{text}: {printed}");
+    }
+    assert!(printed.contains("at its weakest: tolerates"), "{printed}");
+    for (code, line) in [
+        (0, "restart sim --dry-run"),
+        (0, "restart sim --version 2 --dry-run"),
+        (
+            0,
+            "resize sim --voters 5 --with n4 --with 10.0.0.5:7000 --dry-run",
+        ),
+        (3, "resize sim --voters 3 --reason x --yes"),
+        (3, "replace sim n9 --with n4 --reason x --yes"),
+        (3, "evacuate sim --zone nowhere --reason x --yes"),
+        (3, "defragment sim --all --reason x --yes"),
+        (2, "defragment sim n2 --all --dry-run"),
+        (2, "replace sim n3 --with n4 --reason x"),
+        (2, "plan deny no-such-id"),
+        (1, "restart nowhere --dry-run"),
+        (1, "plan show no-such-id"),
+    ] {
+        ctl.expect(code, line).await;
+    }
+    assert_eq!(newest(&ctl).await, Value::Null);
+    assert!(console.cluster.sent().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn printed_command_replaces_dead_voter() {
+    let (console, ctl) = with_admin(Running::start().await).await;
+    console.cluster.kill("n3");
+    ctl.advised_commands("member-unreachable").await;
+    let preview = ctl.json(&format!("{REPLACE} --dry-run")).await;
+    let command = preview["command"].as_str().unwrap().replace("'…'", "x");
+    let replace = ctl.spawn(&format!("{command} --yes --wait"));
+    let id = until_state(&ctl, "waiting").await;
+    let shown = ctl.expect(0, "show sim").await;
+    assert!(shown.contains(&format!("plan {id}: ")), "{shown}");
+    console.cluster.spare("n5");
+    let printed = exits_with(0, replace).await;
+    let total = preview["steps"].as_array().unwrap().len();
+    for number in 1..=total {
+        let line = format!("step {number} of {total}: ");
+        assert_eq!(printed.matches(&line).count(), 1, "{printed}");
+    }
+    let members = console.cluster.members().into_iter();
+    let voters: Vec<String> = members.filter(|it| it.1).map(|it| it.0).collect();
+    assert_eq!(voters, ["n1", "n2", "n5"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn printed_commands_resume_or_cancel_paused_plan() {
+    let (_console, ctl) = with_admin(Running::start().await).await;
+    ctl.expect(0, &format!("{REPLACE} --reason x --yes")).await;
+    let id = until_state(&ctl, "waiting").await;
+    for (position, state) in ["waiting", "cancelled"].into_iter().enumerate() {
+        ctl.expect(0, &format!("plan pause {id}")).await;
+        let commands = ctl.advised_commands("plan-paused").await;
+        ctl.expect(0, &commands[position]).await;
+        until_state(&ctl, state).await;
+        assert_eq!(ctl.finding("plan-paused").await, None);
+    }
+    ctl.expect(1, &format!("plan resume {id}")).await;
+    ctl.expect(1, &format!("plan show {id} --wait")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn plan_starts_only_after_approval() {
+    let console = Running::with(|settings| {
+        settings.approvals.rules = vec![Rule {
+            selector: ClusterSelector::all(),
+            actions: vec![Verb::Remove],
+            approvals: 1,
+            expires_after_ms: 3_600_000,
+            execute_within_ms: 3_600_000,
+        }];
+    });
+    let (console, ctl) = with_admin(console.await).await;
+    let approver = Ctl::new(&console, AccessRole::Approver).await;
+    for (verb, state) in [("deny", "cancelled"), ("approve", "waiting")] {
+        ctl.expect(8, &format!("{REPLACE} --reason x --yes")).await;
+        let id = until_state(&ctl, "awaiting_approval").await;
+        let decide = format!("plan {verb} {id} --reason x");
+        ctl.expect(7, &decide).await;
+        approver.expect(0, &decide).await;
+        until_state(&ctl, state).await;
+    }
+}
+
+/// The members for which the command of `--exec` has run.
+fn executed(log: &Path) -> Vec<String> {
+    let text = std::fs::read_to_string(log).unwrap_or_default();
+    text.lines().map(str::to_owned).collect()
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn exec_pauses_on_failure_and_restarts_each_member_once() {
+        let (console, ctl) = with_admin(Running::start().await).await;
+        let failed = "restart sim --reason x --yes --exec false";
+        let printed = ctl.expect(1, failed).await;
+        until_state(&ctl, "paused").await;
+
+        let log = console.data.path().join("executed");
+        let script = format!("'echo $MEMBER_NAME >> {}'", log.display());
+        let resume = printed_command(&printed, "plan resume").replace("COMMAND", &script);
+        let resumed = ctl.spawn(&resume);
+        for done in 0..4 {
+            until("the next command", async || executed(&log).len() > done).await;
+            console.cluster.restart(&executed(&log)[done]);
+        }
+        exits_with(0, resumed).await;
+        let mut order = executed(&log);
+        order[1..3].sort();
+        assert_eq!(order, ["n4", "n2", "n3", "n1"]);
+    }
+}
