@@ -51,6 +51,7 @@ fn pages() -> impl IntoView {
                     route(StaticSegment("snapshots"), Page::Snapshots),
                     route(StaticSegment("changes"), Page::Changes),
                     route(one_of("changes", "id"), Page::Change),
+                    route(one_of("plans", "id"), Page::Plan),
                     route(StaticSegment("audit"), Page::Audit),
                     route(one_of("audit", "seq"), Page::AuditEntry),
                     route(StaticSegment("access"), Page::Access),

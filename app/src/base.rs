@@ -56,6 +56,12 @@ pub fn change_path(id: &str) -> String {
     path(&format!("/changes/{}", segment(id)))
 }
 
+/// The page of a plan.
+#[must_use]
+pub fn plan_path(id: &str) -> String {
+    path(&format!("/plans/{}", segment(id)))
+}
+
 /// `path` with these names and values as its query, if there are any.
 #[must_use]
 pub fn with_query(path: &str, pairs: &[(&str, String)]) -> String {

@@ -19,9 +19,11 @@ use crate::{base::segment, reactive::memo, title};
 
 #[cfg(feature = "ssr")]
 mod content;
+mod shown_plan;
 
 #[cfg(feature = "ssr")]
 pub use content::{initial_state, page_state, split_group_name};
+pub use shown_plan::ShownPlan;
 
 /// All live data of a page. Lists that a page does not show are empty.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -36,6 +38,18 @@ pub struct PageState {
     /// The running and newest changes of the cluster or of all clusters; a single one for a
     /// change's page.
     pub changes: Vec<Change>,
+    /// The open and newest plans, each a [`ShownPlan`]; a single one for a plan's page. See
+    /// [`parsed`].
+    pub plans: Vec<Value>,
+    /// The open maintenance of the cluster, or the open and newest of all clusters. See [`parsed`].
+    pub maintenance: Vec<Value>,
+}
+
+/// Reads a list that stays JSON in the document. The code for its type is then loaded with the
+/// part that shows it, and not with the first page.
+#[must_use]
+pub fn parsed<T: DeserializeOwned>(list: &[Value]) -> Vec<T> {
+    list.iter().filter_map(|it| T::deserialize(it).ok()).collect()
 }
 
 /// What every page shows.
@@ -45,6 +59,7 @@ pub struct Navigation {
     /// The number on the page of issues; not all of them may be alarms.
     pub issues: usize,
     pub is_alert: bool,
+    /// With open plans and maintenance.
     pub running_changes: u32,
     /// Findings about Quorate itself, included in `issues`.
     pub console: Vec<Finding>,
@@ -71,6 +86,8 @@ impl PageState {
                 "cluster" => self.cluster = Option::deserialize(change)?,
                 "events" => apply_to_list(&mut self.events, change)?,
                 "changes" => apply_to_list(&mut self.changes, change)?,
+                "plans" => apply_to_list(&mut self.plans, change)?,
+                "maintenance" => apply_to_list(&mut self.maintenance, change)?,
                 _ => {}
             }
         }
@@ -120,6 +137,9 @@ pub enum Topic {
     Change {
         id: String,
     },
+    Plan {
+        id: String,
+    },
     /// Pages without live content of their own: only the counters in the navigation.
     Rail,
 }
@@ -139,6 +159,7 @@ impl Topic {
             ("changes", Some(id)) => Self::Change {
                 id: title::decode(id),
             },
+            ("plans", Some(id)) => Self::Plan { id: title::decode(id) },
             _ => Self::Rail,
         }
     }
@@ -152,6 +173,7 @@ impl Topic {
             Self::Cluster { name } => format!("page=cluster&name={}", segment(name)),
             Self::Changes => "page=changes".to_owned(),
             Self::Change { id } => format!("page=change&id={}", segment(id)),
+            Self::Plan { id } => format!("page=plan&id={}", segment(id)),
             Self::Rail => "page=rail".to_owned(),
         }
     }

@@ -138,6 +138,8 @@ impl Follower {
                 state.cluster = None;
                 state.events.clear();
                 state.changes.clear();
+                state.plans.clear();
+                state.maintenance.clear();
             }
             // A cluster's page shows its row until the rest arrives.
             if !matches!(topic, Topic::Cluster { .. }) {

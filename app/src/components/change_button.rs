@@ -2,12 +2,12 @@
 
 use leptos::{prelude::*, task::spawn_local};
 use quorate_domain::{
-    action::Action,
+    action::Verb,
     cluster::ClusterName,
     permission::{Permission, missing},
 };
 
-use super::DialogTarget;
+use super::{DialogTarget, Subject};
 use crate::{
     api,
     base::cluster_path,
@@ -22,11 +22,16 @@ use crate::{
 pub fn change_button(
     cluster: &ClusterName,
     tags: &[String],
-    action: Action,
+    subject: Subject,
     text: &str,
     label: String,
 ) -> AnyView {
-    let permission = Permission::Act(action.verb());
+    let permission = match &subject {
+        Subject::Change(action) => Permission::Act(action.verb()),
+        Subject::Maintenance(_) => Permission::Maintain,
+        // The plan of an issue replaces a member.
+        Subject::Plan(_) => Permission::Act(Verb::Remove),
+    };
     let session = use_session();
     let grants = session
         .as_ref()
@@ -49,7 +54,7 @@ pub fn change_button(
             return;
         }
         is_loading.set(true);
-        let (name, page, action) = (name.clone(), page.clone(), action.clone());
+        let (name, page, subject) = (name.clone(), page.clone(), subject.clone());
         let pressed_on = page_path();
         spawn_local(async move {
             let loaded = api::page::load(Topic::Cluster { name }).await;
@@ -60,7 +65,7 @@ pub fn change_button(
                 return;
             }
             match (target, loaded.ok().and_then(|state| state.cluster)) {
-                (Some(target), Some(view)) => target.set(Some((view, action))),
+                (Some(target), Some(view)) => target.set(Some((view, subject))),
                 // The cluster's page shows what is wrong. If that fails too, the browser says so.
                 _ => drop(window().location().set_href(&page)),
             }

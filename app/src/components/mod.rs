@@ -1,7 +1,7 @@
 //! Components that several pages share. The pages provide the data.
 
 use leptos::prelude::RwSignal;
-use quorate_domain::{action::Action, view::ClusterView};
+use quorate_domain::{action::Action, cluster::MemberId, plan::Goal, view::ClusterView};
 
 pub mod age;
 pub mod change_button;
@@ -18,6 +18,7 @@ pub mod notice;
 pub mod open_menu;
 pub mod page_head;
 pub mod panel;
+pub mod plan_steps;
 pub mod rail;
 pub mod ring;
 pub mod spark;
@@ -30,9 +31,19 @@ pub mod timestamp;
 pub mod top_line;
 pub mod unbroken;
 
-/// A requested change: the cluster when the button was pressed, and the action.
-pub type RequestedChange = (ClusterView, Action);
+/// What a dialog is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Subject {
+    Change(Action),
+    /// With the member that is selected at first.
+    Maintenance(Option<MemberId>),
+    /// With the initial values of the fields.
+    Plan(Goal),
+}
 
-/// The change in the dialog. Setting it opens the dialog; `None` closes it. In context on every
+/// The cluster when the button was pressed, and the subject.
+pub type DialogRequest = (ClusterView, Subject);
+
+/// The content of the dialog. Setting it opens the dialog; `None` closes it. In context on every
 /// page.
-pub type DialogTarget = RwSignal<Option<RequestedChange>>;
+pub type DialogTarget = RwSignal<Option<DialogRequest>>;

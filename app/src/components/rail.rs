@@ -68,6 +68,7 @@ fn RailLink(
         let path = base.strip(&path);
         match to {
             "/" => path == "/" || path.starts_with("/clusters/"),
+            "/changes" if path.starts_with("/plans/") => true,
             _ => {
                 path == to
                     || path

@@ -39,21 +39,24 @@ enum Arc {
     /// Without a leader its lag is unknown.
     Answering,
     Silent,
+    InMaintenance,
     Unknown,
 }
 
 impl Arc {
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 7] = [
         Self::InSync,
         Self::Changed,
         Self::Lagging,
         Self::Answering,
         Self::Silent,
+        Self::InMaintenance,
         Self::Unknown,
     ];
 
     const fn of(member: &PictureMember) -> Self {
         match member.state {
+            _ if member.in_maintenance => Self::InMaintenance,
             MemberState::Unreachable | MemberState::Sealed | MemberState::NotReplicating => {
                 Self::Silent
             }
@@ -74,12 +77,12 @@ impl Arc {
             Self::Lagging => "arc arc-behind",
             Self::Answering => "arc arc-answering",
             Self::Silent => "arc arc-silent",
-            Self::Unknown => "arc arc-unknown",
+            Self::InMaintenance | Self::Unknown => "arc arc-unknown",
         }
     }
 
     const fn is_hatched(self) -> bool {
-        matches!(self, Self::Silent | Self::Unknown)
+        matches!(self, Self::Silent | Self::InMaintenance | Self::Unknown)
     }
 }
 
@@ -193,6 +196,7 @@ pub fn mark() -> AnyView {
         state: MemberState::InStep,
         zone: None,
         changed: false,
+in_maintenance: false,
     };
     let members = [voter("1"), voter("2"), voter("3")];
     view! {
@@ -230,10 +234,10 @@ fn circles(members: &[PictureMember], quorum: &Quorum, geometry: &Geometry) -> A
 
 /// The number of voters per arc type, in the order of the ring. Of those in an unknown state, the
 /// remaining `answering` voters count as answering.
-fn counts(voters: &[&PictureMember], answering: u32) -> [(Arc, usize); 6] {
+fn counts(voters: &[&PictureMember], answering: u32) -> [(Arc, usize); 7] {
     let of = |arc: Arc| voters.iter().filter(|m| Arc::of(m) == arc).count();
     let with_known_state =
-        of(Arc::InSync) + of(Arc::Changed) + of(Arc::Lagging) + of(Arc::Answering);
+        of(Arc::InSync) + of(Arc::Changed) + of(Arc::Lagging) + of(Arc::Answering) + of(Arc::InMaintenance);
     let unknown = of(Arc::Unknown);
     let answering = usize::try_from(answering).unwrap_or_default();
     let answering = answering.saturating_sub(with_known_state).min(unknown);

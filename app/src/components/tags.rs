@@ -1,7 +1,7 @@
 //! Small tags for roles and states. Their texts and outlines differ, so colour is not needed to read them.
 
 use leptos::prelude::*;
-use quorate_domain::{cluster::Role, health::Severity, job::ChangeState, view::MemberState};
+use quorate_domain::{cluster::Role, health::Severity, job::ChangeState, maintenance::MaintenanceState, plan::PlanState, view::MemberState};
 
 use crate::words;
 
@@ -37,6 +37,34 @@ impl Tone {
                 Self::Bad
             }
             MemberState::NotStarted | MemberState::Removed | MemberState::Unknown => Self::Plain,
+        }
+    }
+
+    /// A member in maintenance is expected to fail.
+    #[must_use]
+    pub const fn of_member(state: MemberState, in_maintenance: bool) -> Self {
+        if in_maintenance {
+            Self::Plain
+        } else {
+            Self::of_state(state)
+        }
+    }
+
+    #[must_use]
+    pub const fn of_plan(state: PlanState) -> Self {
+        match state {
+            PlanState::Proposed | PlanState::AwaitingApproval | PlanState::Cancelled => Self::Plain,
+            PlanState::Running | PlanState::Waiting | PlanState::Paused => Self::Warn,
+            PlanState::Succeeded => Self::Ok,
+            PlanState::Stopped => Self::Bad,
+        }
+    }
+
+    #[must_use]
+    pub const fn of_maintenance(state: MaintenanceState) -> Self {
+        match state {
+            MaintenanceState::Waiting | MaintenanceState::Overdue => Self::Warn,
+            MaintenanceState::Active | MaintenanceState::Ending | MaintenanceState::Ended => Self::Plain,
         }
     }
 
@@ -81,17 +109,14 @@ pub fn RoleTag(role: Role, leads: bool) -> impl IntoView {
     view! { <span class=class>{word}</span> }
 }
 
-/// The state of a member, with a second tag if an administrator has overridden it.
+/// The state of a member, with a second tag during its maintenance.
 #[component]
-pub fn StateTag(state: MemberState, #[prop(optional)] overridden: bool) -> impl IntoView {
-    let class = format!(
-        "tag {} state-{}",
-        Tone::of_state(state).class(),
-        slug(state)
-    );
+pub fn StateTag(state: MemberState, #[prop(optional)] in_maintenance: bool) -> impl IntoView {
+    let tone = Tone::of_member(state, in_maintenance);
+    let class = format!("tag {} state-{}", tone.class(), slug(state));
     view! {
         <span class=class>{words::state(state)}</span>
-        {overridden.then(|| view! { " " <span class="tag role role-voter">{words::OVERRIDDEN}</span> })}
+        {in_maintenance.then(|| view! { " " <span class="tag role role-voter">{words::IN_MAINTENANCE}</span> })}
     }
 }
 

@@ -49,7 +49,7 @@ fn breadcrumbs(path: &str) -> (Option<(&'static str, &'static str)>, String) {
         .map(|(first, _)| first)
     {
         Some("clusters") => Some(("/", words::FLEET)),
-        Some("changes") => Some(("/changes", words::CHANGES)),
+        Some("changes" | "plans") => Some(("/changes", words::CHANGES)),
         Some("audit") => Some(("/audit", words::AUDIT)),
         _ => None,
     };

@@ -4,10 +4,16 @@ use crate::pages::snapshots::problem_tag;
 use quorate_control::{Control, ControlError, Operator};
 use quorate_domain::{
     job::Change,
+    maintenance::{Maintenance, MaintenanceState},
     view::{ClusterSummary, ClusterView, LeaderStatus, needs_attention},
 };
+use serde::Serialize;
+use serde_json::Value;
 
-use super::{EmergencyStatus, Navigation, PageState, Topic};
+use super::{EmergencyStatus, Navigation, PageState, ShownPlan, Topic};
+
+/// How many ended plans, and how much ended maintenance, the page of changes lists.
+const RECENT: u32 = 20;
 
 /// The state of a page that is opened now. Polls its cluster first, so that it is up to date even if
 /// nobody has watched the cluster and no stream follows.
@@ -26,7 +32,7 @@ pub async fn initial_state(
                 .refresh(operator, Some(split_group_name(name).0))
                 .await
         }
-        Topic::Fleet | Topic::Issues | Topic::Change { .. } => {
+        Topic::Fleet | Topic::Issues | Topic::Change { .. } | Topic::Plan { .. } => {
             control.monitor.refresh(operator, None).await
         }
         Topic::Changes | Topic::Rail => {}
@@ -59,7 +65,9 @@ pub async fn page_state(
         }
         Topic::Cluster { name } => {
             let (cluster, group) = split_group_name(name);
-            state.cluster = Some(view_of(control, operator, cluster, group).await?);
+            let view = view_of(control, operator, cluster, group).await?;
+            state.maintenance = json(&maintenance_of(control, operator, &view));
+            state.cluster = Some(view);
             // The changes of all groups are in one list, so read more to find enough of this group.
             let limit = if group.is_none() { 5 } else { 100 };
             let all = control
@@ -75,7 +83,17 @@ pub async fn page_state(
             state.events = control.monitor.events(operator, Some(name), 30).await?;
         }
         Topic::Changes => {
-            state.changes = control.changes.list(operator, None, None, 100).await?.items
+            state.changes = control.changes.list(operator, None, None, 100).await?.items;
+            state.plans = json(&listed_plans(control, operator).await?);
+            state.maintenance = json(&listed_maintenance(control, operator).await?);
+        }
+        Topic::Plan { id } => {
+            let plan = control.plans.get(operator, id).await?;
+            let view = view_of(control, operator, plan.cluster.as_str(), plan.group.as_deref());
+            // A plan is shown even if its group no longer exists.
+            state.cluster = view.await.ok();
+            let can_control = control.plans.allows(operator, &plan);
+            state.plans = json(&[ShownPlan::new(plan, can_control)]);
         }
         Topic::Change { id } => {
             let change = control.changes.get(operator, id).await?;
@@ -92,6 +110,42 @@ pub async fn page_state(
     Ok(state)
 }
 
+fn json<T: Serialize>(list: &[T]) -> Vec<Value> {
+    list.iter().filter_map(|it| serde_json::to_value(it).ok()).collect()
+}
+
+/// The open maintenance of a cluster. That of its plan is a step on the plan's page.
+fn maintenance_of(control: &Control, operator: &Operator, view: &ClusterView) -> Vec<Maintenance> {
+    let plan = view.plan.as_ref().map(|plan| &plan.id);
+    let mut open = control.maintenance.open(operator);
+    open.retain(|it| it.members.iter().any(|member| member.cluster == view.name));
+    open.retain(|it| plan.is_none() || it.plan.as_ref() != plan);
+    open
+}
+
+async fn listed_plans(control: &Control, operator: &Operator) -> Result<Vec<ShownPlan>, ControlError> {
+    let recent = control.plans.list(operator, None, None, RECENT).await?;
+    let ended = recent.items.into_iter().filter(|it| it.state.is_final());
+    let all = control.plans.open(operator).into_iter().chain(ended);
+    Ok(all.map(ShownPlan::row).collect())
+}
+
+async fn listed_maintenance(control: &Control, operator: &Operator) -> Result<Vec<Maintenance>, ControlError> {
+    let recent = control.maintenance.list(operator, None, None, RECENT).await?;
+    let has_ended = |it: &Maintenance| it.state == MaintenanceState::Ended && it.plan.is_none();
+    let mut all = control.maintenance.open(operator);
+    all.extend(recent.items.into_iter().filter(has_ended));
+    Ok(all)
+}
+
+/// Running changes, open plans, and open maintenance that is not a step of a plan.
+fn open_work(control: &Control, operator: &Operator) -> u32 {
+    let maintenance = control.maintenance.open(operator);
+    let maintenance = maintenance.iter().filter(|it| it.plan.is_none()).count();
+    let open = u32::try_from(control.plans.open(operator).len() + maintenance);
+    open.unwrap_or(u32::MAX).saturating_add(control.changes.running(operator))
+}
+
 async fn navigation(control: &Control, operator: &Operator) -> Navigation {
     let rows = control.monitor.rows(operator);
     let console = control.monitor.console_findings(operator);
@@ -100,7 +154,7 @@ async fn navigation(control: &Control, operator: &Operator) -> Navigation {
         clusters: rows.len(),
         issues: of_clusters + console.len(),
         is_alert: !console.is_empty() || rows.iter().any(|row| needs_attention(row)),
-        running_changes: control.changes.running(operator),
+        running_changes: open_work(control, operator),
         console,
         emergency: emergency(control).await,
         build: String::new(),

@@ -6,10 +6,11 @@ use leptos_router::hooks::{use_params_map, use_query_map};
 use quorate_domain::{
     job::{Change, ChangeState},
     permission::Permission,
+    plan::PartOf,
 };
 
 use crate::{
-    base::{path, segment},
+    base::{path, plan_path, segment},
     components::{
         change_dialog::{
             before_after::before_after,
@@ -29,7 +30,7 @@ use crate::{
     words::{self as common, actions, changes as words, figures},
 };
 
-mod approval;
+pub mod approval;
 
 #[component]
 pub fn ChangePage() -> impl IntoView {
@@ -125,6 +126,10 @@ fn request(change: &Change) -> AnyView {
     let outcome = change
         .outcome_seq
         .map(|seq| entry_link(seq, actions::outcome_entry(seq)));
+    let plan = match &change.part_of {
+        Some(PartOf::Plan(id)) => Some(plan_path(id)),
+        Some(PartOf::Maintenance(_)) | None => None,
+    };
     let facts = view! {
         <dl class="facts">
             <div>
@@ -139,6 +144,7 @@ fn request(change: &Change) -> AnyView {
                 <dt>{words::CLUSTER}</dt>
                 <dd>{cluster_link(&change.cluster)}</dd>
             </div>
+            {plan.map(|href| view! { <div><dt>{common::PLAN}</dt><dd><a href=href>{common::plans::OPEN}</a></dd></div> })}
             <div><dt>{words::REQUESTED}</dt><dd>{moment_utc(change.created_at)}</dd></div>
             {ended.map(|ended| view! { <div><dt>{words::ENDED}</dt><dd>{ended}</dd></div> })}
             <div>

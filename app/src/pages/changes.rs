@@ -1,7 +1,7 @@
-//! The changes of all clusters: waiting, running, then the newest.
+//! The plans, maintenance and changes of all clusters: open ones first, then the newest.
 
 use leptos::prelude::*;
-use quorate_domain::job::{Change, ChangeState};
+use quorate_domain::{job::{Change, ChangeState}, maintenance::Maintenance};
 
 use crate::{
     base::{change_path, path},
@@ -16,25 +16,34 @@ use crate::{
         timestamp::moment,
         unbroken::unbroken,
     },
-    live::use_live,
-    reactive::memo,
+    live::{ShownPlan, parsed, use_live},
+    reactive::{memo, reactive_view},
     words::{self as common, changes as words, figures},
 };
+
+mod work;
 
 #[component]
 pub fn ChangesPage() -> impl IntoView {
     let live = use_live();
     let changes = memo(move || live.state.with(|state| state.changes.clone()));
+    let plans = memo(move || live.state.with(|state| parsed::<ShownPlan>(&state.plans)));
+    let maintenance = memo(move || live.state.with(|state| parsed::<Maintenance>(&state.maintenance)));
+    let is_empty = memo(move || changes.with(Vec::is_empty) && plans.with(Vec::is_empty) && maintenance.with(Vec::is_empty));
+    let open = move || plans.with(|plans| maintenance.with(|all| work::sentence(plans, all)));
     let sentence = move || {
-        changes.with(|changes| match changes.is_empty() {
+        changes.with(|changes| match is_empty.get() {
             true => words::NONE_YET.to_owned(),
             false => words::sentence(running(changes).count(), waiting(changes).count()),
         })
     };
     view! {
-        <PageHead title=common::CHANGES sentence=Signal::derive(sentence)/>
+        <PageHead title=common::CHANGES sentence=Signal::derive(sentence) rest=Signal::derive(open)/>
+        {reactive_view(move || plans.with(|plans| work::plan_list(plans)))}
+        {reactive_view(move || maintenance.with(|all| work::maintenance_list(all)))}
         {move || match live.problem.get() {
             Some(problem) => view! { <ErrorState problem/> }.into_any(),
+            None if is_empty.get() => empty(),
             None => changes.with(|changes| lists(changes)),
         }}
     }
@@ -50,16 +59,17 @@ fn waiting(changes: &[Change]) -> impl Iterator<Item = &Change> {
     changes.iter().filter(waits)
 }
 
-fn lists(changes: &[Change]) -> AnyView {
-    if changes.is_empty() {
-        return view! {
-            <EmptyState title=words::EMPTY>
-                <pre tabindex="0">{words::EXAMPLE}</pre>
-                <a class="button" href=path("/")>{common::TO_FLEET}</a>
-            </EmptyState>
-        }
-        .into_any();
+fn empty() -> AnyView {
+    view! {
+        <EmptyState title=words::EMPTY>
+            <pre tabindex="0">{words::EXAMPLE}</pre>
+            <a class="button" href=path("/")>{common::TO_FLEET}</a>
+        </EmptyState>
     }
+    .into_any()
+}
+
+fn lists(changes: &[Change]) -> AnyView {
     let awaited: Vec<&Change> = waiting(changes).collect();
     let under_way: Vec<&Change> = running(changes).collect();
     let done: Vec<&Change> = changes

@@ -13,6 +13,7 @@ use quorate_domain::{
 use crate::{
     base::{cluster_path, path},
     components::{
+        Subject,
         change_button::change_button,
         links::cluster_link,
         next_steps::next_steps,
@@ -173,6 +174,12 @@ fn item(Issue { cluster, finding }: &Issue) -> AnyView {
 
 /// The button for the first step that Quorate can make itself.
 fn fix(cluster: &ClusterSummary, steps: &[NextStep], member: Option<&str>) -> Option<AnyView> {
+    let (name, tags) = (&cluster.name, &cluster.tags);
+    if let Some(goal) = steps.iter().find_map(|step| step.plan.clone()) {
+        let text = common::plans::goal(&goal);
+        let label = format!("{text} {}, {name}", member.unwrap_or_default());
+        return Some(change_button(name, tags, Subject::Plan(goal), text, label));
+    }
     let action = steps.iter().find_map(|step| step.action.clone())?;
     let verb = common::verb(action.verb());
     let text = match member.filter(|_| action.member().is_some()) {
@@ -180,8 +187,7 @@ fn fix(cluster: &ClusterSummary, steps: &[NextStep], member: Option<&str>) -> Op
         None => verb.to_owned(),
     };
     let label = format!("{text}, {}", cluster.name);
-    let (name, tags) = (&cluster.name, &cluster.tags);
-    Some(change_button(name, tags, action, &text, label))
+    Some(change_button(name, tags, Subject::Change(action), &text, label))
 }
 
 /// A link to the page with the details.
@@ -214,6 +220,7 @@ mod tests {
             code: FindingCode::AuditCopyBehind,
             member: None,
             since: at(0),
+muted: false,
             severity: Severity::Critical,
             text: "The copy to <siem> is behind.".to_owned(),
             hint: Some("It answers 503.".to_owned()),

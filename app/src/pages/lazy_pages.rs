@@ -6,7 +6,7 @@ use leptos::prelude::*;
 use super::{
     access::AccessPage, audit::AuditPage, audit_entry::AuditEntryPage, change::ChangePage,
     changes::ChangesPage, fleet::FleetPage, groups::GroupsPage, issues::IssuesPage,
-    sign_in::SignInPage, snapshots::SnapshotsPage,
+    plan::PlanPage, sign_in::SignInPage, snapshots::SnapshotsPage,
 };
 use crate::{
     components::states::OutOfDate,
@@ -27,6 +27,7 @@ pub enum Overview {
 pub enum Record {
     Changes,
     Change,
+    Plan,
     Audit,
     AuditEntry,
 }
@@ -47,6 +48,7 @@ part! {
         match page {
             Record::Changes => view! { <ChangesPage/> }.into_any(),
             Record::Change => view! { <ChangePage/> }.into_any(),
+            Record::Plan => view! { <PlanPage/> }.into_any(),
             Record::Audit => view! { <AuditPage/> }.into_any(),
             Record::AuditEntry => view! { <AuditEntryPage/> }.into_any(),
         }
@@ -73,9 +75,12 @@ part! {
 /// If a part cannot be loaded.
 #[cfg(feature = "hydrate")]
 pub async fn load(path: &str, query: &str) -> Result<(), PartNotLoaded> {
+    if document().get_element_by_id("open-maintenance").is_some() {
+        super::cluster::maintenance::preload_open_maintenance().await?;
+    }
     match path.trim_matches('/').split('/').next().unwrap_or_default() {
         "" | "problems" | "snapshots" => preload_overview().await?,
-        "changes" | "audit" => preload_record().await?,
+        "changes" | "plans" | "audit" => preload_record().await?,
         "access" => preload_access().await?,
         "clusters" if path.trim_end_matches('/').ends_with("/groups") => {
             preload_overview().await?;

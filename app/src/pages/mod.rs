@@ -16,6 +16,7 @@ pub mod lazy_pages;
 pub mod not_found;
 #[cfg(feature = "ssr")]
 pub mod one_time_link;
+pub mod plan;
 pub mod sign_in;
 pub mod snapshots;
 #[cfg(feature = "ssr")]
@@ -35,6 +36,7 @@ pub enum Page {
     Snapshots,
     Changes,
     Change,
+    Plan,
     Audit,
     AuditEntry,
     Access,
@@ -51,6 +53,7 @@ impl ChooseView for Page {
             Self::Snapshots => lazy_pages::overview(Overview::Snapshots).await,
             Self::Changes => lazy_pages::record(Record::Changes).await,
             Self::Change => lazy_pages::record(Record::Change).await,
+            Self::Plan => lazy_pages::record(Record::Plan).await,
             Self::Audit => lazy_pages::record(Record::Audit).await,
             Self::AuditEntry => lazy_pages::record(Record::AuditEntry).await,
             Self::Access => lazy_pages::access().await,

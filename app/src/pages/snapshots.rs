@@ -18,6 +18,7 @@ use crate::{
     },
     base::{path, segment, with_query},
     components::{
+        Subject,
         change_button::change_button,
         links::cluster_link,
         page_head::PageHead,
@@ -318,7 +319,7 @@ fn download(snapshot: &SnapshotRow, tags: &[String]) -> Option<AnyView> {
 fn take_now(cluster: &ClusterName, tags: &[String]) -> Option<AnyView> {
     let label = format!("{}, {cluster}", words::TAKE_NOW);
     is_allowed(TAKE, cluster, tags)
-        .then(|| change_button(cluster, tags, Action::Snapshot, words::TAKE_NOW, label))
+        .then(|| change_button(cluster, tags, Subject::Change(Action::Snapshot), words::TAKE_NOW, label))
 }
 
 fn is_allowed(permission: Permission, cluster: &ClusterName, tags: &[String]) -> bool {

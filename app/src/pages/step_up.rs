@@ -6,7 +6,7 @@ use quorate_control::step_up::{Method, PasskeyChallenge, ProtectedAction, StepUp
 use quorate_domain::problem::Problem;
 
 use crate::{
-    base::{change_path, cluster_path, path, segment},
+    base::{change_path, cluster_path, path, plan_path, segment},
     components::{notice::warning, text_field::password_field},
     static_page::{Frame, page},
     words::step_up as words,
@@ -82,7 +82,12 @@ fn request_details(action: &ProtectedAction) -> AnyView {
             (words::REASON, Some(&request.reason)),
             (words::TICKET, request.ticket.as_ref()),
         ],
+        ProtectedAction::Plan { request, .. } => vec![
+            (words::REASON, Some(&request.reason)),
+            (words::TICKET, request.ticket.as_ref()),
+        ],
         ProtectedAction::Approve { .. }
+        | ProtectedAction::ApprovePlan { .. }
         | ProtectedAction::Download { .. }
         | ProtectedAction::Passkey { .. }
         | ProtectedAction::Link { .. } => return ().into_any(),
@@ -159,6 +164,8 @@ fn cancel_path(action: &ProtectedAction) -> String {
             None => cluster_path(cluster.as_str()),
         },
         ProtectedAction::Approve { change, .. } => change_path(&change.0),
+        ProtectedAction::Plan { cluster, .. } => cluster_path(cluster.as_str()),
+        ProtectedAction::ApprovePlan { plan, .. } => plan_path(plan),
         ProtectedAction::Passkey { .. } => path("/access/passkeys"),
         ProtectedAction::Link { .. } => path("/access"),
         ProtectedAction::Erase { .. } => path("/access/erase"),

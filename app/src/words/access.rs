@@ -179,6 +179,7 @@ pub const fn role_permissions(access_role: AccessRole) -> &'static str {
         }
         AccessRole::Approver => "Approves or denies changes that other users request",
         AccessRole::Auditor => "Reads the audit log",
+        AccessRole::Maintainer => "Starts and ends maintenance",
     }
 }
 

@@ -5,7 +5,6 @@ use quorate_domain::{
     job::{Change, StepState},
     permission::{Permission, roles_with},
     preflight::ReasonCode,
-    timestamp::Timestamp,
     view::{ClusterView, LeaderStatus, MemberState, MemberView},
 };
 
@@ -102,20 +101,6 @@ pub const LAST_CONTACT: &str = "Leader contact";
 pub const READINESS: &str = "Readiness";
 pub const READS: &str = "Can serve";
 pub const RESTARTED: &str = "Restarted";
-pub const OVERRIDE: &str = "Override";
-pub const OVERRIDE_STATE: &str = "Override state…";
-pub const CHANGE_OVERRIDE: &str = "Change override…";
-pub const OVERRIDE_MEANING: &str = "Issues of this member then no longer count as warnings. They stay visible, and the checks before each change stay the same.";
-pub const OVERRIDE_REASON: &str = "Reason";
-pub const OVERRIDE_DURATION: &str = "Duration";
-pub const OVERRIDE_HOURS: [(&str, &str); 4] = [
-    ("1", "1 hour"),
-    ("4", "4 hours"),
-    ("24", "1 day"),
-    ("168", "7 days"),
-];
-pub const REMOVE_OVERRIDE: &str = "Remove override now";
-pub const SAVE_OVERRIDE: &str = "Save";
 pub const NOBODY: &str = "none";
 pub const UNKNOWN: &str = "unknown";
 
@@ -170,6 +155,7 @@ pub fn updated_at(clock: &str) -> String {
 #[must_use]
 pub fn card_state(member: &MemberView, leads: bool, age_ms: Option<u64>) -> String {
     match (member.state, member.lag, age_ms) {
+        _ if member.maintenance.is_some() => super::IN_MAINTENANCE.to_owned(),
         (MemberState::InStep, ..) if leads => match member.applied_index {
             Some(index) => format!("Index {}", number(index)),
             None => String::new(),
@@ -213,6 +199,8 @@ pub const fn reason(code: ReasonCode) -> &'static str {
         ReasonCode::NoAgreedLeader => "no leader",
         ReasonCode::NoQuorum => "no quorum",
         ReasonCode::ChangeRunning => "change running",
+        ReasonCode::PlanRunning => "plan running",
+        ReasonCode::InMaintenance => "maintenance",
         ReasonCode::JointConfiguration => "joint configuration",
         ReasonCode::ViewsDiffer => "members disagree",
         ReasonCode::MemberUnknown => "not a member",
@@ -311,21 +299,4 @@ pub fn more_for(name: &str) -> String {
 #[must_use]
 pub fn details_of(name: &str) -> String {
     format!("Show {name}")
-}
-
-/// "operator-1 until 2026-11-21 14:02 UTC: being repaired"
-#[must_use]
-pub fn override_line(by: &str, reason: &str, until: Timestamp) -> String {
-    format!("{by} until {} {} UTC: {reason}", until.day(), until.clock())
-}
-
-/// Why an override was not saved.
-#[must_use]
-pub fn override_problem(code: &str) -> &'static str {
-    match code {
-        "not-allowed" => "Not saved. You need the role admin on this cluster.",
-        "audit-unavailable" => "Not saved. The audit log rejects writes. See Issues.",
-        "not-found" => "Not saved. The member or its override no longer exists.",
-        _ => "Not saved. Enter a reason of at most 500 characters, in one line.",
-    }
 }

@@ -28,10 +28,12 @@ pub mod first_cluster;
 pub mod fleet;
 pub mod groups;
 pub mod issues;
+pub mod maintenance;
 #[cfg(feature = "ssr")]
 pub mod notifications;
 #[cfg(feature = "ssr")]
 pub mod one_time_link;
+pub mod plans;
 pub mod ring;
 pub mod snapshots;
 #[cfg(feature = "ssr")]
@@ -47,6 +49,7 @@ pub const GUIDE: &str = "Recovery guide";
 pub const OPEN_GUIDE: &str = "Open the recovery guide";
 pub const BACK_TO_ISSUES: &str = "Back to the issues";
 pub const CHANGE: &str = "Change";
+pub const PLAN: &str = "Plan";
 pub const SNAPSHOTS: &str = "Snapshots";
 pub const AUDIT: &str = "Audit";
 pub const AUDIT_ENTRY: &str = "Audit entry";
@@ -140,7 +143,7 @@ pub const fn state(state: MemberState) -> &'static str {
     }
 }
 
-pub const OVERRIDDEN: &str = "Override";
+pub const IN_MAINTENANCE: &str = "In maintenance";
 
 #[must_use]
 pub const fn change_state(state: ChangeState) -> &'static str {

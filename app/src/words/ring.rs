@@ -7,6 +7,7 @@ pub const LAGGING: &str = "catching up";
 pub const ANSWERING: &str = "answering with unknown lag";
 pub const SILENT: &str = "not replicating";
 pub const UNKNOWN: &str = "unknown";
+pub const IN_MAINTENANCE: &str = "in maintenance";
 pub const LEARNER: &str = "learner";
 pub const LEARNERS: &str = "learners";
 pub const JOINT: &str = "joint configuration with two sets of voters";

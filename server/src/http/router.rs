@@ -24,7 +24,7 @@ use crate::http::{
     assets, audit_files,
     auth::{authentication, break_glass, oidc_sign_in, sessions, sign_in, step_up},
     downloads,
-    forms::{acknowledgement, approval, erasure, overrides, schedule},
+    forms::{acknowledgement, approval, erasure, maintenance, plan, schedule},
     guards::{cross_site, headers, oversize, problems, request},
     health,
     live::events,
@@ -115,7 +115,8 @@ fn session_routes() -> Vec<Route> {
         Route::post("/audit/acknowledge", post(acknowledgement::by_form)),
         Route::post("/sign-out", post(sign_in::out)),
         Route::post("/password", post(sign_in::password)),
-        Route::post("/clusters/{name}/override", post(overrides::by_form)),
+        Route::post("/maintenance/{id}/end", post(maintenance::by_form)),
+        Route::post("/plans/{id}/decision", post(plan::by_form)),
         Route::post("/changes/{id}/decision", post(approval::by_form)),
         Route::post("/snapshots/schedules/{name}", post(schedule::by_form)),
     ]

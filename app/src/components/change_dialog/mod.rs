@@ -1,12 +1,13 @@
 //! The dialog for all changes: the state it is based on, before → after, checks, reason and ticket,
 //! steps and command, then the progress. It decides nothing: the rules are in `quorate_domain`, and the server
-//! checks them again before it sends anything.
+//! checks them again before it sends anything. Maintenance and plans open in the same element.
 
 use leptos::{html, prelude::*};
 use leptos_router::hooks::use_location;
+use quorate_domain::{action::Action, view::ClusterView};
 
 use crate::{
-    components::{DialogTarget, RequestedChange, states::OutOfDate},
+    components::{DialogRequest, DialogTarget, Subject, states::OutOfDate},
     lazy_part::{PartNotLoaded, part},
     reactive::{memo, reactive_view},
     words::{self as common, actions as words},
@@ -18,9 +19,12 @@ pub mod command;
 mod dialog_state;
 pub mod draft;
 mod fields;
+mod maintenance;
 mod opener;
+mod plan;
 mod preview_panel;
 pub mod progress;
+mod request;
 #[cfg(all(test, feature = "ssr"))]
 mod tests;
 
@@ -76,8 +80,15 @@ pub fn ChangeDialog() -> impl IntoView {
 }
 
 part! {
-    opened: fn opened / preload_opened (requested: RequestedChange, dialog: NodeRef<html::Dialog>, close: Callback<()>) {
-        view! { <Opened requested dialog close/> }.into_any()
+    opened: fn opened / preload_opened (requested: DialogRequest, dialog: NodeRef<html::Dialog>, close: Callback<()>) {
+        match requested {
+            (view, Subject::Change(action)) => {
+                let requested = (view, action);
+                view! { <Opened requested dialog close/> }.into_any()
+            }
+            (view, Subject::Maintenance(member)) => maintenance::opened(&view, member.as_ref(), dialog, close),
+            (view, Subject::Plan(goal)) => plan::opened(&view, goal, dialog, close),
+        }
     }
 }
 
@@ -105,7 +116,7 @@ fn OutOfDateSheet(dialog: NodeRef<html::Dialog>, close: Callback<()>) -> impl In
 /// One opening of the dialog, from the preview to the outcome.
 #[component]
 fn Opened(
-    requested: RequestedChange,
+    requested: (ClusterView, Action),
     dialog: NodeRef<html::Dialog>,
     close: Callback<()>,
 ) -> impl IntoView {

@@ -39,6 +39,7 @@ const fn word(arc: Arc) -> &'static str {
         Arc::Lagging => words::LAGGING,
         Arc::Answering => words::ANSWERING,
         Arc::Silent => words::SILENT,
+        Arc::InMaintenance => words::IN_MAINTENANCE,
         Arc::Unknown => words::UNKNOWN,
     }
 }

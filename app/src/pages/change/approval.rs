@@ -5,6 +5,7 @@ use leptos::prelude::*;
 use quorate_domain::{
     action::Verb,
     approval::{Approval, Approvals},
+    cluster::ClusterName,
     job::{Change, ChangeState},
     permission::{self, Permission},
 };
@@ -22,7 +23,7 @@ pub fn panel(change: &Change, problem: Option<&str>) -> AnyView {
     let Some(approvals) = &change.approvals else {
         return ().into_any();
     };
-    let facts = facts(change, approvals);
+    let facts = facts(approvals, change.state == ChangeState::WaitingApproval);
     let problem = problem.map(rejection);
     let forms = use_session().map(|session| forms(change, approvals, &session));
     view! {
@@ -57,7 +58,8 @@ fn rejection(code: &str) -> AnyView {
     view! { <p class="field-problem" role="alert">{words::problem(code)}</p> }.into_any()
 }
 
-fn facts(change: &Change, approvals: &Approvals) -> AnyView {
+/// Who has approved or denied a change or a plan.
+pub fn facts(approvals: &Approvals, is_waiting: bool) -> AnyView {
     let given: Vec<_> = approvals.given.iter().map(approval_line).collect();
     let given = match given.is_empty() {
         true => words::NOBODY_YET.into_any(),
@@ -67,7 +69,7 @@ fn facts(change: &Change, approvals: &Approvals) -> AnyView {
         view! { <div><dt>{words::DENIED_BY}</dt><dd>{approval_line(denied)}</dd></div> }
     });
     // After the decision the deadline no longer matters.
-    let until = (change.state == ChangeState::WaitingApproval).then(|| {
+    let until = is_waiting.then(|| {
         view! { <div><dt>{words::UNTIL}</dt><dd>{moment_utc(approvals.until)}</dd></div> }
     });
     view! {
@@ -104,19 +106,23 @@ fn forms(change: &Change, approvals: &Approvals, session: &UserSession) -> AnyVi
         return ().into_any();
     }
     let tags = super::cluster_tags();
-    let scope = (&change.cluster, tags.as_slice());
     let own = change.requested_by.subject == session.subject;
-    let missing = permission::missing(&session.grants, Permission::Approve, Some(scope));
-    let hint = match (own, missing) {
-        (true, _) => Some(words::OWN.to_owned()),
-        (false, missing) => missing,
-    };
-    let decide = waits.then(|| match hint {
-        Some(why) => disabled(&why),
-        None => decide(change, approvals, session),
-    });
-    let may_cancel = own || session.allows_on(Permission::Administer, scope.0, scope.1);
+    let decide = waits.then(|| decision_form(change, decision(approvals, &change.cluster, own, session)));
+    let may_cancel = own || session.allows_on(Permission::Administer, &change.cluster, &tags);
     view! { {decide} {may_cancel.then(|| cancel(change))} }.into_any()
+}
+
+/// The fields to approve or deny, or why this user cannot.
+pub fn decision(approvals: &Approvals, cluster: &ClusterName, is_own: bool, session: &UserSession) -> AnyView {
+    if is_own {
+        return disabled(words::OWN);
+    }
+    let tags = super::cluster_tags();
+    let scope = Some((cluster, tags.as_slice()));
+    match permission::missing(&session.grants, Permission::Approve, scope) {
+        Some(why) => disabled(&why),
+        None => decide(approvals, session),
+    }
 }
 
 fn disabled(why: &str) -> AnyView {
@@ -135,7 +141,7 @@ fn disabled(why: &str) -> AnyView {
     .into_any()
 }
 
-fn decide(change: &Change, approvals: &Approvals, session: &UserSession) -> AnyView {
+fn decide(approvals: &Approvals, session: &UserSession) -> AnyView {
     let subject = &session.subject;
     let has_approved = approvals.given.iter().any(|it| it.by.subject == *subject);
     let approve = (!has_approved).then(|| {
@@ -150,7 +156,7 @@ fn decide(change: &Change, approvals: &Approvals, session: &UserSession) -> AnyV
     } else {
         words::MEANS
     };
-    let fields = view! {
+    view! {
         <p class="field-hint">{hint}</p>
         <label class="field">
             <span class="field-label">{words::REASON}</span>
@@ -161,8 +167,8 @@ fn decide(change: &Change, approvals: &Approvals, session: &UserSession) -> AnyV
             " "
             <button class="button" type="submit" name="decision" value="deny">{words::DENY}</button>
         </p>
-    };
-    decision_form(change, fields.into_any())
+    }
+    .into_any()
 }
 
 fn cancel(change: &Change) -> AnyView {
@@ -258,7 +264,7 @@ mod tests {
         );
         let viewer = page(&waiting(), "a-4", AccessRole::Viewer);
         assert!(viewer.contains("approver") && viewer.contains("aria-disabled=\"true\""));
-        assert!(!viewer.contains("<form"));
+        assert!(!viewer.contains("type=\"submit\""));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use quorate_domain::{
 
 use super::live_cluster::LiveCluster;
 use crate::{
-    components::DialogTarget,
+    components::{DialogTarget, Subject},
     reactive::{memo, reactive_view},
     session::{UserSession, use_session},
     words::cluster as words,
@@ -79,11 +79,11 @@ pub fn action(verb: Verb, member: Option<&MemberId>, leads: bool) -> Action {
 }
 
 /// Opens the dialog with the cluster as shown at that moment.
-pub fn open_dialog(cluster: LiveCluster, action: Action) -> impl Fn() + Clone {
+pub fn open_dialog(cluster: LiveCluster, subject: Subject) -> impl Fn() + Clone {
     let target = use_context::<DialogTarget>();
     move || {
         if let (Some(target), Some(view)) = (target, cluster.snapshot_view()) {
-            target.set(Some((view, action.clone())));
+            target.set(Some((view, subject.clone())));
         }
     }
 }
@@ -108,6 +108,23 @@ impl ButtonStyle {
     }
 }
 
+/// A button for a maintenance or a plan. Everybody may preview them, so the dialog has the refusals.
+pub fn dialog_button(
+    cluster: LiveCluster,
+    subject: Subject,
+    label: &'static str,
+    appearance: ButtonStyle,
+    id: String,
+) -> AnyView {
+    let press = open_dialog(cluster, subject);
+    view! {
+        <div class="act needs-script">
+            <button type="button" id=id class=appearance.class() on:click=move |_| press()>{label}</button>
+        </div>
+    }
+    .into_any()
+}
+
 /// A button for `verb`; hidden if the cluster does not support it.
 #[component]
 pub fn ActionButton(
@@ -127,7 +144,7 @@ pub fn ActionButton(
     id: String,
 ) -> impl IntoView {
     let session = use_session();
-    let press = open_dialog(cluster, action(verb, member.as_ref(), leads));
+    let press = open_dialog(cluster, Subject::Change(action(verb, member.as_ref(), leads)));
     let label = words::member_verb(verb, leads || member.is_none()).to_owned();
     let label = name.map_or(label.clone(), |name| format!("{label} {name}"));
     let member_id = member.clone();

@@ -4,15 +4,16 @@ use leptos::prelude::*;
 use quorate_domain::{action::Verb, view::ClusterView};
 
 use super::{
-    action_button::{ActionButton, ButtonStyle, verdict},
+    action_button::{ActionButton, ButtonStyle, dialog_button, verdict},
     live_cluster::LiveCluster,
+    menu::cluster_menu,
 };
 use crate::{
     base::cluster_path,
-    components::ring::{RingSize, ring, ring_members},
+    components::{Subject, ring::{RingSize, ring, ring_members}},
     live::use_live,
     reactive::{memo, reactive_view},
-    words::{cluster as words, groups},
+    words::{cluster as words, groups, maintenance::MAINTENANCE},
 };
 
 #[component]
@@ -41,6 +42,7 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
             <ActionButton cluster verb appearance=ButtonStyle::Plain adjacent=Verb::Snapshot id=id.clone()/>
         }))
     });
+    let maintenance = dialog_button(cluster, Subject::Maintenance(None), MAINTENANCE, ButtonStyle::Plain, "act-maintenance".to_owned());
     view! {
         <header class="head cluster-head">
             {reactive_view(move || (!many.get()).then(|| view! {
@@ -75,9 +77,11 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
                 {reactive_view(move || snapshot.get().then(|| view! {
                     <ActionButton cluster verb=Verb::Snapshot appearance=ButtonStyle::Plain id="act-snapshot"/>
                 }))}
+                {maintenance}
                 {reactive_view(move || add.get().then(|| view! {
                     <ActionButton cluster verb=Verb::AddLearner appearance=ButtonStyle::Primary adjacent=Verb::Snapshot id="act-add-learner"/>
                 }))}
+                {cluster_menu(cluster)}
                 <p class="why needs-no-script">{words::ACTIONS_NEED_SCRIPTS}</p>
             </div>
         </header>

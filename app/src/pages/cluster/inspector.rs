@@ -7,16 +7,13 @@ use quorate_domain::{
     view::{ClusterView, MemberView},
 };
 
-use super::{
-    live_cluster::{LiveCluster, LiveMember},
-    override_form::OverrideForm,
-};
+use super::live_cluster::{LiveCluster, LiveMember};
 use crate::{
     base::segment,
     components::tags::{RoleTag, StateTag},
     lazy_part::part,
     reactive::{memo, reactive_view},
-    words::{self as common, cluster as words, figures},
+    words::{self as common, cluster as words, figures, maintenance},
 };
 
 /// The URL of the same page with this member selected.
@@ -27,8 +24,8 @@ pub fn address(id: &str) -> String {
 
 part! {
     /// Most pages open without a selected member, so this is not part of the first load.
-    inspected: pub fn inspected / preload_inspected (cluster: LiveCluster, id: MemberId, problem: Option<String>) {
-        view! { <Inspector cluster id problem/> }.into_any()
+    inspected: pub fn inspected / preload_inspected (cluster: LiveCluster, id: MemberId) {
+        view! { <Inspector cluster id/> }.into_any()
     }
 }
 
@@ -36,13 +33,12 @@ part! {
 pub fn Inspector(
     cluster: LiveCluster,
     #[prop(into)] id: MemberId,
-    #[prop(optional_no_strip)] problem: Option<String>,
 ) -> impl IntoView {
     let member = LiveMember::of(cluster, id);
     let head = memo(move || {
         member.with_view(|view, m| {
             let leads = view.is_led_by(&m.id);
-            (m.name.clone(), m.role, leads, m.state, m.manual.is_some())
+            (m.name.clone(), m.role, leads, m.state, m.maintenance.is_some())
         })
     });
     let state_text = memo(move || member.read(|_, member| member.state_text.clone()));
@@ -52,9 +48,9 @@ pub fn Inspector(
             let own = view
                 .findings
                 .iter()
-                // An override is shown among the facts, with its author and reason.
+                // A maintenance is shown among the facts, with its author and reason.
                 .filter(|f| f.member.as_ref() == Some(&member.id))
-                .filter(|f| f.code != FindingCode::OverrideActive);
+                .filter(|f| f.code != FindingCode::InMaintenance);
             own.map(|finding| finding.text.clone()).collect::<Vec<_>>()
         })
     });
@@ -68,8 +64,8 @@ pub fn Inspector(
             </div>
             <div class="panel-body">
                 <p class="inspector-tags">
-                    {reactive_view(move || head.get().map(|(_, role, leads, state, overridden)| view! {
-                        <RoleTag role leads/> " " <StateTag state overridden/>
+                    {reactive_view(move || head.get().map(|(_, role, leads, state, in_maintenance)| view! {
+                        <RoleTag role leads/> " " <StateTag state in_maintenance/>
                     }))}
                 </p>
                 {reactive_view(move || state_text.get().map(|state_text| view! { <p class="inspector-said">{state_text}</p> }))}
@@ -86,7 +82,6 @@ pub fn Inspector(
                         </ul>
                     })
                 })}
-                <OverrideForm member problem/>
             </div>
         </section>
     }
@@ -102,7 +97,7 @@ fn facts(view: &ClusterView, member: &MemberView) -> Vec<(&'static str, String)>
     if member.claims_leadership {
         named = format!("{named}, {}", words::CLAIMS);
     }
-    let manual = member.manual.as_ref();
+    let reservation = view.maintenance.iter().find(|it| it.member == member.id);
     let rows = [
         (words::ID, Some(member.id.to_string())),
         (words::ADDRESS, Some(member.address.clone())),
@@ -134,8 +129,8 @@ fn facts(view: &ClusterView, member: &MemberView) -> Vec<(&'static str, String)>
         ),
         (words::READS, Some(common::reads(member.reads).to_owned())),
         (
-            words::OVERRIDE,
-            manual.map(|set| words::override_line(&set.by, &set.reason, set.until)),
+            maintenance::MAINTENANCE,
+            reservation.map(|it| maintenance::who_and_why(&it.by, &it.reason, it.until)),
         ),
     ];
     rows.into_iter()

@@ -5,19 +5,19 @@ use leptos::prelude::*;
 use quorate_domain::{
     action::{Action, Verb},
     cluster::MemberId,
-    health::{Finding, Severity},
+    health::{Finding, FindingCode, Severity},
     view::ClusterView,
 };
 
 use super::{
-    action_button::{ActionButton, ButtonStyle},
+    action_button::{ActionButton, ButtonStyle, dialog_button},
     inspector,
     live_cluster::LiveCluster,
 };
 use crate::{
-    components::{next_steps::next_steps, tags::Tone},
+    components::{Subject, next_steps::next_steps, tags::Tone},
     reactive::{keyed_list, memo, reactive_view},
-    words::cluster as words,
+    words::{cluster as words, plans},
 };
 
 #[component]
@@ -37,14 +37,30 @@ pub fn Issues(cluster: LiveCluster) -> impl IntoView {
 /// Begins the key of the issue that is shown in full.
 const URGENT: char = '!';
 
+/// The findings that no banner of a plan or a maintenance replaces. Critical ones always stay.
+fn shown(view: &ClusterView) -> impl Iterator<Item = &Finding> {
+    let plan = view.plan.as_ref().filter(|plan| plan.state.is_active());
+    view.findings.iter().filter(move |finding| {
+        let member = plan.zip(finding.member.as_ref());
+        let is_repaired = member.is_some_and(|(plan, id)| plan.leaving.contains(id));
+        finding.severity == Severity::Critical
+            || !(is_repaired || finding.code == FindingCode::InMaintenance)
+    })
+}
+
 /// A unique key for each finding. Texts change every second, for example with the duration of a
 /// silence. The keys do not, so an open issue stays open and a focused button keeps the focus.
 fn keys(view: &ClusterView) -> Vec<String> {
     let mut keys = Vec::with_capacity(view.findings.len());
-    for finding in &view.findings {
+    // One banner at a time: below that of a plan, a warning has one line.
+    let calm = match &view.plan {
+        Some(_) => Severity::Warning,
+        None => Severity::Info,
+    };
+    for finding in shown(view) {
         let member = finding.member.as_ref().map_or("", |id| id.as_str());
         let mut key = format!("{} {member}", finding.code.as_str());
-        if keys.is_empty() && finding.severity > Severity::Info {
+        if keys.is_empty() && finding.severity > calm {
             key.insert(0, URGENT);
         }
         while keys.contains(&key) {
@@ -84,8 +100,14 @@ fn issue(cluster: LiveCluster, key: String) -> AnyView {
     let steps = move || next.with(|it| it.as_ref().map(|it| next_steps(&it.0, "issue-step")));
     let advice = view! { <p>{move || details.get()}</p> {reactive_view(steps)} };
     let button = reactive_view(move || {
-        let click = next.get().map(|(_, click)| click);
-        click.map(|click| next_button(cluster, click, &button))
+        let (steps, click) = next.get()?;
+        let goal = steps.into_iter().find_map(|step| step.plan);
+        let plan = goal.map(|goal| {
+            let (label, id) = (plans::goal(&goal), format!("{button}-plan"));
+            dialog_button(cluster, Subject::Plan(goal), label, ButtonStyle::Primary, id)
+        });
+        let buttons: Vec<AnyView> = plan.into_iter().chain([next_button(cluster, click, &button)]).collect();
+        Some(buttons)
     });
     if is_urgent {
         view! {
@@ -116,7 +138,7 @@ fn with_finding<T>(
     cluster
         .with_view(|view| {
             let place = keys(view).iter().position(|it| *it == key)?;
-            Some(select(view, view.findings.get(place)?))
+            Some(select(view, shown(view).nth(place)?))
         })
         .flatten()
 }

@@ -94,7 +94,7 @@ fn row(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> AnyV
         _ => words::UNKNOWN.to_owned(),
     });
     let tags = memo(move || {
-        member.with_view(|view, m| (m.role, view.is_led_by(&m.id), m.state, m.manual.is_some()))
+        member.with_view(|view, m| (m.role, view.is_led_by(&m.id), m.state, m.maintenance.is_some()))
     });
     let age = age_now(Signal::derive(move || {
         member.read(|_, member| member.answered_ms())
@@ -110,7 +110,7 @@ fn row(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> AnyV
                 <a href=href data-noscroll="true" aria-current=move || member.is_current(chosen)>{move || name.get()}</a>
             </th>
             <td class="members-role">{reactive_view(move || tags.get().map(|(role, leads, _, _)| view! { <RoleTag role leads/> }))}</td>
-            <td class="members-state">{reactive_view(move || tags.get().map(|(_, _, state, overridden)| view! { <StateTag state overridden/> }))}</td>
+            <td class="members-state">{reactive_view(move || tags.get().map(|(_, _, state, in_maintenance)| view! { <StateTag state in_maintenance/> }))}</td>
             <td class="members-zone">{move || zone.get()}</td>
             <td class="num" data-label=words::LAG>{move || lag.get()}</td>
             <td class="members-seen" data-label=words::LAST_SEEN>{move || answered.get()}</td>
@@ -147,7 +147,7 @@ fn actions(cluster: LiveCluster, member: LiveMember, id: MemberId) -> AnyView {
         let first = first?;
         let more: Vec<Verb> = verbs.into_iter().filter(|verb| *verb != first).collect();
         let button = format!("act-{}-{id}", first.as_str());
-        let menu = (!more.is_empty()).then(|| menu(cluster, &id, &name, leads, more));
+        let menu = menu(cluster, &id, &name, leads, more);
         Some(view! {
             <div class="members-acts">
                 <ActionButton cluster verb=first member=Some(id.clone()) leads appearance=ButtonStyle::Small id=button/>

@@ -1,17 +1,17 @@
-//! The "⋯" menu of a row, with the less common actions.
+//! The "⋯" menus of a row and of the cluster, with the less common actions.
 
 use leptos::prelude::*;
-use quorate_domain::{action::Verb, cluster::MemberId, view::ClusterView};
+use quorate_domain::{action::Verb, capability, cluster::MemberId, plan::Goal, view::ClusterView};
 
 use super::{
     action_button::{action, open_dialog, refusal, verdict},
     live_cluster::LiveCluster,
 };
 use crate::{
-    components::open_menu::{Focus, close},
+    components::{Subject, open_menu::{Focus, close}},
     reactive::{memo, reactive_view},
     session::use_session,
-    words::cluster as words,
+    words::{cluster as words, maintenance::MAINTENANCE, plans},
 };
 
 pub fn menu(
@@ -21,21 +21,71 @@ pub fn menu(
     leads: bool,
     verbs: Vec<Verb>,
 ) -> AnyView {
-    let items = verbs
-        .into_iter()
-        .map(|verb| view! { <li>{item(cluster, id.clone(), leads, verb)}</li> });
+    let changes = verbs.into_iter();
+    let mut items: Vec<AnyView> = changes.map(|verb| item(cluster, id.clone(), leads, verb)).collect();
+    let maintenance = Subject::Maintenance(Some(id.clone()));
+    items.push(dialog_item(cluster, maintenance, MAINTENANCE));
+    items.push(plan_item(cluster, replace(id.to_string())));
+    list(format!("more-{id}"), name, items)
+}
+
+/// The plans that fit the cluster.
+pub fn cluster_menu(cluster: LiveCluster) -> AnyView {
+    let offered = memo(move || cluster.read(|view| (view.place(), goals(view))));
+    reactive_view(move || {
+        let (name, goals) = offered.get();
+        let items = goals.into_iter().map(|goal| plan_item(cluster, goal));
+        list("cluster-menu".to_owned(), &name, items.collect())
+    })
+}
+
+fn goals(view: &ClusterView) -> Vec<Goal> {
+    let has_groups = view.groups.is_some();
+    let mut goals = vec![Goal::Restart { version: None }, replace(String::new())];
+    if !has_groups {
+        goals.push(Goal::Resize { voters: view.quorum.voters, with: Vec::new() });
+    }
+    if has_groups || words::zone_count(view) > 1 {
+        goals.push(Goal::Evacuate { zone: String::new(), with: Vec::new() });
+    }
+    if capability::of(&view.capabilities, Verb::Defragment).is_some_and(|it| it.supported) {
+        goals.push(Goal::Defragment);
+    }
+    goals
+}
+
+const fn replace(member: String) -> Goal {
+    Goal::Replace { member, with: Vec::new() }
+}
+
+fn list(id: String, name: &str, items: Vec<AnyView>) -> AnyView {
+    let items = items.into_iter().map(|item| view! { <li>{item}</li> });
     view! {
         <details class="menu needs-script" name="menu">
-            <summary id=format!("more-{id}") aria-label=words::more_for(name)>"⋯"</summary>
+            <summary id=id aria-label=words::more_for(name)>"⋯"</summary>
             <ul class="menu-list">{items.collect_view()}</ul>
         </details>
     }
     .into_any()
 }
 
+fn plan_item(cluster: LiveCluster, goal: Goal) -> AnyView {
+    let label = plans::goal(&goal);
+    dialog_item(cluster, Subject::Plan(goal), label)
+}
+
+fn dialog_item(cluster: LiveCluster, subject: Subject, label: &'static str) -> AnyView {
+    let open = open_dialog(cluster, subject);
+    let press = move |_| {
+        close(Focus::ToOpener);
+        open();
+    };
+    view! { <button type="button" class="menu-item" on:click=press>{label}</button> }.into_any()
+}
+
 fn item(cluster: LiveCluster, id: MemberId, leads: bool, verb: Verb) -> AnyView {
     let session = use_session();
-    let press = open_dialog(cluster, action(verb, Some(&id), leads));
+    let press = open_dialog(cluster, Subject::Change(action(verb, Some(&id), leads)));
     let refused = memo(move || {
         let refused =
             |view: &ClusterView| refusal(session.as_ref(), view, verdict(view, verb, Some(&id))?);

@@ -23,9 +23,9 @@ pub mod inspector;
 mod issues;
 mod key_figures;
 mod live_cluster;
+pub mod maintenance;
 mod members;
 mod menu;
-mod override_form;
 mod running;
 mod snapshots;
 mod tolerance;
@@ -93,10 +93,17 @@ fn ClusterOverview(cluster: LiveCluster) -> impl IntoView {
     });
     let drawing = memo(move || query.with(Drawing::of));
     let many = memo(move || cluster.read(|view| view.groups.is_some()));
+    let state = use_live().state;
+    let has_maintenance = memo(move || state.with(|state| !state.maintenance.is_empty()));
     view! {
         <head::Head cluster/>
         <running::Running cluster/>
         <issues::Issues cluster/>
+        {reactive_view(move || has_maintenance.get().then(|| {
+            Suspend::new(async move {
+                or_out_of_date(maintenance::open_maintenance(cluster).await)
+            })
+        }))}
         {reactive_view(move || (!many.get()).then(|| view! { <key_figures::KeyFigures cluster/> }))}
         <div class="cluster">
             <div class="cluster-main">
@@ -115,9 +122,8 @@ fn ClusterOverview(cluster: LiveCluster) -> impl IntoView {
             </div>
             <div class="cluster-side">
                 {reactive_view(move || chosen.get().map(|id| {
-                    let problem = query.with_untracked(|query| query.get("problem"));
                     Suspend::new(async move {
-                        or_out_of_date(inspector::inspected(cluster, id.into(), problem).await)
+                        or_out_of_date(inspector::inspected(cluster, id.into()).await)
                     })
                 }))}
                 <history::History/>

@@ -1,39 +1,62 @@
-//! The change that is running on the cluster.
+//! The plan or the change that is running on the cluster.
 
 use leptos::prelude::*;
-use quorate_domain::job::ChangeId;
+use quorate_domain::{job::Change, view::ClusterView};
 
 use super::live_cluster::LiveCluster;
 use crate::{
-    base::change_path,
+    base::{change_path, plan_path},
     live::use_live,
     reactive::{memo, reactive_view},
-    words::cluster as words,
+    words::{cluster as words, plans},
 };
+
+#[derive(Clone, PartialEq)]
+struct Banner {
+    is_plan: bool,
+    id: String,
+    title: String,
+    progress: String,
+}
 
 #[component]
 pub fn Running(cluster: LiveCluster) -> impl IntoView {
     let state = use_live().state;
-    let running = memo(move || {
-        let id: ChangeId = cluster
-            .with_view(|view| view.running_change.clone())
-            .flatten()?;
-        let title_and_progress = state.with(|state| {
-            let change = state.changes.iter().find(|change| change.id == id)?;
-            Some((change.title.clone(), words::progress(change)))
-        });
-        let (title, progress) =
-            title_and_progress.unwrap_or_else(|| (words::CHANGE_RUNS.to_owned(), String::new()));
-        Some((id.to_string(), title, progress))
-    });
+    let running = memo(move || state.with(|state| cluster.read(|view| banner(view, &state.changes))));
     reactive_view(move || {
-        running.get().map(|(id, title, progress)| {
+        running.get().map(|Banner { is_plan, id, title, progress }| {
+            let (label, href, open) = if is_plan {
+                (plans::IS_OPEN, plan_path(&id), plans::OPEN)
+            } else {
+                (words::CHANGE_RUNS, change_path(&id), words::OPEN_CHANGE)
+            };
             view! {
-                <section class="banner running" aria-label=words::CHANGE_RUNS>
+                <section class="banner running" aria-label=label>
                     <div class="issue-text"><p class="issue-title">{title}</p> <p>{progress}</p></div>
-                    <a class="button" href=change_path(&id)>{words::OPEN_CHANGE}</a>
+                    <a class="button" href=href>{open}</a>
                 </section>
             }
         })
+    })
+}
+
+fn banner(view: &ClusterView, changes: &[Change]) -> Option<Banner> {
+    // While a plan is active, the running change is one of its steps.
+    let plan = view.plan.as_ref();
+    if let Some(plan) = plan.filter(|it| it.state.is_active() || view.running_change.is_none()) {
+        return Some(Banner {
+            is_plan: true,
+            id: plan.id.clone(),
+            title: plan.title.clone(),
+            progress: plans::progress(plan),
+        });
+    }
+    let id = view.running_change.as_ref()?;
+    let change = changes.iter().find(|change| change.id == *id);
+    Some(Banner {
+        is_plan: false,
+        id: id.to_string(),
+        title: change.map_or(words::CHANGE_RUNS, |it| it.title.as_str()).to_owned(),
+        progress: change.map(words::progress).unwrap_or_default(),
     })
 }

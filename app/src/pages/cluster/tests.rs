@@ -7,6 +7,7 @@ use quorate_domain::{
     health::Severity,
     job::ChangeId,
     permission::AccessRole,
+    plan::{Goal, OpenPlan, PlanState},
     view::{ClusterView, LeaderStatus},
 };
 
@@ -216,17 +217,60 @@ fn running_change_is_linked_before_its_steps_load() {
     assert!(html.contains("href=\"/q/changes/0193-a\""));
 }
 
+/// The sample, with a plan as the next step for its dead voter.
+fn replaceable() -> ClusterView {
+    let mut view = sample::view();
+    view.findings[0].next_steps[0].plan = Some(Goal::Replace {
+        member: "bao-eu2-b".to_owned(),
+        with: Vec::new(),
+    });
+    view
+}
+
 #[test]
-fn only_administrators_can_override_state() {
-    let inspector = |access_role| {
-        part(sample::view(), access_role, |cluster| {
-            view! { <inspector::Inspector cluster id="bao-eu2-b"/> }.into_any()
-        })
-    };
-    let html = inspector(AccessRole::Admin);
-    assert!(html.contains("/override\""), "{html}");
-    assert!(html.contains("name=\"reason\""), "{html}");
-    assert!(!inspector(AccessRole::Operator).contains("/override\""));
+fn dead_voter_offers_its_replacement_first() {
+    let html = issues(replaceable());
+    let (replace, _) = html.split_once("Remove bao-eu2-b</button>").unwrap();
+    assert!(replace.contains("Replace member</button>"), "{html}");
+}
+
+#[test]
+fn running_plan_replaces_the_issue_that_it_repairs() {
+    let mut view = replaceable();
+    view.plan = Some(OpenPlan {
+        id: "0193-p".to_owned(),
+        title: "Replace bao-eu2-b".to_owned(),
+        state: PlanState::Waiting,
+        waiting_for: Some("Start OpenBao on 10.0.3.14.".to_owned()),
+        step: 2,
+        steps: 5,
+        leaving: vec![MemberId::from("bao-eu2-b")],
+        affected: Vec::new(),
+        adds_to: None,
+    });
+    let html = part(view.clone(), AccessRole::Viewer, |cluster| {
+        view! { <running::Running cluster/> <issues::Issues cluster/> }.into_any()
+    });
+    assert_eq!(html.matches("class=\"banner").count(), 1, "{html}");
+    for text in ["/q/plans/0193-p", "Step 2 of 5", "bao-eu2-a is catching up."] {
+        assert!(html.contains(text), "{text} is missing: {html}");
+    }
+    assert!(!html.contains("is unreachable"), "{html}");
+    view.findings[0].severity = Severity::Critical;
+    assert!(issues(view).contains("is unreachable"));
+}
+
+#[test]
+fn stopped_member_in_maintenance_is_not_shown_as_a_failure() {
+    let mut view = sample::view();
+    view.members[4].maintenance = Some("0193-m".to_owned());
+    let html = table(view.clone(), AccessRole::Viewer) + &graph(view.clone(), Drawing::ByRole);
+    assert_eq!(html.matches("In maintenance").count(), 2, "{html}");
+    assert!(!html.contains("tag tone-bad"), "{html}");
+    let head = part(view, AccessRole::Viewer, |cluster| {
+        view! { <head::Head cluster/> }.into_any()
+    });
+    assert!(head.contains("1 in maintenance") && !head.contains("arc-silent"));
 }
 
 #[test]

@@ -245,6 +245,7 @@ struct CardContent {
     role: Role,
     leads: bool,
     state: MemberState,
+    in_maintenance: bool,
     zone: String,
     names: Option<String>,
     /// Empty if there was no lag.
@@ -258,6 +259,7 @@ impl CardContent {
             role: member.role,
             leads: view.is_led_by(&member.id),
             state: member.state,
+            in_maintenance: member.maintenance.is_some(),
             zone: member.zone.clone().unwrap_or_default(),
             names: match (view.leader.status, &member.names_leader) {
                 (LeaderStatus::Disputed, Some(named)) => Some(view.name_of(named).to_owned()),
@@ -277,7 +279,8 @@ impl CardContent {
             (false, Role::Learner) => "node-learner",
             (false, Role::Witness) => "node-witness",
         };
-        format!("node {role} {}", Tone::of_state(self.state).class())
+        let tone = Tone::of_member(self.state, self.in_maintenance);
+        format!("node {role} {}", tone.class())
     }
 }
 

@@ -232,6 +232,14 @@ async fn perform(
                 .await?;
             "/audit".to_owned()
         }
+        ProtectedAction::Plan { .. } => {
+            let plan = control.plans.submit_with_proof(operator, proof, action).await?;
+            format!("/plans/{}", segment(&plan.id))
+        }
+        ProtectedAction::ApprovePlan { .. } => {
+            let plan = control.plans.approve_with_proof(operator, proof, action).await?;
+            format!("/plans/{}", segment(&plan.id))
+        }
         ProtectedAction::Approve { .. } => {
             let change = control
                 .changes

@@ -3,5 +3,6 @@
 pub mod acknowledgement;
 pub mod approval;
 pub mod erasure;
-pub mod overrides;
+pub mod maintenance;
+pub mod plan;
 pub mod schedule;

@@ -182,6 +182,12 @@ impl Page {
                 let viewer = cluster.and_then(|name| view(name.as_str(), Attention::Page));
                 viewer.into_iter().collect()
             }
+            (Topic::Plan { id }, _) => {
+                let plan = console.control.plans.get(operator, id).await;
+                let cluster = plan.ok().map(|plan| plan.cluster);
+                let viewer = cluster.and_then(|name| view(name.as_str(), Attention::Page));
+                viewer.into_iter().collect()
+            }
             (Topic::Fleet, Some(rows)) => {
                 let rows = rows.iter();
                 rows.filter_map(|name| view(name, Attention::Row)).collect()

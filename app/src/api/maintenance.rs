@@ -1,0 +1,29 @@
+//! The preview and the start of a maintenance.
+
+use leptos::prelude::*;
+use quorate_domain::maintenance::{MaintenanceRequest, MaintenanceTarget, StopPreview};
+use server_fn::codec::Json;
+
+#[cfg(feature = "ssr")]
+use super::Caller;
+use super::Failure;
+
+/// Whether `target` may be stopped now; changes nothing.
+///
+/// # Errors
+/// If the target is unknown, or the caller may not see it.
+#[server(name = PreviewMaintenance, prefix = "/api/ui", endpoint = "maintenance-preview", input = Json)]
+pub async fn preview(target: MaintenanceTarget) -> Result<StopPreview, Failure> {
+    let Caller { control, operator } = Caller::from_context()?;
+    Ok(control.maintenance.preview(&operator, &target).await?)
+}
+
+/// Returns the ID once the maintenance is granted, or waits for its turn.
+///
+/// # Errors
+/// 403 without permission, 422 `maintenance-blocked` with the checks.
+#[server(name = StartMaintenance, prefix = "/api/ui", endpoint = "maintenance-start", input = Json)]
+pub async fn start(request: MaintenanceRequest) -> Result<String, Failure> {
+    let Caller { control, operator } = Caller::from_context()?;
+    Ok(control.maintenance.start(&operator, &request).await?.id)
+}

@@ -1,0 +1,281 @@
+//! The dialog that answers "may I stop this now?" for a member, a zone or a host, and starts the
+//! maintenance. The answer refreshes; the server decides again when it is started.
+
+use leptos::{ev, html, prelude::*, task::spawn_local};
+use quorate_domain::{
+    cluster::MemberId,
+    maintenance::{MaintenanceRequest, MaintenanceTarget, StopPreview, StopVerdict, host_of},
+    permission::Permission,
+    preflight::Level,
+    view::ClusterView,
+};
+
+use super::{
+    draft::PreviewStatus,
+    request::{Request, footer, members, select, zones},
+};
+use crate::{
+    api::{self, Failure},
+    components::{
+        notice::problem_notice,
+        ring::{RingSize, picture_ring},
+        tags::{Tag, Tone},
+    },
+    live::use_live,
+    reactive::{memo, reactive_view},
+    session::use_session,
+    words::{actions, cluster::first_sentence, figures, maintenance as words},
+};
+
+const REFRESH_EVERY_MS: i64 = 2_000;
+/// How long "Start when safe" waits for its turn.
+const WAIT_MS: u64 = 3_600_000;
+
+type Answer = Result<StopPreview, Failure>;
+
+/// All signals of one opened dialog.
+#[derive(Clone, Copy)]
+struct State {
+    request: Request,
+    target: Memo<Option<MaintenanceTarget>>,
+    /// `None` until the answer for `target` has arrived.
+    answer: Memo<Option<Answer>>,
+    /// In milliseconds.
+    duration: RwSignal<String>,
+    force: RwSignal<bool>,
+    can_start: bool,
+}
+
+impl State {
+    fn read<T>(self, select: impl FnOnce(&StopPreview) -> T) -> Option<T> {
+        self.answer.with(|answer| match answer {
+            Some(Ok(preview)) => Some(select(preview)),
+            _ => None,
+        })
+    }
+
+    fn is_blocked(self) -> bool {
+        self.read(|preview| !preview.ready).unwrap_or_default()
+    }
+
+    fn is_forced(self) -> bool {
+        self.force.get() && self.is_blocked()
+    }
+
+    fn disabled_reason(self) -> Option<&'static str> {
+        let is_final = self.read(|preview| preview.clusters.iter().any(|it| it.is_final));
+        let status = match is_final {
+            _ if !self.can_start => return Some(words::WHY_ROLE),
+            Some(true) if !self.is_forced() => return Some(words::WHY_FINAL),
+            Some(_) => PreviewStatus::Ready(Level::Allow),
+            None if self.answer.with(Option::is_some) => PreviewStatus::Failed,
+            None => PreviewStatus::Loading,
+        };
+        self.request.disabled_reason(status)
+    }
+
+    fn label(self) -> &'static str {
+        match (self.is_forced(), self.is_blocked()) {
+            (true, _) => words::START_BY_FORCE,
+            (false, true) => words::START_WHEN_SAFE,
+            (false, false) => words::START,
+        }
+    }
+
+    fn start(self, close: Callback<()>) {
+        let (Some(target), None) = (self.target.get(), self.disabled_reason()) else {
+            return;
+        };
+        let force = self.is_forced();
+        let wait_ms = (self.is_blocked() && !force).then_some(WAIT_MS);
+        let (reason, ticket) = self.request.begin();
+        let request = MaintenanceRequest {
+            target,
+            duration_ms: self.duration.get().parse().unwrap_or_default(),
+            reason,
+            ticket,
+            holder: None,
+            wait_ms,
+            force,
+            needs_restart: false,
+        };
+        spawn_local(async move {
+            let response = api::maintenance::start(request).await;
+            // The cluster's page shows it from now on.
+            if self.request.finish(response).is_some() {
+                close.run(());
+            }
+        });
+    }
+}
+
+/// One opening of the dialog, with `member` selected.
+pub fn opened(
+    view: &ClusterView,
+    member: Option<&MemberId>,
+    dialog: NodeRef<html::Dialog>,
+    close: Callback<()>,
+) -> AnyView {
+    let session = use_session();
+    let may = |permission: Permission| {
+        let session = session.as_ref();
+        session.is_some_and(|it| it.allows_on(permission, &view.name, &view.tags))
+    };
+    let (choice, target) = target_field(view, member);
+    let state = State {
+        request: Request::new(),
+        target,
+        answer: follow(target),
+        duration: RwSignal::new(words::DURATIONS[0].to_string()),
+        force: RwSignal::new(false),
+        can_start: may(Permission::Maintain),
+    };
+    let durations = words::DURATIONS.map(|ms| (ms.to_string(), figures::duration(ms)));
+    let duration = select("dialog-duration", words::DURATION, Vec::from(durations), state.duration);
+    let send = Callback::new(move |()| untrack(move || state.start(close)));
+    let form = state.request.form(Some(duration), send);
+    let force = may(Permission::ForceMaintenance).then(|| force_field(state));
+    let command = memo(move || state.read(|preview| preview.command.clone()));
+    let command = state.request.command(command);
+    let based_on = memo(move || state.read(basis).unwrap_or_default());
+    let (label, why) = (memo(move || state.label()), memo(move || state.disabled_reason()));
+    let rejection = state.request.rejection_notice();
+    let answer = reactive_view(move || state.answer.with(|it| answer_view(it.as_ref())));
+    view! {
+        <header class="dialog-head">
+            <h2 id="dialog-title">{words::TITLE}</h2>
+            <p class="dialog-basis">{move || based_on.get()}</p>
+        </header>
+        <div class="dialog-body">
+            <div class="aim">{choice}</div>
+            {rejection}
+            <div class="dialog-upper">{answer}</div>
+            {form}
+            {force}
+            <p class="hint">{words::MEANS}</p>
+            {command}
+        </div>
+        {footer(dialog, close, label, why)}
+    }
+    .into_any()
+}
+
+/// The members first, then their zones and hosts, each with its label.
+fn targets(view: &ClusterView) -> Vec<(MaintenanceTarget, String)> {
+    let mut targets = Vec::new();
+    for (id, name, _) in members(view) {
+        let (cluster, members) = (view.name.clone(), vec![id.to_string()]);
+        targets.push((MaintenanceTarget::Members { cluster, members }, words::member(name)));
+    }
+    for zone in zones(view) {
+        let (cluster, label) = (view.name.clone(), words::zone(&zone));
+        targets.push((MaintenanceTarget::Zone { cluster, zone }, label));
+    }
+    for (_, _, address) in members(view) {
+        let host = host_of(address);
+        let label = words::host(&host);
+        let target = (MaintenanceTarget::Host { host }, label);
+        if !targets.contains(&target) {
+            targets.push(target);
+        }
+    }
+    targets
+}
+
+fn target_field(view: &ClusterView, member: Option<&MemberId>) -> (AnyView, Memo<Option<MaintenanceTarget>>) {
+    let first = members(view).iter().position(|it| Some(it.0) == member);
+    let chosen = RwSignal::new(first.unwrap_or_default().to_string());
+    let targets = targets(view);
+    let options = targets.iter().enumerate();
+    let options = options.map(|(at, it)| (at.to_string(), it.1.clone())).collect();
+    let field = select("dialog-target", words::TARGET, options, chosen);
+    let target = memo(move || {
+        let at: usize = chosen.get().parse().ok()?;
+        targets.get(at).map(|it| it.0.clone())
+    });
+    (field, target)
+}
+
+/// The newest answer for `target`.
+fn follow(target: Memo<Option<MaintenanceTarget>>) -> Memo<Option<Answer>> {
+    let now = use_live().now;
+    let tick = memo(move || now.get().unix_ms() / REFRESH_EVERY_MS);
+    let received: RwSignal<Option<(MaintenanceTarget, Answer)>> = RwSignal::new(None);
+    Effect::new(move |_| {
+        tick.track();
+        let Some(asked) = target.get() else { return };
+        spawn_local(async move {
+            let answer = api::maintenance::preview(asked.clone()).await;
+            // Otherwise the dialog was closed, or another target was selected.
+            if target.try_get_untracked().flatten().as_ref() == Some(&asked) {
+                received.set(Some((asked, answer)));
+            }
+        });
+    });
+    memo(move || {
+        let (asked, answer) = received.get()?;
+        (target.get() == Some(asked)).then_some(answer)
+    })
+}
+
+fn force_field(state: State) -> AnyView {
+    let force = state.force;
+    let is_blocked = memo(move || state.is_blocked());
+    let toggle = move |event: ev::Event| force.set(event_target_checked(&event));
+    view! {
+        <label class="stop-force" hidden=move || !is_blocked.get()>
+            <input type="checkbox" on:change=toggle/>
+            <span>{words::FORCE}</span>
+        </label>
+    }
+    .into_any()
+}
+
+fn basis(preview: &StopPreview) -> String {
+    let members: usize = preview.clusters.iter().map(|it| it.members.len()).sum();
+    words::basis(members, preview.clusters.len(), preview.age_ms)
+}
+
+fn answer_view(answer: Option<&Answer>) -> AnyView {
+    let preview = match answer {
+        None => return view! { <p class="looking">{actions::LOADING_PREVIEW}</p> }.into_any(),
+        Some(Err(failure)) => return problem_notice(&failure.0, None),
+        Some(Ok(preview)) => preview,
+    };
+    let tone = if preview.ready { Tone::Ok } else { Tone::Warn };
+    let class = format!("banner {}", tone.class());
+    let (first, rest) = first_sentence(&preview.sentence);
+    let rows: Vec<AnyView> = preview.clusters.iter().map(row).collect();
+    view! {
+        <div class=class role="status">
+            <div class="issue-text"><p class="issue-title">{first}</p> <p>{rest}</p></div>
+        </div>
+        <ul class="panel" aria-label=words::CLUSTERS>{rows}</ul>
+    }
+    .into_any()
+}
+
+fn row(verdict: &StopVerdict) -> AnyView {
+    let (tone, text) = match (verdict.ready, verdict.is_final) {
+        (true, _) => (Tone::Ok, words::READY),
+        (false, false) => (Tone::Bad, words::NOT_NOW),
+        (false, true) => (Tone::Bad, words::NEVER),
+    };
+    let warnings = verdict.checks_of(Level::Warn);
+    let warnings: Vec<AnyView> = warnings
+        .filter(|check| !verdict.text.contains(&check.text))
+        .map(|check| view! { <p class="under">{check.text.clone()}</p> }.into_any())
+        .collect();
+    let ring = picture_ring(&verdict.during, RingSize::Small);
+    let (name, label) = (verdict.cluster.to_string(), verdict.label.clone());
+    let sentence = verdict.text.clone();
+    view! {
+        <li class="stop-row">
+            {ring}
+            <div><strong>{name}</strong> <span class="under">{label}</span></div>
+            <div class="stop-text"><p>{sentence}</p> {warnings}</div>
+            <Tag tone text/>
+        </li>
+    }
+    .into_any()
+}

@@ -1,0 +1,198 @@
+//! What the dialogs of a maintenance and of a plan share: reason and ticket, choices, the buttons.
+
+use leptos::{ev, html, prelude::*};
+use quorate_domain::{change, cluster::MemberId, view::ClusterView};
+
+use super::{
+    command::Command,
+    draft::{Draft, PreviewStatus, non_empty},
+    focus,
+    preview_panel::rejection,
+};
+use crate::{
+    api::Failure,
+    components::{notice::problem_notice, text_field::TextField},
+    reactive::{memo, reactive_view},
+    words::actions as words,
+};
+
+/// The signals of one request.
+#[derive(Clone, Copy)]
+pub struct Request {
+    reason: RwSignal<String>,
+    ticket: RwSignal<String>,
+    sending: RwSignal<bool>,
+    /// Why the server rejected it.
+    pub rejection: RwSignal<Option<Failure>>,
+}
+
+impl Request {
+    pub fn new() -> Self {
+        Self {
+            reason: RwSignal::new(String::new()),
+            ticket: RwSignal::new(String::new()),
+            sending: RwSignal::new(false),
+            rejection: RwSignal::new(None),
+        }
+    }
+
+    /// Why it cannot be sent, in words.
+    pub fn disabled_reason(self, preview: PreviewStatus) -> Option<&'static str> {
+        let (reason, ticket) = (self.reason.get(), self.ticket.get());
+        let draft = Draft {
+            preview,
+            moved: false,
+            sending: self.sending.get(),
+            reason: &reason,
+            ticket: &ticket,
+            name: None,
+        };
+        draft.disabled_reason()
+    }
+
+    /// Marks it as being sent, and returns its reason and ticket.
+    pub fn begin(self) -> (String, Option<String>) {
+        self.sending.set(true);
+        self.rejection.set(None);
+        let reason = self.reason.get_untracked().trim().to_owned();
+        (reason, non_empty(&self.ticket.get_untracked()))
+    }
+
+    /// The ID in the response, if the request was accepted and the dialog is still open.
+    pub fn finish(self, response: Result<String, Failure>) -> Option<String> {
+        if self.sending.try_set(false).is_some() {
+            return None;
+        }
+        match response {
+            Ok(id) => return Some(id),
+            Err(failure) if failure.open_step_up() => {}
+            Err(failure) => self.rejection.set(Some(failure)),
+        }
+        None
+    }
+
+    pub fn rejection_notice(self) -> AnyView {
+        reactive_view(move || {
+            self.rejection.get().map(|failure| match failure.is_unanswered() {
+                true => rejection(&failure),
+                false => problem_notice(&failure.0, Some(words::NOT_DONE)),
+            })
+        })
+    }
+
+    /// The form that the primary button submits. `more` is between the reason and the ticket.
+    pub fn form(self, more: Option<AnyView>, send: Callback<()>) -> AnyView {
+        let submit = move |event: ev::SubmitEvent| {
+            event.prevent_default();
+            send.run(());
+        };
+        let (reason, ticket) = (self.reason, self.ticket);
+        view! {
+            <form id="dialog-form" class="fields" on:submit=submit>
+                <TextField class="field field-wide" id="dialog-reason" label=words::REASON value=reason/>
+                {more}
+                <TextField id="dialog-ticket" label=words::TICKET value=ticket/>
+            </form>
+        }
+        .into_any()
+    }
+
+    /// The equivalent command, behind a toggle.
+    pub fn command(self, template: Memo<Option<String>>) -> AnyView {
+        let command = memo(move || {
+            let (reason, ticket) = (self.reason.get(), self.ticket.get());
+            template.get().map(|it| change::with_reason(&it, &reason, &ticket))
+        });
+        reactive_view(move || {
+            command.get().map(|command| {
+                let command = view! { <Command command/> }.into_any();
+                view! { <details class="plan"><summary>{words::SAME_AS_COMMAND}</summary> {command}</details> }
+            })
+        })
+    }
+}
+
+/// The buttons. Also opens the dialog, with the focus on Cancel.
+pub fn footer(
+    dialog: NodeRef<html::Dialog>,
+    close: Callback<()>,
+    label: Memo<&'static str>,
+    why: Memo<Option<&'static str>>,
+) -> AnyView {
+    let leave = NodeRef::<html::Button>::new();
+    Effect::new(move |_| {
+        let Some(dialog) = dialog.get() else { return };
+        if !dialog.open() && dialog.show_modal().is_ok() {
+            focus(leave);
+        }
+    });
+    view! {
+        <footer class="dialog-foot">
+            <p class="dialog-why" id="dialog-why">{move || why.get()}</p>
+            <div class="dialog-buttons">
+                <button type="button" class="button" node_ref=leave autofocus=true on:click=move |_| close.run(())>
+                    {words::CANCEL}
+                </button>
+                <button
+                    type="submit"
+                    form="dialog-form"
+                    class="button button-primary"
+                    aria-disabled=move || why.get().map(|_| "true")
+                    aria-describedby=move || why.get().map(|_| "dialog-why")
+                >
+                    {move || label.get()}
+                </button>
+            </div>
+        </footer>
+    }
+    .into_any()
+}
+
+/// A choice between values with their labels.
+pub fn select(
+    id: &'static str,
+    label: &'static str,
+    options: Vec<(String, String)>,
+    chosen: RwSignal<String>,
+) -> AnyView {
+    let initial = chosen.get_untracked();
+    let options: Vec<_> = options
+        .into_iter()
+        .map(|(value, text)| {
+            let selected = value == initial;
+            view! { <option value=value selected=selected>{text}</option> }
+        })
+        .collect();
+    let choose = move |event: ev::Event| chosen.set(event_target_value(&event));
+    view! {
+        <div class="field">
+            <label class="field-label" for=id>{label}</label>
+            <select class="input" id=id on:change=choose>{options}</select>
+        </div>
+    }
+    .into_any()
+}
+
+/// ID, name and address of each member; in a program with many groups, of each host.
+pub fn members(view: &ClusterView) -> Vec<(&MemberId, &str, &str)> {
+    match &view.groups {
+        Some(groups) => {
+            let hosts = groups.hosts.iter();
+            hosts.map(|it| (&it.id, it.id.as_str(), it.address.as_str())).collect()
+        }
+        None => {
+            let members = view.members.iter();
+            members.map(|it| (&it.id, it.name.as_str(), it.address.as_str())).collect()
+        }
+    }
+}
+
+pub fn zones(view: &ClusterView) -> Vec<String> {
+    let mut zones: Vec<String> = Vec::new();
+    for zone in view.members.iter().filter_map(|it| it.zone.as_ref()) {
+        if !zones.contains(zone) {
+            zones.push(zone.clone());
+        }
+    }
+    zones
+}

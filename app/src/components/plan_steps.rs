@@ -1,0 +1,71 @@
+//! The steps of a plan and its effect, for its preview and its page.
+
+use leptos::prelude::*;
+use quorate_domain::plan::{Plan, PlanState, PlanStep, PlanStepState};
+
+use super::change_dialog::{before_after::before_after, command::Command};
+use crate::{
+    live::ShownPlan,
+    words::{changes, plans as words},
+};
+
+/// Before → after, and the lowest tolerance on the way.
+#[must_use]
+pub fn plan_effect(plan: &Plan) -> AnyView {
+    // A restart, for example, changes no member.
+    let pictures = (plan.before != plan.after)
+        .then(|| before_after(&[(changes::BEFORE, &plan.before), (changes::AFTER, &plan.after)]));
+    let lowest = words::lowest_tolerance(plan.lowest_tolerance);
+    view! { {pictures} <p class="plan-lowest">{lowest}</p> }.into_any()
+}
+
+/// The list of steps. The current one has `form`, and its command while the plan waits for it: at
+/// any other time, running it is not safe.
+#[must_use]
+pub fn plan_steps(shown: &ShownPlan, mut form: Option<AnyView>) -> AnyView {
+    let current = shown.current().map(|(at, _)| at);
+    let waits = shown.plan.state == PlanState::Waiting;
+    let mut items = Vec::with_capacity(shown.plan.steps.len());
+    for (at, step) in (shown.first_step..).zip(&shown.plan.steps) {
+        let task = (waits && current == Some(at)).then(|| manual_task(step, form.take()));
+        items.push(item(at + 1, step, task));
+    }
+    let note = (items.len() < shown.step_count).then(|| words::some_steps(shown));
+    view! {
+        <ol class="plan-steps" aria-label=changes::STEPS>{items}</ol>
+        {note.map(|note| view! { <p class="hint plan-more">{note}</p> })}
+    }
+    .into_any()
+}
+
+fn item(number: usize, step: &PlanStep, task: Option<AnyView>) -> AnyView {
+    let (state, mark) = match step.state {
+        PlanStepState::Pending => ("pending", number.to_string()),
+        PlanStepState::Current => ("current", number.to_string()),
+        PlanStepState::Done => ("done", "✓".to_owned()),
+        PlanStepState::Failed => ("failed", "✕".to_owned()),
+    };
+    let current = (step.state == PlanStepState::Current).then_some("step");
+    let took = step.started_at.zip(step.ended_at);
+    let result = words::step_state(step.state, took.map(|(began, ended)| ended.since(began)));
+    let group = step.group.as_deref().map(words::in_group);
+    let detail = format!("{}{}", group.unwrap_or_default(), step.detail);
+    let detail = (!detail.is_empty()).then(|| view! { <p class="hint">{detail}</p> });
+    let text = step.text.clone();
+    view! {
+        <li class="plan-step" data-state=state aria-current=current>
+            <span class="plan-mark" aria-hidden="true">{mark}</span>
+            <div class="plan-what"><p><strong>{text}</strong></p> {detail} {task}</div>
+            <span class="progress-state">{result}</span>
+        </li>
+    }
+    .into_any()
+}
+
+fn manual_task(step: &PlanStep, form: Option<AnyView>) -> AnyView {
+    let host = step.host.as_deref().filter(|_| step.command.is_some());
+    let host = host.map(words::run_on).map(|text| view! { <p>{text}</p> });
+    let command = step.command.clone();
+    let command = command.map(|command| view! { <Command command label=words::COMMAND/> });
+    view! { {host} {command} {form} }.into_any()
+}

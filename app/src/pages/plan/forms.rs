@@ -1,0 +1,75 @@
+//! Plain forms for all decisions about a plan, which work without scripts. The server checks the
+//! permission again.
+
+use leptos::prelude::*;
+use quorate_domain::plan::{PlanState, Task};
+
+use crate::{
+    base::{path, segment},
+    components::panel::Panel,
+    live::ShownPlan,
+    pages::change::approval::{decision, facts},
+    session::use_session,
+    words::{approval::TITLE, plans as words},
+};
+
+/// Pause or resume, and cancel; `None` once the plan has ended.
+pub fn controls(shown: &ShownPlan) -> Option<AnyView> {
+    let first = match shown.plan.state {
+        PlanState::Running | PlanState::Waiting => Some(button("pause", words::PAUSE)),
+        PlanState::Paused => Some(button("resume", words::RESUME)),
+        PlanState::AwaitingApproval => None,
+        PlanState::Proposed | PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled => return None,
+    };
+    if !shown.can_control {
+        return Some(view! { <p class="why act-why">{words::WHY_ROLE}</p> }.into_any());
+    }
+    let buttons = view! { {first} {button("cancel", words::CANCEL)} };
+    Some(form(shown, "head-actions", buttons.into_any()))
+}
+
+/// For a current step that a person can confirm.
+pub fn confirmation(shown: &ShownPlan) -> Option<AnyView> {
+    let (_, step) = shown.current().filter(|_| shown.can_control)?;
+    let hint = match step.task {
+        _ if step.needs_confirmation => words::CONFIRM_NEEDED,
+        Task::Restart | Task::StopNode => words::CONFIRM_OPTIONAL,
+        _ => return None,
+    };
+    let fields = view! { {button("confirm", words::CONFIRM)} <span class="hint">{hint}</span> };
+    Some(form(shown, "plan-confirm", fields.into_any()))
+}
+
+/// `None` for a plan without approvals.
+pub fn approval(shown: &ShownPlan) -> Option<AnyView> {
+    let plan = &shown.plan;
+    let approvals = plan.approvals.as_ref()?;
+    let is_waiting = plan.state == PlanState::AwaitingApproval;
+    let decide = use_session().filter(|_| is_waiting).map(|session| {
+        let by = plan.requested_by.as_ref();
+        let is_own = by.is_some_and(|by| by.subject == session.subject);
+        let fields = decision(approvals, &plan.cluster, is_own, &session);
+        form(shown, "stacked-form panel-body", fields)
+    });
+    let given = facts(approvals, is_waiting);
+    Some(view! { <Panel id="approval" title=TITLE>{given} {decide}</Panel> }.into_any())
+}
+
+fn button(value: &'static str, label: &'static str) -> AnyView {
+    view! { <button class="button" type="submit" name="decision" value=value>{label}</button> }.into_any()
+}
+
+/// With the digest and the step that the page shows: a decision is valid only for them.
+fn form(shown: &ShownPlan, class: &'static str, fields: AnyView) -> AnyView {
+    let action = path(&format!("/plans/{}/decision", segment(&shown.plan.id)));
+    let digest = shown.plan.digest.clone();
+    let step = shown.current().map_or(shown.step_count, |(at, _)| at).to_string();
+    view! {
+        <form class=class method="post" action=action>
+            <input type="hidden" name="digest" value=digest/>
+            <input type="hidden" name="step" value=step/>
+            {fields}
+        </form>
+    }
+    .into_any()
+}

@@ -1,0 +1,101 @@
+//! Text for maintenance: its dialog, its banner and its list.
+
+use quorate_domain::{
+    maintenance::{Maintenance, MaintenanceState},
+    timestamp::Timestamp,
+};
+
+use super::figures::{ago, count};
+
+pub const MAINTENANCE: &str = "Maintenance";
+
+// The dialog.
+pub const TITLE: &str = "Start maintenance";
+pub const TARGET: &str = "What to stop";
+pub const CLUSTERS: &str = "Affected clusters";
+pub const READY: &str = "Ready";
+pub const NOT_NOW: &str = "Not now";
+pub const NEVER: &str = "Not possible";
+pub const DURATION: &str = "Expected duration";
+/// In milliseconds; the first one is the default.
+pub const DURATIONS: [u64; 5] = [1_800_000, 3_600_000, 14_400_000, 86_400_000, 604_800_000];
+pub const MEANS: &str = "No notifications about these members until then. End the maintenance when your work is done.";
+pub const FORCE: &str = "Start against the checks. This may stop a cluster.";
+pub const START: &str = "Start";
+pub const START_WHEN_SAFE: &str = "Start when safe";
+pub const START_BY_FORCE: &str = "Force start";
+pub const WHY_ROLE: &str = "You need the role maintainer, operator or admin.";
+pub const WHY_FINAL: &str = "Waiting cannot help. An administrator can force it.";
+
+#[must_use]
+pub fn member(name: &str) -> String {
+    format!("Member {name}")
+}
+
+#[must_use]
+pub fn zone(name: &str) -> String {
+    format!("Zone {name}")
+}
+
+#[must_use]
+pub fn host(name: &str) -> String {
+    format!("Host {name}, in all clusters")
+}
+
+/// "3 members in 3 clusters · based on the status from 0.3 s ago"
+#[must_use]
+pub fn basis(members: usize, clusters: usize, age_ms: u64) -> String {
+    let members = count(u64::try_from(members).unwrap_or_default(), "member", "members");
+    let clusters = count(u64::try_from(clusters).unwrap_or_default(), "cluster", "clusters");
+    format!("{members} in {clusters} · based on the status from {}", ago(age_ms))
+}
+
+// The banner and the list.
+pub const END: &str = "End maintenance";
+pub const CANCEL: &str = "Cancel request";
+pub const CONFIRM: &str = "Confirm that no restart is pending";
+pub const END_BY_FORCE: &str = "Force end";
+pub const UNTIL: &str = "Until (UTC)";
+
+#[must_use]
+pub const fn state(state: MaintenanceState) -> &'static str {
+    match state {
+        MaintenanceState::Waiting => "Waiting",
+        MaintenanceState::Active => "Active",
+        MaintenanceState::Ending => "Ending",
+        MaintenanceState::Overdue => "Overdue",
+        MaintenanceState::Ended => "Ended",
+    }
+}
+
+/// The first sentence of a banner.
+#[must_use]
+pub fn headline(maintenance: &Maintenance) -> String {
+    let title = &maintenance.title;
+    match maintenance.state {
+        MaintenanceState::Waiting => format!("Do not stop {title} yet."),
+        MaintenanceState::Active => format!("In maintenance: {title}."),
+        MaintenanceState::Ending => format!("The maintenance of {title} is ending."),
+        MaintenanceState::Overdue => format!("The maintenance of {title} is overdue."),
+        MaintenanceState::Ended => format!("The maintenance of {title} has ended."),
+    }
+}
+
+/// "operator-1 until 2026-11-21 14:02:52 UTC: Kernel update"
+#[must_use]
+pub fn who_and_why(by: &str, reason: &str, until: Option<Timestamp>) -> String {
+    match until {
+        Some(until) => format!("{by} until {}: {reason}", until.in_words()),
+        None => format!("{by}: {reason}"),
+    }
+}
+
+/// Why a maintenance was not ended, by the problem's code.
+#[must_use]
+pub fn problem(code: &str) -> &'static str {
+    match code {
+        "not-allowed" => "The maintenance was not ended. You need the permission on all its clusters.",
+        "audit-unavailable" => "The maintenance was not ended, because the audit log rejects writes.",
+        _ => "The maintenance was not ended. Reload the page, then try again.",
+    }
+}

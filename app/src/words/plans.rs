@@ -1,0 +1,172 @@
+//! Text for plans: their dialog, their page and their list.
+
+use quorate_domain::plan::{Goal, OpenPlan, PlanState, PlanStepState};
+
+use super::figures::{count, duration};
+use crate::live::ShownPlan;
+
+pub const PLANS: &str = "Plans";
+pub const OPEN: &str = "Open plan";
+pub const IS_OPEN: &str = "A plan is open.";
+
+/// The label of a button, and the title of its dialog.
+#[must_use]
+pub const fn goal(goal: &Goal) -> &'static str {
+    match goal {
+        Goal::Replace { .. } => "Replace member",
+        Goal::Resize { .. } => "Resize",
+        Goal::Evacuate { .. } => "Evacuate zone",
+        Goal::Restart { .. } => "Rolling restart or upgrade",
+        Goal::Defragment => "Defragment all",
+    }
+}
+
+#[must_use]
+pub const fn state(state: PlanState) -> &'static str {
+    match state {
+        PlanState::Proposed => "Proposed",
+        PlanState::AwaitingApproval => "Waiting for approval",
+        PlanState::Running => "Running",
+        PlanState::Waiting => "Waiting for a person",
+        PlanState::Paused => "Paused",
+        PlanState::Succeeded => "Succeeded",
+        PlanState::Stopped => "Stopped",
+        PlanState::Cancelled => "Cancelled",
+    }
+}
+
+/// For the banner on a cluster's page: "Step 2 of 5 · Running. …"
+#[must_use]
+pub fn progress(plan: &OpenPlan) -> String {
+    let what = plan.waiting_for.as_deref().unwrap_or_default();
+    format!("Step {} of {} · {}. {what}", plan.step, plan.steps, state(plan.state))
+}
+
+// The dialog.
+pub const MEMBER: &str = "Member to replace";
+pub const VOTERS: &str = "Number of voters";
+pub const ZONE: &str = "Zone";
+pub const VERSION: &str = "New version (optional)";
+pub const VERSION_HINT: &str = "For an upgrade. Without a version, all members only restart.";
+pub const WITH_ONE: &str = "Address of the new member, or a learner";
+pub const WITH_MANY: &str = "New members, separated by commas (optional)";
+pub const WITH_ID: &str = "Write ID=ADDRESS, with the ID in its configuration.";
+pub const FIELDS_FIRST: &str = "Fill in the fields to preview the plan. Nothing is changed before you start it.";
+pub const START: &str = "Start plan";
+pub const WHY_FIELDS: &str = "Fill in the fields.";
+pub const WHY_ROLE: &str = "Your role does not allow all steps of this plan.";
+
+#[must_use]
+pub fn learners(names: &[&str]) -> String {
+    format!("Learners: {}.", names.join(", "))
+}
+
+/// "At its weakest, the cluster tolerates no failures."
+#[must_use]
+pub fn lowest_tolerance(tolerates: i64) -> String {
+    let tolerates = super::actions::tolerates(Some(tolerates));
+    format!("At its weakest during the plan, the cluster tolerates {tolerates}.")
+}
+
+// The page.
+pub const CHECKED_AGAIN: &str = "Every step is checked again before it runs";
+pub const WARNINGS: &str = "Warnings";
+pub const IF_WRONG: &str = "If something goes wrong";
+pub const PLAN_ID: &str = "Plan ID";
+pub const COMMAND: &str = "Command of this step";
+pub const PAUSE: &str = "Pause";
+pub const RESUME: &str = "Resume";
+pub const CANCEL: &str = "Cancel plan";
+pub const CONFIRM: &str = "Confirm that it is done";
+pub const CONFIRM_NEEDED: &str = "Quorate cannot observe the end of this step.";
+pub const CONFIRM_OPTIONAL: &str = "Confirm it only if the plan does not continue by itself.";
+
+/// Whom the plan waits for, in bold, and what for.
+#[must_use]
+pub fn sentence(shown: &ShownPlan) -> (String, String) {
+    let plan = &shown.plan;
+    let first = match plan.state {
+        PlanState::Waiting if shown.can_control => "Waiting for you:".to_owned(),
+        PlanState::Waiting | PlanState::Running => format!("{}:", state(plan.state)),
+        other => format!("{}.", state(other)),
+    };
+    let step = shown.current().filter(|_| plan.state.is_active());
+    let rest = plan.outcome.as_ref().or(plan.waiting_for.as_ref());
+    let rest = rest.or(step.map(|(_, step)| &step.text));
+    (first, rest.cloned().unwrap_or_default())
+}
+
+/// "Step 3 of 5"; "5 steps" once all are done.
+#[must_use]
+pub fn position(shown: &ShownPlan) -> String {
+    match shown.current() {
+        Some((at, _)) => format!("Step {} of {}", at + 1, shown.step_count),
+        None => count(u64::try_from(shown.step_count).unwrap_or_default(), "step", "steps"),
+    }
+}
+
+/// "Step 3 of 5 · requested by operator-7 · INC-91"
+#[must_use]
+pub fn facts(shown: &ShownPlan) -> String {
+    let by = shown.plan.requested_by.as_ref();
+    let mut parts = vec![position(shown)];
+    parts.extend(by.map(|by| format!("requested by {}", by.name)));
+    parts.extend(shown.plan.ticket.clone());
+    parts.join(" · ")
+}
+
+/// For a plan with more steps than a page shows.
+#[must_use]
+pub fn some_steps(shown: &ShownPlan) -> String {
+    let (first, last) = (shown.first_step + 1, shown.first_step + shown.plan.steps.len());
+    let all = match shown.plan.id.as_str() {
+        "" => "The equivalent command lists all before it asks.".to_owned(),
+        id => format!("To list all, run: quorate ctl plan show {id}"),
+    };
+    format!("Steps {first} to {last} of {}. {all}", shown.step_count)
+}
+
+#[must_use]
+pub fn step_state(state: PlanStepState, took_ms: Option<u64>) -> String {
+    match (state, took_ms) {
+        (PlanStepState::Done, Some(took)) => format!("done in {}", duration(took)),
+        (PlanStepState::Done, None) => "done".to_owned(),
+        (PlanStepState::Failed, _) => "failed".to_owned(),
+        (PlanStepState::Pending | PlanStepState::Current, _) => String::new(),
+    }
+}
+
+#[must_use]
+pub fn run_on(host: &str) -> String {
+    format!("Run on {host}:")
+}
+
+#[must_use]
+pub fn in_group(group: &str) -> String {
+    format!("Group {group}. ")
+}
+
+/// After the sentence about changes: "Open: 1 plan, 2 requests for maintenance."
+#[must_use]
+pub fn open_work(plans: usize, maintenance: usize) -> String {
+    let part = |many: usize, one: &str, more: &str| {
+        (many > 0).then(|| count(u64::try_from(many).unwrap_or_default(), one, more))
+    };
+    let mut parts: Vec<String> = Vec::new();
+    parts.extend(part(plans, "plan", "plans"));
+    parts.extend(part(maintenance, "request for maintenance", "requests for maintenance"));
+    if parts.is_empty() {
+        return String::new();
+    }
+    format!("Open: {}.", parts.join(", "))
+}
+
+/// Why a decision was rejected, by the problem's code.
+#[must_use]
+pub fn problem(code: &str) -> &'static str {
+    match code {
+        "wrong-state" => "Nothing was saved, because the plan has moved on. Check its current state.",
+        "not-allowed" => "Nothing was saved, because your role does not allow it.",
+        _ => super::approval::problem(code),
+    }
+}

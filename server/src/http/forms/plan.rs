@@ -1,0 +1,77 @@
+//! The page's forms for decisions about a plan. They work without scripts. The redirect contains
+//! errors as codes, never as text.
+
+use axum::{
+    Form,
+    extract::{Extension, Path, State, rejection::FormRejection},
+    response::Response,
+};
+use quorate_app::{base::segment, session::Visitor};
+use quorate_control::Decision;
+use serde::Deserialize;
+
+use crate::http::{
+    guards::problems::HttpError,
+    redirects::{action_failed, back_with_error, see_other},
+    state::Console,
+};
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PlanForm {
+    decision: DecisionKind,
+    /// Digest of the plan as the page showed it.
+    digest: String,
+    /// The position of the step that the page showed as current, from 0.
+    step: usize,
+    #[serde(default)]
+    reason: String,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum DecisionKind {
+    Pause,
+    Resume,
+    Cancel,
+    Confirm,
+    Approve,
+    Deny,
+}
+
+pub async fn by_form(
+    State(console): State<Console>,
+    Extension(Visitor(visitor)): Extension<Visitor>,
+    Path(id): Path<String>,
+    form: Result<Form<PlanForm>, FormRejection>,
+) -> Result<Response, HttpError> {
+    let operator = visitor.ok_or_else(HttpError::not_signed_in)?;
+    let page = format!("/plans/{}", segment(&id));
+    let Ok(Form(form)) = form else {
+        return Ok(back_with_error(&console, &page, "malformed", ""));
+    };
+    let plans = &console.control.plans;
+    // An old page must not confirm the restart of the next member.
+    if form.decision == DecisionKind::Confirm {
+        let plan = plans.get(&operator, &id).await?;
+        if plan.current().map(|(at, _)| at) != Some(form.step) {
+            return Ok(back_with_error(&console, &page, "wrong-state", ""));
+        }
+    }
+    let decision = Decision {
+        reason: form.reason,
+        digest: Some(form.digest),
+    };
+    let decided = match form.decision {
+        DecisionKind::Pause => plans.pause(&operator, &id, &decision).await,
+        DecisionKind::Resume => plans.resume(&operator, &id, &decision).await,
+        DecisionKind::Cancel => plans.cancel(&operator, &id, &decision).await,
+        DecisionKind::Confirm => plans.confirm(&operator, &id, &decision).await,
+        DecisionKind::Approve => plans.approve(&operator, &id, &decision).await,
+        DecisionKind::Deny => plans.deny(&operator, &id, &decision).await,
+    };
+    Ok(match decided {
+        Ok(_) => see_other(&console, &page),
+        Err(error) => action_failed(&console, &page, &error),
+    })
+}
