@@ -49,7 +49,9 @@ pub struct PageState {
 /// part that shows it, and not with the first page.
 #[must_use]
 pub fn parsed<T: DeserializeOwned>(list: &[Value]) -> Vec<T> {
-    list.iter().filter_map(|it| T::deserialize(it).ok()).collect()
+    list.iter()
+        .filter_map(|it| T::deserialize(it).ok())
+        .collect()
 }
 
 /// What every page shows.
@@ -159,7 +161,9 @@ impl Topic {
             ("changes", Some(id)) => Self::Change {
                 id: title::decode(id),
             },
-            ("plans", Some(id)) => Self::Plan { id: title::decode(id) },
+            ("plans", Some(id)) => Self::Plan {
+                id: title::decode(id),
+            },
             _ => Self::Rail,
         }
     }

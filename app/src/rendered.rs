@@ -58,7 +58,7 @@ pub fn picture(voters: u32, learners: u32) -> Picture {
         state: MemberState::InStep,
         zone: None,
         changed: role == Role::Voter && at == voters,
-in_maintenance: false,
+        in_maintenance: false,
     };
     let mut members: Vec<_> = (1..=voters).map(|at| member(at, Role::Voter)).collect();
     members.extend((voters + 1..=voters + learners).map(|at| member(at, Role::Learner)));
@@ -141,7 +141,7 @@ pub fn change(state: ChangeState) -> Change {
         cluster: "demo".into(),
         group: None,
         action: promote(),
-part_of: None,
+        part_of: None,
         title: "Promote node-4 to voter".to_owned(),
         state,
         waiting_for: (state == ChangeState::Running)

@@ -25,6 +25,7 @@ const TIMEOUTS = ["--heartbeat-interval", "200", "--election-timeout", "2000"];
 
 export class Etcd {
   private readonly running = new Map<string, Program>();
+  private readonly commands = new Map<string, string[]>();
 
   private constructor(private readonly folder: string, readonly addresses: Map<string, NodeAddresses>, readonly spare: NodeAddresses) {}
 
@@ -49,6 +50,15 @@ export class Etcd {
     return this.addresses.get("n1")!.client;
   }
 
+  /** The table for Quorate's configuration. */
+  table(name: string): string {
+    return `[[clusters]]
+name = "${name}"
+kind = "etcd"
+seeds = [${JSON.stringify(this.seed)}]
+join_allowed = [${JSON.stringify(this.spare.peer)}]`;
+  }
+
   /** Starts the new member with the printed command, as a user would, and with the options that it keeps. */
   startNewMember(command: string) {
     const rest = /^etcd (.*)$/.exec(command)?.[1];
@@ -61,6 +71,12 @@ export class Etcd {
   async kill(name: string): Promise<void> {
     signal(this.running.get(name)!.pid, "SIGKILL");
     await this.ended(name);
+  }
+
+  /** Stops a member, and starts it again with its data. */
+  async restart(name: string): Promise<void> {
+    await this.running.get(name)!.stop();
+    this.run(name, this.commands.get(name)!);
   }
 
   /** Resolves when a member's process has ended. */
@@ -100,6 +116,7 @@ export class Etcd {
   private run(name: string, [command, ...args]: string[]) {
     const program = new Program(command!, args, { log: join(this.folder, `${name}.log`), cwd: this.folder });
     this.running.set(name, program);
+    this.commands.set(name, [command!, ...args]);
     // etcd does not exit when its parent process ends.
     const end = () => signal(program.pid, "SIGKILL");
     process.once("exit", end);

@@ -94,6 +94,13 @@ join_allowed = [${JSON.stringify(this.fresh.api)}]`;
     return claims.find((id) => id !== undefined);
   }
 
+  /** Stops a node, or starts it again with its data. */
+  async run(command: "stop" | "start", id: string): Promise<void> {
+    const [line, earlier] = [`${command} ${id}`, this.program.lines.length];
+    this.program.writeLine(line);
+    await this.program.until(line, (lines) => lines.slice(earlier).find((it) => it === JSON.stringify({ done: line })));
+  }
+
   /** Makes the leader step down; OpenBao chooses the next one. */
   async stepDown(): Promise<void> {
     await this.call((await until("a leader", () => this.leader()))!, "PUT", "sys/step-down", {});

@@ -5,6 +5,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { test as base, expect, type Browser, type BrowserContext, type Page } from "@playwright/test";
 import { Demo } from "../clusters/demo.ts";
+import { Etcd } from "../clusters/etcd.ts";
 import { OpenBao } from "../clusters/openbao.ts";
 import { ConsoleServer } from "./server.ts";
 
@@ -36,6 +37,8 @@ interface Journey {
   browserErrors: BrowserErrors;
   /** Starts a cluster for this journey alone, which it may kill, freeze and change. */
   ownDemo: (args?: string[]) => Promise<Demo>;
+  /** A real etcd cluster for this journey alone. */
+  etcd: Etcd;
   /** A real OpenBao cluster for this journey alone. */
   openbao: OpenBao;
   /** A console that monitors it under the name `bao`, and a sign-in link for an admin. */
@@ -79,6 +82,15 @@ export const test = base.extend<Journey, Shared>({
     });
     await Promise.all(running.map((demo) => demo.stop()));
   },
+
+  etcd: [
+    async ({}, use, info) => {
+      const etcd = await Etcd.start(info.outputPath("etcd"));
+      await use(etcd);
+      await etcd.stop();
+    },
+    { scope: "test", timeout: 120_000 },
+  ],
 
   openbao: async ({}, use, info) => {
     const bao = await OpenBao.start(folderOf(info.outputPath(), "openbao"));

@@ -1,9 +1,8 @@
 // Runs all changes on etcd 3.6. Where etcd needs manual steps, the test follows the instructions on the page.
 // After each change, the test reads the result from etcd itself.
 
-import { Etcd } from "../clusters/etcd.ts";
 import { until } from "../clusters/program.ts";
-import { expect, test as base } from "../console/fixtures.ts";
+import { expect, test } from "../console/fixtures.ts";
 import { checkAccessibility, tabTo } from "../console/accessibility.ts";
 import { Rest } from "../console/quorate.ts";
 import { ClusterPage, type CompletedChange } from "../pages/cluster.ts";
@@ -11,24 +10,9 @@ import { ClusterPage, type CompletedChange } from "../pages/cluster.ts";
 /** A timeout for busy machines. */
 const LONG = { timeout: 60_000 };
 
-const test = base.extend<{ etcd: Etcd }>({
-  etcd: [
-    async ({}, use, info) => {
-      const etcd = await Etcd.start(info.outputPath("etcd"));
-      await use(etcd);
-      await etcd.stop();
-    },
-    { scope: "test", timeout: 120_000 },
-  ],
-});
-
 test("runs all changes on etcd", async ({ etcd, ownConsole, signedIn }) => {
   test.setTimeout(300_000);
-  const console = await ownConsole(`[[clusters]]
-name = "keys"
-kind = "etcd"
-seeds = [${JSON.stringify(etcd.seed)}]
-join_allowed = [${JSON.stringify(etcd.spare.peer)}]`);
+  const console = await ownConsole(etcd.table("keys"));
   const page = await signedIn(console);
   const cluster = await new ClusterPage(page).open(console.address, "keys");
   const done: CompletedChange[] = [];

@@ -1,31 +1,15 @@
-// Replaces a dead member of a real etcd cluster by following only the page's banner.
+// Replaces a dead member of a real etcd cluster with single changes, by following only the page's banner.
 
-import { Etcd } from "../clusters/etcd.ts";
-import { expect, test as base } from "../console/fixtures.ts";
+import { expect, test } from "../console/fixtures.ts";
 import { checkAccessibility } from "../console/accessibility.ts";
 import { ClusterPage, type Verb } from "../pages/cluster.ts";
 
 /** Long enough for a busy machine. */
 const LONG = { timeout: 60_000 };
 
-const test = base.extend<{ etcd: Etcd }>({
-  etcd: [
-    async ({}, use, info) => {
-      const etcd = await Etcd.start(info.outputPath("etcd"));
-      await use(etcd);
-      await etcd.stop();
-    },
-    { scope: "test", timeout: 120_000 },
-  ],
-});
-
 test("the banner guides the replacement of a dead etcd member", { tag: "@full" }, async ({ etcd, ownConsole, signedIn }) => {
   test.setTimeout(300_000);
-  const console = await ownConsole(`[[clusters]]
-name = "keys"
-kind = "etcd"
-seeds = [${JSON.stringify(etcd.seed)}]
-join_allowed = [${JSON.stringify(etcd.spare.peer)}]`);
+  const console = await ownConsole(etcd.table("keys"));
   const page = await signedIn(console);
   const cluster = await new ClusterPage(page).open(console.address, "keys");
   // The banner of the most urgent issue. A running change has its own.
@@ -41,7 +25,7 @@ join_allowed = [${JSON.stringify(etcd.spare.peer)}]`);
   await etcd.kill("n2");
 
   await test.step("remove the dead member", async () => {
-    await expect(banner).toContainText("If n2 does not come back, remove it.", LONG);
+    await expect(banner).toContainText("If n2 does not come back", LONG);
     await checkAccessibility(page, "etcd-repair-dead");
     await followBanner("Remove", () => cluster.dialog.getByLabel("To confirm, type n2").fill("n2"));
   });

@@ -1,4 +1,4 @@
-/** Every page with live data, and its heading. */
+/** Every page with live data, and its heading. A plan's page needs a plan: `plans.spec.ts` checks it. */
 export const PAGES: [path: string, heading: RegExp][] = [
   ["/", /Fleet/],
   ["/clusters/demo", /demo/],

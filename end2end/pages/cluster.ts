@@ -3,7 +3,8 @@
 import { expect, type Locator, type Page } from "@playwright/test";
 import { liveStatus } from "./frame.ts";
 
-export type Verb = "Add learner" | "Promote" | "Demote" | "Remove" | "Transfer leadership" | "Make leader" | "Take snapshot" | "Defragment" | "Compact";
+export type Verb = "Add learner" | "Promote" | "Demote" | "Remove" | "Transfer leadership" | "Make leader" | "Take snapshot" | "Defragment" | "Compact"
+  | "Maintenance" | "Replace member" | "Rolling restart";
 
 /** A completed change with its audit entries. */
 export interface CompletedChange {
@@ -54,12 +55,14 @@ export class ClusterPage {
     return where.getByRole("button", { name: new RegExp(`^${verb}`) });
   }
 
-  /** The button; opens the row's "More" menu if the button is in there. */
+  /** The button; opens the "More" menu of the row or the header if the button is in there. */
   async findButton(verb: Verb, member?: string): Promise<Locator> {
     const button = this.button(verb, member);
     if (member !== undefined) {
       await expect(this.row(member)).toBeVisible();
       if (!(await button.isVisible())) await this.row(member).locator("summary").click();
+    } else if (verb === "Replace member" || verb === "Rolling restart") {
+      await this.page.locator("header.head summary").click();
     }
     return button;
   }

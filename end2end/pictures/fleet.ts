@@ -51,6 +51,7 @@ seeds = ${JSON.stringify(members.map((member) => `member:${member}`))}
 tags = ${JSON.stringify(tags)}
 zones = { ${zones.join(", ")} }
 thresholds = { lost_after = "5s" }
+hosts = { stop = "systemctl stop ${name}", start = "systemctl start ${name}" }
 `;
 }
 

@@ -9,6 +9,7 @@ import type { Page } from "@playwright/test";
 import { expect, test as base, type SignIn } from "../console/fixtures.ts";
 import { run } from "../console/quorate.ts";
 import { ClusterPage } from "../pages/cluster.ts";
+import { PlanPage } from "../pages/plan.ts";
 import { startFleet } from "./fleet.ts";
 
 const FOLDER = fileURLToPath(new URL("../../docs/pictures/", import.meta.url));
@@ -17,6 +18,8 @@ const PICTURES: { name: string; title: string; path: string; prepare?: (page: Pa
   { name: "fleet", title: "All clusters, the most at risk first", path: "/" },
   { name: "cluster", title: "A cluster", path: "/clusters/vault-eu" },
   { name: "dialog", title: "A change before it is made", path: "/clusters/vault-eu", prepare: openDialog },
+  { name: "maintenance", title: "May this member stop now?", path: "/clusters/k8s-prod", prepare: openMaintenance },
+  { name: "plan", title: "A plan that waits for a person", path: "/clusters/orders", prepare: startRestart },
   { name: "changes", title: "Changes", path: "/changes" },
   { name: "snapshots", title: "Snapshots", path: "/snapshots" },
   { name: "audit", title: "The audit log", path: "/audit" },
@@ -58,6 +61,18 @@ async function openDialog(page: Page) {
   const dialog = await new ClusterPage(page).openDialog("Promote", "bao-us1-b");
   await dialog.getByLabel(/^Reason/).fill("Second zone in the US");
   await expect(dialog.getByRole("button", { name: "Promote", exact: true })).toBeEnabled();
+}
+
+async function openMaintenance(page: Page) {
+  const dialog = await new ClusterPage(page).openDialog("Maintenance", "etcd-eu2-a");
+  await dialog.getByLabel(/^Reason/).fill("Kernel update");
+  await expect(dialog.getByRole("button", { name: "Start when safe" })).toBeEnabled();
+}
+
+async function startRestart(page: Page) {
+  await new ClusterPage(page).openDialog("Rolling restart");
+  const plan = await PlanPage.start(page, "Kernel update");
+  await expect(plan.sentence).toContainText("Waiting for you:", { timeout: 60_000 });
 }
 
 for (const { name, path, prepare } of PICTURES) {

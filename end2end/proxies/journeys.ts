@@ -38,10 +38,11 @@ export function journeys(kind: ProxyKind) {
       expect(without.headers["content-type"]).toContain("application/problem+json");
       const clusters = await setup.rest("GET", "/clusters");
       expect(clusters.status, clusters.body).toBe(200);
-      const set = await setOverride(setup, "n2", { "x-forwarded-for": "203.0.113.9", forwarded: "for=203.0.113.9" });
-      expect(set.status, set.body).toBe(200);
+      const set = await startMaintenance(setup, "n2", { "x-forwarded-for": "203.0.113.9", forwarded: "for=203.0.113.9" });
+      expect(set.status, set.body).toBe(201);
+      await endMaintenance(setup, set.body);
       const log = JSON.parse((await setup.rest("GET", "/audit?limit=1000")).body);
-      const entry = log.items.find((entry: any) => entry.action === "override_set");
+      const entry = log.items.find((entry: any) => entry.action === "maintenance_started");
       expect(entry.source, JSON.stringify(entry)).toMatchObject({ peer: "127.0.0.1", client: "127.0.0.2" });
     });
 
@@ -54,10 +55,11 @@ export function journeys(kind: ProxyKind) {
 
       // Measure the delay from an event in the console to the page.
       const began = Date.now();
-      const set = await setOverride(setup, "n3");
-      expect(set.status, set.body).toBe(200);
-      await expect(page.getByText("Override", { exact: true }).first()).toBeVisible({ timeout: STREAM_TIMEOUT_MS });
+      const set = await startMaintenance(setup, "n3");
+      expect(set.status, set.body).toBe(201);
+      await expect(page.getByText("In maintenance", { exact: true }).first()).toBeVisible({ timeout: STREAM_TIMEOUT_MS });
       expect(Date.now() - began).toBeLessThan(STREAM_TIMEOUT_MS);
+      await endMaintenance(setup, set.body);
       await checkEventsAreNotBuffered(setup, context);
 
       // Forged headers in addition to a real session: still anna, or refused.
@@ -156,9 +158,14 @@ async function cookies(context: BrowserContext, setup: ProxySetup): Promise<stri
   return all.map(({ name, value }) => `${name}=${value}`).join("; ");
 }
 
-function setOverride(setup: ProxySetup, member: string, headers: Record<string, string> = {}) {
-  const until = new Date(Date.now() + 600_000).toISOString();
-  return setup.rest("POST", "/clusters/blue/overrides", { member, until, reason: "a journey" }, headers);
+function startMaintenance(setup: ProxySetup, member: string, headers: Record<string, string> = {}) {
+  return setup.rest("POST", "/maintenance", { cluster: "blue", members: [member], reason: "a journey" }, headers);
+}
+
+/** Ends it at once, so that the next one can start. */
+async function endMaintenance(setup: ProxySetup, started: string) {
+  const ended = await setup.rest("POST", `/maintenance/${JSON.parse(started).id}/end`, { force: true });
+  expect(ended.status, ended.body).toBe(200);
 }
 
 /** Reads the event stream over HTTP/1.1 and checks that the proxy does not buffer it. */

@@ -25,13 +25,23 @@ pub enum PlanPreview {
 /// # Errors
 /// If the cluster is unknown, or an address is not allowed.
 #[server(name = PreviewPlan, prefix = "/api/ui", endpoint = "plan-preview", input = Json)]
-pub async fn preview(cluster: String, group: Option<String>, goal: Goal) -> Result<PlanPreview, Failure> {
+pub async fn preview(
+    cluster: String,
+    group: Option<String>,
+    goal: Goal,
+) -> Result<PlanPreview, Failure> {
     let Caller { control, operator } = Caller::from_context()?;
     let plans = &control.plans;
-    match plans.preview(&operator, &cluster, group.as_deref(), &goal).await {
+    match plans
+        .preview(&operator, &cluster, group.as_deref(), &goal)
+        .await
+    {
         Ok(plan) => {
             let can_control = plans.allows(&operator, &plan);
-            Ok(PlanPreview::Possible(Box::new(ShownPlan::new(plan, can_control))))
+            Ok(PlanPreview::Possible(Box::new(ShownPlan::new(
+                plan,
+                can_control,
+            ))))
         }
         Err(quorate_control::ControlError::Refused { checks }) => Ok(PlanPreview::Refused(checks)),
         Err(error) => Err(Failure::from(error)),
@@ -45,5 +55,9 @@ pub async fn preview(cluster: String, group: Option<String>, goal: Goal) -> Resu
 #[server(name = SubmitPlan, prefix = "/api/ui", endpoint = "plan-submit", input = Json)]
 pub async fn submit(cluster: String, request: PlanRequest) -> Result<String, Failure> {
     let Caller { control, operator } = Caller::from_context()?;
-    Ok(control.plans.submit(&operator, &cluster, &request).await?.id)
+    Ok(control
+        .plans
+        .submit(&operator, &cluster, &request)
+        .await?
+        .id)
 }

@@ -13,8 +13,12 @@ use crate::{
 #[must_use]
 pub fn plan_effect(plan: &Plan) -> AnyView {
     // A restart, for example, changes no member.
-    let pictures = (plan.before != plan.after)
-        .then(|| before_after(&[(changes::BEFORE, &plan.before), (changes::AFTER, &plan.after)]));
+    let pictures = (plan.before != plan.after).then(|| {
+        before_after(&[
+            (changes::BEFORE, &plan.before),
+            (changes::AFTER, &plan.after),
+        ])
+    });
     let lowest = words::lowest_tolerance(plan.lowest_tolerance);
     view! { {pictures} <p class="plan-lowest">{lowest}</p> }.into_any()
 }

@@ -196,7 +196,7 @@ pub fn mark() -> AnyView {
         state: MemberState::InStep,
         zone: None,
         changed: false,
-in_maintenance: false,
+        in_maintenance: false,
     };
     let members = [voter("1"), voter("2"), voter("3")];
     view! {
@@ -236,8 +236,11 @@ fn circles(members: &[PictureMember], quorum: &Quorum, geometry: &Geometry) -> A
 /// remaining `answering` voters count as answering.
 fn counts(voters: &[&PictureMember], answering: u32) -> [(Arc, usize); 7] {
     let of = |arc: Arc| voters.iter().filter(|m| Arc::of(m) == arc).count();
-    let with_known_state =
-        of(Arc::InSync) + of(Arc::Changed) + of(Arc::Lagging) + of(Arc::Answering) + of(Arc::InMaintenance);
+    let with_known_state = of(Arc::InSync)
+        + of(Arc::Changed)
+        + of(Arc::Lagging)
+        + of(Arc::Answering)
+        + of(Arc::InMaintenance);
     let unknown = of(Arc::Unknown);
     let answering = usize::try_from(answering).unwrap_or_default();
     let answering = answering.saturating_sub(with_known_state).min(unknown);

@@ -1,7 +1,10 @@
 //! Small tags for roles and states. Their texts and outlines differ, so colour is not needed to read them.
 
 use leptos::prelude::*;
-use quorate_domain::{cluster::Role, health::Severity, job::ChangeState, maintenance::MaintenanceState, plan::PlanState, view::MemberState};
+use quorate_domain::{
+    cluster::Role, health::Severity, job::ChangeState, maintenance::MaintenanceState,
+    plan::PlanState, view::MemberState,
+};
 
 use crate::words;
 
@@ -64,7 +67,9 @@ impl Tone {
     pub const fn of_maintenance(state: MaintenanceState) -> Self {
         match state {
             MaintenanceState::Waiting | MaintenanceState::Overdue => Self::Warn,
-            MaintenanceState::Active | MaintenanceState::Ending | MaintenanceState::Ended => Self::Plain,
+            MaintenanceState::Active | MaintenanceState::Ending | MaintenanceState::Ended => {
+                Self::Plain
+            }
         }
     }
 

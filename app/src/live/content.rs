@@ -89,7 +89,12 @@ pub async fn page_state(
         }
         Topic::Plan { id } => {
             let plan = control.plans.get(operator, id).await?;
-            let view = view_of(control, operator, plan.cluster.as_str(), plan.group.as_deref());
+            let view = view_of(
+                control,
+                operator,
+                plan.cluster.as_str(),
+                plan.group.as_deref(),
+            );
             // A plan is shown even if its group no longer exists.
             state.cluster = view.await.ok();
             let can_control = control.plans.allows(operator, &plan);
@@ -111,7 +116,9 @@ pub async fn page_state(
 }
 
 fn json<T: Serialize>(list: &[T]) -> Vec<Value> {
-    list.iter().filter_map(|it| serde_json::to_value(it).ok()).collect()
+    list.iter()
+        .filter_map(|it| serde_json::to_value(it).ok())
+        .collect()
 }
 
 /// The open maintenance of a cluster. That of its plan is a step on the plan's page.
@@ -123,15 +130,24 @@ fn maintenance_of(control: &Control, operator: &Operator, view: &ClusterView) ->
     open
 }
 
-async fn listed_plans(control: &Control, operator: &Operator) -> Result<Vec<ShownPlan>, ControlError> {
+async fn listed_plans(
+    control: &Control,
+    operator: &Operator,
+) -> Result<Vec<ShownPlan>, ControlError> {
     let recent = control.plans.list(operator, None, None, RECENT).await?;
     let ended = recent.items.into_iter().filter(|it| it.state.is_final());
     let all = control.plans.open(operator).into_iter().chain(ended);
     Ok(all.map(ShownPlan::row).collect())
 }
 
-async fn listed_maintenance(control: &Control, operator: &Operator) -> Result<Vec<Maintenance>, ControlError> {
-    let recent = control.maintenance.list(operator, None, None, RECENT).await?;
+async fn listed_maintenance(
+    control: &Control,
+    operator: &Operator,
+) -> Result<Vec<Maintenance>, ControlError> {
+    let recent = control
+        .maintenance
+        .list(operator, None, None, RECENT)
+        .await?;
     let has_ended = |it: &Maintenance| it.state == MaintenanceState::Ended && it.plan.is_none();
     let mut all = control.maintenance.open(operator);
     all.extend(recent.items.into_iter().filter(has_ended));
@@ -143,7 +159,8 @@ fn open_work(control: &Control, operator: &Operator) -> u32 {
     let maintenance = control.maintenance.open(operator);
     let maintenance = maintenance.iter().filter(|it| it.plan.is_none()).count();
     let open = u32::try_from(control.plans.open(operator).len() + maintenance);
-    open.unwrap_or(u32::MAX).saturating_add(control.changes.running(operator))
+    open.unwrap_or(u32::MAX)
+        .saturating_add(control.changes.running(operator))
 }
 
 async fn navigation(control: &Control, operator: &Operator) -> Navigation {

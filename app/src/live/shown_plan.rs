@@ -35,11 +35,18 @@ impl ShownPlan {
     fn with_steps(mut plan: Plan, can_control: bool, earlier: usize, most: usize) -> Self {
         let step_count = plan.steps.len();
         let current = plan.current().map_or(step_count, |(at, _)| at);
-        let first_step = current.saturating_sub(earlier).min(step_count.saturating_sub(most));
+        let first_step = current
+            .saturating_sub(earlier)
+            .min(step_count.saturating_sub(most));
         plan.steps.drain(..first_step);
         plan.steps.truncate(most);
         plan.membership.clear();
-        Self { plan, first_step, step_count, can_control }
+        Self {
+            plan,
+            first_step,
+            step_count,
+            can_control,
+        }
     }
 
     /// The first step that is not done, with its position in the whole plan, from 0.

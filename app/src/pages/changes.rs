@@ -1,7 +1,10 @@
 //! The plans, maintenance and changes of all clusters: open ones first, then the newest.
 
 use leptos::prelude::*;
-use quorate_domain::{job::{Change, ChangeState}, maintenance::Maintenance};
+use quorate_domain::{
+    job::{Change, ChangeState},
+    maintenance::Maintenance,
+};
 
 use crate::{
     base::{change_path, path},
@@ -28,8 +31,13 @@ pub fn ChangesPage() -> impl IntoView {
     let live = use_live();
     let changes = memo(move || live.state.with(|state| state.changes.clone()));
     let plans = memo(move || live.state.with(|state| parsed::<ShownPlan>(&state.plans)));
-    let maintenance = memo(move || live.state.with(|state| parsed::<Maintenance>(&state.maintenance)));
-    let is_empty = memo(move || changes.with(Vec::is_empty) && plans.with(Vec::is_empty) && maintenance.with(Vec::is_empty));
+    let maintenance = memo(move || {
+        live.state
+            .with(|state| parsed::<Maintenance>(&state.maintenance))
+    });
+    let is_empty = memo(move || {
+        changes.with(Vec::is_empty) && plans.with(Vec::is_empty) && maintenance.with(Vec::is_empty)
+    });
     let open = move || plans.with(|plans| maintenance.with(|all| work::sentence(plans, all)));
     let sentence = move || {
         changes.with(|changes| match is_empty.get() {

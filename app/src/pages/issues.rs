@@ -187,7 +187,13 @@ fn fix(cluster: &ClusterSummary, steps: &[NextStep], member: Option<&str>) -> Op
         None => verb.to_owned(),
     };
     let label = format!("{text}, {}", cluster.name);
-    Some(change_button(name, tags, Subject::Change(action), &text, label))
+    Some(change_button(
+        name,
+        tags,
+        Subject::Change(action),
+        &text,
+        label,
+    ))
 }
 
 /// A link to the page with the details.
@@ -220,7 +226,7 @@ mod tests {
             code: FindingCode::AuditCopyBehind,
             member: None,
             since: at(0),
-muted: false,
+            muted: false,
             severity: Severity::Critical,
             text: "The copy to <siem> is behind.".to_owned(),
             hint: Some("It answers 503.".to_owned()),

@@ -5,8 +5,8 @@ use leptos::prelude::*;
 
 use super::{
     access::AccessPage, audit::AuditPage, audit_entry::AuditEntryPage, change::ChangePage,
-    changes::ChangesPage, fleet::FleetPage, groups::GroupsPage, issues::IssuesPage,
-    plan::PlanPage, sign_in::SignInPage, snapshots::SnapshotsPage,
+    changes::ChangesPage, fleet::FleetPage, groups::GroupsPage, issues::IssuesPage, plan::PlanPage,
+    sign_in::SignInPage, snapshots::SnapshotsPage,
 };
 use crate::{
     components::states::OutOfDate,

@@ -37,7 +37,9 @@ pub fn PlanPage() -> impl IntoView {
         plans.into_iter().find(|it| it.plan.id == id)
     });
     let rejection = reactive_view(move || {
-        let text = query.with(|query| query.get("problem")).map(|code| words::problem(&code));
+        let text = query
+            .with(|query| query.get("problem"))
+            .map(|code| words::problem(&code));
         text.map(|text| view! { <p class="notice tone-bad" role="alert">{text}</p> })
     });
     let content = reactive_view(move || match (shown.get(), live.problem.get()) {
@@ -53,18 +55,24 @@ fn head(shown: Memo<Option<ShownPlan>>) -> AnyView {
     // A program with many groups has no ring of its own.
     let drawn = memo(move || {
         state.with(|state| {
-            let view = state.cluster.as_ref().filter(|view| view.groups.is_none())?;
+            let view = state
+                .cluster
+                .as_ref()
+                .filter(|view| view.groups.is_none())?;
             Some((ring_members(view), view.quorum.clone()))
         })
     });
     let picture = reactive_view(move || {
-        drawn.get().map(|(members, quorum)| ring(&members, &quorum, RingSize::Large))
+        drawn
+            .get()
+            .map(|(members, quorum)| ring(&members, &quorum, RingSize::Large))
     });
     let title = memo(move || {
         let title = shown.with(|it| it.as_ref().map(|it| it.plan.title.clone()));
         title.unwrap_or_else(|| common::PLAN.to_owned())
     });
-    let sentence = memo(move || shown.with(|it| it.as_ref().map(words::sentence).unwrap_or_default()));
+    let sentence =
+        memo(move || shown.with(|it| it.as_ref().map(words::sentence).unwrap_or_default()));
     let facts = memo(move || shown.with(|it| it.as_ref().map(words::facts).unwrap_or_default()));
     let controls = reactive_view(move || shown.with(|it| it.as_ref().and_then(forms::controls)));
     view! {
@@ -94,10 +102,17 @@ fn details(shown: &ShownPlan) -> AnyView {
     });
     let list = plan_steps(shown, forms::confirmation(shown));
     let aside = view! { <span class="panel-aside">{words::CHECKED_AGAIN}</span> }.into_any();
-    let steps = view! { <Panel id="steps" title=changes::STEPS aside=aside>{list}</Panel> }.into_any();
-    let warnings = (!plan.checks.is_empty()).then(|| text_panel("checks", words::WARNINGS, checks(&plan.checks)));
-    let title = if plan.state.is_final() { common::actions::NOTES } else { words::IF_WRONG };
-    let remarks = (!plan.notes.is_empty()).then(|| text_panel("notes", title, notes("", &plan.notes)));
+    let steps =
+        view! { <Panel id="steps" title=changes::STEPS aside=aside>{list}</Panel> }.into_any();
+    let warnings = (!plan.checks.is_empty())
+        .then(|| text_panel("checks", words::WARNINGS, checks(&plan.checks)));
+    let title = if plan.state.is_final() {
+        common::actions::NOTES
+    } else {
+        words::IF_WRONG
+    };
+    let remarks =
+        (!plan.notes.is_empty()).then(|| text_panel("notes", title, notes("", &plan.notes)));
     let effect = text_panel("before-after", changes::BEFORE_AND_AFTER, plan_effect(plan));
     view! {
         {remains}
@@ -118,7 +133,10 @@ fn request(plan: &Plan) -> AnyView {
     let href = cluster_path(&place);
     let id = plan.id.clone();
     let rows = [
-        (changes::CLUSTER, Some(view! { <a href=href>{place}</a> }.into_any())),
+        (
+            changes::CLUSTER,
+            Some(view! { <a href=href>{place}</a> }.into_any()),
+        ),
         (changes::REASON, Some(plan.reason.clone().into_any())),
         (changes::REQUESTED, plan.created_at.map(moment_utc)),
         (changes::ENDED, plan.ended_at.map(moment_utc)),
@@ -129,5 +147,6 @@ fn request(plan: &Plan) -> AnyView {
         .filter_map(|(term, value)| Some((term, value?)))
         .map(|(term, value)| view! { <div><dt>{term}</dt><dd>{value}</dd></div> }.into_any())
         .collect();
-    view! { <Panel id="request" title=changes::REQUEST><dl class="facts">{rows}</dl></Panel> }.into_any()
+    view! { <Panel id="request" title=changes::REQUEST><dl class="facts">{rows}</dl></Panel> }
+        .into_any()
 }

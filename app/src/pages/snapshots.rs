@@ -318,8 +318,15 @@ fn download(snapshot: &SnapshotRow, tags: &[String]) -> Option<AnyView> {
 
 fn take_now(cluster: &ClusterName, tags: &[String]) -> Option<AnyView> {
     let label = format!("{}, {cluster}", words::TAKE_NOW);
-    is_allowed(TAKE, cluster, tags)
-        .then(|| change_button(cluster, tags, Subject::Change(Action::Snapshot), words::TAKE_NOW, label))
+    is_allowed(TAKE, cluster, tags).then(|| {
+        change_button(
+            cluster,
+            tags,
+            Subject::Change(Action::Snapshot),
+            words::TAKE_NOW,
+            label,
+        )
+    })
 }
 
 fn is_allowed(permission: Permission, cluster: &ClusterName, tags: &[String]) -> bool {

@@ -19,7 +19,8 @@ pub const NEVER: &str = "Not possible";
 pub const DURATION: &str = "Expected duration";
 /// In milliseconds; the first one is the default.
 pub const DURATIONS: [u64; 5] = [1_800_000, 3_600_000, 14_400_000, 86_400_000, 604_800_000];
-pub const MEANS: &str = "No notifications about these members until then. End the maintenance when your work is done.";
+pub const MEANS: &str =
+    "No notifications about these members until then. End the maintenance when your work is done.";
 pub const FORCE: &str = "Start against the checks. This may stop a cluster.";
 pub const START: &str = "Start";
 pub const START_WHEN_SAFE: &str = "Start when safe";
@@ -45,9 +46,20 @@ pub fn host(name: &str) -> String {
 /// "3 members in 3 clusters · based on the status from 0.3 s ago"
 #[must_use]
 pub fn basis(members: usize, clusters: usize, age_ms: u64) -> String {
-    let members = count(u64::try_from(members).unwrap_or_default(), "member", "members");
-    let clusters = count(u64::try_from(clusters).unwrap_or_default(), "cluster", "clusters");
-    format!("{members} in {clusters} · based on the status from {}", ago(age_ms))
+    let members = count(
+        u64::try_from(members).unwrap_or_default(),
+        "member",
+        "members",
+    );
+    let clusters = count(
+        u64::try_from(clusters).unwrap_or_default(),
+        "cluster",
+        "clusters",
+    );
+    format!(
+        "{members} in {clusters} · based on the status from {}",
+        ago(age_ms)
+    )
 }
 
 // The banner and the list.
@@ -94,8 +106,12 @@ pub fn who_and_why(by: &str, reason: &str, until: Option<Timestamp>) -> String {
 #[must_use]
 pub fn problem(code: &str) -> &'static str {
     match code {
-        "not-allowed" => "The maintenance was not ended. You need the permission on all its clusters.",
-        "audit-unavailable" => "The maintenance was not ended, because the audit log rejects writes.",
+        "not-allowed" => {
+            "The maintenance was not ended. You need the permission on all its clusters."
+        }
+        "audit-unavailable" => {
+            "The maintenance was not ended, because the audit log rejects writes."
+        }
         _ => "The maintenance was not ended. Reload the page, then try again.",
     }
 }

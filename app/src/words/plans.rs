@@ -39,7 +39,12 @@ pub const fn state(state: PlanState) -> &'static str {
 #[must_use]
 pub fn progress(plan: &OpenPlan) -> String {
     let what = plan.waiting_for.as_deref().unwrap_or_default();
-    format!("Step {} of {} · {}. {what}", plan.step, plan.steps, state(plan.state))
+    format!(
+        "Step {} of {} · {}. {what}",
+        plan.step,
+        plan.steps,
+        state(plan.state)
+    )
 }
 
 // The dialog.
@@ -51,7 +56,8 @@ pub const VERSION_HINT: &str = "For an upgrade. Without a version, all members o
 pub const WITH_ONE: &str = "Address of the new member, or a learner";
 pub const WITH_MANY: &str = "New members, separated by commas (optional)";
 pub const WITH_ID: &str = "Write ID=ADDRESS, with the ID in its configuration.";
-pub const FIELDS_FIRST: &str = "Fill in the fields to preview the plan. Nothing is changed before you start it.";
+pub const FIELDS_FIRST: &str =
+    "Fill in the fields to preview the plan. Nothing is changed before you start it.";
 pub const START: &str = "Start plan";
 pub const WHY_FIELDS: &str = "Fill in the fields.";
 pub const WHY_ROLE: &str = "Your role does not allow all steps of this plan.";
@@ -101,7 +107,11 @@ pub fn sentence(shown: &ShownPlan) -> (String, String) {
 pub fn position(shown: &ShownPlan) -> String {
     match shown.current() {
         Some((at, _)) => format!("Step {} of {}", at + 1, shown.step_count),
-        None => count(u64::try_from(shown.step_count).unwrap_or_default(), "step", "steps"),
+        None => count(
+            u64::try_from(shown.step_count).unwrap_or_default(),
+            "step",
+            "steps",
+        ),
     }
 }
 
@@ -118,7 +128,10 @@ pub fn facts(shown: &ShownPlan) -> String {
 /// For a plan with more steps than a page shows.
 #[must_use]
 pub fn some_steps(shown: &ShownPlan) -> String {
-    let (first, last) = (shown.first_step + 1, shown.first_step + shown.plan.steps.len());
+    let (first, last) = (
+        shown.first_step + 1,
+        shown.first_step + shown.plan.steps.len(),
+    );
     let all = match shown.plan.id.as_str() {
         "" => "The equivalent command lists all before it asks.".to_owned(),
         id => format!("To list all, run: quorate ctl plan show {id}"),
@@ -154,7 +167,11 @@ pub fn open_work(plans: usize, maintenance: usize) -> String {
     };
     let mut parts: Vec<String> = Vec::new();
     parts.extend(part(plans, "plan", "plans"));
-    parts.extend(part(maintenance, "request for maintenance", "requests for maintenance"));
+    parts.extend(part(
+        maintenance,
+        "request for maintenance",
+        "requests for maintenance",
+    ));
     if parts.is_empty() {
         return String::new();
     }
@@ -165,7 +182,9 @@ pub fn open_work(plans: usize, maintenance: usize) -> String {
 #[must_use]
 pub fn problem(code: &str) -> &'static str {
     match code {
-        "wrong-state" => "Nothing was saved, because the plan has moved on. Check its current state.",
+        "wrong-state" => {
+            "Nothing was saved, because the plan has moved on. Check its current state."
+        }
         "not-allowed" => "Nothing was saved, because your role does not allow it.",
         _ => super::approval::problem(code),
     }

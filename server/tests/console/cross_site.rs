@@ -29,6 +29,12 @@ async fn only_same_origin_pages_can_post() {
                 r#"{"topic":{"page":"fleet"}}"#,
             ),
             ("/password", FORM, "new=short"),
+            ("/maintenance/none/end", FORM, "how=end&cluster=sim"),
+            (
+                "/plans/none/decision",
+                FORM,
+                "decision=pause&digest=ab&step=0",
+            ),
         ] {
             let mut request = console.call("POST", path).header("cookie", &cookie);
             request = request.header("content-type", kind).body(body);

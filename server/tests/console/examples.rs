@@ -94,6 +94,7 @@ pub async fn of(
         );
     let promote = json!({ "action": "promote", "member": "n4" });
     let stale = "q1.stale";
+    let learner = json!({ "kind": "members", "cluster": CLUSTER, "members": ["n4"] });
     let body = match (method, route) {
         ("GET", "/events") => {
             return Some(Example {
@@ -126,9 +127,6 @@ pub async fn of(
             Some(json!({ "history": "none", "reason": "a test" }))
         }
         ("POST", "/api/v1/clusters/{name}/overrides/lift") => Some(json!({ "member": "n1" })),
-        ("POST", "/clusters/{name}/override") => {
-            return form(path, "member=n2&hours=1&reason=an+example");
-        }
         ("POST", "/step-up/{id}") => return form(path, "method=password&password=x"),
         // Only previews the erasure.
         ("POST", "/access/erase") => {
@@ -143,6 +141,8 @@ pub async fn of(
         ("POST", "/access/passkeys/remove") => return form(path, "id=none"),
         ("POST", "/snapshots/schedules/{name}") => return form(path, "action=pause"),
         ("POST", "/changes/{id}/decision") => return form(path, "decision=approve&digest=ab"),
+        ("POST", "/maintenance/{id}/end") => return form(path, "how=end&cluster=sim"),
+        ("POST", "/plans/{id}/decision") => return form(path, "decision=pause&digest=ab&step=0"),
         ("POST", "/audit/exports") => return form(path, "format=csv&range=week"),
         ("POST", route) if route.starts_with("/api/v1/") => Some(json!({})),
         ("POST", "/api/ui/preview") => Some(json!({ "cluster": CLUSTER, "action": promote })),
@@ -150,6 +150,23 @@ pub async fn of(
             "cluster": CLUSTER, "action": promote, "fingerprint": stale, "reason": "test",
             "ticket": null, "key": format!("key-{unique}"),
         } })),
+        ("POST", "/api/ui/maintenance-preview") => Some(json!({ "target": learner })),
+        ("POST", "/api/ui/maintenance-start") => {
+            end_all_maintenance(console).await;
+            Some(json!({ "request": {
+                "target": learner, "duration_ms": 600_000, "reason": "an example",
+                "force": false, "needs_restart": false,
+            } }))
+        }
+        ("POST", "/api/ui/plan-preview") => {
+            Some(json!({ "cluster": CLUSTER, "group": null, "goal": { "goal": "restart" } }))
+        }
+        ("POST", "/api/ui/plan-submit") => {
+            end_all_maintenance(console).await;
+            Some(json!({ "cluster": CLUSTER, "request": {
+                "goal": { "goal": "restart" }, "digest": "stale", "reason": "an example",
+            } }))
+        }
         ("POST", "/api/ui/page") => Some(json!({ "topic": { "page": "fleet" } })),
         ("POST", "/api/ui/group-rows") => Some(json!({ "query": {
             "cluster": CLUSTER, "class": null, "q": null, "after": null,
@@ -199,6 +216,19 @@ fn form(path: String, form: impl Into<String>) -> Option<Example> {
         json: None,
         form: Some(form.into()),
     })
+}
+
+/// An open maintenance would block the next request.
+async fn end_all_maintenance(console: &Running) {
+    let actor = console.control.access.command_line_operator();
+    let maintenance = &console.control.maintenance;
+    let end = quorate_domain::maintenance::MaintenanceEnd {
+        confirm: false,
+        force: true,
+    };
+    for open in maintenance.open(&actor) {
+        maintenance.end(&actor, &open.id, end).await.unwrap();
+    }
 }
 
 /// An account for the request to act on.

@@ -131,14 +131,22 @@ pub fn opened(
         can_start: may(Permission::Maintain),
     };
     let durations = words::DURATIONS.map(|ms| (ms.to_string(), figures::duration(ms)));
-    let duration = select("dialog-duration", words::DURATION, Vec::from(durations), state.duration);
+    let duration = select(
+        "dialog-duration",
+        words::DURATION,
+        Vec::from(durations),
+        state.duration,
+    );
     let send = Callback::new(move |()| untrack(move || state.start(close)));
     let form = state.request.form(Some(duration), send);
     let force = may(Permission::ForceMaintenance).then(|| force_field(state));
     let command = memo(move || state.read(|preview| preview.command.clone()));
     let command = state.request.command(command);
     let based_on = memo(move || state.read(basis).unwrap_or_default());
-    let (label, why) = (memo(move || state.label()), memo(move || state.disabled_reason()));
+    let (label, why) = (
+        memo(move || state.label()),
+        memo(move || state.disabled_reason()),
+    );
     let rejection = state.request.rejection_notice();
     let answer = reactive_view(move || state.answer.with(|it| answer_view(it.as_ref())));
     view! {
@@ -165,7 +173,10 @@ fn targets(view: &ClusterView) -> Vec<(MaintenanceTarget, String)> {
     let mut targets = Vec::new();
     for (id, name, _) in members(view) {
         let (cluster, members) = (view.name.clone(), vec![id.to_string()]);
-        targets.push((MaintenanceTarget::Members { cluster, members }, words::member(name)));
+        targets.push((
+            MaintenanceTarget::Members { cluster, members },
+            words::member(name),
+        ));
     }
     for zone in zones(view) {
         let (cluster, label) = (view.name.clone(), words::zone(&zone));
@@ -182,12 +193,17 @@ fn targets(view: &ClusterView) -> Vec<(MaintenanceTarget, String)> {
     targets
 }
 
-fn target_field(view: &ClusterView, member: Option<&MemberId>) -> (AnyView, Memo<Option<MaintenanceTarget>>) {
+fn target_field(
+    view: &ClusterView,
+    member: Option<&MemberId>,
+) -> (AnyView, Memo<Option<MaintenanceTarget>>) {
     let first = members(view).iter().position(|it| Some(it.0) == member);
     let chosen = RwSignal::new(first.unwrap_or_default().to_string());
     let targets = targets(view);
     let options = targets.iter().enumerate();
-    let options = options.map(|(at, it)| (at.to_string(), it.1.clone())).collect();
+    let options = options
+        .map(|(at, it)| (at.to_string(), it.1.clone()))
+        .collect();
     let field = select("dialog-target", words::TARGET, options, chosen);
     let target = memo(move || {
         let at: usize = chosen.get().parse().ok()?;

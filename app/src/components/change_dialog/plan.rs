@@ -118,22 +118,39 @@ impl State {
         };
         let (cluster, group) = self.place.get_value();
         let (reason, ticket) = self.request.begin();
-        let request = PlanRequest { goal, group, revision: None, digest, reason, ticket };
+        let request = PlanRequest {
+            goal,
+            group,
+            revision: None,
+            digest,
+            reason,
+            ticket,
+        };
         spawn_local(async move {
             let response = api::plan::submit(cluster, request).await;
             if let Some(id) = self.request.finish(response) {
                 // If this fails, the cluster's page has a link to the plan.
-                let _stays = window().location().set_href(&format!("{pages}/{}", segment(&id)));
+                let _stays = window()
+                    .location()
+                    .set_href(&format!("{pages}/{}", segment(&id)));
             }
         });
     }
 }
 
 /// One opening of the dialog. `initial` has the kind of the goal, and the first values.
-pub fn opened(view: &ClusterView, initial: Goal, dialog: NodeRef<html::Dialog>, close: Callback<()>) -> AnyView {
+pub fn opened(
+    view: &ClusterView,
+    initial: Goal,
+    dialog: NodeRef<html::Dialog>,
+    close: Callback<()>,
+) -> AnyView {
     let (title, place) = (words::goal(&initial), view.place());
     let (main, with) = (RwSignal::new(String::new()), RwSignal::new(String::new()));
-    let fields = vec![main_field(view, &initial, main), with_field(view, &initial, with)];
+    let fields = vec![
+        main_field(view, &initial, main),
+        with_field(view, &initial, with),
+    ];
     let state = State {
         place: StoredValue::new((view.name.to_string(), view.group.clone())),
         request: Request::new(),
@@ -154,10 +171,16 @@ pub fn opened(view: &ClusterView, initial: Goal, dialog: NodeRef<html::Dialog>, 
     let preview = memo(move || state.preview());
     let upper = reactive_view(move || preview.with(summary));
     let steps = reactive_view(move || state.read(steps_and_notes));
-    let (rejection, form) = (state.request.rejection_notice(), state.request.form(None, send));
+    let (rejection, form) = (
+        state.request.rejection_notice(),
+        state.request.form(None, send),
+    );
     let command = memo(move || state.read(|shown| shown.plan.command.clone()));
     let command = state.request.command(command);
-    let (label, why) = (memo(move || state.label()), memo(move || state.disabled_reason()));
+    let (label, why) = (
+        memo(move || state.label()),
+        memo(move || state.disabled_reason()),
+    );
     view! {
         <header class="dialog-head">
             <h2 id="dialog-title">{title}</h2>
@@ -185,8 +208,14 @@ fn goal(kind: &Goal, main: &str, with: &str) -> Option<Goal> {
     let main = non_empty(main);
     Some(match kind {
         Goal::Replace { .. } if with.is_empty() => return None,
-        Goal::Replace { .. } => Goal::Replace { member: main?, with },
-        Goal::Resize { .. } => Goal::Resize { voters: main?.parse().ok()?, with },
+        Goal::Replace { .. } => Goal::Replace {
+            member: main?,
+            with,
+        },
+        Goal::Resize { .. } => Goal::Resize {
+            voters: main?.parse().ok()?,
+            with,
+        },
         Goal::Evacuate { .. } => Goal::Evacuate { zone: main?, with },
         Goal::Restart { .. } => Goal::Restart { version: main },
         Goal::Defragment => Goal::Defragment,
@@ -199,10 +228,18 @@ fn main_field(view: &ClusterView, goal: &Goal, value: RwSignal<String>) -> AnyVi
     match goal {
         Goal::Replace { member, .. } => {
             let all = members(view);
-            let all: Vec<(String, String)> = all.iter().map(|it| (it.0.to_string(), it.1.to_owned())).collect();
+            let all: Vec<(String, String)> = all
+                .iter()
+                .map(|it| (it.0.to_string(), it.1.to_owned()))
+                .collect();
             let by_id = all.iter().find(|it| it.0 == *member);
             let named = by_id.or(all.iter().find(|it| it.1 == *member));
-            value.set(named.or(all.first()).map(|it| it.0.clone()).unwrap_or_default());
+            value.set(
+                named
+                    .or(all.first())
+                    .map(|it| it.0.clone())
+                    .unwrap_or_default(),
+            );
             select(id, words::MEMBER, all, value)
         }
         Goal::Resize { voters, .. } => {
@@ -221,7 +258,8 @@ fn main_field(view: &ClusterView, goal: &Goal, value: RwSignal<String>) -> AnyVi
         }
         Goal::Restart { .. } => {
             let hint = words::VERSION_HINT.into_any();
-            view! { <TextField id=id label=words::VERSION value=value hint=hint is_name=true/> }.into_any()
+            view! { <TextField id=id label=words::VERSION value=value hint=hint is_name=true/> }
+                .into_any()
         }
         Goal::Defragment => ().into_any(),
     }

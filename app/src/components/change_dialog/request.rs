@@ -73,10 +73,12 @@ impl Request {
 
     pub fn rejection_notice(self) -> AnyView {
         reactive_view(move || {
-            self.rejection.get().map(|failure| match failure.is_unanswered() {
-                true => rejection(&failure),
-                false => problem_notice(&failure.0, Some(words::NOT_DONE)),
-            })
+            self.rejection
+                .get()
+                .map(|failure| match failure.is_unanswered() {
+                    true => rejection(&failure),
+                    false => problem_notice(&failure.0, Some(words::NOT_DONE)),
+                })
         })
     }
 
@@ -97,11 +99,13 @@ impl Request {
         .into_any()
     }
 
-    /// The equivalent command, behind a toggle.
+    /// The equivalent command, collapsed at first.
     pub fn command(self, template: Memo<Option<String>>) -> AnyView {
         let command = memo(move || {
             let (reason, ticket) = (self.reason.get(), self.ticket.get());
-            template.get().map(|it| change::with_reason(&it, &reason, &ticket))
+            template
+                .get()
+                .map(|it| change::with_reason(&it, &reason, &ticket))
         });
         reactive_view(move || {
             command.get().map(|command| {
@@ -178,11 +182,15 @@ pub fn members(view: &ClusterView) -> Vec<(&MemberId, &str, &str)> {
     match &view.groups {
         Some(groups) => {
             let hosts = groups.hosts.iter();
-            hosts.map(|it| (&it.id, it.id.as_str(), it.address.as_str())).collect()
+            hosts
+                .map(|it| (&it.id, it.id.as_str(), it.address.as_str()))
+                .collect()
         }
         None => {
             let members = view.members.iter();
-            members.map(|it| (&it.id, it.name.as_str(), it.address.as_str())).collect()
+            members
+                .map(|it| (&it.id, it.name.as_str(), it.address.as_str()))
+                .collect()
         }
     }
 }

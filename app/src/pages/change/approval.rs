@@ -107,13 +107,19 @@ fn forms(change: &Change, approvals: &Approvals, session: &UserSession) -> AnyVi
     }
     let tags = super::cluster_tags();
     let own = change.requested_by.subject == session.subject;
-    let decide = waits.then(|| decision_form(change, decision(approvals, &change.cluster, own, session)));
+    let decide =
+        waits.then(|| decision_form(change, decision(approvals, &change.cluster, own, session)));
     let may_cancel = own || session.allows_on(Permission::Administer, &change.cluster, &tags);
     view! { {decide} {may_cancel.then(|| cancel(change))} }.into_any()
 }
 
 /// The fields to approve or deny, or why this user cannot.
-pub fn decision(approvals: &Approvals, cluster: &ClusterName, is_own: bool, session: &UserSession) -> AnyView {
+pub fn decision(
+    approvals: &Approvals,
+    cluster: &ClusterName,
+    is_own: bool,
+    session: &UserSession,
+) -> AnyView {
     if is_own {
         return disabled(words::OWN);
     }

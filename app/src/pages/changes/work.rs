@@ -34,11 +34,21 @@ pub fn plan_list(plans: &[ShownPlan]) -> Option<AnyView> {
 
 pub fn maintenance_list(all: &[Maintenance]) -> Option<AnyView> {
     let rows = all.iter().map(maintenance_row).collect();
-    list("maintenance", common::maintenance::MAINTENANCE, common::maintenance::UNTIL, rows)
+    list(
+        "maintenance",
+        common::maintenance::MAINTENANCE,
+        common::maintenance::UNTIL,
+        rows,
+    )
 }
 
 /// `extent` is the heading of the column in which the two lists differ.
-fn list(id: &'static str, title: &'static str, extent: &'static str, rows: Vec<[AnyView; 7]>) -> Option<AnyView> {
+fn list(
+    id: &'static str,
+    title: &'static str,
+    extent: &'static str,
+    rows: Vec<[AnyView; 7]>,
+) -> Option<AnyView> {
     if rows.is_empty() {
         return None;
     }
@@ -51,7 +61,12 @@ fn list(id: &'static str, title: &'static str, extent: &'static str, rows: Vec<[
         Column::Text(extent),
         Column::Text(words::TICKET),
     ];
-    let table = table("ledger changes", &words::table(title), columns, rows.into_iter());
+    let table = table(
+        "ledger changes",
+        &words::table(title),
+        columns,
+        rows.into_iter(),
+    );
     Some(view! { <Panel id=id title=title>{table}</Panel> }.into_any())
 }
 
@@ -64,9 +79,16 @@ fn plan_row(shown: &ShownPlan) -> [AnyView; 7] {
     let (_, details) = common::plans::sentence(shown);
     [
         title.into_any(),
-        state(Tone::of_plan(plan.state), common::plans::state(plan.state), &details),
+        state(
+            Tone::of_plan(plan.state),
+            common::plans::state(plan.state),
+            &details,
+        ),
         cluster_link(&plan.cluster),
-        plan.requested_by.as_ref().map(|by| by.name.clone()).into_any(),
+        plan.requested_by
+            .as_ref()
+            .map(|by| by.name.clone())
+            .into_any(),
         plan.created_at.map(moment).into_any(),
         common::plans::position(shown).into_any(),
         plan.ticket.clone().into_any(),
@@ -90,11 +112,19 @@ fn maintenance_row(maintenance: &Maintenance) -> [AnyView; 7] {
     let tone = Tone::of_maintenance(maintenance.state);
     [
         title.into_any(),
-        state(tone, common::maintenance::state(maintenance.state), details.unwrap_or_default()),
+        state(
+            tone,
+            common::maintenance::state(maintenance.state),
+            details.unwrap_or_default(),
+        ),
         view! { <div class="stacked">{links}</div> }.into_any(),
         maintenance.requested_by.name.clone().into_any(),
         moment(maintenance.created_at),
-        maintenance.ended_at.or(maintenance.until).map(moment).into_any(),
+        maintenance
+            .ended_at
+            .or(maintenance.until)
+            .map(moment)
+            .into_any(),
         maintenance.request.ticket.clone().into_any(),
     ]
 }

@@ -144,7 +144,10 @@ pub fn ActionButton(
     id: String,
 ) -> impl IntoView {
     let session = use_session();
-    let press = open_dialog(cluster, Subject::Change(action(verb, member.as_ref(), leads)));
+    let press = open_dialog(
+        cluster,
+        Subject::Change(action(verb, member.as_ref(), leads)),
+    );
     let label = words::member_verb(verb, leads || member.is_none()).to_owned();
     let label = name.map_or(label.clone(), |name| format!("{label} {name}"));
     let member_id = member.clone();

@@ -10,7 +10,10 @@ use super::{
 };
 use crate::{
     base::cluster_path,
-    components::{Subject, ring::{RingSize, ring, ring_members}},
+    components::{
+        Subject,
+        ring::{RingSize, ring, ring_members},
+    },
     live::use_live,
     reactive::{memo, reactive_view},
     words::{cluster as words, groups, maintenance::MAINTENANCE},
@@ -42,7 +45,13 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
             <ActionButton cluster verb appearance=ButtonStyle::Plain adjacent=Verb::Snapshot id=id.clone()/>
         }))
     });
-    let maintenance = dialog_button(cluster, Subject::Maintenance(None), MAINTENANCE, ButtonStyle::Plain, "act-maintenance".to_owned());
+    let maintenance = dialog_button(
+        cluster,
+        Subject::Maintenance(None),
+        MAINTENANCE,
+        ButtonStyle::Plain,
+        "act-maintenance".to_owned(),
+    );
     view! {
         <header class="head cluster-head">
             {reactive_view(move || (!many.get()).then(|| view! {

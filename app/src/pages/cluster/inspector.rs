@@ -30,15 +30,18 @@ part! {
 }
 
 #[component]
-pub fn Inspector(
-    cluster: LiveCluster,
-    #[prop(into)] id: MemberId,
-) -> impl IntoView {
+pub fn Inspector(cluster: LiveCluster, #[prop(into)] id: MemberId) -> impl IntoView {
     let member = LiveMember::of(cluster, id);
     let head = memo(move || {
         member.with_view(|view, m| {
             let leads = view.is_led_by(&m.id);
-            (m.name.clone(), m.role, leads, m.state, m.maintenance.is_some())
+            (
+                m.name.clone(),
+                m.role,
+                leads,
+                m.state,
+                m.maintenance.is_some(),
+            )
         })
     });
     let state_text = memo(move || member.read(|_, member| member.state_text.clone()));

@@ -43,8 +43,11 @@ fn shown(view: &ClusterView) -> impl Iterator<Item = &Finding> {
     view.findings.iter().filter(move |finding| {
         let member = plan.zip(finding.member.as_ref());
         let is_repaired = member.is_some_and(|(plan, id)| plan.leaving.contains(id));
-        finding.severity == Severity::Critical
-            || !(is_repaired || finding.code == FindingCode::InMaintenance)
+        let has_banner = matches!(
+            finding.code,
+            FindingCode::InMaintenance | FindingCode::PlanPaused
+        );
+        finding.severity == Severity::Critical || !(is_repaired || has_banner)
     })
 }
 
@@ -104,9 +107,18 @@ fn issue(cluster: LiveCluster, key: String) -> AnyView {
         let goal = steps.into_iter().find_map(|step| step.plan);
         let plan = goal.map(|goal| {
             let (label, id) = (plans::goal(&goal), format!("{button}-plan"));
-            dialog_button(cluster, Subject::Plan(goal), label, ButtonStyle::Primary, id)
+            dialog_button(
+                cluster,
+                Subject::Plan(goal),
+                label,
+                ButtonStyle::Primary,
+                id,
+            )
         });
-        let buttons: Vec<AnyView> = plan.into_iter().chain([next_button(cluster, click, &button)]).collect();
+        let buttons: Vec<AnyView> = plan
+            .into_iter()
+            .chain([next_button(cluster, click, &button)])
+            .collect();
         Some(buttons)
     });
     if is_urgent {

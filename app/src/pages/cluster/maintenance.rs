@@ -54,12 +54,18 @@ fn OpenMaintenance(cluster: LiveCluster) -> impl IntoView {
         })
     });
     let problem = reactive_view(move || {
-        let text = query.with(|query| query.get("problem")).map(|code| words::problem(&code));
+        let text = query
+            .with(|query| query.get("problem"))
+            .map(|code| words::problem(&code));
         text.map(|text| view! { <p class="field-problem" role="alert">{text}</p> })
     });
     let banners = reactive_view(move || {
         let access = access.get();
-        open.with(|open| open.iter().map(|it| banner(it, &access)).collect::<Vec<AnyView>>())
+        open.with(|open| {
+            open.iter()
+                .map(|it| banner(it, &access))
+                .collect::<Vec<AnyView>>()
+        })
     });
     view! {
         <section class="issues" id="open-maintenance" aria-label=words::MAINTENANCE>{problem} {banners}</section>
@@ -68,12 +74,17 @@ fn OpenMaintenance(cluster: LiveCluster) -> impl IntoView {
 }
 
 fn banner(maintenance: &Maintenance, access: &Access) -> AnyView {
-    let class = format!("banner maintenance {}", Tone::of_maintenance(maintenance.state).class());
+    let class = format!(
+        "banner maintenance {}",
+        Tone::of_maintenance(maintenance.state).class()
+    );
     let headline = words::headline(maintenance);
     let (by, reason) = (&maintenance.requested_by.name, &maintenance.request.reason);
     let who = words::who_and_why(by, reason, maintenance.until);
     let details = maintenance.waiting_for.iter().chain(&maintenance.warnings);
-    let details: Vec<AnyView> = details.map(|text| view! { <p>{text.clone()}</p> }.into_any()).collect();
+    let details: Vec<AnyView> = details
+        .map(|text| view! { <p>{text.clone()}</p> }.into_any())
+        .collect();
     let form = access.can_end.then(|| form(maintenance, access));
     view! {
         <div class=class>
@@ -96,7 +107,9 @@ fn form(maintenance: &Maintenance, access: &Access) -> AnyView {
         choices.push(("end", words::END));
     } else {
         let mut members = maintenance.members.iter();
-        if maintenance.request.needs_restart && members.any(|it| it.restart.is_none() && !it.is_removed) {
+        if maintenance.request.needs_restart
+            && members.any(|it| it.restart.is_none() && !it.is_removed)
+        {
             choices.push(("confirm", words::CONFIRM));
         }
         if access.can_force {
@@ -106,7 +119,8 @@ fn form(maintenance: &Maintenance, access: &Access) -> AnyView {
     let buttons: Vec<AnyView> = choices
         .into_iter()
         .map(|(value, label)| {
-            view! { <button class="button" type="submit" name="how" value=value>{label}</button> }.into_any()
+            view! { <button class="button" type="submit" name="how" value=value>{label}</button> }
+                .into_any()
         })
         .collect();
     let action = path(&format!("/maintenance/{}/end", segment(&maintenance.id)));

@@ -94,7 +94,14 @@ fn row(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> AnyV
         _ => words::UNKNOWN.to_owned(),
     });
     let tags = memo(move || {
-        member.with_view(|view, m| (m.role, view.is_led_by(&m.id), m.state, m.maintenance.is_some()))
+        member.with_view(|view, m| {
+            (
+                m.role,
+                view.is_led_by(&m.id),
+                m.state,
+                m.maintenance.is_some(),
+            )
+        })
     });
     let age = age_now(Signal::derive(move || {
         member.read(|_, member| member.answered_ms())

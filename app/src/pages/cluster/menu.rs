@@ -8,7 +8,10 @@ use super::{
     live_cluster::LiveCluster,
 };
 use crate::{
-    components::{Subject, open_menu::{Focus, close}},
+    components::{
+        Subject,
+        open_menu::{Focus, close},
+    },
     reactive::{memo, reactive_view},
     session::use_session,
     words::{cluster as words, maintenance::MAINTENANCE, plans},
@@ -22,7 +25,9 @@ pub fn menu(
     verbs: Vec<Verb>,
 ) -> AnyView {
     let changes = verbs.into_iter();
-    let mut items: Vec<AnyView> = changes.map(|verb| item(cluster, id.clone(), leads, verb)).collect();
+    let mut items: Vec<AnyView> = changes
+        .map(|verb| item(cluster, id.clone(), leads, verb))
+        .collect();
     let maintenance = Subject::Maintenance(Some(id.clone()));
     items.push(dialog_item(cluster, maintenance, MAINTENANCE));
     items.push(plan_item(cluster, replace(id.to_string())));
@@ -43,10 +48,16 @@ fn goals(view: &ClusterView) -> Vec<Goal> {
     let has_groups = view.groups.is_some();
     let mut goals = vec![Goal::Restart { version: None }, replace(String::new())];
     if !has_groups {
-        goals.push(Goal::Resize { voters: view.quorum.voters, with: Vec::new() });
+        goals.push(Goal::Resize {
+            voters: view.quorum.voters,
+            with: Vec::new(),
+        });
     }
     if has_groups || words::zone_count(view) > 1 {
-        goals.push(Goal::Evacuate { zone: String::new(), with: Vec::new() });
+        goals.push(Goal::Evacuate {
+            zone: String::new(),
+            with: Vec::new(),
+        });
     }
     if capability::of(&view.capabilities, Verb::Defragment).is_some_and(|it| it.supported) {
         goals.push(Goal::Defragment);
@@ -55,7 +66,10 @@ fn goals(view: &ClusterView) -> Vec<Goal> {
 }
 
 const fn replace(member: String) -> Goal {
-    Goal::Replace { member, with: Vec::new() }
+    Goal::Replace {
+        member,
+        with: Vec::new(),
+    }
 }
 
 fn list(id: String, name: &str, items: Vec<AnyView>) -> AnyView {

@@ -22,7 +22,8 @@ struct Banner {
 #[component]
 pub fn Running(cluster: LiveCluster) -> impl IntoView {
     let state = use_live().state;
-    let running = memo(move || state.with(|state| cluster.read(|view| banner(view, &state.changes))));
+    let running =
+        memo(move || state.with(|state| cluster.read(|view| banner(view, &state.changes))));
     reactive_view(move || {
         running.get().map(|Banner { is_plan, id, title, progress }| {
             let (label, href, open) = if is_plan {
@@ -56,7 +57,9 @@ fn banner(view: &ClusterView, changes: &[Change]) -> Option<Banner> {
     Some(Banner {
         is_plan: false,
         id: id.to_string(),
-        title: change.map_or(words::CHANGE_RUNS, |it| it.title.as_str()).to_owned(),
+        title: change
+            .map_or(words::CHANGE_RUNS, |it| it.title.as_str())
+            .to_owned(),
         progress: change.map(words::progress).unwrap_or_default(),
     })
 }

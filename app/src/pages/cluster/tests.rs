@@ -247,12 +247,17 @@ fn running_plan_replaces_the_issue_that_it_repairs() {
         leaving: vec![MemberId::from("bao-eu2-b")],
         affected: Vec::new(),
         adds_to: None,
+        changes_voters: true,
     });
     let html = part(view.clone(), AccessRole::Viewer, |cluster| {
         view! { <running::Running cluster/> <issues::Issues cluster/> }.into_any()
     });
     assert_eq!(html.matches("class=\"banner").count(), 1, "{html}");
-    for text in ["/q/plans/0193-p", "Step 2 of 5", "bao-eu2-a is catching up."] {
+    for text in [
+        "/q/plans/0193-p",
+        "Step 2 of 5",
+        "bao-eu2-a is catching up.",
+    ] {
         assert!(html.contains(text), "{text} is missing: {html}");
     }
     assert!(!html.contains("is unreachable"), "{html}");

@@ -19,7 +19,9 @@ pub fn controls(shown: &ShownPlan) -> Option<AnyView> {
         PlanState::Running | PlanState::Waiting => Some(button("pause", words::PAUSE)),
         PlanState::Paused => Some(button("resume", words::RESUME)),
         PlanState::AwaitingApproval => None,
-        PlanState::Proposed | PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled => return None,
+        PlanState::Proposed | PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled => {
+            return None;
+        }
     };
     if !shown.can_control {
         return Some(view! { <p class="why act-why">{words::WHY_ROLE}</p> }.into_any());
@@ -56,14 +58,18 @@ pub fn approval(shown: &ShownPlan) -> Option<AnyView> {
 }
 
 fn button(value: &'static str, label: &'static str) -> AnyView {
-    view! { <button class="button" type="submit" name="decision" value=value>{label}</button> }.into_any()
+    view! { <button class="button" type="submit" name="decision" value=value>{label}</button> }
+        .into_any()
 }
 
 /// With the digest and the step that the page shows: a decision is valid only for them.
 fn form(shown: &ShownPlan, class: &'static str, fields: AnyView) -> AnyView {
     let action = path(&format!("/plans/{}/decision", segment(&shown.plan.id)));
     let digest = shown.plan.digest.clone();
-    let step = shown.current().map_or(shown.step_count, |(at, _)| at).to_string();
+    let step = shown
+        .current()
+        .map_or(shown.step_count, |(at, _)| at)
+        .to_string();
     view! {
         <form class=class method="post" action=action>
             <input type="hidden" name="digest" value=digest/>

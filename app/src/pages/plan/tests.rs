@@ -76,7 +76,13 @@ fn page(plan: Plan, can_control: bool) -> String {
 fn only_the_awaited_step_shows_its_command() {
     let waiting = page(restart(PlanState::Waiting, 1, 3), true);
     assert_eq!(waiting.matches("systemctl").count(), 1, "{waiting}");
-    for text in ["systemctl restart n1", "Run on host-1:", "value=\"confirm\"", "/q/plans/0193-p/decision", "&lt;n2&gt;"] {
+    for text in [
+        "systemctl restart n1",
+        "Run on host-1:",
+        "value=\"confirm\"",
+        "/q/plans/0193-p/decision",
+        "&lt;n2&gt;",
+    ] {
         assert!(waiting.contains(text), "{text} is missing: {waiting}");
     }
     assert!(!page(restart(PlanState::Waiting, 1, 3), false).contains("<form"));
@@ -87,7 +93,11 @@ fn only_the_awaited_step_shows_its_command() {
 fn long_plan_shows_the_steps_around_the_current_one() {
     let html = page(restart(PlanState::Waiting, 2_000, 5_000), true);
     assert_eq!(html.matches("class=\"plan-step\"").count(), 100);
-    for text in ["systemctl restart n2000", "value=\"2000\"", "Steps 1996 to 2095 of 5000."] {
+    for text in [
+        "systemctl restart n2000",
+        "value=\"2000\"",
+        "Steps 1996 to 2095 of 5000.",
+    ] {
         assert!(html.contains(text), "{text} is missing");
     }
 }

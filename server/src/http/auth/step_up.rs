@@ -233,11 +233,17 @@ async fn perform(
             "/audit".to_owned()
         }
         ProtectedAction::Plan { .. } => {
-            let plan = control.plans.submit_with_proof(operator, proof, action).await?;
+            let plan = control
+                .plans
+                .submit_with_proof(operator, proof, action)
+                .await?;
             format!("/plans/{}", segment(&plan.id))
         }
         ProtectedAction::ApprovePlan { .. } => {
-            let plan = control.plans.approve_with_proof(operator, proof, action).await?;
+            let plan = control
+                .plans
+                .approve_with_proof(operator, proof, action)
+                .await?;
             format!("/plans/{}", segment(&plan.id))
         }
         ProtectedAction::Approve { .. } => {

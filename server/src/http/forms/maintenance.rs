@@ -44,7 +44,9 @@ pub async fn by_form(
     };
     let page = match split_group_name(&form.cluster) {
         (cluster, None) => format!("/clusters/{}", segment(cluster)),
-        (cluster, Some(group)) => format!("/clusters/{}/groups/{}", segment(cluster), segment(group)),
+        (cluster, Some(group)) => {
+            format!("/clusters/{}/groups/{}", segment(cluster), segment(group))
+        }
     };
     let end = MaintenanceEnd {
         confirm: form.how == How::Confirm,

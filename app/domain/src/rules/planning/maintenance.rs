@@ -24,7 +24,7 @@ mod target;
 
 pub use progress::{Stability, is_back, observe, state_at};
 pub use queue::{Queued, is_overtaken, must_yield};
-pub use target::{is_at_host, members_of};
+pub use target::{host_of, is_at_host, members_of};
 
 /// A stop of members of one cluster.
 #[derive(Clone, Copy, Debug, Default)]

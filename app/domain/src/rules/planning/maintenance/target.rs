@@ -80,6 +80,12 @@ fn candidates<'a>(view: &'a ClusterView, registration: &'a Registration) -> Vec<
     members.chain(hosts).collect()
 }
 
+/// The host of a member's address.
+#[must_use]
+pub fn host_of(address: &str) -> String {
+    PeerAddress::host_of(address).to_owned()
+}
+
 /// Whether `address` is on `host`. A short name matches each full name that begins with it, in both
 /// directions: missing a member would be worse than reserving one too many.
 #[must_use]

@@ -1,0 +1,66 @@
+// Maintenance on the demo's real cluster: the dialog, a request that has to wait, and the end.
+
+import { checkAccessibility } from "../console/accessibility.ts";
+import { expect, test } from "../console/fixtures.ts";
+import { ClusterPage } from "../pages/cluster.ts";
+
+/** Long enough for a busy machine. */
+const LONG = { timeout: 60_000 };
+
+test("one voter at a time is in maintenance, until it replicates again", { tag: "@full" }, async ({ ownDemo, signedIn }) => {
+  test.setTimeout(240_000);
+  const demo = await ownDemo();
+  const page = await signedIn(demo);
+  const cluster = await new ClusterPage(page).open(demo.address, "demo");
+  const first = (await demo.waitForLeader()).member;
+  const second = ["node-1", "node-2"].find((name) => name !== first)!;
+  const answer = cluster.dialog.getByRole("list", { name: "Affected clusters" });
+  const banners = page.getByRole("region", { name: "Maintenance" });
+
+  await test.step("the leader hands over first", async () => {
+    await cluster.openDialog("Maintenance", first);
+    await expect(answer.getByText("Ready", { exact: true })).toBeVisible(LONG);
+    await cluster.dialog.getByLabel(/^Reason/).fill("Kernel update");
+    await checkAccessibility(page, "maintenance-dialog");
+    await cluster.dialog.getByRole("button", { name: "Start", exact: true }).click();
+    await expect(cluster.dialog).toBeHidden(LONG);
+    expect((await demo.waitForLeader()).member).not.toBe(first);
+    await expect(cluster.row(first)).toContainText("In maintenance");
+    await expect(banners).toContainText(/admin until .* UTC: Kernel update/);
+  });
+
+  await test.step("its stop raises no alarm", async () => {
+    demo.freeze(first);
+    await expect(cluster.row(first)).toContainText("Unreachable", LONG);
+    await expect(page.locator(".banner:not(.maintenance)")).toHaveCount(0);
+    await checkAccessibility(page, "maintenance-active");
+  });
+
+  await test.step("another voter has to wait, and its request can be cancelled", async () => {
+    await cluster.openDialog("Maintenance");
+    await cluster.dialog.getByLabel("What to stop").selectOption({ label: `Member ${second}` });
+    await expect(answer).toContainText(second);
+    await expect(answer.getByText("Not now", { exact: true })).toBeVisible();
+    await cluster.dialog.getByLabel(/^Reason/).fill("New disk");
+    await cluster.dialog.getByRole("button", { name: "Start when safe" }).click();
+    await expect(banners).toContainText(`Do not stop ${second}`);
+    await banners.getByRole("button", { name: "Cancel request" }).click();
+    await expect(banners).not.toContainText("New disk");
+    await cluster.waitUntilLive();
+  });
+
+  await test.step("it is ended without scripts, and ends once the member is back", async () => {
+    const still = await signedIn(demo, { javaScriptEnabled: false });
+    await still.goto(`${demo.address}/clusters/demo`);
+    await still.getByRole("button", { name: "End maintenance" }).click();
+    await expect(still.getByRole("button", { name: "Force end" })).toBeVisible();
+    await expect(banners).toContainText("is ending");
+    demo.resume(first);
+    await expect(banners).toHaveCount(0, LONG);
+    await expect(cluster.row(first)).not.toContainText("In maintenance");
+  });
+
+  await page.goto(`${demo.address}/changes`);
+  const listed = page.getByRole("region", { name: "Maintenance" });
+  await expect(listed.getByText("Ended", { exact: true })).toHaveCount(2);
+});

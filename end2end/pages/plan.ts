@@ -1,0 +1,57 @@
+// Page object for a plan: its dialog and its page.
+
+import { expect, type Locator, type Page } from "@playwright/test";
+import { until } from "../clusters/program.ts";
+import { liveStatus } from "./frame.ts";
+
+/** Long enough for a step on a busy machine. */
+const STEP_TIMEOUT_MS = 120_000;
+
+export class PlanPage {
+  private constructor(readonly page: Page) {}
+
+  /** Fills in the open dialog, starts the plan, and waits for its page. */
+  static async start(page: Page, reason: string, newMember?: string): Promise<PlanPage> {
+    const dialog = page.getByRole("dialog");
+    if (newMember !== undefined) await dialog.getByLabel(/^Address of the new member/).fill(newMember);
+    await dialog.getByLabel(/^Reason/).fill(reason);
+    // After a failure, the cluster may need a new leader first. A user would try again, too.
+    await expect(async () => {
+      await dialog.getByRole("button", { name: "Preview" }).click();
+      await expect(dialog.getByRole("list", { name: "Steps" })).toBeVisible({ timeout: 5_000 });
+    }).toPass({ timeout: 60_000 });
+    await dialog.getByRole("button", { name: "Start plan" }).click();
+    await page.waitForURL(/\/plans\/[^/]+$/);
+    await expect(liveStatus(page)).toBeVisible();
+    return new PlanPage(page);
+  }
+
+  get sentence(): Locator {
+    return this.page.locator(".head-sentence");
+  }
+
+  get currentStep(): Locator {
+    return this.page.locator('[aria-current="step"]');
+  }
+
+  get command(): Locator {
+    return this.currentStep.getByRole("group", { name: "Command of this step" });
+  }
+
+  /** Calls `act` once for each task that the page asks for, until the plan has succeeded. Returns the tasks. */
+  async follow(act: (task: string) => Promise<void>): Promise<string[]> {
+    const tasks: string[] = [];
+    for (;;) {
+      const next = await until(`the next task after [${tasks}]`, async () => {
+        const sentence = (await this.sentence.innerText()).trim();
+        if (/^(Stopped|Paused|Cancelled)\./.test(sentence)) throw new Error(sentence);
+        if (sentence.startsWith("Succeeded.")) return null;
+        const task = /^Waiting for you:\s+(.*)$/.exec(sentence)?.[1];
+        return task === undefined || tasks.includes(task) ? undefined : task;
+      }, { timeout: STEP_TIMEOUT_MS });
+      if (next === null) return tasks;
+      tasks.push(next);
+      await act(next);
+    }
+  }
+}
