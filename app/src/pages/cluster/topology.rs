@@ -220,8 +220,9 @@ fn cards_of(
 fn link(cluster: LiveCluster, id: MemberId, path: String) -> AnyView {
     let member = LiveMember::of(cluster, id);
     let class = memo(move || {
-        let state = member.with_view(|_, member| member.state);
-        match state.unwrap_or(MemberState::Unknown) {
+        // Grey during a maintenance, whatever the state.
+        let state = member.with_view(|_, it| it.maintenance.is_none().then_some(it.state));
+        match state.flatten().unwrap_or(MemberState::Unknown) {
             MemberState::InStep => "topo-link",
             MemberState::CatchingUp
             | MemberState::Unconfirmed
