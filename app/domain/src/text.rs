@@ -18,6 +18,7 @@ mod store;
 pub use backends::*;
 pub use changes::*;
 pub use clusters::*;
+pub use command::quoted;
 pub use console::*;
 pub use figures::*;
 pub use findings::*;

@@ -5,6 +5,7 @@
 mod agents;
 mod node_supervision;
 mod process;
+mod requests;
 mod roster;
 
 use std::{
@@ -28,6 +29,7 @@ use crate::{
 };
 use agents::Agents;
 use process::ProcessSpawner;
+pub use requests::{ANY_SPARE, Request};
 use roster::{NodeRole, Roster, RosterNode};
 
 /// Time limit for forming the whole cluster.
@@ -43,7 +45,7 @@ pub struct Options {
     pub learners: u32,
     /// Running nodes that are not members yet, available to be added.
     pub spares: u32,
-    /// Delay before a dead node is restarted; zero: never.
+    /// Delay before a dead node is restarted; zero: only on request.
     pub restart_after: Duration,
     /// The program whose hidden subcommand `demo-node` calls [`crate::node::run`].
     pub node_program: PathBuf,
@@ -184,6 +186,12 @@ impl Demo {
     #[must_use]
     pub fn token_file(&self) -> PathBuf {
         token_file(&self.shared.options.data)
+    }
+
+    /// The data folder, with a folder for each node and the files of each [`Request`].
+    #[must_use]
+    pub fn folder(&self) -> &Path {
+        &self.shared.options.data
     }
 
     /// Agent addresses of the members, for use as seeds.

@@ -1,6 +1,7 @@
 //! `quorate demo`: a real cluster in separate processes, and Quorate for it.
 //!
-//! Stdout is for people and scripts: the address, the sign-in link, then one line per node.
+//! Stdout is for people and scripts: the address, the sign-in link, one line per node, then what
+//! to try. A node that starts later adds its line.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
@@ -13,12 +14,14 @@ use clap::Args;
 use quorate_control::{ClusterSetup, Control, PollIntervals, everywhere};
 use quorate_demo::{
     node::{self, NodeOptions},
-    supervisor::{self, NodeLine},
+    supervisor::{self, ANY_SPARE, NodeLine, Request},
 };
 use quorate_domain::{
     cluster::{ClusterName, Kind, Thresholds},
     health::Registration,
+    maintenance::HostCommands,
     permission::AccessRole,
+    text::quoted,
 };
 use quorate_drivers::{Connection, Secret};
 use tokio::{net::TcpListener, sync::mpsc};
@@ -55,7 +58,7 @@ pub struct Demo {
     /// Number of running nodes that are not members yet and can be added
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(0..=9))]
     spares: u32,
-    /// Time until a dead node restarts; 0 disables restarts
+    /// Time until a dead node restarts; 0 disables automatic restarts
     #[arg(long, value_name = "DURATION", default_value = "20s")]
     restart_after: TimeSpan,
     /// Format of the log on stderr
@@ -144,10 +147,37 @@ async fn with_console(
     for line in cluster.lines() {
         output::print(line.to_string());
     }
+    output::print(suggestions(cluster));
     let news = tokio::spawn(print_news(cluster.announcements()));
     let ran = application.run_until_stopped(stop.clone()).await;
     news.abort();
     ran
+}
+
+fn suggestions(cluster: &supervisor::Demo) -> String {
+    let stop = request_command(cluster, Request::Stop, "NAME");
+    let start = request_command(cluster, Request::Start, "NAME");
+    let spare = cluster.lines().into_iter().find(|line| line.spare);
+    let replacement = spare.map_or_else(
+        || "a learner".to_owned(),
+        |line| format!("the spare node {}", line.url),
+    );
+    format!(
+        "
+Open the sign-in link. On the page of the cluster, try this:
+  - Start a maintenance of a member. Stop and start the member, then end the maintenance.
+  - Stop a member without a maintenance, and replace it with {replacement}
+  - Restart all members: paste each command that the plan shows into a second terminal.
+Stop a node:   {stop}
+Start a node:  {start}
+"
+    )
+}
+
+/// The shell command that asks the supervisor to stop or start a node.
+fn request_command(cluster: &supervisor::Demo, request: Request, member: &str) -> String {
+    let folder = quoted(&cluster.folder().to_string_lossy());
+    format!("touch {folder}/{}", request.file_name(member))
 }
 
 async fn print_news(news: Option<mpsc::UnboundedReceiver<NodeLine>>) {
@@ -171,6 +201,13 @@ fn setup(cluster: &supervisor::Demo) -> anyhow::Result<ClusterSetup> {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            hosts: HostCommands {
+                stop: Some(request_command(cluster, Request::Stop, "{name}")),
+                start: Some(request_command(cluster, Request::Start, "{name}")),
+                join: Some(request_command(cluster, Request::Start, ANY_SPARE)),
+                data_dir: Some(format!("{}/{{name}}", cluster.folder().display())),
+                namespace: None,
+            },
         },
         driver: quorate_drivers::connect(connection)?,
         join_allowed: vec!["http://127.0.0.0/8:*".to_owned()],

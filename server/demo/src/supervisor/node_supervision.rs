@@ -1,4 +1,4 @@
-//! Restarts dead nodes, and replaces each removed node by a new spare.
+//! Stops and starts nodes on request, restarts dead ones, and replaces each removed node by a new spare.
 
 use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 
@@ -10,6 +10,7 @@ use tokio::{
 use super::{
     DemoError, NodeLine, Shared,
     process::end,
+    requests,
     roster::{NodeRole, RosterNode},
     token_file,
 };
@@ -27,6 +28,7 @@ const MISSING_CHECKS: u32 = 2;
 pub async fn spawn(shared: &Shared, entry: &RosterNode) -> Result<Child, DemoError> {
     let member = member_of(entry.id);
     let log = shared.options.data.join(format!("{member}.log"));
+    requests::clear(shared, entry.id);
     let command = command(shared, entry, &log)?;
     let spawned = shared.spawner.spawn(command).await;
     let program = || shared.options.node_program.clone();
@@ -98,18 +100,19 @@ fn command(shared: &Shared, entry: &RosterNode, log: &PathBuf) -> Result<Command
     Ok(command)
 }
 
-/// Restarts a node whenever it dies, until the supervisor stops or the node is removed from the roster.
+/// Restarts a node whenever its process ends, until the supervisor stops or the node is removed from the roster.
 pub async fn supervise(shared: Arc<Shared>, id: u64, child: Child) {
     let mut child = child;
     let mut stop = shared.stop.subscribe();
     loop {
-        let stopped = tokio::select! {
+        let is_final = tokio::select! {
             _ = child.wait() => false,
+            () = requests::wait_for_stop(&shared, id) => false,
             _ = stop.wait_for(|stop| *stop) => true,
             () = removed_from_roster(&shared, id) => true,
         };
-        if stopped {
-            let _ = end(&mut child).await;
+        let _ = end(&mut child).await;
+        if is_final {
             return;
         }
         tracing::warn!(member = %member_of(id), "node process exited");
@@ -125,14 +128,10 @@ pub async fn supervise(shared: Arc<Shared>, id: u64, child: Child) {
     }
 }
 
-/// Waits for the configured delay, then tries until the node runs.
+/// Starts the node when it is due, until it runs.
 async fn start_again(shared: &Shared, id: u64) -> Option<Child> {
-    let after = shared.options.restart_after;
-    if after.is_zero() {
-        return std::future::pending().await;
-    }
     loop {
-        sleep(after).await;
+        requests::wait_for_start(shared, id).await;
         let entry = shared.roster().node(id).cloned()?;
         match spawn(shared, &entry).await {
             Ok(child) => return Some(child),
