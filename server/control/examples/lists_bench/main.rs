@@ -20,6 +20,7 @@ use quorate_domain::{
     audit::{EntryKind, Filter},
     cluster::{Kind, Thresholds},
     health::Registration,
+    maintenance::HostCommands,
     permission::{AccessRole, Grant},
     selector::ClusterSelector,
     snapshots::KeepRule,
@@ -51,6 +52,7 @@ fn settings(directory: &Path, clusters: &[Cluster]) -> Settings {
                 thresholds: Thresholds::default(),
                 read_only: false,
                 ca_file: None,
+                hosts: HostCommands::default(),
             },
             driver: cluster.driver(),
             join_allowed: Vec::new(),
@@ -66,6 +68,7 @@ fn settings(directory: &Path, clusters: &[Cluster]) -> Settings {
         approvals: ApprovalPolicy::default(),
         storage: Vec::new(),
         schedules: Vec::new(),
+        defragmentation: Vec::new(),
         role_mapping: None,
         configuration: None,
     }
