@@ -53,7 +53,7 @@ const DEFAULT: [Tool; 5] = [
     ("rsyslog", debian(&["rsyslog", "rsyslog-gnutls"], "")),
 ];
 
-const FULL: [Tool; 10] = [
+const FULL: [Tool; 12] = [
     ("etcd-3.4", debian(&["etcd-server"], "usr/bin/etcd")),
     ("etcdctl-3.4", debian(&["etcd-client"], "usr/bin/etcdctl")),
     (
@@ -70,6 +70,14 @@ const FULL: [Tool; 10] = [
             package: "kubernetes-server",
             version: "1.34.3",
             sha256: "631a0431adb3dde7c9599b4dc0f8b8b2c53d2c7bb3b1dc558f66adef0024c907",
+        },
+    ),
+    (
+        "kubectl",
+        Source::Conda {
+            package: "kubernetes-client",
+            version: "1.34.3",
+            sha256: "1d64241b9bc5bd6513094543b98e19ce80918b9df392cee6e001aebaafadcc8e",
         },
     ),
     (
@@ -92,6 +100,13 @@ const FULL: [Tool; 10] = [
         "schemathesis",
         Source::Pip {
             requirements: "schemathesis.txt",
+            path: "",
+        },
+    ),
+    (
+        "ansible",
+        Source::Pip {
+            requirements: "ansible.txt",
             path: "",
         },
     ),

@@ -48,6 +48,9 @@ pub struct Shape {
     /// Starts members without `--name` and with the default ports, each on its own loopback
     /// address.
     pub by_default: bool,
+    /// The loopback addresses of the first members, so that clusters can share hosts. All other members are on
+    /// 127.0.0.1.
+    pub hosts: Vec<String>,
     /// A folder with a folder for the data of each member, instead of the cluster's own. Tests mount file
     /// systems there.
     pub disks: Option<PathBuf>,
@@ -65,6 +68,7 @@ impl Default for Shape {
             peer_scheme: "http",
             identity: None,
             by_default: false,
+            hosts: Vec::new(),
             disks: None,
         }
     }
@@ -155,10 +159,9 @@ impl Cluster {
             // The command that Quorate prints for a new member keeps the distance between these ports.
             false => {
                 let port = ports::reserve_consecutive(2);
-                (
-                    format!("127.0.0.1:{port}"),
-                    format!("127.0.0.1:{}", port + 1),
-                )
+                let host = self.shape.hosts.get(self.nodes.len());
+                let host = host.map_or("127.0.0.1", String::as_str);
+                (format!("{host}:{port}"), format!("{host}:{}", port + 1))
             }
         };
         let peer_proxy = match self.shape.has_peer_proxies {

@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use crate::{
     etcd::{Version, free_host, run},
     ports,
-    process::Process,
+    process::{self, Process},
     tools, wait,
 };
 
@@ -50,6 +50,8 @@ impl Machine {
 /// Its processes stop when it is dropped.
 pub struct ControlPlane {
     pub machines: Vec<Machine>,
+    /// More command-line options for the next start of the API server.
+    pub api_server_options: Vec<String>,
     api_server: Process,
     api_port: u16,
     http: reqwest::Client,
@@ -73,6 +75,7 @@ impl ControlPlane {
         let log = dir.path().join("kube-apiserver.log");
         let mut plane = Self {
             machines: Vec::new(),
+            api_server_options: Vec::new(),
             api_server: Process::new(&tools::path("kube-apiserver"), log),
             api_port: ports::reserve(),
             http: http.build().unwrap(),
@@ -215,7 +218,19 @@ impl ControlPlane {
             "--authorization-mode=RBAC".to_owned(),
             format!("--token-auth-file={}", self.write("tokens.csv", &admin)),
         ];
+        let options = [&options[..], &self.api_server_options[..]].concat();
         self.api_server.start(&options);
+    }
+
+    /// `kubectl` as an administrator. It reads no configuration of the machine.
+    pub fn kubectl(&self) -> Command {
+        let mut kubectl = process::command(tools::path("kubectl"));
+        kubectl
+            .env_clear()
+            .env("HOME", self.dir.path())
+            .args(["--server", &self.api_url(""), "--token", ADMIN_TOKEN])
+            .arg("--insecure-skip-tls-verify");
+        kubectl
     }
 
     /// Waits until the API server reports that it is ready. It exits if it loses etcd before that.
