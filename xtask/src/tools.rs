@@ -53,7 +53,7 @@ const DEFAULT: [Tool; 5] = [
     ("rsyslog", debian(&["rsyslog", "rsyslog-gnutls"], "")),
 ];
 
-const FULL: [Tool; 11] = [
+const FULL: [Tool; 13] = [
     (
         "bao-2.6",
         Source::Pip {
@@ -80,6 +80,14 @@ const FULL: [Tool; 11] = [
         },
     ),
     (
+        "kubectl",
+        Source::Conda {
+            package: "kubernetes-client",
+            version: "1.34.3",
+            sha256: "1d64241b9bc5bd6513094543b98e19ce80918b9df392cee6e001aebaafadcc8e",
+        },
+    ),
+    (
         "caddy",
         Source::Conda {
             package: "caddy",
@@ -99,6 +107,13 @@ const FULL: [Tool; 11] = [
         "schemathesis",
         Source::Pip {
             requirements: "schemathesis.txt",
+            path: "",
+        },
+    ),
+    (
+        "ansible",
+        Source::Pip {
+            requirements: "ansible.txt",
             path: "",
         },
     ),
