@@ -144,6 +144,7 @@ pub fn change(state: ChangeState) -> Change {
         part_of: None,
         title: "Promote node-4 to voter".to_owned(),
         state,
+        is_unsent: false,
         waiting_for: (state == ChangeState::Running)
             .then(|| "node-4 is still a learner.".to_owned()),
         outcome: (state == ChangeState::Succeeded).then(|| "node-4 is a voter.".to_owned()),

@@ -37,7 +37,7 @@ impl Ctl {
 
     /// Like [`exits_with`], for a new process.
     pub async fn expect(&self, code: i32, line: &str) -> String {
-        println!("{line}");
+        eprintln!("{line}");
         exits_with(code, self.spawn(line)).await
     }
 

@@ -284,19 +284,6 @@ fn form(path: String, form: impl Into<String>) -> Option<Example> {
     })
 }
 
-/// An open maintenance would block the next request.
-async fn end_all_maintenance(console: &Running) {
-    let actor = console.control.access.command_line_operator();
-    let maintenance = &console.control.maintenance;
-    let end = quorate_domain::maintenance::MaintenanceEnd {
-        confirm: false,
-        force: true,
-    };
-    for open in maintenance.open(&actor) {
-        maintenance.end(&actor, &open.id, end).await.unwrap();
-    }
-}
-
 /// An account for the request to act on.
 async fn victim(console: &Running, what: &str, unique: &str) -> String {
     let name = format!("{what}-{unique}");

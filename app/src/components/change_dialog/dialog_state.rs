@@ -30,7 +30,7 @@ pub enum PreviewRequest {
     /// The address is still missing.
     NoAddress,
     Loading,
-    Failed(Failure),
+    Failed(Box<Failure>),
     /// The preview that the operator decides on. It does not change until they review again.
     Ready(Box<Preview>),
 }
@@ -135,7 +135,7 @@ impl DialogState {
             self.received_at.set(self.live.now.get_untracked());
             self.preview.set(match response {
                 Ok(preview) => PreviewRequest::Ready(Box::new(preview)),
-                Err(failure) => PreviewRequest::Failed(failure),
+                Err(failure) => PreviewRequest::Failed(Box::new(failure)),
             });
         });
     }

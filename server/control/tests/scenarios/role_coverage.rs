@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Which role can request which actions.
-const ALLOWED_ACTIONS: [(AccessRole, &[Verb]); 5] = [
+const ALLOWED_ACTIONS: [(AccessRole, &[Verb]); 6] = [
     (AccessRole::Viewer, &[]),
     (
         AccessRole::Operator,
@@ -53,6 +53,7 @@ const ALLOWED_ACTIONS: [(AccessRole, &[Verb]); 5] = [
     ),
     (AccessRole::Approver, &[]),
     (AccessRole::Auditor, &[]),
+    (AccessRole::Maintainer, &[]),
 ];
 
 fn action(verb: Verb) -> Action {
@@ -217,8 +218,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("audit_log.proof", Permission::ReadAudit),
     ("audit_log.export", Permission::ReadAudit),
     ("audit_log.export_in", Permission::ReadAudit),
-    ("monitor.set_override", Permission::OverrideState),
-    ("monitor.lift_override", Permission::OverrideState),
+    ("maintenance.start", Permission::Maintain),
     ("snapshots.file", Permission::DownloadSnapshot),
     ("snapshots.release", Permission::ReleaseSnapshots),
 ];
@@ -246,6 +246,16 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "changes.cancel",
             "schedules.start",
             "schedules.set_paused",
+            "plans.submit",
+            "plans.submit_with_proof",
+            "plans.approve",
+            "plans.approve_with_proof",
+            "plans.deny",
+            "plans.pause",
+            "plans.resume",
+            "plans.cancel",
+            "plans.confirm",
+            "maintenance.end",
         ],
     ),
     (
@@ -267,6 +277,16 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "changes.get",
             "changes.list",
             "changes.running",
+            "maintenance.preview",
+            "maintenance.get",
+            "maintenance.open",
+            "maintenance.list",
+            "plans.preview",
+            "plans.get",
+            "plans.open",
+            "plans.list",
+            "plans.allows",
+            "plans.can_approve",
             "snapshots.list",
             "snapshots.newest_of_each_cluster",
             "snapshots.get",
@@ -421,12 +441,14 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
             .release(operator, (CLUSTER, "none"), "rebuilt")
             .await
             .map(drop),
-        "monitor.set_override" => control
-            .monitor
-            .set_override(operator, CLUSTER, "n3", "disk is replaced", hour)
-            .await
-            .map(drop),
-        "monitor.lift_override" => control.monitor.lift_override(operator, CLUSTER, "n3").await,
+        "maintenance.start" => {
+            let request = crate::maintenance::request("none");
+            control
+                .maintenance
+                .start(operator, &request)
+                .await
+                .map(drop)
+        }
         "snapshots.file" => control
             .snapshots
             .file(operator, "none", None)

@@ -166,7 +166,8 @@ async fn unreadable_rows_are_skipped_and_reported() {
              INSERT INTO events (cluster, document) VALUES ('sim', {value});
              INSERT INTO changes (id, cluster, final, slot, document)
                  VALUES ('open', 'sim', 0, 0, {value}), ('ended', 'sim', 1, 0, {value});
-             INSERT INTO overrides (cluster, member, document) VALUES ('sim', 'n1', {value});
+             INSERT INTO maintenance (id, cluster, open, document, requester)
+                 VALUES ('open', 'sim', 1, {value}, {value});
              INSERT INTO schedules (name, state) VALUES ('hourly', {value});
              INSERT INTO notification_receivers (name, state) VALUES ('chat', {value});"
         );

@@ -3,7 +3,7 @@
 
 use quorate_domain::permission::AccessRole;
 use quorate_test_support::{
-    console::watching::{Console, act, member},
+    console::watching::{act, member},
     etcd::{self, Cluster, Shape},
 };
 use serde_json::{Value, json};

@@ -22,6 +22,7 @@ fn watch(group: &str) -> Arc<ClusterMonitor> {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        hosts: Default::default(),
     };
     let client = || ClusterClient::new(Cluster::healthy(1, 0).driver());
     let known = crate::monitor::store::SavedClusterState::default();

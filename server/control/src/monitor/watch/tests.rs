@@ -20,6 +20,7 @@ fn monitor(driver: Arc<dyn Driver>) -> ClusterMonitor {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        hosts: Default::default(),
     };
     ClusterMonitor::new(
         registration,

@@ -139,10 +139,10 @@ pub fn has_other_members(plan: &Plan, view: &ClusterView) -> bool {
             new.find(is_meant).and_then(|it| actual.remove(&it.id));
         }
         // An autopilot may be faster than the plan.
-        (Task::StartMember { .. } | Task::AwaitSync { .. } | Task::Promote, Some(id)) => {
-            if actual.get(id) == Some(&Role::Voter) {
-                expected.insert(id.clone(), Role::Voter);
-            }
+        (Task::StartMember { .. } | Task::AwaitSync { .. } | Task::Promote, Some(id))
+            if actual.get(id) == Some(&Role::Voter) =>
+        {
+            expected.insert(id.clone(), Role::Voter);
         }
         (Task::Remove, Some(id)) if !actual.contains_key(id) => {
             expected.remove(id);
