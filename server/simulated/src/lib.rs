@@ -113,7 +113,7 @@ impl Cluster {
         });
     }
 
-    /// Makes the member report this version. Default: "1". For an upgrade, also restart it.
+    /// Makes the member report this version. Default: "1.0". For an upgrade, also restart it.
     pub fn set_version(&self, id: &str, version: &str) {
         self.with(|world| world.node(id, |node| version.clone_into(&mut node.version)));
     }

@@ -65,7 +65,7 @@ impl Node {
             heard: now,
             members: Vec::new(),
             instance: 1,
-            version: "1".to_owned(),
+            version: "1.0".to_owned(),
         }
     }
 

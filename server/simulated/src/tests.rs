@@ -336,7 +336,7 @@ async fn upgraded_member_has_new_instance_and_version() {
     assert_ne!(driver.instance(&id, DEADLINE).await.unwrap(), before);
     let nodes = poll(&cluster).await.nodes.into_iter();
     let versions: Vec<_> = nodes.filter_map(|node| node.says?.version).collect();
-    assert_eq!(versions, ["1", "2", "1"]);
+    assert_eq!(versions, ["1.0", "2", "1.0"]);
 
     assert!(driver.is_listening("10.0.0.2:7000", DEADLINE).await);
     cluster.kill("n2");

@@ -40,7 +40,7 @@ async fn plan_preview_changes_nothing() {
     assert!(printed.contains("at its weakest: tolerates"), "{printed}");
     for (code, line) in [
         (0, "restart sim --dry-run"),
-        (0, "restart sim --version 2 --dry-run"),
+        (0, "restart sim --version 2.0 --dry-run"),
         (
             0,
             "resize sim --voters 5 --with n4 --with 10.0.0.5:7000 --dry-run",

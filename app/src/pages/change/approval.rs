@@ -107,27 +107,31 @@ fn forms(change: &Change, approvals: &Approvals, session: &UserSession) -> AnyVi
     }
     let tags = super::cluster_tags();
     let own = change.requested_by.subject == session.subject;
-    let decide =
-        waits.then(|| decision_form(change, decision(approvals, &change.cluster, own, session)));
+    let form = |fields| decision_form(change, fields);
+    let decide = waits
+        .then(|| decision(approvals, &change.cluster, own, session).map_or_else(|why| why, form));
     let may_cancel = own || session.allows_on(Permission::Administer, &change.cluster, &tags);
     view! { {decide} {may_cancel.then(|| cancel(change))} }.into_any()
 }
 
-/// The fields to approve or deny, or why this user cannot.
+/// The fields to approve or deny.
+///
+/// # Errors
+/// The disabled buttons, with the reason.
 pub fn decision(
     approvals: &Approvals,
     cluster: &ClusterName,
     is_own: bool,
     session: &UserSession,
-) -> AnyView {
+) -> Result<AnyView, AnyView> {
     if is_own {
-        return disabled(words::OWN);
+        return Err(disabled(words::OWN));
     }
     let tags = super::cluster_tags();
     let scope = Some((cluster, tags.as_slice()));
     match permission::missing(&session.grants, Permission::Approve, scope) {
-        Some(why) => disabled(&why),
-        None => decide(approvals, session),
+        Some(why) => Err(disabled(&why)),
+        None => Ok(decide(approvals, session)),
     }
 }
 
@@ -270,7 +274,7 @@ mod tests {
         );
         let viewer = page(&waiting(), "a-4", AccessRole::Viewer);
         assert!(viewer.contains("approver") && viewer.contains("aria-disabled=\"true\""));
-        assert!(!viewer.contains("type=\"submit\""));
+        assert!(!viewer.contains("<form"));
     }
 
     #[test]

@@ -51,7 +51,7 @@ pub fn approval(shown: &ShownPlan) -> Option<AnyView> {
         let by = plan.requested_by.as_ref();
         let is_own = by.is_some_and(|by| by.subject == session.subject);
         let fields = decision(approvals, &plan.cluster, is_own, &session);
-        form(shown, "stacked-form panel-body", fields)
+        fields.map_or_else(|why| why, |it| form(shown, "stacked-form panel-body", it))
     });
     let given = facts(approvals, is_waiting);
     Some(view! { <Panel id="approval" title=TITLE>{given} {decide}</Panel> }.into_any())

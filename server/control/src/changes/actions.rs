@@ -29,6 +29,9 @@ pub(crate) mod request;
 use change_request::ChangeRequest;
 use request::{trimmed, validate_action};
 
+/// The owner of the idempotency keys of plans. That of a caller has a colon.
+const STEP_KEYS: &str = "plans";
+
 /// The plan or the maintenance that requests a change. The change needs no approval and no step-up of
 /// its own, and may use the slot that its plan holds.
 pub(crate) struct Mandate {
@@ -50,11 +53,9 @@ impl Changes {
         request.run().await
     }
 
-    /// The change that `operator` has requested with this idempotency key.
-    pub(crate) async fn by_key(&self, operator: &Operator, key: &str) -> Result<Option<ChangeId>> {
-        self.change_table
-            .change_of_key(&key_owner(operator), key)
-            .await
+    /// The change that a plan has requested with this idempotency key.
+    pub(crate) async fn by_step_key(&self, key: &str) -> Result<Option<ChangeId>> {
+        self.change_table.change_of_key(STEP_KEYS, key).await
     }
 
     /// Shows the state before and after, with checks and steps, based on a fresh poll. Changes
@@ -150,10 +151,6 @@ impl Changes {
         request.proof = Some(proof);
         request.run().await
     }
-}
-
-fn key_owner(operator: &Operator) -> String {
-    format!("{}:{}", operator.actor.issuer, operator.actor.subject)
 }
 
 /// The note of a preview whose change requires a step-up proof.

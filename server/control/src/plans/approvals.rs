@@ -161,7 +161,7 @@ impl Plans {
                 )
                 .await;
         };
-        let facts = self.read_facts(&mut plan, &requester.operator()).await?;
+        let facts = self.read_facts(&mut plan).await?;
         let is_reliable = |it: &&Facts| it.view.leader.member.is_some();
         if facts
             .as_ref()

@@ -8,7 +8,7 @@ use quorate_domain::{
     plan::{self, Next, Plan, PlanState, Task},
 };
 
-use super::{PlanRun, Plans, draft, store::Requester};
+use super::{PlanRun, Plans, draft};
 use crate::{ControlError, Decision, Operator, Result, base::detached, changes::actions::request};
 
 #[derive(Clone, Copy)]
@@ -113,7 +113,7 @@ impl Plans {
                 entry("plan_paused", "paused.")
             }
             (Command::Resume, PlanState::Paused) => {
-                let facts = self.read_facts(&mut plan, &requester.operator()).await?;
+                let facts = self.read_facts(&mut plan).await?;
                 let change = facts.and_then(|it| it.change);
                 plan::resume(
                     &mut plan,
@@ -127,7 +127,7 @@ impl Plans {
             {
                 let what = format!("step {} was confirmed.", position(&plan) + 1);
                 let entry = entry("plan_confirmed", &what);
-                self.confirm_step(&mut plan, &requester, operator).await?;
+                self.confirm_step(&mut plan, operator).await?;
                 entry
             }
             _ => return Err(wrong_state(&plan)),
@@ -137,13 +137,8 @@ impl Plans {
         Ok(plan)
     }
 
-    async fn confirm_step(
-        &self,
-        plan: &mut Plan,
-        requester: &Requester,
-        operator: &Operator,
-    ) -> Result<()> {
-        let facts = self.read_facts(plan, &requester.operator()).await?;
+    async fn confirm_step(&self, plan: &mut Plan, operator: &Operator) -> Result<()> {
+        let facts = self.read_facts(plan).await?;
         let task = plan.current().map(|(_, step)| step.task.clone());
         match (task, facts) {
             (Some(Task::Restart), Some(facts)) => {

@@ -21,6 +21,10 @@ mod leadership;
 mod request;
 mod watch;
 
+pub(super) use grant::is_failed_transfer;
+
+/// Each failed move of leadership may cost an election, so a request is not repeated without end.
+pub(super) const MAX_FAILED_TRANSFERS: u32 = 4;
 pub(super) const SHORTEST_MS: u64 = 60_000;
 /// For anything longer, change the membership.
 pub(super) const LONGEST_MS: u64 = 7 * 24 * 3_600_000;
@@ -43,6 +47,7 @@ struct Entry {
     is_reserved: bool,
     /// Its last attempt failed, so it must not keep younger requests waiting.
     is_retrying: bool,
+    failed_transfers: u32,
     /// Held by the task or the request that changes it.
     requester: Arc<tokio::sync::Mutex<Requester>>,
 }
@@ -99,7 +104,7 @@ impl Maintenances {
     /// Ends a waiting request at once, and a granted one when its members are back. Can be repeated.
     ///
     /// # Errors
-    /// `NotFound`, `NotAllowed`, `AuditUnavailable`, `Store`.
+    /// `NotFound`, `NotAllowed`, `WrongState` while its plan is open, `AuditUnavailable`, `Store`.
     pub async fn end(
         &self,
         operator: &Operator,
@@ -114,6 +119,26 @@ impl Maintenances {
             .unwrap_or_default();
         self.require_permission(operator, &clusters, how.force, "maintenance_end")
             .await?;
+        let plan = self.current(id).and_then(|it| it.plan);
+        let open_plan = |it: &ClusterName| {
+            Some(
+                self.monitor
+                    .clusters
+                    .get(it)?
+                    .state
+                    .read()
+                    .work
+                    .plan
+                    .clone()?
+                    .id,
+            )
+        };
+        if !how.force && plan.is_some() && plan == clusters.first().and_then(open_plan) {
+            return Err(ControlError::WrongState {
+                what: "this maintenance is a step of a plan".to_owned(),
+                hint: "Confirm the step of the plan, or cancel the plan first.",
+            });
+        }
         let (service, caller, own_id) = (self.clone(), operator.clone(), id.to_owned());
         let release = async move { service.release(Some(&caller), &own_id, how).await };
         detached("ending a maintenance", release).await?;
@@ -311,6 +336,7 @@ impl Entry {
             maintenance,
             is_reserved: false,
             is_retrying: false,
+            failed_transfers: 0,
             requester: Arc::new(tokio::sync::Mutex::new(requester)),
         }
     }

@@ -5,27 +5,29 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::Draft;
 use quorate_domain::{
-    action::Action,
+    action::{Action, Verb},
     change::Expectation,
     cluster::MemberId,
-    job::Change,
+    job::{Change, StepState},
     maintenance::{Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
     plan::{
         self, Evidence, Next, PartOf, Plan, PlanState, PlanStep, PlanStepKind, StepChange,
         StopReason, Task, WaitReason, Work,
     },
     text,
+    timestamp::Timestamp,
     view::ClusterView,
 };
 
 use super::{
     PlanRun, Plans, draft,
-    maintenance::{LONGEST_MS, SHORTEST_MS},
+    maintenance::{LONGEST_MS, MAX_FAILED_TRANSFERS, SHORTEST_MS, is_failed_transfer},
     permissions,
     store::Requester,
 };
 use crate::{
-    ChangeParameters, Operator, Result, changes::actions::Mandate, monitor::ClusterMonitor,
+    ChangeParameters, ControlError, Operator, Result, changes::actions::Mandate,
+    monitor::ClusterMonitor,
 };
 
 const CHECK_EVERY: Duration = Duration::from_millis(300);
@@ -63,11 +65,27 @@ impl Plans {
         while self.is_open(&id) {
             let pause = self.step(&run).await.unwrap_or_else(|error| {
                 tracing::warn!(%error, plan = id, "a plan cannot go on yet");
+                self.withdraw_command(&run);
                 RETRY_AFTER
             });
             if !self.core.wait_unless_stopping(pause).await {
                 return;
             }
+        }
+    }
+
+    /// A step that could not be checked must not ask anybody to act.
+    fn withdraw_command(&self, run: &PlanRun) {
+        let Ok(_unchanged) = run.requester.try_lock() else {
+            return;
+        };
+        let mut plan = run.plan();
+        if plan.state == PlanState::Waiting {
+            plan.state = PlanState::Running;
+            plan.waiting_for = Some(
+                "Quorate cannot check or save this step now. Its log has the cause.".to_owned(),
+            );
+            self.show(run, plan);
         }
     }
 
@@ -88,7 +106,7 @@ impl Plans {
             return Ok(CHECK_EVERY * 3);
         }
         let mut plan = before.clone();
-        let facts = self.read_facts(&mut plan, &operator).await?;
+        let facts = self.read_facts(&mut plan).await?;
         let now = self.core.now();
         let mut next = match &facts {
             None => Next::Stop(StopReason::ClusterGone),
@@ -115,8 +133,7 @@ impl Plans {
         if let Next::Start(work) = &next
             && let Err(error) = self.start(&mut plan, work, &facts.view, &operator).await
         {
-            let refused = Next::Wait(WaitReason::Refused(error.sentence()));
-            (next, pause) = (plan::within_time(&plan, refused, now), RETRY_AFTER);
+            (next, pause) = (after_refusal(&mut plan, &error, now), RETRY_AFTER);
         }
         facts.with(|evidence| plan::advance(&mut plan, &next, evidence, now));
         let entry = entry_for(&next, &before, &plan);
@@ -130,19 +147,11 @@ impl Plans {
 
     /// `None` if the cluster is no longer configured. Links the step to work that it had started just
     /// before Quorate stopped.
-    pub(super) async fn read_facts(
-        &self,
-        plan: &mut Plan,
-        operator: &Operator,
-    ) -> Result<Option<Facts>> {
+    pub(super) async fn read_facts(&self, plan: &mut Plan) -> Result<Option<Facts>> {
         let at = plan
             .current()
             .map_or(plan.steps.len().saturating_sub(1), |(at, _)| at);
-        let reserved = plan
-            .steps
-            .iter()
-            .take(at + 1)
-            .rposition(|it| it.task == Task::Reserve);
+        let reserved = reserving_step(plan, at);
         let reserved = reserved.and_then(|at| Some((at, plan.steps.get_mut(at)?)));
         let mut maintenance = None;
         if let Some((at, step)) = reserved {
@@ -164,7 +173,7 @@ impl Plans {
         if step.change.is_none() && step.kind == PlanStepKind::Change {
             step.change = self
                 .changes
-                .by_key(operator, &change_key(&plan.id, at, step))
+                .by_step_key(&change_key(&plan.id, at, step))
                 .await?;
         }
         // Before the view, so that the view shows the effect of a change that has ended.
@@ -268,14 +277,19 @@ impl Plans {
     ) -> Result<Plan> {
         let mut plan = run.plan();
         let has_begun = plan.state != PlanState::AwaitingApproval;
-        let facts = self.read_facts(&mut plan, &requester.operator()).await?;
-        // A wait for a new member would hold the slot for an hour.
-        let step = plan.current().map(|(_, step)| step);
-        if let Some(step) = step.filter(|it| matches!(it.task, Task::AddLearner { .. }))
-            && let Some(id) = &step.change
-            && !self.changes.find(id).await?.state.is_final()
-        {
-            self.changes.cancel_wait(id).await?;
+        let facts = self.read_facts(&mut plan).await?;
+        if let Some(id) = plan.current().and_then(|(_, step)| step.change.as_ref()) {
+            let change = self.changes.find(id).await?;
+            let is_accepted = change
+                .steps
+                .first()
+                .is_some_and(|it| it.state == StepState::Done);
+            // It must not be sent after the end, and a wait for a new member would last an hour.
+            if !change.state.is_final()
+                && (!is_accepted || change.action.verb() == Verb::AddLearner)
+            {
+                self.changes.cancel_wait(id).await?;
+            }
         }
         let view = facts.as_ref().filter(|_| has_begun).map(|it| &it.view);
         plan::end(&mut plan, state, outcome.clone(), view, self.core.now());
@@ -289,6 +303,17 @@ impl Plans {
         }
         Ok(plan)
     }
+}
+
+fn after_refusal(plan: &mut Plan, error: &ControlError, now: Timestamp) -> Next {
+    let at = plan.current().map_or(0, |(at, _)| at);
+    if let (ControlError::Blocked { preview }, Some(step)) = (error, plan.steps.get_mut(at)) {
+        step.attempt += u32::from(is_failed_transfer(preview));
+        if step.attempt >= MAX_FAILED_TRANSFERS {
+            return Next::Stop(StopReason::ChangeFailed(error.sentence()));
+        }
+    }
+    plan::within_time(plan, Next::Wait(WaitReason::Refused(error.sentence())), now)
 }
 
 fn describe(change: Change) -> StepChange {
@@ -318,11 +343,19 @@ fn maintenance_request(
         duration_ms: step.timeout_ms.clamp(SHORTEST_MS, LONGEST_MS),
         reason: plan.reason.clone(),
         ticket: plan.ticket.clone(),
-        holder: Some(holder(&plan.id, at)),
+        holder: Some(holder(&plan.id, reserving_step(plan, at).unwrap_or(at))),
         wait_ms: None,
         force: false,
         needs_restart: true,
     }
+}
+
+/// The step whose maintenance the step `at` uses.
+fn reserving_step(plan: &Plan, at: usize) -> Option<usize> {
+    plan.steps
+        .iter()
+        .take(at + 1)
+        .rposition(|it| it.task == Task::Reserve)
 }
 
 fn holder(plan: &str, step: usize) -> String {

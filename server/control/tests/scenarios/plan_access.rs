@@ -65,6 +65,13 @@ async fn one_approval_by_another_user_covers_all_steps() {
         grants: everywhere(&[AccessRole::Admin, AccessRole::Approver]),
         ..fixture.ada.clone()
     };
+    let (control, grants) = (&fixture.control, ada_as_approver.grants.clone());
+    let machine = control.access.command_line_operator();
+    control
+        .accounts
+        .set_grants(&machine, "ada", grants)
+        .await
+        .unwrap();
     let own = plans.approve(&ada_as_approver, &plan.id, &reason).await;
     assert!(matches!(own, Err(ControlError::OwnRequest)), "{own:?}");
     plans.approve(&bob, &plan.id, &reason).await.unwrap();

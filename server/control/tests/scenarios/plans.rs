@@ -186,7 +186,12 @@ async fn live_leader_is_replaced_with_each_step_audited() {
         let found: Vec<_> = of_kind
             .map(|it| (it.action.as_str(), it.actor.name.as_str()))
             .collect();
-        assert_eq!(found, verbs.map(|verb| (verb.as_str(), "ada")));
+        let by = if kind == EntryKind::Intent {
+            "ada"
+        } else {
+            "Quorate"
+        };
+        assert_eq!(found, verbs.map(|verb| (verb.as_str(), by)));
     }
     let count = |action: &str| entries.iter().filter(|it| it.action == action).count();
     let others = plan

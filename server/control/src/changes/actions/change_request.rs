@@ -17,7 +17,7 @@ use quorate_domain::{
 use serde_json::{Value, json};
 
 use super::{
-    Mandate, check_member, key_owner,
+    Mandate, STEP_KEYS, check_member,
     request::{bad_fingerprint, has_own_fingerprint, validate_action, validate_request},
 };
 use crate::{
@@ -166,7 +166,13 @@ impl ChangeRequest {
             None => content,
         };
         Some(IdempotencyKey {
-            actor: key_owner(&self.operator),
+            actor: match self.mandate {
+                Some(_) => STEP_KEYS.to_owned(),
+                None => format!(
+                    "{}:{}",
+                    self.operator.actor.issuer, self.operator.actor.subject
+                ),
+            },
             key,
             digest: secrets::digest(&content.to_string()),
         })

@@ -52,15 +52,24 @@ impl Maintenances {
         requester: &Requester,
         operator: &Operator,
     ) -> Result<()> {
+        if matches!(
+            it.request.target,
+            MaintenanceTarget::Host { .. } | MaintenanceTarget::Pod { .. }
+        ) {
+            self.update_members(&mut it, self.monitor.clusters.values());
+        }
+        let polled = self.monitors_of(&it);
+        poll(&polled).await;
+        self.update_members(&mut it, &polled);
         let (monitors, force) = (self.monitors_of(&it), it.request.force);
+        self.require_permission(operator, &clusters_of(&it), force, "maintenance_start")
+            .await?;
         let require = |preview: StopPreview| match preview.ready || force {
             true => Ok(preview),
             false => Err(ControlError::Blocked {
                 preview: Box::new(preview),
             }),
         };
-        poll(&monitors).await;
-        self.update_members(&mut it, &monitors);
         {
             let mut locks = Vec::new();
             for monitor in &monitors {
@@ -89,7 +98,10 @@ impl Maintenances {
         let instances = join_all(instances).await;
         poll(&monitors).await;
         let mut verdicts = self.verdicts(&it, operator, Some(&proofs));
-        for (verdict, failure) in verdicts.iter_mut().zip(failures) {
+        for ((verdict, failure), monitor) in verdicts.iter_mut().zip(failures).zip(&monitors) {
+            let transfer = maintenance::transfer(&monitor.view(self.core.now()), &verdict.members);
+            let leads_again = transfer.filter(|_| self.may_transfer(monitor, &it, operator));
+            let failure = failure.or(leads_again.map(|_| "It was elected again.".to_owned()));
             if let Some(failure) = failure.filter(|_| verdict.ready) {
                 block(
                     verdict,
@@ -149,18 +161,21 @@ impl Maintenances {
     }
 
     /// A zone or a host may have other members than when the request arrived.
-    fn update_members(&self, it: &mut Maintenance, monitors: &[Arc<ClusterMonitor>]) {
+    pub(super) fn update_members<'a>(
+        &self,
+        it: &mut Maintenance,
+        monitors: impl IntoIterator<Item = &'a Arc<ClusterMonitor>>,
+    ) {
         for monitor in monitors {
-            let view = monitor.view(self.core.now());
+            let view = monitor.overview(self.core.now());
             let members = maintenance::members_of(&it.request.target, &view, &monitor.registration);
+            let has_others = it.members.iter().any(|member| member.cluster != view.name);
             // Otherwise the check refuses the members that are gone.
-            if !members.is_empty() {
+            if !members.is_empty() || (has_others && view.leader.member.is_some()) {
                 it.members.retain(|member| member.cluster != view.name);
                 it.members.extend(members);
             }
         }
-        it.members
-            .retain(|member| self.monitor.clusters.contains_key(&member.cluster));
     }
 
     async fn prove(
@@ -295,6 +310,12 @@ async fn poll(monitors: &[Arc<ClusterMonitor>]) {
 pub(super) fn members_in(it: &Maintenance, monitor: &ClusterMonitor) -> Vec<MemberId> {
     let members = it.members.iter().filter(|it| it.cluster == *monitor.name());
     members.map(|it| it.id.clone()).collect()
+}
+
+/// Whether the request got as far as moving leadership, which has failed.
+pub(in crate::plans) fn is_failed_transfer(preview: &StopPreview) -> bool {
+    let mut checks = preview.clusters.iter().flat_map(|it| &it.checks);
+    checks.any(|it| it.code == ReasonCode::IsLeader)
 }
 
 fn block(verdict: &mut StopVerdict, code: ReasonCode, text: String) {

@@ -8,7 +8,9 @@ use quorate_domain::{
     text,
 };
 
-use super::{Maintenances, draft, grant::INSTANCE_WITHIN};
+use super::{
+    MAX_FAILED_TRANSFERS, Maintenances, draft, grant::INSTANCE_WITHIN, is_failed_transfer,
+};
 use crate::{ControlError, Result, monitor::watch::POLL_TIMEOUT, plans::store::Requester};
 
 /// Short enough to see a quick restart as an absence.
@@ -41,7 +43,7 @@ impl Maintenances {
         }
     }
 
-    async fn await_turn(&self, it: Maintenance, requester: &Requester) -> Result<Duration> {
+    async fn await_turn(&self, mut it: Maintenance, requester: &Requester) -> Result<Duration> {
         let (operator, monitors) = (requester.operator(), self.monitors_of(&it));
         if self.core.now().since(it.created_at) > it.request.wait_ms.unwrap_or(0)
             || monitors.is_empty()
@@ -52,11 +54,17 @@ impl Maintenances {
         }
         self.set_retrying(&it.id, false);
         monitors.iter().for_each(|it| it.mark_viewed());
+        self.update_members(&mut it, &monitors);
         let preview = self.judge_in_turn(&it, &operator);
         let (preview, pause) = match preview.ready {
             false => (preview, CHECK_RARELY),
             true => match self.grant(it.clone(), requester, &operator).await {
                 Ok(()) => return Ok(CHECK_EVERY),
+                Err(ControlError::Blocked { preview }) if self.is_last_try(&it.id, &preview) => {
+                    let outcome =
+                        format!("It was given up. {}", blocker(&preview).unwrap_or_default());
+                    return self.finish(it, requester, &outcome).await;
+                }
                 Err(ControlError::Blocked { preview }) => {
                     let has_lost_race = preview
                         .clusters
@@ -175,6 +183,13 @@ impl Maintenances {
         let entry = draft(None, "maintenance_ended", &it, outcome);
         self.update(it, requester, Some(entry)).await?;
         Ok(Duration::ZERO)
+    }
+
+    fn is_last_try(&self, id: &str, preview: &StopPreview) -> bool {
+        self.open.lock().get_mut(id).is_some_and(|entry| {
+            entry.failed_transfers += u32::from(is_failed_transfer(preview));
+            entry.failed_transfers >= MAX_FAILED_TRANSFERS
+        })
     }
 
     fn set_retrying(&self, id: &str, is_retrying: bool) {

@@ -56,6 +56,13 @@ pub fn observe(
     let Some(now) = of_member.or(of_host).filter(|_| member.restart.is_none()) else {
         return;
     };
+    // A silence may be one of the network, so it counts only where no start time can show more.
+    let is_refused = view
+        .member(&member.id)
+        .is_some_and(|it| it.response == Some(ResponseStatus::Refused));
+    if now == Presence::Stopped && !is_refused && member.instance.is_some() {
+        return;
+    }
     if now < member.presence || (member.presence == Presence::Stopped && now > Presence::Stopped) {
         member.restart = Some(RestartProof::Absence);
     } else {

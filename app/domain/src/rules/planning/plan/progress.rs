@@ -50,7 +50,7 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
         }
         Next::Pause(reason) => {
             plan.waiting_for = Some(text::stop_reason(reason, step));
-            plan.state = PlanState::Paused;
+            (plan.state, step.state) = (PlanState::Paused, PlanStepState::Failed);
         }
         Next::Stop(reason) => {
             let outcome = text::stop_reason(reason, step);
@@ -84,16 +84,17 @@ fn record_effect(plan: &mut Plan, step: &PlanStep, joined: Option<&MemberId>, vi
     }
 }
 
-/// Continues a paused plan. `repeats`: the result of the step's change is still unknown, and the caller
-/// has decided to request it again if the cluster does not show it.
-pub fn resume(plan: &mut Plan, repeats: bool) {
+/// Continues a paused plan. `is_unknown`: the result of the step's change is still unknown. If the plan
+/// has paused for that reason, the step requests it again unless the cluster shows it.
+pub fn resume(plan: &mut Plan, is_unknown: bool) {
     (plan.state, plan.waiting_for) = (PlanState::Running, None);
     let mut steps = plan.steps.iter_mut();
-    if let Some(step) = steps.find(|it| it.state == PlanStepState::Current) {
-        (step.started_at, step.holds_since) = (None, None);
-        if repeats {
+    if let Some(step) = steps.find(|it| it.state != PlanStepState::Done) {
+        if is_unknown && step.state == PlanStepState::Failed {
             begin_attempt(step);
         }
+        step.state = PlanStepState::Current;
+        (step.started_at, step.holds_since) = (None, None);
     }
 }
 

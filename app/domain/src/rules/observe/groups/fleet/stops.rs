@@ -26,12 +26,16 @@ impl Fleet {
     pub fn without(&self, hosts: &[MemberId], reserved: &[MemberId]) -> Impact {
         let is_in = |ids: &[MemberId], host: &Host| ids.iter().any(|id| *id.as_str() == *host.id);
         let mut impact = Impact::default();
+        // A host that has not reported its groups may be any voter that is missing.
+        let is_any_silent = self.hosts().any(|it| is_in(hosts, it) && !it.answers());
         for (name, group) in &self.groups {
             let voting = || self.replicas(group).filter(|(_, line)| line.part.votes());
             let stopping = count(voting().filter(|(host, _)| is_in(hosts, host)).count());
-            let Some(row) = group.row.as_ref().filter(|_| stopping > 0) else {
+            let Some(row) = &group.row else { continue };
+            let has_unknown_voter = row.voters.is_none_or(|it| count(voting().count()) < it);
+            if stopping == 0 && !(is_any_silent && has_unknown_voter) {
                 continue;
-            };
+            }
             let remaining = voting().filter(|(host, line)| {
                 !is_in(hosts, host) && !is_in(reserved, host) && follows(group, host, line)
             });
