@@ -83,9 +83,16 @@ func (s *Starter) confirm(ctx context.Context) bool {
 }
 
 func (s *Starter) read(ctx context.Context, key Key) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	found, err := s.nodeHost.SyncGetShardMembership(ctx, key.Shard)
+	read := func(timeout time.Duration) (*dragonboat.Membership, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return s.nodeHost.SyncGetShardMembership(ctx, key.Shard)
+	}
+	found, err := read(readTimeout)
+	// Dragonboat rejects a timeout that is shorter than its RTTMillisecond.
+	for timeout := 5 * readTimeout; errors.Is(err, dragonboat.ErrTimeoutTooSmall) && timeout < time.Minute; timeout *= 5 {
+		found, err = read(timeout)
+	}
 	if err != nil {
 		return
 	}

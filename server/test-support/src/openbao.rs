@@ -278,8 +278,12 @@ impl Cluster {
             .unseal_key
             .clone()
             .expect("only clusters with a Shamir seal are unsealed");
+        // A joining node that gets its key twice ignores `sys/step-down` until it restarts.
+        self.until("sending the unseal key", 60, async |it| {
+            it.put(id, "sys/unseal", json!({ "key": key })).await.0 == 200
+        })
+        .await;
         self.until("unsealing", 60, async |it| {
-            it.put(id, "sys/unseal", json!({ "key": key })).await;
             matches!(it.health(id).await, Some(200 | 429))
         })
         .await;

@@ -67,6 +67,10 @@ fn select_targets<'a>(
     if tier == Tier::Quick {
         command.args(QUICK_TARGETS);
     }
+    if tier == Tier::Soak {
+        // The exhaustive check of plans renders millions of views.
+        command.args(["--config", "profile.dev.package.quorate-domain.opt-level=2"]);
+    }
     command.current_dir(workspace.root())
 }
 

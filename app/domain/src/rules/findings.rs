@@ -7,8 +7,8 @@ use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::rules::observe::{leader, quorum};
 use crate::text;
 use crate::types::{
-    Answer, Finding, FindingCode, LeaderStatus, MemberId, NodeReport, Quorum, ResponseStatus,
-    Severity, Statement, Timestamp, Verdict,
+    Answer, Finding, FindingCode, Hazard, LeaderStatus, MemberId, NodeReport, Quorum,
+    ResponseStatus, Severity, Statement, Timestamp, Verdict,
 };
 
 mod absence;
@@ -128,10 +128,15 @@ pub(crate) fn verdict(status: &ClusterStatus<'_>, findings: &[Finding]) -> Verdi
         .members
         .iter()
         .filter(|m| m.member.role.votes())
-        .all(|member| member.participation.counts);
+        .all(|member| member.participation.counts && member.maintenance.is_none());
+    // Muting stops the alarm, not the risk.
+    let is_planned_risk = |it: &Finding| {
+        it.muted
+            && (it.code == FindingCode::ToleranceNone || it.code.hazard() == Some(Hazard::NoLeader))
+    };
     let has_problem = findings
         .iter()
-        .any(|f| f.code.affects_verdict() && f.severity >= Severity::Warning);
+        .any(|f| f.code.affects_verdict() && f.severity >= Severity::Warning || is_planned_risk(f));
     if all_take_part && !has_problem {
         Verdict::Ok
     } else {

@@ -166,7 +166,13 @@ pub fn stop_during_change() -> String {
 }
 
 #[must_use]
-pub fn leadership_cannot_move(why: &str) -> String {
+pub fn leadership_did_not_move(why: &str) -> String {
+    format!(
+        "Leadership did not move away. {why} If it never does, an administrator can stop the leader with --force."
+    )
+}
+
+pub(crate) fn leadership_cannot_move(why: &str) -> String {
     format!("Leadership cannot move away yet. {why}")
 }
 

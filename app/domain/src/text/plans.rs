@@ -241,7 +241,10 @@ pub fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
 
 pub(crate) fn plan_again(goal: &Goal, cluster: &ClusterName, group: Option<&str>) -> NextStep {
     let text = "To go on, fix the cause, then start a plan for what remains.";
-    NextStep::command(text, plan_command(goal, cluster, group))
+    NextStep {
+        plan: Some(goal.clone()),
+        ..NextStep::command(text, plan_command(goal, cluster, group))
+    }
 }
 
 pub(crate) fn finish_by_removing(view: &ClusterView, name: &str, action: Action) -> NextStep {

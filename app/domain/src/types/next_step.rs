@@ -13,7 +13,7 @@ pub struct NextStep {
     pub command: Option<String>,
     /// A change that Quorate can make right away.
     pub action: Option<Action>,
-    /// A plan that Quorate can run. Its `with` is empty, for the user to fill in.
+    /// A plan that Quorate can run. If its `with` is empty, the user fills it in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<Goal>,
     /// The section of the recovery guide that has the details.

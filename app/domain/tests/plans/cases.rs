@@ -138,7 +138,17 @@ impl Case {
         let is_dead = |node: &Node| node.is_voter() && !node.runs();
         let is_named = |node: &Node| self.leaving.contains(&(node.number - 1));
         let dead_staying = cluster.count(|it| is_dead(it) && !is_named(it));
+        // etcd has one place for a learner.
+        let keeps_learner = |node: &Node| {
+            node.is_member
+                && !node.votes
+                && !is_named(node)
+                && !self.goal.with().contains(&node.id().0)
+        };
+        let adds = self.goal.with().iter().any(|it| it.contains(':'));
+        let lacks_place = cluster.kind == Kind::Etcd && adds && cluster.count(keeps_learner) > 0;
         cluster.tolerance() >= 0
+            && !lacks_place
             && match self.goal {
                 Goal::Restart { .. } => voters >= 3,
                 Goal::Defragment => cluster.kind == Kind::Etcd && voters >= 3 && dead_staying == 0,

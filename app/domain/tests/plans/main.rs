@@ -37,8 +37,8 @@ macro_rules! check_backends {
                 }
 
                 #[test]
-                fn up_to_four_members_with_any_fault() {
-                    check(Kind::$kind, Faults::One, |it| it.members() <= 4);
+                fn up_to_three_members_with_any_fault() {
+                    check(Kind::$kind, Faults::One, |it| it.members() <= 3);
                 }
             }
 

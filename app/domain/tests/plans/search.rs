@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_domain::{cluster::Kind, plan::PlanState, preflight::ReasonCode};
+use quorate_domain::{cluster::Kind, plan::PlanState};
 
 use crate::{
     cases::{Case, Shape, cases, shapes},
@@ -83,13 +83,7 @@ pub fn explore(case: &Case, mut run: Run, faults: Faults, counts: &mut Counts) -
         counts.steps += 1;
         run.take_step().map_err(|it| describe(&it, &run))?;
     }
-    // The limit is a setting of etcd that Quorate cannot read, so the preview can only warn of it.
-    let is_foreseen = run
-        .plan
-        .checks
-        .iter()
-        .any(|it| it.code == ReasonCode::LearnerLimit);
-    if run.plan.state != PlanState::Succeeded && !is_foreseen {
+    if run.plan.state != PlanState::Succeeded {
         return Err(describe("the plan fails without a fault", &run));
     }
     judge_end(case, &run, None, counts).map_err(|it| describe(&it, &run))

@@ -158,7 +158,7 @@ impl<M: Machines> Site<M> {
     /// Kills a member, and waits until the receiver is notified of it.
     pub async fn kill(&mut self, name: &str) {
         let view = self.get("/clusters/real").await;
-        let mut members = view["members"].as_array().unwrap().iter();
+        let mut members = view["members"].as_array().into_iter().flatten();
         // The hosts of a program with many groups are not among the members, and their ID is their name.
         let found = members.find(|it| it["name"] == name);
         let id = found.map_or(name, |it| it["id"].as_str().unwrap());
@@ -226,6 +226,10 @@ impl<M: Machines> Site<M> {
         let command = command.unwrap_or_else(|| panic!("no command: {step:#}"));
         self.hooks.run(command).await;
         self.commands.push(command.to_owned());
+        // The text of a step may have a second command, which a person would run too.
+        if let Some(second) = step["detail"].as_str().unwrap().split('`').nth(1) {
+            self.hooks.run(second).await;
+        }
         // Quorate must find the proof of a restart itself.
         if step["needs_confirmation"] == true && step["task"]["task"] != "restart" {
             let path = format!("/plans/{}/confirm", plan["id"].as_str().unwrap());

@@ -8,6 +8,9 @@ use crate::types::{
     Severity, Statement, Timestamp,
 };
 
+/// How long a planned move of leadership explains a missing leader, in milliseconds.
+const HANDOVER_MS: u64 = 5_000;
+
 pub(super) fn work_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     let is_absent_voter = |id: &MemberId| status.away_voters().any(|it| it.member.id == *id);
     let mut members = status.members.iter();
@@ -34,7 +37,31 @@ pub(super) fn work_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>
         let (code, statement) = (FindingCode::PlanPaused, text::plan_paused(plan));
         found.push(finding(status, code, None, Severity::Warning, statement));
     }
+    if status
+        .memory
+        .leader
+        .as_ref()
+        .is_some_and(|id| hands_over(status.work, id))
+    {
+        let is_election = |it: &&mut Finding| {
+            matches!(
+                it.code,
+                FindingCode::NoLeader | FindingCode::LeaderDisputed | FindingCode::LeaderUnknown
+            ) && status.now.since(it.since) < HANDOVER_MS
+        };
+        found
+            .iter_mut()
+            .filter(is_election)
+            .for_each(Finding::silence);
+    }
     mute(status.work, found, status.now);
+}
+
+/// Whether Quorate moves leadership away from this member.
+fn hands_over(work: &OpenWork, leader: &MemberId) -> bool {
+    let mut plan = work.plan.iter().filter(|it| it.state.is_active());
+    work.maintenance.iter().any(|it| it.member == *leader)
+        || plan.any(|it| it.leaving.contains(leader) || it.affected.contains(leader))
 }
 
 /// The same for a program with many groups. `misses_only`: whether the groups that lack a voter lack

@@ -106,7 +106,7 @@ impl Maintenances {
                 block(
                     verdict,
                     ReasonCode::IsLeader,
-                    text::leadership_cannot_move(&failure),
+                    text::leadership_did_not_move(&failure),
                 );
             }
         }

@@ -53,7 +53,7 @@ fn verdict(fleet: &Fleet) -> Verdict {
     if !fleet.hosts().any(Host::answers) || fleet.total() == 0 {
         return Verdict::Unknown;
     }
-    let silent = fleet.hosts().any(|host| !host.answers());
+    let silent = fleet.missing_hosts().next().is_some();
     let minimum = if silent { Verdict::AtRisk } else { Verdict::Ok };
     let found = Class::ALL.into_iter().filter(|it| fleet.count(*it) > 0);
     found.map(Class::verdict).fold(minimum, Verdict::max)
@@ -111,7 +111,7 @@ fn findings(fleet: &Fleet, view: &ClusterView, now: Timestamp) -> Vec<Finding> {
         .into_iter()
         .filter_map(|class| class_finding(fleet, class, now))
         .collect();
-    let silent = fleet.hosts().filter(|host| !host.answers());
+    let silent = fleet.missing_hosts();
     found.extend(silent.map(|host| host_finding(host, now)));
     work::add_to_program(view, &mut found, |hosts| fleet.misses_only(hosts), now);
     found.sort_by_key(|finding| std::cmp::Reverse(finding.severity));

@@ -22,6 +22,10 @@ const STOPPED_MS: u64 = 3_000;
 /// How often a step may move leadership, or begin a change that is then not sent.
 const MAX_ATTEMPTS: u32 = 10;
 
+/// How often, and after how many milliseconds, a transfer is requested again that the backend rejected.
+const MAX_REJECTED_TRANSFERS: u32 = 3;
+const REJECTED_TRANSFER_MS: u64 = 4_000;
+
 /// What is known about the current step.
 #[derive(Clone, Copy, Debug)]
 pub struct Evidence<'a> {
@@ -342,6 +346,13 @@ impl Executor<'_> {
                 && self.step.attempt < MAX_ATTEMPTS =>
             {
                 Next::Again
+            }
+            // It has had no effect, and the next leader may only have been too recently started.
+            ChangeState::Failed if is_transfer && self.step.attempt < MAX_REJECTED_TRANSFERS => {
+                match self.has_held(REJECTED_TRANSFER_MS) {
+                    true => Next::Again,
+                    false => Next::Wait(WaitReason::Settling),
+                }
             }
             ChangeState::Succeeded if is_transfer => Next::Stop(StopReason::ChangeFailed(outcome)),
             ChangeState::Succeeded if action.verb() == Verb::Promote => {

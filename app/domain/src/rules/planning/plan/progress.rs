@@ -239,6 +239,7 @@ pub fn summary(plan: &Plan) -> Option<OpenPlan> {
                 | Task::StartMember { .. }
                 | Task::AwaitSync { .. }
                 | Task::Promote
+                | Task::MoveLeadership
                 | Task::Defragment
         )
     };

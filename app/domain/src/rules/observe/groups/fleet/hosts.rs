@@ -67,6 +67,21 @@ impl Fleet {
         }
     }
 
+    /// The hosts that do not answer, without those that have left all their groups.
+    pub fn missing_hosts(&self) -> impl Iterator<Item = &Host> {
+        let hosts = self.hosts.iter().enumerate();
+        let missing =
+            hosts.filter(|(at, host)| !host.gone && !host.answers() && !self.has_left(*at));
+        missing.map(|(_, host)| host)
+    }
+
+    fn has_left(&self, host_index: usize) -> bool {
+        let mut hosted = self.groups.values().filter(|group| group.has(host_index));
+        let host = self.hosts.get(host_index);
+        host.is_some_and(|it| it.heard_at.is_some())
+            && !hosted.any(|it| it.has_missing_member(&self.hosts))
+    }
+
     /// A host that left all its groups and then stopped is not a missing host. Its reports are kept
     /// for a while, because it may only be restarting.
     pub(super) fn remove_departed_hosts(&mut self, now: Timestamp) {
@@ -76,12 +91,7 @@ impl Fleet {
                 .get(host_index)
                 .and_then(|host| host.silent_since);
             let is_overdue = silent.is_some_and(|since| now.since(since) >= DEPARTED_AFTER_MS);
-            let mut hosted = self.groups.values().filter(|group| group.has(host_index));
-            let has_answered = self
-                .hosts
-                .get(host_index)
-                .is_some_and(|host| host.heard_at.is_some());
-            if !is_overdue || !has_answered || hosted.any(|it| it.has_missing_member(&self.hosts)) {
+            if !is_overdue || !self.has_left(host_index) {
                 continue;
             }
             let hosted: Vec<Arc<str>> = self
