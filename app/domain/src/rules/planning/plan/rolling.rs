@@ -45,7 +45,7 @@ impl Draft<'_> {
 
     pub(super) fn restart_hosts(&mut self, fleet: &Fleet) -> Planned {
         let mut hosts: Vec<_> = self.origin.groups.iter().flat_map(|it| &it.hosts).collect();
-        hosts.retain(|it| it.groups > 0);
+        hosts.retain(|it| !fleet.groups_of(&it.id).is_empty());
         hosts.sort_by_key(|it| it.state == HostState::Answering);
         let is_any_broken = hosts.iter().any(|it| it.state != HostState::Answering);
         for host in hosts {
