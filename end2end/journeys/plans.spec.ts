@@ -67,7 +67,7 @@ test.describe("plans on etcd", () => {
       await still.getByRole("link", { name: "Open plan" }).click();
       await expect(still.getByRole("main")).toContainText(command);
       await still.getByRole("button", { name: "Pause" }).click();
-      await expect(plan.sentence).toContainText("Paused.");
+      await expect(plan.sentence).toContainText("Paused by ");
       await expect(plan.command).toHaveCount(0);
       await still.getByRole("button", { name: "Resume" }).click();
       await expect(plan.command).toBeVisible(LONG);

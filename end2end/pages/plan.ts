@@ -44,7 +44,7 @@ export class PlanPage {
     for (;;) {
       const next = await until(`the next task after [${tasks}]`, async () => {
         const sentence = (await this.sentence.innerText()).trim();
-        if (/^(Stopped|Paused|Cancelled)\./.test(sentence)) throw new Error(sentence);
+        if (/^(Stopped|Paused|Cancelled)\b/.test(sentence)) throw new Error(sentence);
         if (sentence.startsWith("Succeeded.")) return null;
         const task = /^Waiting for you:\s+(.*)$/.exec(sentence)?.[1];
         return task === undefined || tasks.includes(task) ? undefined : task;

@@ -1,7 +1,7 @@
 //! The steps of a plan and its effect, for its preview and its page.
 
 use leptos::prelude::*;
-use quorate_domain::plan::{Plan, PlanState, PlanStep, PlanStepState};
+use quorate_domain::plan::{Plan, PlanState, PlanStep, PlanStepState, Task};
 
 use super::change_dialog::{before_after::before_after, command::Command};
 use crate::{
@@ -12,13 +12,13 @@ use crate::{
 /// Before → after, and the lowest tolerance on the way.
 #[must_use]
 pub fn plan_effect(plan: &Plan) -> AnyView {
+    let after = match plan.state {
+        PlanState::Stopped | PlanState::Cancelled => words::PLANNED,
+        _ => changes::AFTER,
+    };
     // A restart, for example, changes no member.
-    let pictures = (plan.before != plan.after).then(|| {
-        before_after(&[
-            (changes::BEFORE, &plan.before),
-            (changes::AFTER, &plan.after),
-        ])
-    });
+    let pictures = (plan.before != plan.after)
+        .then(|| before_after(&[(changes::BEFORE, &plan.before), (after, &plan.after)]));
     let lowest = words::lowest_tolerance(plan.lowest_tolerance);
     view! { {pictures} <p class="plan-lowest">{lowest}</p> }.into_any()
 }
@@ -30,9 +30,21 @@ pub fn plan_steps(shown: &ShownPlan, mut form: Option<AnyView>) -> AnyView {
     let current = shown.current().map(|(at, _)| at);
     let waits = shown.plan.state == PlanState::Waiting;
     let mut items = Vec::with_capacity(shown.plan.steps.len());
+    let is_cancelled = shown.plan.state == PlanState::Cancelled;
+    let mut explained: Vec<&str> = Vec::new();
     for (at, step) in (shown.first_step..).zip(&shown.plan.steps) {
         let task = (waits && current == Some(at)).then(|| manual_task(step, form.take()));
-        items.push(item(at + 1, step, task));
+        // A rolling plan has the same details for each member. Most are about what will happen.
+        let has_detail = match step.state {
+            PlanStepState::Current => true,
+            PlanStepState::Pending => !explained.contains(&step.detail.as_str()),
+            PlanStepState::Done | PlanStepState::Failed => {
+                matches!(step.task, Task::Remove | Task::Snapshot)
+            }
+        };
+        let detail = if has_detail { step.detail.as_str() } else { "" };
+        explained.push(detail);
+        items.push(item(at + 1, step, detail, is_cancelled, task));
     }
     let note = (items.len() < shown.step_count).then(|| words::some_steps(shown));
     view! {
@@ -42,18 +54,29 @@ pub fn plan_steps(shown: &ShownPlan, mut form: Option<AnyView>) -> AnyView {
     .into_any()
 }
 
-fn item(number: usize, step: &PlanStep, task: Option<AnyView>) -> AnyView {
+fn item(
+    number: usize,
+    step: &PlanStep,
+    detail: &str,
+    is_cancelled: bool,
+    task: Option<AnyView>,
+) -> AnyView {
     let (state, mark) = match step.state {
         PlanStepState::Pending => ("pending", number.to_string()),
         PlanStepState::Current => ("current", number.to_string()),
         PlanStepState::Done => ("done", "✓".to_owned()),
+        PlanStepState::Failed if is_cancelled => ("pending", "✕".to_owned()),
         PlanStepState::Failed => ("failed", "✕".to_owned()),
     };
     let current = (step.state == PlanStepState::Current).then_some("step");
     let took = step.started_at.zip(step.ended_at);
-    let result = words::step_state(step.state, took.map(|(began, ended)| ended.since(began)));
+    let result = if is_cancelled && step.state == PlanStepState::Failed {
+        words::STEP_CANCELLED.to_owned()
+    } else {
+        words::step_state(step.state, took.map(|(began, ended)| ended.since(began)))
+    };
     let group = step.group.as_deref().map(words::in_group);
-    let detail = format!("{}{}", group.unwrap_or_default(), step.detail);
+    let detail = format!("{}{detail}", group.unwrap_or_default());
     let detail = (!detail.is_empty()).then(|| view! { <p class="hint">{detail}</p> });
     let text = step.text.clone();
     view! {
@@ -68,6 +91,8 @@ fn item(number: usize, step: &PlanStep, task: Option<AnyView>) -> AnyView {
 
 fn manual_task(step: &PlanStep, form: Option<AnyView>) -> AnyView {
     let host = step.host.as_deref().filter(|_| step.command.is_some());
+    // Most titles name the host.
+    let host = host.filter(|host| !step.text.contains(&format!(" on {host}")));
     let host = host.map(words::run_on).map(|text| view! { <p>{text}</p> });
     let command = step.command.clone();
     let command = command.map(|command| view! { <Command command label=words::COMMAND/> });

@@ -3,8 +3,10 @@
 use crate::pages::snapshots::problem_tag;
 use quorate_control::{Control, ControlError, Operator};
 use quorate_domain::{
+    health::{FindingCode, Severity},
     job::Change,
     maintenance::{Maintenance, MaintenanceState},
+    plan::PlanState,
     view::{ClusterSummary, ClusterView, LeaderStatus, needs_attention},
 };
 use serde::Serialize;
@@ -65,8 +67,10 @@ pub async fn page_state(
         }
         Topic::Cluster { name } => {
             let (cluster, group) = split_group_name(name);
-            let view = view_of(control, operator, cluster, group).await?;
-            state.maintenance = json(&maintenance_of(control, operator, &view));
+            let mut view = view_of(control, operator, cluster, group).await?;
+            let maintenance = maintenance_of(control, operator, &view);
+            remove_repetitions(&mut view, &maintenance);
+            state.maintenance = json(&maintenance);
             state.cluster = Some(view);
             // The changes of all groups are in one list, so read more to find enough of this group.
             let limit = if group.is_none() { 5 } else { 100 };
@@ -130,6 +134,31 @@ fn maintenance_of(control: &Control, operator: &Operator, view: &ClusterView) ->
     open
 }
 
+/// Removes what the banners of a plan and of `shown` already say.
+fn remove_repetitions(view: &mut ClusterView, shown: &[Maintenance]) {
+    let mut reservations = view.maintenance.clone();
+    reservations.retain(|it| shown.iter().any(|other| other.id == it.id));
+    view.findings.retain(|finding| match &finding.member {
+        Some(id) if finding.code == FindingCode::MaintenanceOverdue => {
+            !reservations.iter().any(|it| it.member == *id)
+        }
+        Some(_) => true,
+        // Their advice, such as adding a voter, is what the plan does.
+        None => !finding.muted,
+    });
+    let paused = view
+        .plan
+        .as_mut()
+        .filter(|it| it.state == PlanState::Paused);
+    if let Some(plan) = paused {
+        // The banner has the state, and the plan's page says who has paused it.
+        plan.waiting_for = plan
+            .waiting_for
+            .take()
+            .filter(|it| !it.starts_with("Paused by "));
+    }
+}
+
 async fn listed_plans(
     control: &Control,
     operator: &Operator,
@@ -154,13 +183,25 @@ async fn listed_maintenance(
     Ok(all)
 }
 
-/// Running changes, open plans, and open maintenance that is not a step of a plan.
+/// Running changes, open plans, and open maintenance that is not a step of an open plan.
 fn open_work(control: &Control, operator: &Operator) -> u32 {
     let maintenance = control.maintenance.open(operator);
-    let maintenance = maintenance.iter().filter(|it| it.plan.is_none()).count();
-    let open = u32::try_from(control.plans.open(operator).len() + maintenance);
+    let plans = control.plans.open(operator);
+    let is_step = |it: &Maintenance| plans.iter().any(|plan| it.plan.as_ref() == Some(&plan.id));
+    let maintenance = maintenance.iter().filter(|it| !is_step(it)).count();
+    let open = u32::try_from(plans.len() + maintenance);
     open.unwrap_or(u32::MAX)
         .saturating_add(control.changes.running(operator))
+}
+
+/// Planned work alone is no reason for a red count.
+fn is_alarming(cluster: &ClusterSummary) -> bool {
+    let is_planned = cluster.findings.iter().any(|it| it.muted)
+        && cluster
+            .findings
+            .iter()
+            .all(|it| it.severity == Severity::Info);
+    needs_attention(cluster) && !is_planned
 }
 
 async fn navigation(control: &Control, operator: &Operator) -> Navigation {
@@ -170,7 +211,7 @@ async fn navigation(control: &Control, operator: &Operator) -> Navigation {
     Navigation {
         clusters: rows.len(),
         issues: of_clusters + console.len(),
-        is_alert: !console.is_empty() || rows.iter().any(|row| needs_attention(row)),
+        is_alert: !console.is_empty() || rows.iter().any(|row| is_alarming(row)),
         running_changes: open_work(control, operator),
         console,
         emergency: emergency(control).await,

@@ -101,7 +101,8 @@ fn details(shown: &ShownPlan) -> AnyView {
         text_panel("remains", changes::NEXT_STEPS, steps.into_any())
     });
     let list = plan_steps(shown, forms::confirmation(shown));
-    let aside = view! { <span class="panel-aside">{words::CHECKED_AGAIN}</span> }.into_any();
+    let promise = (!plan.state.is_final()).then_some(words::CHECKED_AGAIN);
+    let aside = view! { <span class="panel-aside">{promise}</span> }.into_any();
     let steps =
         view! { <Panel id="steps" title=changes::STEPS aside=aside>{list}</Panel> }.into_any();
     let warnings = (!plan.checks.is_empty())

@@ -19,9 +19,8 @@ pub const NEVER: &str = "Not possible";
 pub const DURATION: &str = "Expected duration";
 /// In milliseconds; the first one is the default.
 pub const DURATIONS: [u64; 5] = [1_800_000, 3_600_000, 14_400_000, 86_400_000, 604_800_000];
-pub const MEANS: &str =
-    "No notifications about these members until then. End the maintenance when your work is done.";
-pub const FORCE: &str = "Start against the checks. This may stop a cluster.";
+pub const MEANS: &str = "No notifications about these members for this duration. End the maintenance when your work is done.";
+pub const FORCE: &str = "Ignore the checks. A cluster may lose its quorum.";
 pub const START: &str = "Start";
 pub const START_WHEN_SAFE: &str = "Start when safe";
 pub const START_BY_FORCE: &str = "Force start";
@@ -93,6 +92,34 @@ pub fn headline(maintenance: &Maintenance) -> String {
     }
 }
 
+/// What happens next, in the states where the headline leaves that open.
+#[must_use]
+pub const fn outlook(state: MaintenanceState) -> Option<&'static str> {
+    match state {
+        MaintenanceState::Waiting => Some("The maintenance starts by itself when it is safe."),
+        MaintenanceState::Overdue => Some("Its members count as stopped until it has ended."),
+        MaintenanceState::Active | MaintenanceState::Ending | MaintenanceState::Ended => None,
+    }
+}
+
+/// A text of the server without its advice for the command line: the pages have controls for that.
+#[must_use]
+pub fn without_commands(text: &str) -> String {
+    match text.split_once(": quorate ctl ") {
+        Some((before, _)) => format!("{before}."),
+        None => text.replace(" An administrator can accept the outage with --force.", ""),
+    }
+}
+
+/// The last line of a banner.
+#[must_use]
+pub fn requested(maintenance: &Maintenance) -> String {
+    let (by, request) = (&maintenance.requested_by.name, &maintenance.request);
+    let verb = if request.force { "Forced" } else { "Requested" };
+    let who = who_and_why(by, &request.reason, maintenance.until);
+    format!("{verb} by {who}")
+}
+
 /// "operator-1 until 2026-11-21 14:02:52 UTC: Kernel update"
 #[must_use]
 pub fn who_and_why(by: &str, reason: &str, until: Option<Timestamp>) -> String {
@@ -113,5 +140,20 @@ pub fn problem(code: &str) -> &'static str {
             "The maintenance was not ended, because the audit log rejects writes."
         }
         _ => "The maintenance was not ended. Reload the page, then try again.",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_domain::text::waits_for_restart;
+
+    use super::without_commands;
+
+    #[test]
+    fn pages_omit_the_command_that_confirms() {
+        assert_eq!(
+            without_commands(&waits_for_restart("n1", "0193-m")),
+            "n1 has not restarted yet. If no restart is pending, confirm that."
+        );
     }
 }

@@ -76,6 +76,8 @@ pub fn lowest_tolerance(tolerates: i64) -> String {
 
 // The page.
 pub const CHECKED_AGAIN: &str = "Every step is checked again before it runs";
+pub const PLANNED: &str = "Planned, not reached";
+pub const STEP_CANCELLED: &str = "cancelled";
 pub const WARNINGS: &str = "Warnings";
 pub const IF_WRONG: &str = "If something goes wrong";
 pub const PLAN_ID: &str = "Plan ID";
@@ -98,8 +100,15 @@ pub fn sentence(shown: &ShownPlan) -> (String, String) {
     };
     let step = shown.current().filter(|_| plan.state.is_active());
     let rest = plan.outcome.as_ref().or(plan.waiting_for.as_ref());
-    let rest = rest.or(step.map(|(_, step)| &step.text));
-    (first, rest.cloned().unwrap_or_default())
+    let task = step.map(|(_, step)| format!("{}.", step.text));
+    let rest = rest.cloned().or(task).unwrap_or_default();
+    // "Paused by admin." already names the state.
+    let word = state(plan.state);
+    let by = rest.strip_prefix(word).filter(|it| it.starts_with(" by "));
+    if let Some(by) = by {
+        return (word.to_owned(), by.trim_start().to_owned());
+    }
+    (first, rest)
 }
 
 /// "Step 3 of 5"; "5 steps" once all are done.

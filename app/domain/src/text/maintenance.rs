@@ -58,9 +58,10 @@ pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize) -> String {
     }
 }
 
-/// "etcd-3 · leader"
+/// "etcd-3 · leader"; only the names of several members.
 pub(crate) fn stop_label(view: &ClusterView, members: &[MemberId]) -> String {
     let label = |id: &MemberId| match view.member(id) {
+        Some(it) if members.len() > 1 => it.name.clone(),
         Some(it) if view.is_led_by(id) => format!("{} · leader", it.name),
         Some(it) if it.votes() => format!("{} · voter", it.name),
         Some(it) => format!("{} · learner", it.name),
@@ -226,6 +227,6 @@ pub fn waits_for_restart(name: &str, id: &str) -> String {
 pub fn waits_for_return(absent: Option<&str>) -> String {
     match absent {
         Some(name) => format!("{name} does not replicate yet."),
-        None => "Replication must go on for 10 s without a break.".to_owned(),
+        None => "Waiting for 10 s of uninterrupted replication.".to_owned(),
     }
 }

@@ -240,7 +240,7 @@ pub fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
 }
 
 pub(crate) fn plan_again(goal: &Goal, cluster: &ClusterName, group: Option<&str>) -> NextStep {
-    let text = "To go on, fix the cause, then start a plan for what remains.";
+    let text = "To go on, check the cluster, then start a plan for what remains.";
     NextStep {
         plan: Some(goal.clone()),
         ..NextStep::command(text, plan_command(goal, cluster, group))

@@ -20,6 +20,7 @@ use crate::{
         notice::problem_notice,
         ring::{RingSize, picture_ring},
         tags::{Tag, Tone},
+        unbroken::unbroken,
     },
     live::use_live,
     reactive::{memo, reactive_view},
@@ -258,9 +259,21 @@ fn answer_view(answer: Option<&Answer>) -> AnyView {
         Some(Err(failure)) => return problem_notice(&failure.0, None),
         Some(Ok(preview)) => preview,
     };
-    let tone = if preview.ready { Tone::Ok } else { Tone::Warn };
+    let is_final = preview.clusters.iter().any(|it| it.is_final);
+    let (tone, sentence) = match (preview.ready, is_final) {
+        (true, _) => (Tone::Ok, preview.sentence.clone()),
+        (false, false) => (Tone::Warn, preview.sentence.clone()),
+        // Waiting cannot help.
+        (false, true) => (
+            Tone::Bad,
+            preview
+                .sentence
+                .replace(" yet.", ".")
+                .replace(" still ", " "),
+        ),
+    };
     let class = format!("banner {}", tone.class());
-    let (first, rest) = first_sentence(&preview.sentence);
+    let (first, rest) = first_sentence(&sentence);
     let rows: Vec<AnyView> = preview.clusters.iter().map(row).collect();
     view! {
         <div class=class role="status">
@@ -283,8 +296,8 @@ fn row(verdict: &StopVerdict) -> AnyView {
         .map(|check| view! { <p class="under">{check.text.clone()}</p> }.into_any())
         .collect();
     let ring = picture_ring(&verdict.during, RingSize::Small);
-    let (name, label) = (verdict.cluster.to_string(), verdict.label.clone());
-    let sentence = verdict.text.clone();
+    let (name, label) = (verdict.cluster.to_string(), unbroken(&verdict.label));
+    let sentence = words::without_commands(&verdict.text);
     view! {
         <li class="stop-row">
             {ring}

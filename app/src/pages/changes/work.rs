@@ -23,8 +23,12 @@ use crate::{
 /// How many of them are open; empty if none is.
 pub fn sentence(plans: &[ShownPlan], maintenance: &[Maintenance]) -> String {
     let plans = plans.iter().filter(|it| !it.plan.state.is_final());
-    let is_open = |it: &&Maintenance| it.state != MaintenanceState::Ended && it.plan.is_none();
-    common::plans::open_work(plans.count(), maintenance.iter().filter(is_open).count())
+    let ids: Vec<&String> = plans.map(|it| &it.plan.id).collect();
+    // A maintenance can outlast its plan.
+    let is_open = |it: &&Maintenance| {
+        it.state != MaintenanceState::Ended && !it.plan.as_ref().is_some_and(|id| ids.contains(&id))
+    };
+    common::plans::open_work(ids.len(), maintenance.iter().filter(is_open).count())
 }
 
 pub fn plan_list(plans: &[ShownPlan]) -> Option<AnyView> {
@@ -115,7 +119,7 @@ fn maintenance_row(maintenance: &Maintenance) -> [AnyView; 7] {
         state(
             tone,
             common::maintenance::state(maintenance.state),
-            details.unwrap_or_default(),
+            &common::maintenance::without_commands(details.unwrap_or_default()),
         ),
         view! { <div class="stacked">{links}</div> }.into_any(),
         maintenance.requested_by.name.clone().into_any(),

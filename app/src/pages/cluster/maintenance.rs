@@ -79,11 +79,12 @@ fn banner(maintenance: &Maintenance, access: &Access) -> AnyView {
         Tone::of_maintenance(maintenance.state).class()
     );
     let headline = words::headline(maintenance);
-    let (by, reason) = (&maintenance.requested_by.name, &maintenance.request.reason);
-    let who = words::who_and_why(by, reason, maintenance.until);
+    let who = words::requested(maintenance);
     let details = maintenance.waiting_for.iter().chain(&maintenance.warnings);
     let details: Vec<AnyView> = details
-        .map(|text| view! { <p>{text.clone()}</p> }.into_any())
+        .map(|text| words::without_commands(text))
+        .chain(words::outlook(maintenance.state).map(str::to_owned))
+        .map(|text| view! { <p>{text}</p> }.into_any())
         .collect();
     let form = access.can_end.then(|| form(maintenance, access));
     view! {

@@ -9,7 +9,7 @@ use crate::{
     components::{
         ring::RingSize,
         table::{Column, table},
-        tags::{RoleTag, StateTag},
+        tags::{RoleTag, StateTag, Tone},
     },
     words::{cluster as common, fleet as words},
 };
@@ -19,7 +19,12 @@ pub fn cluster_card(cluster: &ClusterSummary) -> AnyView {
     let name = cluster.name.to_string();
     let href = cluster_path(&name);
     let finding = cluster.findings.first().map(|finding| {
-        let class = format!("notice {}", tone(cluster).class());
+        let shade = if finding.muted {
+            Tone::Plain
+        } else {
+            tone(cluster)
+        };
+        let class = format!("notice {}", shade.class());
         view! { <p class=class>{finding.text.clone()}</p> }
     });
     let members = (!cluster.members.is_empty()).then(|| members(cluster));
@@ -58,7 +63,8 @@ fn members(cluster: &ClusterSummary) -> AnyView {
         [
             view! { {member.name.clone()} {zone} }.into_any(),
             view! { <RoleTag role=member.role leads/> }.into_any(),
-            view! { <StateTag state=member.state/> }.into_any(),
+            view! { <StateTag state=member.state in_maintenance=member.in_maintenance/> }
+                .into_any(),
         ]
     });
     table("ledger", &caption, columns, rows)

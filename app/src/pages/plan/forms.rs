@@ -5,22 +5,24 @@ use leptos::prelude::*;
 use quorate_domain::plan::{PlanState, Task};
 
 use crate::{
-    base::{path, segment},
+    base::{cluster_path, path, segment},
     components::panel::Panel,
     live::ShownPlan,
     pages::change::approval::{decision, facts},
     session::use_session,
-    words::{approval::TITLE, plans as words},
+    words::{approval::TITLE, fleet, plans as words},
 };
 
-/// Pause or resume, and cancel; `None` once the plan has ended.
+/// Pause or resume, and cancel. Once the plan has ended, work goes on at its cluster.
 pub fn controls(shown: &ShownPlan) -> Option<AnyView> {
     let first = match shown.plan.state {
         PlanState::Running | PlanState::Waiting => Some(button("pause", words::PAUSE)),
         PlanState::Paused => Some(button("resume", words::RESUME)),
         PlanState::AwaitingApproval => None,
-        PlanState::Proposed | PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled => {
-            return None;
+        PlanState::Proposed => return None,
+        PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled => {
+            let href = cluster_path(shown.plan.cluster.as_str());
+            return Some(view! { <a class="button" href=href>{fleet::OPEN}</a> }.into_any());
         }
     };
     if !shown.can_control {

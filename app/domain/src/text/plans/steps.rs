@@ -67,7 +67,8 @@ pub(crate) fn step_text(
         ),
         Task::Reserve => (
             format!("Start the maintenance of {name}"),
-            "Waits until the cluster can do without it, and moves leadership away.".to_owned(),
+            "Waits until the cluster can do without it. If it leads, leadership moves first."
+                .to_owned(),
         ),
         Task::Restart => {
             let text = match version {
@@ -108,7 +109,9 @@ fn removal_detail(step: &PlanStep, view: &ClusterView) -> String {
                 view.backend()
             )
         }
-        Some(it) if !it.takes_part() => "A voter that is down only raises the majority.".to_owned(),
+        Some(it) if !it.takes_part() => {
+            "It is down, so the cluster is no weaker without it.".to_owned()
+        }
         _ => String::new(),
     }
 }
