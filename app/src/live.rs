@@ -4,7 +4,6 @@ use leptos::prelude::*;
 use quorate_domain::{
     event::Event,
     health::Finding,
-    job::Change,
     problem::Problem,
     timestamp::Timestamp,
     view::{ClusterSummary, ClusterView},
@@ -36,8 +35,8 @@ pub struct PageState {
     /// The activity list, newest first.
     pub events: Vec<Event>,
     /// The running and newest changes of the cluster or of all clusters; a single one for a
-    /// change's page.
-    pub changes: Vec<Change>,
+    /// change's page. See [`parsed`].
+    pub changes: Vec<Value>,
     /// The open and newest plans, each a [`ShownPlan`]; a single one for a plan's page. See
     /// [`parsed`].
     pub plans: Vec<Value>,
@@ -94,6 +93,13 @@ impl PageState {
             }
         }
         Ok(())
+    }
+
+    /// The change with this ID, or the fields of it that `T` has.
+    #[must_use]
+    pub fn change<T: DeserializeOwned>(&self, id: &str) -> Option<T> {
+        let mut changes = self.changes.iter();
+        T::deserialize(changes.find(|it| it["id"] == id)?).ok()
     }
 
     /// After a client-side navigation, the clusters arrive a moment later.
@@ -306,7 +312,9 @@ mod tests {
                     member: "n1".into(),
                 },
             }],
-            changes: vec![crate::rendered::change(ChangeState::Running)],
+            changes: vec![serde_json::json!(crate::rendered::change(
+                ChangeState::Running
+            ))],
             ..PageState::default()
         };
         let json = serde_json::to_string(&state).unwrap();

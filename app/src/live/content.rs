@@ -79,15 +79,16 @@ pub async fn page_state(
                 .list(operator, Some(cluster), None, limit)
                 .await?
                 .items;
-            state.changes = match group {
+            let mut changes = match group {
                 None => all,
                 Some(_) => changes_of_group(all, group),
             };
-            state.changes.truncate(5);
+            changes.truncate(5);
+            state.changes = json(&changes);
             state.events = control.monitor.events(operator, Some(name), 30).await?;
         }
         Topic::Changes => {
-            state.changes = control.changes.list(operator, None, None, 100).await?.items;
+            state.changes = json(&control.changes.list(operator, None, None, 100).await?.items);
             state.plans = json(&listed_plans(control, operator).await?);
             state.maintenance = json(&listed_maintenance(control, operator).await?);
         }
@@ -113,7 +114,7 @@ pub async fn page_state(
                 Some(_) => view.ok(),
                 None => Some(view?),
             };
-            state.changes = vec![change];
+            state.changes = json(&[change]);
         }
     }
     Ok(state)

@@ -38,8 +38,7 @@ pub fn ChangePage() -> impl IntoView {
     let parameters = use_params_map();
     let change = memo(move || {
         let id = parameters.with(|map| map.get("id")).unwrap_or_default();
-        live.state
-            .with(|state| state.changes.iter().find(|it| it.id.0 == id).cloned())
+        live.state.with(|state| state.change::<Change>(&id))
     });
     let query = use_query_map();
     let problem = move || query.with(|query| query.get("problem"));

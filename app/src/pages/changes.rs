@@ -29,7 +29,7 @@ mod work;
 #[component]
 pub fn ChangesPage() -> impl IntoView {
     let live = use_live();
-    let changes = memo(move || live.state.with(|state| state.changes.clone()));
+    let changes = memo(move || live.state.with(|state| parsed::<Change>(&state.changes)));
     let plans = memo(move || live.state.with(|state| parsed::<ShownPlan>(&state.plans)));
     let maintenance = memo(move || {
         live.state

@@ -2,7 +2,7 @@
 
 use quorate_domain::{
     action::Verb,
-    job::{Change, StepState},
+    job::{StepRecord, StepState},
     permission::{Permission, roles_with},
     preflight::ReasonCode,
     view::{ClusterView, LeaderStatus, MemberState, MemberView},
@@ -228,20 +228,15 @@ pub const fn reason(code: ReasonCode) -> &'static str {
 
 /// The position of a running change: "step 2 of 3: wait until …".
 #[must_use]
-pub fn progress(change: &Change) -> String {
-    let total = change.steps.len();
-    let at = change
-        .steps
-        .iter()
-        .position(|step| matches!(step.state, StepState::Running | StepState::Pending));
-    let Some((at, step)) = at.and_then(|at| change.steps.get(at).map(|step| (at, step))) else {
+pub fn progress(steps: &[StepRecord], waiting_for: Option<&str>) -> String {
+    let mut open = steps.iter().enumerate();
+    let Some((at, step)) =
+        open.find(|(_, it)| matches!(it.state, StepState::Running | StepState::Pending))
+    else {
         return String::new();
     };
-    let doing = change
-        .waiting_for
-        .clone()
-        .unwrap_or_else(|| format!("{} {}", step.lead, step.rest));
-    format!("Step {} of {total}: {doing}", at + 1)
+    let doing = waiting_for.map_or_else(|| format!("{} {}", step.lead, step.rest), str::to_owned);
+    format!("Step {} of {}: {doing}", at + 1, steps.len())
 }
 
 /// The text in place of the leader's name.

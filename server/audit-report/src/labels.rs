@@ -87,7 +87,7 @@ fn capitalized(text: &str) -> String {
 }
 
 /// Recorded actions with their labels. Without an English label, the recorded name is readable.
-pub const ACTIONS: [(&str, &str, &str); 76] = [
+pub const ACTIONS: [(&str, &str, &str); 77] = [
     ("add_learner", "", "添加学习成员"),
     ("promote", "", "提升为投票成员"),
     ("demote", "", "降为学习成员"),
@@ -187,6 +187,11 @@ pub const ACTIONS: [(&str, &str, &str); 76] = [
     ("plan_approved", "Plan approved", "批准计划"),
     ("plan_denied", "Plan denied", "拒绝计划"),
     ("plan_step_done", "Step of a plan done", "计划步骤已完成"),
+    (
+        "plan_step_claimed",
+        "Step of a plan claimed",
+        "认领计划步骤",
+    ),
     ("plan_paused", "Plan paused", "暂停计划"),
     ("plan_resumed", "Plan resumed", "继续计划"),
     ("plan_confirmed", "Step of a plan confirmed", "确认计划步骤"),

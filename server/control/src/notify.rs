@@ -177,6 +177,20 @@ impl Notifications {
     }
 }
 
+/// A muted finding starts no issue. It does not end one either: the member is still down.
+fn unmuted(finding: &Finding, cluster: &ClusterName, open: &[NotifiedIssue]) -> Option<Finding> {
+    if !finding.muted {
+        return Some(finding.clone());
+    }
+    let mut known = open
+        .iter()
+        .filter(|it| it.cluster.as_ref() == Some(cluster))
+        .map(|it| &it.finding);
+    known
+        .find(|it| (it.code, &it.member) == (finding.code, &finding.member))
+        .cloned()
+}
+
 /// The loop of one receiver.
 struct Delivery {
     service: Notifications,
@@ -223,10 +237,13 @@ impl Delivery {
     fn visible(&self, current: &CurrentFindings) -> Vec<receiver_state::Located> {
         let settings = self.receiver.settings();
         let own_failure = text::notification_fails(&settings.name);
-        let clusters = current.of_clusters.iter();
+        let (clusters, open) = (current.of_clusters.iter(), self.state.open());
         let clusters = clusters.filter(|it| settings.selector.covers(&it.name, &it.tags));
         let of_clusters = clusters.flat_map(|cluster| {
-            let findings = cluster.findings.iter().filter(|it| !it.muted).cloned();
+            let findings = cluster
+                .findings
+                .iter()
+                .filter_map(|it| unmuted(it, &cluster.name, &open));
             findings.map(|finding| (Some(cluster.name.clone()), finding))
         });
         let of_quorate = current.of_quorate.iter().cloned();
@@ -297,5 +314,40 @@ impl Delivery {
                 self.failed_attempts = self.failed_attempts.saturating_add(1);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_domain::{health::FindingCode, next_step::Statement};
+
+    use super::*;
+
+    #[test]
+    fn muting_neither_starts_nor_ends_an_issue() {
+        let (code, cluster) = (FindingCode::MemberUnreachable, ClusterName::from("a"));
+        let statement = Statement::new("n2 is unreachable.", Vec::new());
+        let finding = Finding::new(
+            code,
+            Some("n2".into()),
+            Timestamp::default(),
+            Severity::Warning,
+            statement,
+        );
+        let muted = Finding {
+            muted: true,
+            severity: Severity::Info,
+            ..finding.clone()
+        };
+        assert_eq!(unmuted(&muted, &cluster, &[]), None);
+        let open = [NotifiedIssue {
+            id: "1".to_owned(),
+            cluster: Some(cluster.clone()),
+            finding: finding.clone(),
+            ended_at: None,
+            is_resolved: false,
+        }];
+        assert_eq!(unmuted(&muted, &cluster, &open), Some(finding));
+        assert_eq!(unmuted(&muted, &"b".into(), &open), None);
     }
 }

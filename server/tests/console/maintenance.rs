@@ -196,3 +196,16 @@ mod full {
         assert!(ctl.open_maintenance().await.is_empty());
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refused_caller_does_not_end_the_maintenance_of_another() {
+    let console = Running::start().await;
+    let first = Ctl::new(&console, AccessRole::Maintainer).await;
+    let second = Ctl::new(&console, AccessRole::Operator).await;
+    first.expect(0, "maintenance start sim n2 --reason x").await;
+    second
+        .expect(3, "maintenance start sim n2 --reason x")
+        .await;
+    second.expect(0, "maintenance end sim n2").await;
+    assert_eq!(first.open_maintenance().await[0]["state"], "active");
+}

@@ -45,7 +45,7 @@ async fn plan_preview_changes_nothing() {
             0,
             "resize sim --voters 5 --with n4 --with 10.0.0.5:7000 --dry-run",
         ),
-        (3, "resize sim --voters 3 --reason x --yes"),
+        (0, "resize sim --voters 3 --reason x --yes"),
         (3, "replace sim n9 --with n4 --reason x --yes"),
         (3, "evacuate sim --zone nowhere --reason x --yes"),
         (3, "defragment sim --all --reason x --yes"),
@@ -143,11 +143,15 @@ mod full {
         let script = format!("'echo $MEMBER_NAME >> {}'", log.display());
         let resume = printed_command(&printed, "plan resume").replace("COMMAND", &script);
         let resumed = ctl.spawn(&resume);
+        // A second client must not run any command again.
+        until_state(&ctl, "waiting").await;
+        let second = ctl.spawn(&resume);
         for done in 0..4 {
             until("the next command", async || executed(&log).len() > done).await;
             console.cluster.restart(&executed(&log)[done]);
         }
         exits_with(0, resumed).await;
+        exits_with(0, second).await;
         let mut order = executed(&log);
         order[1..3].sort();
         assert_eq!(order, ["n4", "n2", "n3", "n1"]);

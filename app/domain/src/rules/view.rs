@@ -179,7 +179,9 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     } else if status.quorum.answering == 0 && status.has_sealed_voter() {
         text::sentence_all_sealed()
     } else {
-        text::cluster_sentence(&view.quorum)
+        let reserved = status.members.iter().filter(|it| it.maintenance.is_some());
+        let names: Vec<&str> = reserved.map(|it| it.member.name.as_str()).collect();
+        text::with_maintenance(text::cluster_sentence(&view.quorum), &names)
     };
     view.leader_sentence = leader_sentence(status);
     view.verdict = findings::verdict(status, &found);

@@ -22,9 +22,10 @@ pub struct Endpoint<'a> {
 #[derive(Clone, Debug)]
 pub struct NewMemberStart {
     pub name: String,
-    pub program: &'static str,
-    /// Quoted for a POSIX shell.
+    /// The initial options, quoted for a POSIX shell.
     pub options: String,
+    /// The program with these options, and those that it cannot run without.
+    pub command: String,
     /// What else the program needs, in full sentences.
     pub explanation: String,
 }
@@ -63,7 +64,12 @@ pub trait BackendTexts {
     }
 
     /// How to start a member after it was added at `address`.
-    fn new_member(&self, _view: &ClusterView, _address: &str) -> Option<NewMemberStart> {
+    fn new_member(
+        &self,
+        _view: &ClusterView,
+        _address: &str,
+        _data_dir: Option<&str>,
+    ) -> Option<NewMemberStart> {
         None
     }
 

@@ -152,6 +152,15 @@ pub(crate) fn other_maintenance(name: &str, other: &Reservation) -> String {
     format!("{name} is in maintenance ({}: {}).", other.by, other.reason)
 }
 
+/// The sentence of a cluster, whose tolerance does not count these members.
+pub(crate) fn with_maintenance(sentence: String, names: &[&str]) -> String {
+    match names {
+        [] => sentence,
+        [name] => format!("{sentence} {name} is in maintenance."),
+        _ => format!("{sentence} {} are in maintenance.", listed(names)),
+    }
+}
+
 pub(crate) fn counts_as_stopped(name: &str) -> String {
     format!("{name} is in maintenance, so it counts as stopped.")
 }
@@ -203,7 +212,10 @@ pub(crate) fn maintenance_overdue(name: &str, of: &Reservation, until: Timestamp
     let text = format!(
         "The maintenance of {name} was due to end at {until} ({by}: {reason}). It still counts as stopped."
     );
-    Statement::new(text, vec![end_maintenance(name, &of.id)])
+    let replace = NextStep::manual(format!(
+        "If {name} does not come back, replace it. That ends its maintenance."
+    ));
+    Statement::new(text, vec![end_maintenance(name, &of.id), replace])
 }
 
 #[must_use]
@@ -224,9 +236,14 @@ pub fn waits_for_restart(name: &str, id: &str) -> String {
 }
 
 #[must_use]
-pub fn waits_for_return(absent: Option<&str>) -> String {
-    match absent {
-        Some(name) => format!("{name} does not replicate yet."),
-        None => "Waiting for 10 s of uninterrupted replication.".to_owned(),
+pub fn waits_for_return(name: &str, is_sealed: bool) -> String {
+    match is_sealed {
+        true => format!("{name} is sealed. Unseal it, unless it unseals itself."),
+        false => format!("{name} does not replicate yet."),
     }
+}
+
+#[must_use]
+pub fn waits_for_stability() -> String {
+    "Replication must go on for 10 s without a break.".to_owned()
 }

@@ -142,6 +142,10 @@ pub(crate) fn learner_in_the_way(backend: &str, learner: &str) -> String {
     )
 }
 
+pub(crate) fn restart_needs_three_voters() -> String {
+    "With fewer than three voters, each restart costs the quorum. An administrator can accept that for one member at a time, with a maintenance and its option --force.".to_owned()
+}
+
 pub(crate) fn zone_is_empty(zone: &str) -> String {
     format!("No member is in the zone {zone}.")
 }
@@ -247,10 +251,14 @@ pub(crate) fn plan_again(goal: &Goal, cluster: &ClusterName, group: Option<&str>
     }
 }
 
+pub(crate) fn abandon_join(node: &str) -> NextStep {
+    NextStep::manual(format!(
+        "Do not unseal {node} now: it would join without checks. Restart it first."
+    ))
+}
+
 pub(crate) fn finish_by_removing(view: &ClusterView, name: &str, action: Action) -> NextStep {
-    let text = format!(
-        "To go on, fix the cause, then remove {name}. If it leads, transfer leadership first."
-    );
+    let text = format!("To go on, remove {name}. If it leads, transfer leadership first.");
     with_command(view, text, action)
 }
 

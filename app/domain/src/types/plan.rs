@@ -161,6 +161,8 @@ pub struct PlanStep {
     pub command: Option<String>,
     /// Quorate cannot observe the end of this step, so a person must confirm it.
     pub needs_confirmation: bool,
+    /// A client runs the command of this step, so no other may. Resuming the plan frees it.
+    pub claimed: bool,
     /// The plan stops if the step takes longer, in milliseconds.
     pub timeout_ms: u64,
     pub started_at: Option<Timestamp>,

@@ -201,10 +201,7 @@ impl DialogState {
             else {
                 return;
             };
-            let newer = self
-                .live
-                .state
-                .with(|state| state.changes.iter().find(|change| change.id == id).cloned());
+            let newer = self.live.state.with(|state| state.change(&id.0));
             if let Some(newer) = newer {
                 self.update_change(newer);
             }

@@ -1,12 +1,12 @@
 //! The plan or the change that is running on the cluster.
 
 use leptos::prelude::*;
-use quorate_domain::{job::Change, view::ClusterView};
+use quorate_domain::{job::StepRecord, view::ClusterView};
 
 use super::live_cluster::LiveCluster;
 use crate::{
     base::{change_path, plan_path},
-    live::use_live,
+    live::{PageState, use_live},
     reactive::{memo, reactive_view},
     words::{cluster as words, plans},
 };
@@ -19,11 +19,18 @@ struct Banner {
     progress: String,
 }
 
+/// Reading a whole change would add several kilobytes to the first page.
+#[derive(serde::Deserialize)]
+struct RunningChange {
+    title: String,
+    waiting_for: Option<String>,
+    steps: Vec<StepRecord>,
+}
+
 #[component]
 pub fn Running(cluster: LiveCluster) -> impl IntoView {
     let state = use_live().state;
-    let running =
-        memo(move || state.with(|state| cluster.read(|view| banner(view, &state.changes))));
+    let running = memo(move || state.with(|state| cluster.read(|view| banner(view, state))));
     reactive_view(move || {
         running.get().map(|Banner { is_plan, id, title, progress }| {
             let (label, href, open) = if is_plan {
@@ -41,7 +48,7 @@ pub fn Running(cluster: LiveCluster) -> impl IntoView {
     })
 }
 
-fn banner(view: &ClusterView, changes: &[Change]) -> Option<Banner> {
+fn banner(view: &ClusterView, state: &PageState) -> Option<Banner> {
     // While a plan is active, the running change is one of its steps.
     let plan = view.plan.as_ref();
     if let Some(plan) = plan.filter(|it| it.state.is_active() || view.running_change.is_none()) {
@@ -53,13 +60,16 @@ fn banner(view: &ClusterView, changes: &[Change]) -> Option<Banner> {
         });
     }
     let id = view.running_change.as_ref()?;
-    let change = changes.iter().find(|change| change.id == *id);
+    let change = state.change::<RunningChange>(&id.0);
+    let change = change.as_ref();
     Some(Banner {
         is_plan: false,
         id: id.to_string(),
         title: change
             .map_or(words::CHANGE_RUNS, |it| it.title.as_str())
             .to_owned(),
-        progress: change.map(words::progress).unwrap_or_default(),
+        progress: change
+            .map(|it| words::progress(&it.steps, it.waiting_for.as_deref()))
+            .unwrap_or_default(),
     })
 }

@@ -30,6 +30,7 @@ fn restart(state: PlanState, done: usize, steps: usize) -> Plan {
         member_id: None,
         host: Some(format!("host-{position}")),
         command: Some(format!("systemctl restart n{position}")),
+        claimed: false,
         needs_confirmation: false,
         timeout_ms: 60_000,
         started_at: None,

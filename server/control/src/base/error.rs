@@ -189,7 +189,10 @@ impl ControlError {
             Self::NotAllowed { needs } => (
                 403,
                 "not-allowed",
-                format!("Ask an administrator for the role {needs} on this cluster."),
+                match needs.contains(" on ") {
+                    true => format!("Ask an administrator for the role {needs}."),
+                    false => format!("Ask an administrator for the role {needs} on this cluster."),
+                },
             ),
             Self::StepUpNeeded { ask } => (
                 403,

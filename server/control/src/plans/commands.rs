@@ -1,4 +1,4 @@
-//! Pause, resume, cancel and confirm. They need the permissions of the plan itself.
+//! Pause, resume, cancel, confirm and claim. They need the permissions of the plan itself.
 
 use std::sync::Arc;
 
@@ -17,6 +17,7 @@ enum Command {
     Resume,
     Cancel,
     Confirm,
+    Claim,
 }
 
 impl Plans {
@@ -55,6 +56,15 @@ impl Plans {
         decision: &Decision,
     ) -> Result<Plan> {
         self.command(Command::Confirm, operator, id, decision).await
+    }
+
+    /// Takes over the step that the plan waits for, once. A command that two clients run could stop a
+    /// member again after its maintenance has ended.
+    ///
+    /// # Errors
+    /// As [`Plans::pause`].
+    pub async fn claim(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
+        self.command(Command::Claim, operator, id, decision).await
     }
 
     async fn command(
@@ -109,7 +119,10 @@ impl Plans {
             }
             (Command::Pause, state) if state.is_active() => {
                 plan.state = PlanState::Paused;
-                plan.waiting_for = Some(format!("Paused by {}.", operator.actor.name));
+                plan.waiting_for = Some(match &reason {
+                    Some(reason) => format!("Paused by {}: {reason}", operator.actor.name),
+                    None => format!("Paused by {}.", operator.actor.name),
+                });
                 entry("plan_paused", "paused.")
             }
             (Command::Resume, PlanState::Paused) => {
@@ -129,6 +142,15 @@ impl Plans {
                 let entry = entry("plan_confirmed", &what);
                 self.confirm_step(&mut plan, operator).await?;
                 entry
+            }
+            (Command::Claim, PlanState::Waiting) => {
+                let at = position(&plan);
+                let step = plan.steps.get_mut(at).filter(|it| !it.claimed);
+                step.ok_or_else(already_claimed)?.claimed = true;
+                entry(
+                    "plan_step_claimed",
+                    &format!("a client carries out step {}.", at + 1),
+                )
             }
             _ => return Err(wrong_state(&plan)),
         };
@@ -161,6 +183,13 @@ impl Plans {
     pub(super) fn running(&self, plan: &Plan) -> Result<Arc<PlanRun>> {
         let run = self.open.lock().get(&plan.id).cloned();
         run.ok_or_else(|| wrong_state(plan))
+    }
+}
+
+fn already_claimed() -> ControlError {
+    ControlError::WrongState {
+        what: "another client carries out this step".to_owned(),
+        hint: "If its command no longer runs, pause the plan and resume it.",
     }
 }
 

@@ -187,6 +187,7 @@ impl Maintenances {
             ),
             (true, _) => ("maintenance_released", "It ends when the members are back."),
         };
+        it.waiting_for = None;
         if action == "maintenance_ended" {
             (it.ended_at, it.outcome, it.waiting_for) = (Some(now), Some(what.to_owned()), None);
         }
@@ -245,11 +246,11 @@ impl Maintenances {
         for cluster in clusters {
             if !self.monitor.sees(operator, cluster) {
                 // The refusal must not name it.
-                return Err(self
-                    .changes
+                self.changes
                     .access
                     .not_allowed(operator, permission, action, None)
-                    .await);
+                    .await;
+                return Err(hidden_cluster());
             }
             self.monitor
                 .require_permission(operator, (permission, Some(cluster)), action)
@@ -294,7 +295,19 @@ impl Maintenances {
         draft: Option<Draft>,
     ) -> Result<()> {
         it.state = maintenance::state_at(&it, self.core.now());
-        let cluster = clusters_of(&it).into_iter().next().unwrap_or_default();
+        let mut clusters = clusters_of(&it).into_iter();
+        let cluster = clusters.next().unwrap_or_default();
+        // The log of each cluster must be complete.
+        for (other, draft) in clusters.zip(draft.iter().cycle()) {
+            let cluster = Some(other);
+            self.core
+                .log
+                .append(Draft {
+                    cluster,
+                    ..draft.clone()
+                })
+                .await?;
+        }
         let row = (it.id.as_str(), &cluster, it.ended_at.is_none());
         self.table
             .record_and_save(&self.core, draft, row, (&it, requester))
@@ -361,6 +374,12 @@ impl Entry {
     }
 }
 
+fn hidden_cluster() -> ControlError {
+    ControlError::NotAllowed {
+        needs: "maintainer on all clusters of this host".to_owned(),
+    }
+}
+
 /// By name, which is the order in which their locks are taken.
 fn clusters_of(it: &Maintenance) -> Vec<ClusterName> {
     let mut clusters: Vec<ClusterName> = it.members.iter().map(|it| it.cluster.clone()).collect();
@@ -377,9 +396,7 @@ fn draft(operator: Option<&Operator>, action: &str, it: &Maintenance, what: &str
         None => Draft::console(action, text),
     };
     draft.outcome = Some(Outcome::Succeeded);
-    if let [only] = clusters_of(it).as_slice() {
-        draft.cluster = Some(only.clone());
-    }
+    draft.cluster = clusters_of(it).into_iter().next();
     if let [only] = it.members.as_slice() {
         draft.member = Some(only.id.clone());
     }

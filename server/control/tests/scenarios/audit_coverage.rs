@@ -138,6 +138,7 @@ const COVERED: &[&str] = &[
     "plans.resume",
     "plans.cancel",
     "plans.confirm",
+    "plans.claim",
     "audit_log.entries",
     "audit_log.rows",
     "audit_log.entry",

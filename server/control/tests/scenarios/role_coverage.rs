@@ -255,6 +255,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "plans.resume",
             "plans.cancel",
             "plans.confirm",
+            "plans.claim",
             "maintenance.end",
         ],
     ),

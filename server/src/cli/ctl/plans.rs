@@ -5,6 +5,7 @@ mod progress;
 
 use clap::{Args, Subcommand};
 use quorate_domain::plan::Goal;
+use quorate_domain::preflight::ReasonCode;
 use serde_json::{Value, json};
 
 use super::{
@@ -116,7 +117,19 @@ pub async fn request(
     let mut body = json!(goal);
     body["group"] = json!(args.group);
     body["dry_run"] = json!(true);
-    let preview = client.post(&path, &body, None).await?;
+    let preview = match client.post(&path, &body, None).await {
+        // A script that is run again must not fail.
+        Err(Failure::Problem(problem))
+            if problem
+                .checks
+                .iter()
+                .any(|it| it.code == ReasonCode::NothingToDo) =>
+        {
+            output::print_error(format!("quorate: {}", problem.title));
+            return Ok(Exit::Done);
+        }
+        other => other?,
+    };
     if let Some(exit) = change::review(&preview, step_text, args)? {
         return Ok(exit);
     }

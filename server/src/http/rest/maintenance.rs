@@ -116,14 +116,16 @@ pub async fn list(
     Extension(operator): Extension<Operator>,
     request: Request,
 ) -> Result<Response, HttpError> {
-    let query = Query::of(&request, &["cluster", "open", "after", "limit"])?;
+    let query = Query::of(&request, &["cluster", "open", "own", "after", "limit"])?;
     let (cluster, after, limit) = (query.text("cluster"), query.text("after"), query.limit()?);
     let maintenance = &console.control.maintenance;
-    if !query.flag("open")? {
+    let (is_open, is_own) = (query.flag("open")?, query.flag("own")?);
+    if !is_open && !is_own {
         let all = maintenance.list(&operator, cluster, after, limit).await?;
         return Ok(page::page(all));
     }
     let mut open = maintenance.open(&operator);
+    open.retain(|it| !is_own || it.requested_by == operator.actor);
     if let Some(cluster) = cluster {
         open.retain(|it| it.members.iter().any(|it| it.cluster.as_str() == cluster));
     }

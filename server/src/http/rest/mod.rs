@@ -71,6 +71,7 @@ fn authenticated_routes() -> Vec<Route> {
         Route::post("/plans/{id}/resume", plan(PlanCommand::Resume)),
         Route::post("/plans/{id}/cancel", plan(PlanCommand::Cancel)),
         Route::post("/plans/{id}/confirm", plan(PlanCommand::Confirm)),
+        Route::post("/plans/{id}/claim", plan(PlanCommand::Claim)),
         Route::post("/plans/{id}/approve", plan(PlanCommand::Approve)),
         Route::post("/plans/{id}/deny", plan(PlanCommand::Deny)),
         Route::get("/snapshots", get(snapshots::list)),

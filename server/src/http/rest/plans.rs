@@ -29,6 +29,7 @@ pub enum PlanCommand {
     Resume,
     Cancel,
     Confirm,
+    Claim,
     Approve,
     Deny,
 }
@@ -151,6 +152,7 @@ pub async fn decide(
             PlanCommand::Resume => plans.resume(&operator, &id, &decision).await,
             PlanCommand::Cancel => plans.cancel(&operator, &id, &decision).await,
             PlanCommand::Confirm => plans.confirm(&operator, &id, &decision).await,
+            PlanCommand::Claim => plans.claim(&operator, &id, &decision).await,
             PlanCommand::Approve => plans.approve(&operator, &id, &decision).await,
             PlanCommand::Deny => plans.deny(&operator, &id, &decision).await,
         }

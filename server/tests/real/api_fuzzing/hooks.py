@@ -30,7 +30,7 @@ REFUSALS = {
     "/changes/{id}/cancel": {"invalid"},
     **{
         f"/plans/{{id}}/{verb}": {"invalid", "refused"}
-        for verb in ("pause", "resume", "cancel", "confirm", "approve", "deny")
+        for verb in ("pause", "resume", "cancel", "confirm", "claim", "approve", "deny")
     },
     # An intact log has nothing to acknowledge.
     "/audit/acknowledge": {"invalid"},

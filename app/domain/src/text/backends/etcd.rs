@@ -26,14 +26,25 @@ impl super::BackendTexts for Etcd {
         }
     }
 
-    fn new_member(&self, view: &ClusterView, address: &str) -> Option<super::NewMemberStart> {
+    fn new_member(
+        &self,
+        view: &ClusterView,
+        address: &str,
+        data_dir: Option<&str>,
+    ) -> Option<super::NewMemberStart> {
         let peers: Vec<Peer<'_>> = view.members.iter().map(Peer::from).collect();
-        let command = start_command(&peers, address);
+        let (others, host) = (others(&peers, address), first_url(address));
+        let (name, command) = (new_name(&others, host), start_command(&peers, address));
+        let listen = quoted(&listen_url(&client_url(&others, address)));
+        let data_dir = data_dir.map(|it| it.replace("{name}", &name).replace("{host}", host.host));
+        let data_dir = data_dir
+            .map(|it| format!(" --data-dir {}", quoted(&it)))
+            .unwrap_or_default();
         Some(super::NewMemberStart {
-            name: new_name(&others(&peers, address), first_url(address)),
-            program: "etcd",
             options: command.strip_prefix("etcd ")?.to_owned(),
-            explanation: start_member(&peers, address),
+            command: format!("{command} --listen-client-urls {listen}{data_dir}"),
+            explanation: "Keep the other options of the members, such as their certificates, and their other addresses in --listen-client-urls.".to_owned(),
+            name,
         })
     }
 

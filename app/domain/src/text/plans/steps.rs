@@ -3,6 +3,8 @@
 use crate::text::{Endpoint, command::quoted, duration, of_backend};
 use crate::types::{ClusterView, PlanStep, Registration, Task};
 
+const EMPTY: &str = "Its data directory must be empty: move old data aside first.";
+
 /// The title and the detail.
 pub(crate) fn step_text(
     step: &PlanStep,
@@ -20,18 +22,18 @@ pub(crate) fn step_text(
         ),
         Task::StartNode { address } => (
             format!("Start an empty node on {host}"),
-            format!("Continues by itself when {address} accepts connections."),
+            format!("{EMPTY} Continues by itself when {address} accepts connections."),
         ),
         Task::AddLearner { .. } => (format!("Add {name} as a learner"), String::new()),
         Task::StartMember { address } => {
-            let start = of_backend(view.kind).new_member(view, address);
+            let start = of_backend(view.kind).new_member(view, address, None);
             let options = start.filter(|_| registration.hosts.join.is_none());
             let options = options
                 .map(|it| format!("{} ", it.explanation))
                 .unwrap_or_default();
             (
                 format!("Start {backend} on {host}"),
-                format!("{options}Continues by itself when the member responds."),
+                format!("{EMPTY} {options}Continues by itself when the member responds."),
             )
         }
         Task::Join { address } => {
@@ -59,7 +61,8 @@ pub(crate) fn step_text(
         Task::Remove => (format!("Remove {name}"), removal_detail(step, view)),
         Task::StopNode => (
             format!("Stop {name} on {host}"),
-            "Continues by itself when it no longer runs.".to_owned(),
+            "Continues by itself when it no longer runs. Some programs exit without this command."
+                .to_owned(),
         ),
         Task::Defragment => (
             format!("Defragment {name}"),
@@ -158,10 +161,10 @@ pub(crate) fn step_command(
             }
         }
         Task::StartMember { address } => {
-            let start = texts.new_member(view, address)?;
+            let start = texts.new_member(view, address, hosts.data_dir.as_deref())?;
             match &hosts.join {
                 Some(_) => fill("join", &hosts.join, &start.name, &start.options),
-                None => format!("{} {}", start.program, start.options),
+                None => start.command,
             }
         }
         Task::Join { address } => {

@@ -9,12 +9,11 @@ use quorate_domain::{
         self, MaintainedMember, Maintenance, MaintenanceRequest, MaintenanceState,
         MaintenanceTarget, StopPreview,
     },
-    permission::Permission,
     text,
 };
 use quorate_limits::OPEN_MAINTENANCE;
 
-use super::{Entry, LONGEST_MS, Maintenances, SHORTEST_MS, clusters_of, draft};
+use super::{Entry, LONGEST_MS, Maintenances, SHORTEST_MS, clusters_of, draft, hidden_cluster};
 use crate::{
     ControlError, Operator, Result,
     base::{detached, new_id},
@@ -53,9 +52,7 @@ impl Maintenances {
             .iter()
             .all(|it| self.monitor.sees(operator, it))
         {
-            return Err(ControlError::NotAllowed {
-                needs: crate::wording::roles(Permission::View),
-            });
+            return Err(hidden_cluster());
         }
         let monitors = self.monitors_of(&it);
         futures::future::join_all(monitors.iter().map(|it| self.monitor.view_for_change(it))).await;
@@ -203,9 +200,10 @@ impl Maintenances {
     /// The texts of checks are left out: they may name other people, which an erasure would not find.
     async fn record_refusal(&self, operator: &Operator, it: &Maintenance, preview: &StopPreview) {
         let blocked = preview.clusters.iter().filter(|it| !it.ready);
-        let causes: Vec<&str> = blocked
+        let mut causes: Vec<&str> = blocked
             .filter_map(|it| Some(text::reason(it.checks.first()?.code)))
             .collect();
+        causes.dedup();
         let text = format!(
             "Maintenance of {} was refused: {}.",
             it.title,
@@ -265,14 +263,12 @@ impl Maintenances {
                 ("member", members.clone(), Some(cluster))
             }
             MaintenanceTarget::Zone { cluster, zone } => {
-                ("member in a zone", vec![zone.clone()], Some(cluster))
+                ("zone", vec![zone.clone()], Some(cluster))
             }
-            MaintenanceTarget::Host { host } => ("member on a host", vec![host.clone()], None),
-            MaintenanceTarget::Pod { namespace, name } => (
-                "member in a pod",
-                vec![name.clone(), namespace.clone()],
-                None,
-            ),
+            MaintenanceTarget::Host { host } => ("host", vec![host.clone()], None),
+            MaintenanceTarget::Pod { namespace, name } => {
+                ("pod", vec![name.clone(), namespace.clone()], None)
+            }
         };
         if !(1..=MAX_MEMBERS).contains(&names.len()) {
             return Err(ControlError::invalid(

@@ -6,6 +6,7 @@ use futures::future::join_all;
 use quorate_domain::{
     maintenance::{self, Maintenance, MaintenanceState, RestartProof, Stability, StopPreview},
     text,
+    view::MemberState,
 };
 
 use super::{
@@ -138,7 +139,10 @@ impl Maintenances {
             if !member.is_removed && needs_restart && member.restart.is_none() {
                 restarting = restarting.or(Some(member.name.clone()));
             } else if !member.is_removed && !is_back {
-                absent = absent.or(Some(member.name.clone()));
+                let is_sealed = view
+                    .member(&member.id)
+                    .is_some_and(|it| it.state == MemberState::Sealed);
+                absent = absent.or_else(|| Some(text::waits_for_return(&member.name, is_sealed)));
             }
         }
         let now = self.core.now();
@@ -157,7 +161,7 @@ impl Maintenances {
         }
         it.waiting_for = it.released_at.map(|_| match (restarting, absent) {
             (Some(name), _) => text::waits_for_restart(&name, &it.id),
-            (None, absent) => text::waits_for_return(absent.as_deref()),
+            (None, absent) => absent.unwrap_or_else(text::waits_for_stability),
         });
         it.state = maintenance::state_at(&it, now);
         if (&it.members, it.released_at) != (&before.members, before.released_at) {

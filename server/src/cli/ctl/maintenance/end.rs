@@ -85,9 +85,13 @@ impl EndArgs {
         let open = waiter.retry(async || client.get(&["maintenance"], &query).await);
         let open = open.await?;
         let open = list(&open, "/items").iter();
+        let query = [("own", true.to_string())];
+        let requested = waiter.retry(async || client.get(&["maintenance"], &query).await);
+        let requested = requested.await?;
+        let is_requested = |id: &Value| list(&requested, "/items").iter().any(|it| it["id"] == *id);
         let (mut own, others): (Vec<&Value>, Vec<&Value>) = open
             .filter(|it| target.overlaps(it))
-            .partition(|it| target.owns(it));
+            .partition(|it| target.owns(it) && is_requested(&it["id"]));
         // A request that waits for the same members is the next caller's.
         if own.iter().any(|it| it["state"] != "waiting") {
             own.retain(|it| it["state"] != "waiting");
@@ -98,7 +102,9 @@ impl EndArgs {
                 Err(Failure::Problem(problem)) if problem.status == 422 => {}
                 other => drop(other?),
             }
-            output::print_error("quorate: no maintenance is open for this target and holder");
+            output::print_error(
+                "quorate: no maintenance is open for this target, token and holder",
+            );
             for other in others {
                 let line = state_line(other);
                 output::print_error(format!("quorate: only its ID ends {line}"));

@@ -21,6 +21,8 @@ use crate::cli::{
 /// How long Quorate may be unreachable. The plan itself has a time limit for each step.
 const LONGEST_OUTAGE: Duration = Duration::from_secs(3_600);
 
+const CLAIMED: &str = "If its command no longer runs, pause the plan, and resume it with --exec.";
+
 /// Returns when the plan has ended, is paused or needs an approval.
 pub async fn follow(
     client: &Client,
@@ -29,7 +31,10 @@ pub async fn follow(
     is_json: bool,
 ) -> Result<Exit, Failure> {
     let mut printed = Printed::default();
-    let mut restarted = None;
+    let mut attended = None;
+    output::print_error(format!(
+        "quorate: following plan {id}; it goes on if you interrupt this command"
+    ));
     loop {
         let plan = get(client, id).await?;
         let manual = current(&plan).filter(|_| plan["state"] == "waiting");
@@ -38,12 +43,17 @@ pub async fn follow(
             printed.update(&plan, manual.filter(|_| exec_now.is_none()));
         }
         if let Some((script, (position, step))) = exec_now.zip(manual)
-            && restarted.replace(position) != Some(position)
-            && let Some(failure) = restart(client, id, script, (position, step), is_json).await?
+            && attended != Some(position)
         {
-            output::print_error(format!("quorate: {failure}"));
-            let body = json!({ "reason": "The restart command failed." });
-            client.post(&["plans", id, "pause"], &body, None).await?;
+            if step["claimed"] == true {
+                output::print_error(format!(
+                    "quorate: another client restarts {}. {CLAIMED}",
+                    text(step, "/member")
+                ));
+                attended = Some(position);
+            } else if let Some(position) = claim_and_restart(client, id, script, is_json).await? {
+                attended = Some(position);
+            }
         }
         if let Some(exit) = exit_of(&plan) {
             print(&plan, is_json);
@@ -81,6 +91,38 @@ fn print_way_on(plan: &Value, has_exec: bool) {
     } else if plan["state"] == "awaiting_approval" && has_exec {
         output::print_error(format!("quorate: after the approval, run: {resume}"));
     }
+}
+
+/// Returns the position of the step; `None` if the plan has moved on, or another client was faster.
+async fn claim_and_restart(
+    client: &Client,
+    id: &str,
+    script: &str,
+    is_json: bool,
+) -> Result<Option<usize>, Failure> {
+    let plan = match client.post(&["plans", id, "claim"], &json!({}), None).await {
+        Err(Failure::Problem(problem)) if problem.status == 409 => return Ok(None),
+        Err(Failure::NobodyAnswered(_) | Failure::NoAnswer(_)) => return Ok(None),
+        other => other?,
+    };
+    let Some((position, step)) = current(&plan).filter(|it| it.1["task"]["task"] == "restart")
+    else {
+        return Ok(None);
+    };
+    match restart(client, id, script, (position, step), is_json).await? {
+        Some(failure) => {
+            output::print_error(format!("quorate: {failure}"));
+            let body = json!({ "reason": "The restart command failed." });
+            client.post(&["plans", id, "pause"], &body, None).await?;
+        }
+        None if current(&get(client, id).await?).is_some_and(|it| it.0 == position) => {
+            output::print_error(format!(
+                "quorate: waiting for the proof of the restart; if Quorate has missed it, run: quorate ctl plan confirm {id}"
+            ))
+        }
+        None => {}
+    }
+    Ok(Some(position))
 }
 
 /// Runs the command for one step. Returns its failure, unless the member has restarted anyway.

@@ -74,6 +74,7 @@ impl<'a> Draft<'a> {
             host: is_about_member.then(|| PeerAddress::host_of(&who.address).to_owned()),
             command: None,
             needs_confirmation: false,
+            claimed: false,
             timeout_ms: match kind {
                 PlanStepKind::Change => CHANGE_TIMEOUT_MS,
                 _ => self.view.thresholds.manual_step_timeout_ms,

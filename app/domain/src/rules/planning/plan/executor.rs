@@ -4,13 +4,15 @@
 use std::collections::BTreeMap;
 
 use crate::rules::observe::groups::Fleet;
-use crate::rules::planning::maintenance::{self, Stop};
+use crate::rules::planning::maintenance;
 use crate::rules::preflight::{self, projected_quorum};
 use crate::types::{
-    Action, ChangeState, Check, ClusterView, Finding, FindingCode, Goal, Hazard, Level,
-    Maintenance, MemberId, MemberState, MemberView, Plan, PlanStep, Quorum, ReasonCode,
-    Registration, Release, Role, StopReason, Task, Timestamp, Verb, WaitReason,
+    Action, ChangeState, Check, ClusterView, Finding, FindingCode, Hazard, Level, Maintenance,
+    MemberId, MemberState, MemberView, Plan, PlanStep, Quorum, ReasonCode, Registration, Role,
+    StopReason, Task, Timestamp, Verb, WaitReason,
 };
+
+mod restart;
 
 /// How long a member must be in sync, in milliseconds. etcd accepts the next change only after its
 /// leader has been connected to all voters for five seconds.
@@ -369,78 +371,16 @@ impl Executor<'_> {
             return Some(WaitReason::Refused(refusal.text.clone()));
         }
         // A step that takes nothing away may run in a cluster that has become weaker.
-        let is_harmless =
-            self.view.groups.is_none() && during.tolerates >= self.view.quorum.tolerates;
+        let removes_working_voter = self.step.task == Task::Remove
+            && self
+                .member()
+                .is_some_and(|it| it.votes() && it.is_available());
+        let is_harmless = !removes_working_voter
+            && self.view.groups.is_none()
+            && during.tolerates >= self.view.quorum.tolerates;
         let is_planned = during
             .tolerates
             .is_none_or(|it| it >= self.plan.lowest_tolerance);
         (!is_harmless && !is_planned).then_some(WaitReason::LowTolerance)
-    }
-
-    fn restart(&self) -> Next {
-        let id = self.id();
-        let own = self.evidence.maintenance;
-        let own = own.filter(|it| it.members.iter().any(|member| member.id == id));
-        let has_restarted = own.is_some_and(|it| it.members.iter().all(|it| it.restart.is_some()));
-        let is_granted = own.is_some_and(Maintenance::is_granted);
-        let is_reserving = self.step.task == Task::Reserve;
-        if has_restarted || (is_reserving && is_granted) {
-            return Next::Finish(None);
-        }
-        if !is_reserving && !is_granted {
-            return Next::Stop(StopReason::MaintenanceEnded);
-        }
-        let stop = Stop {
-            members: std::slice::from_ref(&id),
-            maintenance: own.map(|it| it.id.as_str()),
-            may_transfer: true,
-            ..Stop::default()
-        };
-        // Another member may fail between the grant and the restart.
-        let verdict = maintenance::check(self.view, self.evidence.fleet, &stop);
-        let is_running = self.member().is_none_or(MemberView::takes_part);
-        let obstacle = match self.obstacle(&verdict.checks, &verdict.during.quorum) {
-            Some(WaitReason::LowTolerance) if !is_running => None,
-            None if is_running && !is_reserving && self.is_below_plan(&verdict.during.quorum) => {
-                Some(WaitReason::LowTolerance)
-            }
-            other => other,
-        };
-        match obstacle {
-            Some(reason) => Next::Wait(reason),
-            // After an election, repeating the request moves leadership away again.
-            None if is_reserving || maintenance::transfer(self.view, stop.members).is_some() => {
-                Next::Start(Work::Maintenance(id))
-            }
-            None => Next::Wait(WaitReason::Person),
-        }
-    }
-
-    /// The present tolerance is no measure here: it counts the reserved member as stopped already.
-    fn is_below_plan(&self, during: &Quorum) -> bool {
-        let votes = self.member().is_none_or(MemberView::votes);
-        votes
-            && during
-                .tolerates
-                .is_some_and(|it| it < self.plan.lowest_tolerance)
-    }
-
-    fn await_return(&self) -> Next {
-        if let Some(open) = self.evidence.maintenance.filter(|it| it.ended_at.is_none()) {
-            let progress = WaitReason::Progress(open.waiting_for.clone());
-            return Next::Wait(self.unseal().unwrap_or(progress));
-        }
-        let Goal::Restart {
-            version: Some(wanted),
-        } = &self.plan.goal
-        else {
-            return Next::Finish(None);
-        };
-        let is_wanted = |version| Release::parse(wanted).is_some_and(|it| it.includes(version));
-        match self.member().and_then(|it| it.version.as_deref()) {
-            Some(version) if is_wanted(version) => Next::Finish(None),
-            Some(version) => Next::Stop(StopReason::OtherVersion(version.to_owned())),
-            None => Next::Wait(WaitReason::NotInSync),
-        }
     }
 }

@@ -93,7 +93,7 @@ pub fn resume(plan: &mut Plan, is_unknown: bool) {
         if is_unknown && step.state == PlanStepState::Failed {
             begin_attempt(step);
         }
-        step.state = PlanStepState::Current;
+        (step.state, step.claimed) = (PlanStepState::Current, false);
         (step.started_at, step.holds_since) = (None, None);
     }
 }
@@ -203,6 +203,14 @@ fn way_out(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
             .map(|it| text::finish_by_removing(view, &it.name, remove(it)))
             .collect(),
     };
+    let may_join = matches!(current.task, Task::AddLearner { .. } | Task::Join { .. })
+        && current.started_at.is_some();
+    if may_join && learners.is_empty() && view.kind.membership_rules().joins_sealed {
+        steps.insert(
+            0,
+            text::abandon_join(current.member.as_deref().unwrap_or_default()),
+        );
+    }
     if plan
         .steps
         .iter()

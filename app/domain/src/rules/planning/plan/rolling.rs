@@ -29,6 +29,12 @@ impl Draft<'_> {
         for member in members {
             let id = &member.id;
             let verdict = maintenance::check(&self.view, None, &self.stop_of(id));
+            if verdict.is_final {
+                return Err(refusal(
+                    ReasonCode::TooFewVoters,
+                    text::restart_needs_three_voters(),
+                ));
+            }
             self.accept(verdict.checks, &verdict.during.quorum)?;
             self.push_restart(&self.who(id), version);
             if let Some(step) = self.steps.iter_mut().rfind(|it| it.task == Task::Restart) {
