@@ -86,7 +86,10 @@ async fn maintainer_can_change_nothing_else() {
     }
     ctl.expect(0, start).await;
     ctl.expect(7, "maintenance end sim n4 --force").await;
-    viewer.expect(7, "maintenance end sim n4").await;
+    let id = ctl.open_maintenance().await[0]["id"].clone();
+    viewer
+        .expect(7, &format!("maintenance end {}", id.as_str().unwrap()))
+        .await;
     assert!(console.cluster.sent().is_empty());
 }
 
