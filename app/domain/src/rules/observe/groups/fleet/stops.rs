@@ -67,17 +67,27 @@ impl Fleet {
         impact
     }
 
-    /// The groups that have a replica on this host.
+    /// The groups that have a replica on this host. A removed replica may go on reporting itself, so
+    /// one that follows no leader counts only while its group misses a member.
     #[must_use]
     pub fn groups_of(&self, id: &MemberId) -> Vec<String> {
-        let names = self.order.values().filter(|name| {
-            let mut replicas = self
-                .groups
-                .get(*name)
-                .into_iter()
-                .flat_map(|it| self.replicas(it));
-            replicas.any(|(host, _)| *host.id == *id.as_str())
-        });
+        let has_replica = |group: &Group| {
+            let following = || {
+                self.replicas(group)
+                    .filter(|(host, line)| follows(group, host, line))
+            };
+            let members = group
+                .row
+                .as_ref()
+                .and_then(|it| Some(it.voters? + it.learners?));
+            let is_own = |(host, _): (&Host, &Line)| *host.id == *id.as_str();
+            match members.is_some_and(|members| count(following().count()) >= members) {
+                true => following().any(is_own),
+                false => self.replicas(group).any(is_own),
+            }
+        };
+        let names = self.order.values();
+        let names = names.filter(|name| self.groups.get(*name).is_some_and(has_replica));
         names.map(ToString::to_string).collect()
     }
 
