@@ -5,7 +5,7 @@ use quorate_audit_log::Draft;
 use quorate_domain::{
     approval::{Approval, ApprovalContext, Objection, Stage},
     audit::Outcome,
-    permission::{Permission, allows},
+    permission::Permission,
     plan::{self, Plan, PlanState},
 };
 
@@ -72,20 +72,6 @@ impl Plans {
     /// As [`Plans::approve`].
     pub async fn deny(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
         self.decide(Vote::Deny, operator, id, decision).await
-    }
-
-    /// Whether the plan waits and `operator` could approve it, judging by permissions only.
-    #[must_use]
-    pub fn can_approve(&self, operator: &Operator, plan: &Plan) -> bool {
-        let given = plan.approvals.iter().flat_map(|it| &it.given);
-        let mut others = plan.requested_by.iter().chain(given.map(|it| &it.by));
-        plan.state == PlanState::AwaitingApproval
-            && allows(
-                &operator.grants,
-                Permission::Approve,
-                Some(self.monitor.scope(&plan.cluster)),
-            )
-            && others.all(|it| it.subject != operator.actor.subject)
     }
 
     async fn decide(

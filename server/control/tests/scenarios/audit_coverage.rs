@@ -34,7 +34,6 @@ const READ_ONLY: &[&str] = &[
     "plans.open",
     "plans.list",
     "plans.allows",
-    "plans.can_approve",
     "audit_log.size",
     "audit_log.status",
     "audit_log.checkpoint",

@@ -287,7 +287,6 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "plans.open",
             "plans.list",
             "plans.allows",
-            "plans.can_approve",
             "snapshots.list",
             "snapshots.newest_of_each_cluster",
             "snapshots.get",

@@ -91,7 +91,7 @@ pub(crate) fn step_text(
     let is_incomplete =
         step_command(step, view, registration).is_some_and(|it| it.contains(MISSING));
     let keys = if is_incomplete {
-        " Set the marked keys in the configuration to get a complete command."
+        " For a complete command, set stop and start under [clusters.hosts] in the configuration."
     } else {
         ""
     };
