@@ -21,6 +21,7 @@ mod executor;
 mod membership;
 mod progress;
 mod rolling;
+mod way_out;
 
 use draft::Draft;
 pub use executor::{Evidence, Next, StepChange, Work, has_other_members, next, within_time};

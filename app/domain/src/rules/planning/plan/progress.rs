@@ -1,10 +1,13 @@
-//! Writes the executor's decisions into a plan, and finds the way on or back after it has stopped.
+//! Writes the executor's decisions into a plan.
 
-use super::executor::{Evidence, Next, roles};
+use super::{
+    executor::{Evidence, Next, roles},
+    way_out::way_out,
+};
 use crate::text;
 use crate::types::{
-    Action, ClusterView, Goal, MemberId, MemberView, NextStep, OpenPlan, Plan, PlanState, PlanStep,
-    PlanStepKind, PlanStepState, Task, Timestamp, WaitReason,
+    ClusterView, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep, PlanStepKind, PlanStepState,
+    Task, Timestamp, WaitReason,
 };
 
 /// Updates `plan` with the result of [`super::next`]. The caller starts the work.
@@ -116,115 +119,6 @@ pub fn end(
     }
     (plan.state, plan.waiting_for) = (state, None);
     (plan.outcome, plan.ended_at) = (Some(outcome), Some(now));
-}
-
-/// Nothing is rolled back, so the way on is a new plan for what remains.
-fn way_out(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
-    let Some((at, current)) = plan.current() else {
-        return Vec::new();
-    };
-    let again = text::plan_again(&plan.goal, &plan.cluster, plan.group.as_deref());
-    if matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment) {
-        let own = view
-            .maintenance
-            .iter()
-            .filter(|it| Some(&it.member) == current.member_id.as_ref());
-        let mut own = own.filter(|it| {
-            plan.steps
-                .iter()
-                .any(|step| step.maintenance.as_ref() == Some(&it.id))
-        });
-        let ending = own
-            .next()
-            .map(|it| text::end_maintenance(view.name_of(&it.member), &it.id));
-        return ending.into_iter().chain([again]).collect();
-    }
-    let in_group = || plan.steps.iter().filter(|it| it.group == current.group);
-    let open = || in_group().filter(|it| it.state != PlanStepState::Done);
-    let leaving = open().filter(|it| it.task == Task::Remove);
-    let leaving: Vec<&MemberView> = leaving
-        .filter_map(|it| view.member(it.member_id.as_ref()?))
-        .collect();
-    let (mut with, mut learners) = (Vec::new(), Vec::new());
-    for step in in_group().filter(|it| matches!(it.task, Task::AwaitSync { .. })) {
-        let address = in_group().find_map(|it| match &it.task {
-            Task::AddLearner { address } | Task::Join { address } if it.member == step.member => {
-                Some(address)
-            }
-            _ => None,
-        });
-        let member = match (&step.member_id, address) {
-            (Some(id), _) => view.member(id),
-            (None, address) => view
-                .members
-                .iter()
-                .find(|it| address.is_some_and(|at| it.is_at(at))),
-        };
-        match (member, address, &step.member_id) {
-            (Some(member), ..) if member.votes() => {}
-            (Some(member), ..) => {
-                with.push(member.id.to_string());
-                learners.extend(address.map(|_| member));
-            }
-            (None, Some(address), Some(id)) if step.member.as_deref() == Some(id.as_str()) => {
-                with.push(format!("{id}={address}"));
-            }
-            (None, address, _) => with.extend(address.cloned()),
-        }
-    }
-    let remove = |it: &MemberView| Action::Remove {
-        member: it.id.clone(),
-    };
-    let voters = view.quorum.voters + u32::try_from(with.len()).unwrap_or(0);
-    let goal = match (&plan.goal, leaving.first()) {
-        (Goal::Resize { voters, .. }, _) => Some(Goal::Resize {
-            voters: *voters,
-            with,
-        }),
-        (Goal::Evacuate { zone, .. }, Some(_)) => Some(Goal::Evacuate {
-            zone: zone.clone(),
-            with,
-        }),
-        _ if with.is_empty() => None,
-        (_, Some(old)) => Some(Goal::Replace {
-            member: old.id.to_string(),
-            with,
-        }),
-        (_, None) => Some(Goal::Resize { voters, with }),
-    };
-    let mut steps: Vec<NextStep> = match goal {
-        Some(goal) => vec![text::plan_again(
-            &goal,
-            &plan.cluster,
-            current.group.as_deref(),
-        )],
-        None => leaving
-            .iter()
-            .map(|it| text::finish_by_removing(view, &it.name, remove(it)))
-            .collect(),
-    };
-    let may_join = matches!(current.task, Task::AddLearner { .. } | Task::Join { .. })
-        && current.started_at.is_some();
-    if may_join && learners.is_empty() && view.kind.membership_rules().joins_sealed {
-        steps.insert(
-            0,
-            text::abandon_join(current.member.as_deref().unwrap_or_default()),
-        );
-    }
-    if plan
-        .steps
-        .iter()
-        .skip(at)
-        .any(|it| it.group != current.group)
-    {
-        steps.push(again);
-    }
-    steps.extend(
-        learners
-            .iter()
-            .map(|it| text::go_back_by_removing(view, &it.name, remove(it))),
-    );
-    steps
 }
 
 /// What the rules and the page of the plan's cluster need. `None` once it has ended.

@@ -1,0 +1,129 @@
+//! How to go on or back after a plan has stopped. Nothing is rolled back, so the way on is a new plan
+//! for what remains.
+
+use crate::text;
+use crate::types::{
+    Action, ClusterView, Goal, MemberView, NextStep, Plan, PlanStep, PlanStepState, Task,
+};
+
+pub(super) fn way_out(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
+    let Some((at, current)) = plan.current() else {
+        return Vec::new();
+    };
+    let again = text::plan_again(&plan.goal, &plan.cluster, plan.group.as_deref());
+    if matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment) {
+        let ending = end_own_maintenance(plan, current, view);
+        return ending.into_iter().chain([again]).collect();
+    }
+    let remains = Remains::of(plan, current, view);
+    let remove = |it: &MemberView| Action::Remove {
+        member: it.id.clone(),
+    };
+    let mut steps = Vec::new();
+    let may_join = matches!(current.task, Task::AddLearner { .. } | Task::Join { .. })
+        && current.started_at.is_some();
+    if may_join && remains.learners.is_empty() && view.kind.membership_rules().joins_sealed {
+        steps.push(text::abandon_join(
+            current.member.as_deref().unwrap_or_default(),
+        ));
+    }
+    if let Some(goal) = remains.goal(&plan.goal, view) {
+        let group = current.group.as_deref();
+        steps.push(text::plan_again(&goal, &plan.cluster, group));
+    } else {
+        let leaving = remains.leaving.iter();
+        steps.extend(leaving.map(|it| text::finish_by_removing(view, &it.name, remove(it))));
+    }
+    let mut later = plan.steps.iter().skip(at);
+    if later.any(|it| it.group != current.group) {
+        steps.push(again);
+    }
+    let learners = remains.learners.iter();
+    steps.extend(learners.map(|it| text::go_back_by_removing(view, &it.name, remove(it))));
+    steps
+}
+
+fn end_own_maintenance(plan: &Plan, current: &PlanStep, view: &ClusterView) -> Option<NextStep> {
+    let own = view.maintenance.iter().find(|it| {
+        let mut steps = plan.steps.iter();
+        Some(&it.member) == current.member_id.as_ref()
+            && steps.any(|step| step.maintenance.as_ref() == Some(&it.id))
+    })?;
+    Some(text::end_maintenance(view.name_of(&own.member), &own.id))
+}
+
+/// What a change of membership has not done yet, in the group of its current step.
+#[derive(Default)]
+struct Remains<'a> {
+    /// Members that are still to be removed.
+    leaving: Vec<&'a MemberView>,
+    /// Nodes that do not vote yet, as `--with` names them.
+    with: Vec<String>,
+    /// Those of them that the plan has added.
+    learners: Vec<&'a MemberView>,
+}
+
+impl<'a> Remains<'a> {
+    fn of(plan: &Plan, current: &PlanStep, view: &'a ClusterView) -> Self {
+        let in_group = || plan.steps.iter().filter(|it| it.group == current.group);
+        let mut remains = Self::default();
+        for step in in_group() {
+            match step.task {
+                Task::Remove if step.state != PlanStepState::Done => {
+                    let member = step.member_id.as_ref().and_then(|id| view.member(id));
+                    remains.leaving.extend(member);
+                }
+                Task::AwaitSync { .. } => {
+                    let mut own = in_group().filter(|it| it.member == step.member);
+                    let address = own.find_map(|it| match &it.task {
+                        Task::AddLearner { address } | Task::Join { address } => Some(address),
+                        _ => None,
+                    });
+                    remains.add_node(step, address, view);
+                }
+                _ => {}
+            }
+        }
+        remains
+    }
+
+    /// `address` is `None` for a member that was there before the plan.
+    fn add_node(&mut self, step: &PlanStep, address: Option<&String>, view: &'a ClusterView) {
+        let member = match &step.member_id {
+            Some(id) => view.member(id),
+            None => address.and_then(|at| view.members.iter().find(|it| it.is_at(at))),
+        };
+        match (member, address, &step.member_id) {
+            (Some(member), ..) if member.votes() => {}
+            (Some(member), ..) => {
+                self.with.push(member.id.to_string());
+                self.learners.extend(address.map(|_| member));
+            }
+            (None, Some(address), Some(id)) if step.member.as_deref() == Some(id.as_str()) => {
+                self.with.push(format!("{id}={address}"));
+            }
+            (None, address, _) => self.with.extend(address.cloned()),
+        }
+    }
+
+    /// `None` if only removals remain.
+    fn goal(&self, original: &Goal, view: &ClusterView) -> Option<Goal> {
+        let with = self.with.clone();
+        match (original, self.leaving.first()) {
+            (&Goal::Resize { voters, .. }, _) => Some(Goal::Resize { voters, with }),
+            (Goal::Evacuate { zone, .. }, Some(_)) => Some(Goal::Evacuate {
+                zone: zone.clone(),
+                with,
+            }),
+            _ if with.is_empty() => None,
+            (_, Some(old)) => Some(Goal::Replace {
+                member: old.id.to_string(),
+                with,
+            }),
+            (_, None) => Some(Goal::Resize {
+                voters: view.quorum.voters + u32::try_from(with.len()).unwrap_or(0),
+                with,
+            }),
+        }
+    }
+}
