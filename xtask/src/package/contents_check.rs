@@ -29,6 +29,10 @@ drwxr-xr-x 0/0 usr/share/doc/quorate/
 -rw-r--r-- 0/0 usr/share/doc/quorate/OFL.txt
 drwxr-xr-x 0/0 usr/share/doc/quorate/examples/
 -rw-r--r-- 0/0 usr/share/doc/quorate/examples/nginx.conf
+-rw-r--r-- 0/0 usr/share/doc/quorate/examples/rolling-reboot.yml
+-rw-r--r-- 0/0 usr/share/doc/quorate/examples/admission-configuration.yaml
+-rw-r--r-- 0/0 usr/share/doc/quorate/examples/admission-kubeconfig.yaml
+-rw-r--r-- 0/0 usr/share/doc/quorate/examples/eviction-webhook.yaml
 drwxr-xr-x 0/0 usr/share/quorate/
 -rw-r--r-- 0/0 usr/share/quorate/prometheus-alerts.yml
 -rw-r--r-- 0/0 usr/share/quorate/grafana-dashboard.json

@@ -8,7 +8,7 @@ use super::{Archive, Contents, FONT_LICENSE, architecture, gzip};
 use crate::{system, workspace::Workspace};
 
 /// Where files are installed, their modes, and where they are in the repository.
-const FILES: [(&str, u32, &str); 8] = [
+const FILES: [(&str, u32, &str); 12] = [
     ("etc/quorate/quorate.toml", 0o640, "packaging/quorate.toml"),
     (
         "usr/lib/systemd/system/quorate.service",
@@ -30,6 +30,26 @@ const FILES: [(&str, u32, &str); 8] = [
         "usr/share/doc/quorate/examples/nginx.conf",
         0o644,
         "docs/proxies/nginx/plain.conf",
+    ),
+    (
+        "usr/share/doc/quorate/examples/rolling-reboot.yml",
+        0o644,
+        "packaging/ansible/rolling-reboot.yml",
+    ),
+    (
+        "usr/share/doc/quorate/examples/admission-configuration.yaml",
+        0o644,
+        "packaging/kubernetes/admission-configuration.yaml",
+    ),
+    (
+        "usr/share/doc/quorate/examples/admission-kubeconfig.yaml",
+        0o644,
+        "packaging/kubernetes/admission-kubeconfig.yaml",
+    ),
+    (
+        "usr/share/doc/quorate/examples/eviction-webhook.yaml",
+        0o644,
+        "packaging/kubernetes/eviction-webhook.yaml",
     ),
     (
         "usr/share/quorate/prometheus-alerts.yml",
