@@ -53,7 +53,11 @@ test("one voter at a time is in maintenance, until it replicates again", { tag: 
     const still = await signedIn(demo, { javaScriptEnabled: false });
     await still.goto(`${demo.address}/clusters/demo`);
     await still.getByRole("button", { name: "End maintenance" }).click();
-    await expect(still.getByRole("button", { name: "Force end" })).toBeVisible();
+    const force = still.getByRole("button", { name: "Force end", exact: true });
+    await expect(still.getByText("Force end…")).toBeVisible();
+    await expect(force).toBeHidden();
+    await still.getByText("Force end…").click();
+    await expect(force).toBeVisible();
     await expect(banners).toContainText("is ending");
     demo.resume(first);
     await expect(banners).toHaveCount(0, LONG);

@@ -4,6 +4,7 @@ use leptos::prelude::RwSignal;
 use quorate_domain::{action::Action, cluster::MemberId, plan::Goal, view::ClusterView};
 
 pub mod age;
+pub mod ask_first;
 pub mod change_button;
 pub mod change_dialog;
 pub mod chip;

@@ -66,6 +66,7 @@ pub const END: &str = "End maintenance";
 pub const CANCEL: &str = "Cancel request";
 pub const CONFIRM: &str = "Confirm that no restart is pending";
 pub const END_BY_FORCE: &str = "Force end";
+pub const FORCE_EFFECT: &str = "Quorate no longer waits for these members, so the next maintenance may start before they have restarted.";
 pub const UNTIL: &str = "Until (UTC)";
 
 #[must_use]

@@ -85,6 +85,8 @@ pub const COMMAND: &str = "Command of this step";
 pub const PAUSE: &str = "Pause";
 pub const RESUME: &str = "Resume";
 pub const CANCEL: &str = "Cancel plan";
+pub const CANCEL_EFFECT: &str =
+    "A cancelled plan cannot be resumed. Completed steps are not undone.";
 pub const CONFIRM: &str = "Confirm that it is done";
 pub const CONFIRM_NEEDED: &str = "Quorate cannot observe the end of this step.";
 pub const CONFIRM_OPTIONAL: &str = "Confirm it only if the plan does not continue by itself.";

@@ -7,6 +7,7 @@ use quorate_domain::{
 };
 use quorate_test_support::console::{Running, until};
 use serde_json::Value;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use crate::ctl::{Ctl, exits_with, printed_command};
 
@@ -131,6 +132,25 @@ fn executed(log: &Path) -> Vec<String> {
 
 mod full {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn printed_confirmation_counts_only_for_its_own_step() {
+        let (_console, ctl) = with_admin(Running::start().await).await;
+        let mut restart = ctl.spawn("restart sim --reason x --yes --exec true");
+        let mut lines = BufReader::new(restart.stderr.take().unwrap()).lines();
+        let mut next_confirmation = async || loop {
+            let line = lines.next_line().await.unwrap().unwrap();
+            if line.contains("plan confirm") {
+                return printed_command(&line, "plan confirm").to_owned();
+            }
+        };
+        let first = next_confirmation().await;
+        ctl.expect(0, &first).await;
+        let second = next_confirmation().await;
+        let refusal = ctl.expect(1, &first).await;
+        assert!(refusal.contains("Nothing was confirmed"), "{refusal}");
+        ctl.expect(0, &second).await;
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn exec_pauses_on_failure_and_restarts_each_member_once() {

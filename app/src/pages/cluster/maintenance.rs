@@ -12,7 +12,7 @@ use quorate_domain::{
 use super::live_cluster::LiveCluster;
 use crate::{
     base::{path, segment},
-    components::tags::Tone,
+    components::{ask_first::ask_first, tags::Tone},
     lazy_part::part,
     live::{parsed, use_live},
     reactive::{memo, reactive_view},
@@ -101,29 +101,27 @@ fn banner(maintenance: &Maintenance, access: &Access) -> AnyView {
 }
 
 fn form(maintenance: &Maintenance, access: &Access) -> AnyView {
-    let mut choices: Vec<(&'static str, &'static str)> = Vec::new();
+    let button = |value: &'static str, label: &'static str| {
+        view! { <button class="button" type="submit" name="how" value=value>{label}</button> }
+            .into_any()
+    };
+    let mut buttons = Vec::new();
     if maintenance.state == MaintenanceState::Waiting {
-        choices.push(("end", words::CANCEL));
+        buttons.push(button("end", words::CANCEL));
     } else if maintenance.released_at.is_none() {
-        choices.push(("end", words::END));
+        buttons.push(button("end", words::END));
     } else {
         let mut members = maintenance.members.iter();
         if maintenance.request.needs_restart
             && members.any(|it| it.restart.is_none() && !it.is_removed)
         {
-            choices.push(("confirm", words::CONFIRM));
+            buttons.push(button("confirm", words::CONFIRM));
         }
         if access.can_force {
-            choices.push(("force", words::END_BY_FORCE));
+            let force = button("force", words::END_BY_FORCE);
+            buttons.push(ask_first(words::END_BY_FORCE, words::FORCE_EFFECT, force));
         }
     }
-    let buttons: Vec<AnyView> = choices
-        .into_iter()
-        .map(|(value, label)| {
-            view! { <button class="button" type="submit" name="how" value=value>{label}</button> }
-                .into_any()
-        })
-        .collect();
     let action = path(&format!("/maintenance/{}/end", segment(&maintenance.id)));
     let place = access.place.clone();
     view! {

@@ -6,7 +6,7 @@ use quorate_domain::plan::{PlanState, Task};
 
 use crate::{
     base::{cluster_path, path, segment},
-    components::panel::Panel,
+    components::{ask_first::ask_first, panel::Panel},
     live::ShownPlan,
     pages::change::approval::{decision, facts},
     session::use_session,
@@ -28,7 +28,9 @@ pub fn controls(shown: &ShownPlan) -> Option<AnyView> {
     if !shown.can_control {
         return Some(view! { <p class="why act-why">{words::WHY_ROLE}</p> }.into_any());
     }
-    let buttons = view! { {first} {button("cancel", words::CANCEL)} };
+    let confirm = button("cancel", words::CANCEL);
+    let cancel = ask_first(words::CANCEL, words::CANCEL_EFFECT, confirm);
+    let buttons = view! { {first} {cancel} };
     Some(form(shown, "head-actions", buttons.into_any()))
 }
 
@@ -70,7 +72,7 @@ fn form(shown: &ShownPlan, class: &'static str, fields: AnyView) -> AnyView {
     let digest = shown.plan.digest.clone();
     let step = shown
         .current()
-        .map_or(shown.step_count, |(at, _)| at)
+        .map_or(shown.step_count, |(at, _)| at + 1)
         .to_string();
     view! {
         <form class=class method="post" action=action>

@@ -96,7 +96,7 @@ fn long_plan_shows_the_steps_around_the_current_one() {
     assert_eq!(html.matches("class=\"plan-step\"").count(), 100);
     for text in [
         "systemctl restart n2000",
-        "value=\"2000\"",
+        "value=\"2001\"",
         "Steps 1996 to 2095 of 5000.",
     ] {
         assert!(html.contains(text), "{text} is missing");

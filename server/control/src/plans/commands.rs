@@ -16,7 +16,8 @@ enum Command {
     Pause,
     Resume,
     Cancel,
-    Confirm,
+    /// With the number of the step, from 1.
+    Confirm(Option<usize>),
     Claim,
 }
 
@@ -45,7 +46,8 @@ impl Plans {
         self.command(Command::Cancel, operator, id, decision).await
     }
 
-    /// Confirms that the current manual step was carried out.
+    /// Confirms that the current manual step was carried out. With `step`, its number from 1, a late
+    /// confirmation cannot count for the restart of the next member.
     ///
     /// # Errors
     /// As [`Plans::pause`].
@@ -53,9 +55,11 @@ impl Plans {
         &self,
         operator: &Operator,
         id: &str,
+        step: Option<usize>,
         decision: &Decision,
     ) -> Result<Plan> {
-        self.command(Command::Confirm, operator, id, decision).await
+        self.command(Command::Confirm(step), operator, id, decision)
+            .await
     }
 
     /// Takes over the step that the plan waits for, once. A command that two clients run could stop a
@@ -134,11 +138,15 @@ impl Plans {
                 );
                 entry("plan_resumed", "resumed.")
             }
-            // The step may have ended by itself meanwhile, and the next one is not confirmed.
-            (Command::Confirm, PlanState::Running | PlanState::Waiting)
-                if position(seen) == position(&plan) =>
-            {
-                let what = format!("step {} was confirmed.", position(&plan) + 1);
+            (Command::Confirm(step), PlanState::Running | PlanState::Waiting) => {
+                let step = step.unwrap_or(position(seen) + 1);
+                if step != position(&plan) + 1 {
+                    return Err(ControlError::WrongState {
+                        what: format!("this plan is at step {}, not {step}", position(&plan) + 1),
+                        hint: "Nothing was confirmed. Read the plan again to see its state.",
+                    });
+                }
+                let what = format!("step {step} was confirmed.");
                 let entry = entry("plan_confirmed", &what);
                 self.confirm_step(&mut plan, operator).await?;
                 entry

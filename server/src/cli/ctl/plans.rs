@@ -178,7 +178,13 @@ pub enum PlanCommand {
     /// End a plan; completed steps are not undone
     Cancel(PlanDecision),
     /// Confirm that the current manual step is done
-    Confirm(PlanDecision),
+    Confirm {
+        #[command(flatten)]
+        decision: PlanDecision,
+        /// Number of the step; the command fails if the plan is at another one
+        #[arg(long, value_name = "N")]
+        step: Option<usize>,
+    },
     /// Approve a plan that another user requested
     Approve(PlanDecision),
     /// Deny a plan that waits for approval
@@ -208,6 +214,7 @@ pub struct PlanDecision {
 
 impl PlanCommand {
     pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
+        let mut body = json!({});
         let (verb, decision, exec) = match self {
             Self::Show { id, wait, read } if wait => {
                 return progress::follow(client, &id, None, read.json).await;
@@ -219,7 +226,10 @@ impl PlanCommand {
             Self::Pause(decision) => ("pause", decision, None),
             Self::Resume { decision, exec } => ("resume", decision, exec),
             Self::Cancel(decision) => ("cancel", decision, None),
-            Self::Confirm(decision) => ("confirm", decision, None),
+            Self::Confirm { decision, step } => {
+                body["step"] = json!(step);
+                ("confirm", decision, None)
+            }
             Self::Approve(decision) => ("approve", decision, None),
             Self::Deny(decision) => ("deny", decision, None),
         };
@@ -228,7 +238,7 @@ impl PlanCommand {
         if exec.is_some() && client.get(&["plans", id], &[]).await?["state"] != "paused" {
             return progress::follow(client, id, exec.as_deref(), is_json).await;
         }
-        let body = json!({ "reason": decision.reason, "digest": decision.digest });
+        (body["reason"], body["digest"]) = (json!(decision.reason), json!(decision.digest));
         let plan = client.post(&["plans", id, verb], &body, None).await?;
         let goes_on = !matches!(verb, "pause" | "cancel" | "deny");
         if goes_on && (decision.wait || exec.is_some()) {
@@ -302,7 +312,12 @@ fn print_manual_step(plan: &Value, step: &Value) {
         }
     }
     if step["needs_confirmation"] == true {
-        let id = text(plan, "/id");
-        output::print(format!("Then run: quorate ctl plan confirm {id}"));
+        output::print(format!("Then run: {}", confirm_command(plan)));
     }
+}
+
+/// Valid only for the current step, however late it is run.
+fn confirm_command(plan: &Value) -> String {
+    let (id, step) = (text(plan, "/id"), current(plan).map_or(0, |(at, _)| at + 1));
+    format!("quorate ctl plan confirm {id} --step {step}")
 }

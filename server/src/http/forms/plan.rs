@@ -22,7 +22,7 @@ pub struct PlanForm {
     decision: DecisionKind,
     /// Digest of the plan as the page showed it.
     digest: String,
-    /// The position of the step that the page showed as current, from 0.
+    /// The number of the step that the page showed as current, from 1.
     step: usize,
     #[serde(default)]
     reason: String,
@@ -51,13 +51,6 @@ pub async fn by_form(
         return Ok(back_with_error(&console, &page, "malformed", ""));
     };
     let plans = &console.control.plans;
-    // An old page must not confirm the restart of the next member.
-    if form.decision == DecisionKind::Confirm {
-        let plan = plans.get(&operator, &id).await?;
-        if plan.current().map(|(at, _)| at) != Some(form.step) {
-            return Ok(back_with_error(&console, &page, "wrong-state", ""));
-        }
-    }
     let decision = Decision {
         reason: form.reason,
         digest: Some(form.digest),
@@ -66,7 +59,11 @@ pub async fn by_form(
         DecisionKind::Pause => plans.pause(&operator, &id, &decision).await,
         DecisionKind::Resume => plans.resume(&operator, &id, &decision).await,
         DecisionKind::Cancel => plans.cancel(&operator, &id, &decision).await,
-        DecisionKind::Confirm => plans.confirm(&operator, &id, &decision).await,
+        DecisionKind::Confirm => {
+            plans
+                .confirm(&operator, &id, Some(form.step), &decision)
+                .await
+        }
         DecisionKind::Approve => plans.approve(&operator, &id, &decision).await,
         DecisionKind::Deny => plans.deny(&operator, &id, &decision).await,
     };

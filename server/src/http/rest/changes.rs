@@ -247,16 +247,15 @@ pub async fn decide(
     Path(id): Path<String>,
     request: Request,
 ) -> Result<Json<Change>, HttpError> {
-    let decision = decision(request).await?;
+    let decision = decision(Fields::of(request).await?, &[])?;
     Ok(Json(kind.apply(&console, &operator, &id, &decision).await?))
 }
 
-pub async fn decision(request: Request) -> Result<Decision, HttpError> {
-    let mut fields = Fields::of(request).await?;
+pub fn decision(mut fields: Fields, others: &[&str]) -> Result<Decision, HttpError> {
     let decision = Decision {
         reason: fields.text("reason")?.unwrap_or_default(),
         digest: fields.text("digest")?,
     };
-    fields.end(&["reason", "digest"])?;
+    fields.end(&[&["reason", "digest"], others].concat())?;
     Ok(decision)
 }

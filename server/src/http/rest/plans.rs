@@ -144,14 +144,20 @@ pub async fn decide(
     Path(id): Path<String>,
     request: Request,
 ) -> Result<Json<Plan>, HttpError> {
-    let decision = changes::decision(request).await?;
+    let mut fields = Fields::of(request).await?;
+    let (step, others): (_, &[&str]) = match command {
+        PlanCommand::Confirm => (fields.number("step")?, &["step"]),
+        _ => (None, &[]),
+    };
+    let step = step.map(|it| usize::try_from(it).unwrap_or(usize::MAX));
+    let decision = changes::decision(fields, others)?;
     let decide = async move {
         let plans = &console.control.plans;
         match command {
             PlanCommand::Pause => plans.pause(&operator, &id, &decision).await,
             PlanCommand::Resume => plans.resume(&operator, &id, &decision).await,
             PlanCommand::Cancel => plans.cancel(&operator, &id, &decision).await,
-            PlanCommand::Confirm => plans.confirm(&operator, &id, &decision).await,
+            PlanCommand::Confirm => plans.confirm(&operator, &id, step, &decision).await,
             PlanCommand::Claim => plans.claim(&operator, &id, &decision).await,
             PlanCommand::Approve => plans.approve(&operator, &id, &decision).await,
             PlanCommand::Deny => plans.deny(&operator, &id, &decision).await,

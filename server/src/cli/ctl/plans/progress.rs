@@ -117,7 +117,8 @@ async fn claim_and_restart(
         }
         None if current(&get(client, id).await?).is_some_and(|it| it.0 == position) => {
             output::print_error(format!(
-                "quorate: waiting for the proof of the restart; if Quorate has missed it, run: quorate ctl plan confirm {id}"
+                "quorate: waiting for the proof of the restart; if Quorate has missed it, run: {}",
+                super::confirm_command(&plan)
             ))
         }
         None => {}
