@@ -270,7 +270,7 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
         }
         LeaderStatus::None => {
             let statement = match only_named_leader(status) {
-                Some(named) => text::leader_unconfirmed(&named),
+                Some(named) => text::leader_unconfirmed(&named, advice::find_leader(status)),
                 None => text::no_leader(advice::find_leader(status)),
             };
             add(FindingCode::NoLeader, Severity::Critical, statement);

@@ -32,9 +32,9 @@ pub(crate) struct Named<'a> {
 }
 
 /// Only one member is named as leader, and that does not confirm it. The text says that writes fail
-/// only if that member can no longer lead.
+/// only if that member can no longer lead. `find_leader` is the advice for a cluster without a leader.
 #[must_use]
-pub(crate) fn leader_unconfirmed(named: &Named<'_>) -> Statement {
+pub(crate) fn leader_unconfirmed(named: &Named<'_>, find_leader: Vec<NextStep>) -> Statement {
     let name = named.name;
     let by = if named.by_all {
         "All responding voters".to_owned()
@@ -64,7 +64,12 @@ pub(crate) fn leader_unconfirmed(named: &Named<'_>) -> Statement {
             listed(&named.by)
         ),
     };
-    say(format!("No confirmed leader. {why}"), &wait_for_election())
+    let text = format!("No confirmed leader. {why}");
+    match named.claim_problem {
+        // The others have reached it. It may have been elected, and failed to take over.
+        ClaimProblem::NoClaim => Statement::new(text, find_leader),
+        _ => say(text, &wait_for_election()),
+    }
 }
 
 /// `names`: each member named as leader, with the members that name it.

@@ -248,3 +248,15 @@ fn no_leader_text_needs_no_named_member() {
         assert_eq!(said(cluster), expected);
     }
 }
+
+#[test]
+fn named_leader_without_a_claim_points_to_the_log() {
+    let cluster = TestCluster::voters(3).says("n1", |says| says.claims_leadership = false);
+    let cluster = cluster.names("n1", None);
+    let findings = cluster.view().findings;
+    let found = findings.iter().find(|it| it.code == FindingCode::NoLeader);
+    let found = found.expect("no leader");
+    assert!(found.text.contains("does not claim"), "{}", found.text);
+    let hint = found.hint.as_deref().unwrap_or_default();
+    assert!(hint.contains("Check the log"), "{hint}");
+}
