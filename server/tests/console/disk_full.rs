@@ -66,7 +66,10 @@ mod needs_root {
         let token = console.token(AccessRole::Admin).await;
         console.account("admin", AccessRole::Admin).await;
         assert_eq!(change(&console, &token).await.0, 202);
+        // While the file is open, the filling cannot take the space of a reserve that is released early.
+        let reserve = std::fs::File::open(data.join("disk-reserve")).unwrap();
         let filling = disk.fill();
+        drop(reserve);
 
         let sent = console.cluster.sent().len();
         for _ in 0..50 {

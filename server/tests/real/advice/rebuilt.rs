@@ -65,7 +65,19 @@ async fn e9_cause_openbao_cluster_is_initialized_again() {
     let seeds = cluster.nodes.iter().map(|node| node.api.clone()).collect();
     let console = Console::start(Kind::Openbao, driver(Kind::Openbao, seeds, TOKEN)).await;
     cluster.rebuild().await;
-    cluster.create_token(token).await;
+    // OpenBao revokes a token that is used while it is being created, as a poll may do.
+    until("the token is valid again", 60, async || {
+        let leader = cluster.leader().await?;
+        let lookup = json!({ "token": TOKEN });
+        if cluster.put(&leader, "auth/token/lookup", lookup).await.0 == 200 {
+            return Some(());
+        }
+        cluster
+            .put(&leader, "auth/token/create", token.clone())
+            .await;
+        None
+    })
+    .await;
     accept(&console).await;
     let has_no_findings = |view: &Value| view["findings"] == json!([]);
     console
