@@ -89,7 +89,11 @@ pub async fn repair_by_next_steps(
     if let Some((id, address)) = start_empty(text).await {
         let add = json!({ "action": "add_learner", "address": address });
         console.done(&add).await;
-        let in_sync = |view: &Value| member(view, &id)["state"] == "in_step";
+        // A promotion needs a smaller lag than this state does.
+        let in_sync = |view: &Value| {
+            let learner = member(view, &id);
+            learner["state"] == "in_step" && learner["lag"].as_u64() <= Some(10)
+        };
         console.wait_for_view("it is in sync", 60, in_sync).await;
         console.done(&act("promote", &id)).await;
     }
