@@ -33,6 +33,7 @@ test("one voter at a time is in maintenance, until it replicates again", { tag: 
     demo.freeze(first);
     await expect(cluster.row(first)).toContainText("Unreachable", LONG);
     await expect(page.locator(".banner:not(.maintenance)")).toHaveCount(0);
+    await expect(cluster.row(first).getByRole("button", { name: "Remove" })).toHaveCount(0);
     await checkAccessibility(page, "maintenance-active");
   });
 

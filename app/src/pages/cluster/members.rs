@@ -146,18 +146,25 @@ fn actions(cluster: LiveCluster, member: LiveMember, id: MemberId) -> AnyView {
             };
             let first = primary_action(member, leads).filter(offered);
             let first = first.or_else(|| verbs.first().copied());
+            // A member in maintenance is expected back.
+            let first = first.filter(|_| member.maintenance.is_none());
             (leads, member.name.clone(), first, verbs)
         })
     });
     let offer = move || {
         let (leads, name, first, verbs) = offered.get()?;
-        let first = first?;
-        let more: Vec<Verb> = verbs.into_iter().filter(|verb| *verb != first).collect();
-        let button = format!("act-{}-{id}", first.as_str());
+        if verbs.is_empty() {
+            return None;
+        }
+        let more: Vec<Verb> = verbs.into_iter().filter(|it| Some(*it) != first).collect();
+        let button = first.map(|verb| {
+            let button = format!("act-{}-{id}", verb.as_str());
+            view! { <ActionButton cluster verb member=Some(id.clone()) leads appearance=ButtonStyle::Small id=button/> }
+        });
         let menu = menu(cluster, &id, &name, leads, more);
         Some(view! {
             <div class="members-acts">
-                <ActionButton cluster verb=first member=Some(id.clone()) leads appearance=ButtonStyle::Small id=button/>
+                {button}
                 {menu}
             </div>
         })
