@@ -16,6 +16,7 @@ use flate2::{Compression, write::GzEncoder};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
+    bindings,
     bundle::{self, BuildProfile},
     node, step, style,
     workspace::Workspace,
@@ -56,13 +57,13 @@ pub fn build(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<Pat
     let font_name = hashed_name("inter", "woff2", &font);
     // The style sheet then depends on the font's content, and so does the fingerprint below.
     let sheet = style::join(&workspace.path("style"))?.replace(FONT, &font_name);
-    let icons = icons(&workspace.path("public"))?;
+    let public_files = public_files(&workspace.path("public"))?;
     let site = folder(workspace, profile);
     let stamp = site.with_extension("built-from");
     let inputs = fingerprint(
         &fs::read(&compiled)?,
         &sheet,
-        &icons,
+        &public_files,
         profile,
         wasm_opt.is_some(),
     );
@@ -91,7 +92,7 @@ pub fn build(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<Pat
     let name_of = |plain: &str| named.get(plain).map(|(name, _)| name.as_str());
     let css = writer.hashed("style", "css", sheet.as_bytes())?;
     writer.write(&font_name, &font)?;
-    for (name, content) in &icons {
+    for (name, content) in &public_files {
         writer.write(name, content)?;
     }
     let manifest = serde_json::json!({
@@ -227,28 +228,29 @@ fn gzip(content: &[u8], level: Compression) -> anyhow::Result<Vec<u8>> {
     Ok(encoder.finish()?)
 }
 
-/// The files of `public/` by name, without subfolders.
-fn icons(folder: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
-    let mut icons = Vec::new();
+/// The files of `public/` by name, without subfolders. Scripts lose their comments.
+fn public_files(folder: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
+    let mut public_files = Vec::new();
     if folder.is_dir() {
         for entry in fs::read_dir(folder)? {
             let entry = entry?;
             if entry.file_type()?.is_file() {
-                icons.push((
-                    entry.file_name().to_string_lossy().into_owned(),
-                    fs::read(entry.path())?,
-                ));
+                let mut content = fs::read(entry.path())?;
+                if entry.path().extension().is_some_and(|it| it == "js") {
+                    content = bindings::minify(&String::from_utf8(content)?).into_bytes();
+                }
+                public_files.push((entry.file_name().to_string_lossy().into_owned(), content));
             }
         }
     }
-    icons.sort();
-    Ok(icons)
+    public_files.sort();
+    Ok(public_files)
 }
 
 fn fingerprint(
     wasm: &[u8],
     sheet: &str,
-    icons: &[(String, Vec<u8>)],
+    public_files: &[(String, Vec<u8>)],
     profile: BuildProfile,
     is_optimized: bool,
 ) -> String {
@@ -259,7 +261,7 @@ fn fingerprint(
     }
     hash.update(Sha256::digest(wasm));
     hash.update(Sha256::digest(sheet));
-    for (name, content) in icons {
+    for (name, content) in public_files {
         hash.update(name);
         hash.update(Sha256::digest(content));
     }
