@@ -66,6 +66,23 @@ paths:
         "500": {$ref: "#/components/responses/Problem"}
         "503": {$ref: "#/components/responses/Problem"}
         "504": {$ref: "#/components/responses/Problem"}
+  /snapshot:
+    post:
+      summary: Take a snapshot of this node's replicas and stream it
+      operationId: snapshot
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/Download"}}}
+      responses:
+        "200":
+          description: One part of an archive
+          content: {application/x-tar: {}}
+        "400": {$ref: "#/components/responses/Problem"}
+        "401": {$ref: "#/components/responses/Problem"}
+        "403": {$ref: "#/components/responses/Problem"}
+        "404": {$ref: "#/components/responses/Problem"}
+        "409": {$ref: "#/components/responses/Problem"}
+        "422": {$ref: "#/components/responses/Problem"}
   /events:
     get:
       summary: A view whenever state, term, leader, roles or fault move
@@ -117,6 +134,11 @@ components:
         member: {type: string, minLength: 1}
         instance: {type: string}
         raft_address: {type: [string, "null"], description: Where this node's Raft answers}
+        recovery_command:
+          description: The program and its arguments for offline recovery
+          type: array
+          maxItems: 32
+          items: {type: string, maxLength: 512}
         rights: {type: array, items: {enum: [read, change]}}
         capabilities: {type: array, items: {$ref: "#/components/schemas/Capability"}}
     Capability:
@@ -126,6 +148,7 @@ components:
         action: {$ref: "#/components/schemas/Action"}
         supported: {type: boolean}
         target: {type: boolean}
+        download: {type: boolean, description: "For snapshot: the agent serves POST /snapshot"}
         note: {type: [string, "null"]}
     State:
       enum: [leader, follower, candidate, learner, witness, outside, stopped]
@@ -243,6 +266,12 @@ components:
         member: {type: [string, "null"]}
         address: {type: [string, "null"], description: For add_learner, the address of the new member}
         expected_revision: {type: [string, "null"], description: Needed for all but snapshot}
+    Download:
+      type: object
+      properties:
+        groups: {type: array, items: {type: string}, description: All of this node if empty}
+        part: {type: integer, minimum: 1, default: 1}
+        parts: {type: integer, minimum: 1, default: 1}
     Receipt:
       type: object
       required: [action, member, outcome, revision, leader, term, snapshot]

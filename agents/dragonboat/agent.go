@@ -40,6 +40,8 @@ import (
 // Version of the agent.
 const Version = "0.1.0"
 
+const implementation = "dragonboat"
+
 // Program provides what the host knows and Dragonboat does not. All methods except Launch and Stop
 // are called often and must return at once.
 type Program interface {
@@ -84,6 +86,9 @@ type Options struct {
 	// Snapshots is the folder for exported snapshots, with one folder per group. If it is empty, a
 	// snapshot stays in the NodeHost, and Dragonboat compacts the log with it.
 	Snapshots string
+	// Downloads is a folder on the file system of NodeHostDir, with room for the snapshot of the largest
+	// group. An export stays there while it is downloaded. If it is empty, there is no download.
+	Downloads string
 	// Limits are the thresholds for promotions and transfers.
 	Limits protocol.Limits
 	// Server configures access to the agent.
@@ -136,6 +141,9 @@ func New(program Program, options Options) (*Agent, error) {
 	records, err := role.OpenRecords(options.Records)
 	if err != nil {
 		return nil, err
+	}
+	if err := openDownloads(options.Downloads); err != nil {
+		return nil, fmt.Errorf("agent: the folder for downloads: %w", err)
 	}
 	a := &Agent{
 		program: program, options: options, instance: protocol.RandomName(), began: time.Now(), eventQueue: newEventQueue(),
@@ -254,7 +262,7 @@ func (a *Agent) Listen(address string, config *tls.Config) (stop func(), at net.
 func (a *Agent) Identity() protocol.Identity {
 	note := func(text string) *string { return &text }
 	identity := protocol.Identity{
-		Implementation: "dragonboat", LibraryVersion: libraryVersion(), AgentVersion: Version,
+		Implementation: implementation, LibraryVersion: libraryVersion(), AgentVersion: Version,
 		Program: a.options.Program, ClusterID: &a.options.Cluster, Member: a.options.Member, Instance: a.instance,
 		Capabilities: []protocol.Capability{
 			{Action: protocol.AddLearner, Supported: true, Target: true, Note: note("The new member's agent starts the replica.")},
@@ -262,7 +270,8 @@ func (a *Agent) Identity() protocol.Identity {
 			{Action: protocol.Demote, Target: true, Note: note("Dragonboat cannot demote: remove the member and add it again as a learner. It gets a new replica ID.")},
 			{Action: protocol.Remove, Supported: true, Target: true},
 			{Action: protocol.Transfer, Supported: true, Target: true},
-			{Action: protocol.Snapshot, Supported: true, Target: false, Note: note("The node that receives the request takes a snapshot of its own replica.")},
+			{Action: protocol.Snapshot, Supported: true, Target: false, Download: a.options.Downloads != "",
+				Note: note("The node that receives the request takes a snapshot of its own replica.")},
 		},
 	}
 	if a.options.Version != "" {

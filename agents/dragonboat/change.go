@@ -273,7 +273,7 @@ func (c *change) add() (protocol.Receipt, *protocol.Refusal) {
 		return protocol.Receipt{}, refused
 	}
 	identity := newMember.Identity
-	if identity.RaftAddress == nil || identity.Implementation != "dragonboat" {
+	if identity.RaftAddress == nil || identity.Implementation != implementation {
 		return protocol.Receipt{}, protocol.Rulef("newcomer-silent", "%s does not report a Raft address of Dragonboat.", identity.Member)
 	}
 	target := *identity.RaftAddress

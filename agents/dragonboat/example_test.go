@@ -64,6 +64,20 @@ func Example() {
 	log.Print(outcomes, address)
 }
 
+// The recovery from the manual.
+func ExampleRecover() {
+	var config config.NodeHostConfig
+	var nodeHost *dragonboat.NodeHost
+	snapshotFile, names := "", []string{"orders-1"}
+	groups, err := agent.Recover(ctx, program, options, agent.Recovery{
+		NodeHost:     config,
+		Use:          func(offline *dragonboat.NodeHost) { nodeHost = offline },
+		SnapshotFile: snapshotFile,
+		Groups:       names,
+	})
+	log.Print(groups, nodeHost, err)
+}
+
 // The example from the package comment.
 func Example_inShort() {
 	a, err := agent.New(program, options)

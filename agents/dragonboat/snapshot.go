@@ -49,7 +49,7 @@ func (c *change) snapshot() (protocol.Receipt, *protocol.Refusal) {
 		Snapshot: &protocol.LogPosition{Index: index, Term: term},
 	}
 	if folder != "" {
-		receipt.Note = fmt.Sprintf("Exported to %s on %s.", filepath.Join(folder, fmt.Sprintf("snapshot-%016X", index)), c.agent.options.Member)
+		receipt.Note = fmt.Sprintf("Exported to %s on %s.", exportFolder(folder, index), c.agent.options.Member)
 	}
 	return receipt, nil
 }

@@ -48,7 +48,8 @@ type Options struct {
 	// Peer calls other agents: new members for their identity, the leader for its commit index.
 	Peer protocol.Peer
 	// Snapshots is the store given to Raft. The agent reads from it the index of a configuration
-	// that came with a snapshot; without it such a node compares hashes until the next change.
+	// that came with a snapshot; without it such a node compares hashes until the next change, and
+	// snapshots cannot be downloaded.
 	Snapshots raft.SnapshotStore
 	// Directory is where the agent stores ids that must never be reused. Empty: in memory only.
 	Directory string

@@ -60,6 +60,17 @@ func Example() {
 	log.Print(address, err)
 }
 
+// The recovery from the manual.
+func ExampleRecover() {
+	snapshotFile := ""
+	err := agent.Recover(agent.Recovery{
+		Config: config, Logs: logs, Stable: stable, Snapshots: snapshots, FSM: myFSM,
+		Address: "10.0.0.1:7000", ClusterID: "orders-eu", Directory: filepath.Join(dataDir, "agent"),
+		SnapshotFile: snapshotFile,
+	})
+	log.Print(err)
+}
+
 // The example from the package comment.
 func Example_inShort() {
 	watched := agent.Watch(myFSM, myTransport)

@@ -2,10 +2,12 @@ package agent
 
 import "quorate.dev/agent/go/protocol"
 
+const implementation = "hashicorp-raft"
+
 // Identity describes the agent and what it can do.
 func (a *Agent) Identity() protocol.Identity {
 	identity := protocol.Identity{
-		Implementation: "hashicorp-raft", LibraryVersion: libraryVersion(), AgentVersion: Version,
+		Implementation: implementation, LibraryVersion: libraryVersion(), AgentVersion: Version,
 		Program: a.options.Program, Member: string(a.options.Member), Instance: a.instance,
 		Capabilities: a.capabilities(),
 	}
@@ -42,12 +44,16 @@ func (a *Agent) capabilities() []protocol.Capability {
 		}
 		return can(action, note)
 	}
+	snapshot := protocol.Capability{Action: protocol.Snapshot, Supported: true, Target: true, Download: true}
+	if a.options.Snapshots == nil {
+		snapshot = can(protocol.Snapshot, "The node keeps the snapshot itself; there is no content to download.")
+	}
 	return []protocol.Capability{
 		can(protocol.AddLearner, "The new member's agent must answer; it must be empty and carry an id never used before. "+cas),
 		needsSight(protocol.Promote, cas),
 		needsSight(protocol.Demote, cas),
 		can(protocol.Remove, "The removed process goes on in silence until it is stopped. "+cas),
 		needsSight(protocol.Transfer, "Writes are refused while leadership moves."),
-		can(protocol.Snapshot, "The node keeps the snapshot itself; there is no content to download."),
+		snapshot,
 	}
 }

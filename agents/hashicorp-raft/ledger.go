@@ -41,18 +41,19 @@ func openFormerMembers(directory string, state *machine) (*formerMembers, error)
 	return file, nil
 }
 
-// keep writes the ids if they have changed. The next poll retries after a failure.
-func (l *formerMembers) keep(burned []string) {
+// keep writes the ids if they have changed.
+func (l *formerMembers) keep(burned []string) error {
 	if l.path == "" || slices.Equal(burned, l.written) {
-		return
+		return nil
 	}
 	content, err := json.Marshal(burned)
-	if err != nil {
-		return
+	if err == nil {
+		err = writeWhole(l.path, content)
 	}
-	if writeWhole(l.path, content) == nil {
+	if err == nil {
 		l.written = slices.Clone(burned)
 	}
+	return err
 }
 
 // writeWhole replaces a file atomically: it is complete or unchanged.

@@ -86,7 +86,8 @@ func (a *Agent) saveMembers() {
 	if a.watched.peers != nil {
 		a.watched.peers.keep(a.servers())
 	}
-	a.formerMembers.keep(a.burned())
+	// The next poll retries after a failure.
+	_ = a.formerMembers.keep(a.burned())
 }
 
 func (a *Agent) forward(event raft.Observation) {

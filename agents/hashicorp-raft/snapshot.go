@@ -56,3 +56,32 @@ func (a *Agent) snapshotTaken() protocol.Receipt {
 		Revision: view.Membership.Revision, Leader: view.Leader, Term: view.Term, Snapshot: view.Snapshot,
 	}
 }
+
+// stateName is the file of a downloaded snapshot that the state machine has written.
+const stateName = "state.bin"
+
+var _ protocol.Exporter = (*Agent)(nil)
+
+// Export takes a snapshot for a download. If nothing was applied since the start, it sends the stored one.
+func (a *Agent) Export(
+	ctx context.Context, _ string, send func(protocol.SnapshotGroup, ...protocol.SnapshotFile) error,
+) error {
+	_, refused := a.takeSnapshot(ctx)
+	stored, err := a.options.Snapshots.List()
+	switch {
+	case err != nil:
+		return err
+	case refused != nil && (refused.Code != "nothing-applied" || len(stored) == 0):
+		return refused
+	case len(stored) == 0:
+		return errors.New("the snapshot is not in Options.Snapshots: give the agent the store that Raft uses")
+	}
+	meta, state, err := a.options.Snapshots.Open(stored[0].ID)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = state.Close() }()
+	members := a.membership(meta.Configuration.Servers, "", "", true).Members
+	group := protocol.SnapshotGroup{Index: meta.Index, Term: meta.Term, Members: members, Burned: a.burned()}
+	return send(group, protocol.SnapshotFile{Name: stateName, Size: meta.Size, Content: state})
+}

@@ -43,10 +43,9 @@ type settings struct {
 	exportSnapshots            bool
 }
 
-func parseHost(args []string) (*settings, error) {
+func parseHost(flags *flag.FlagSet, args []string) (*settings, error) {
 	s := &settings{initial: map[uint64]string{}}
 	var hosts, initial string
-	flags := flag.NewFlagSet("host", flag.ContinueOnError)
 	flags.StringVar(&s.dir, "dir", "", "folder for data")
 	flags.StringVar(&s.name, "name", "", "name of the host")
 	flags.StringVar(&s.raft, "raft", "", "Raft address, HOST:PORT; must not change while the data exists")
@@ -171,14 +170,18 @@ func (h *host) replicas(ctx context.Context, a *agent.Agent) ([]role.Key, error)
 	return keys, nil
 }
 
+func quietLibrary(level logger.LogLevel) {
+	for _, name := range []string{"raft", "raftpb", "rsm", "transport", "grpc", "dragonboat", "logdb", "pebblekv", "util", "settings", "order", "registry", "config", "tools"} {
+		logger.GetLogger(name).SetLevel(level)
+	}
+}
+
 func runHost(args []string) error {
-	settings, err := parseHost(args)
+	settings, err := parseHost(flag.NewFlagSet("host", flag.ContinueOnError), args)
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"raft", "rsm", "transport", "grpc", "dragonboat", "logdb", "util", "settings", "order", "registry", "config"} {
-		logger.GetLogger(name).SetLevel(logger.ERROR)
-	}
+	quietLibrary(logger.ERROR)
 	listener, err := net.Listen("tcp", settings.listen)
 	if err != nil {
 		return err
@@ -221,29 +224,40 @@ func serveWithoutAgent(ctx context.Context, settings *settings, listener net.Lis
 	return listen(ctx, listener, http.NewServeMux(), program)
 }
 
+func (s *settings) agentOptions() (agent.Options, error) {
+	options := agent.Options{
+		Program: "example", Version: "1.0", Cluster: s.cluster, Member: s.name, Hosts: s.hosts,
+		Records: filepath.Join(s.dir, "records"), Downloads: filepath.Join(s.dir, "downloads"),
+		Server: protocol.Options{ChangeTokens: []protocol.Token{protocol.NewToken(s.token)}},
+		Peer:   protocol.Peer{Token: s.token},
+		Log:    slog.New(slog.NewTextHandler(os.Stderr, nil)),
+	}
+	if s.readToken != "" {
+		options.Server.ReadTokens = []protocol.Token{protocol.NewToken(s.readToken)}
+	}
+	if s.exportSnapshots {
+		options.Snapshots = filepath.Join(s.dir, "snapshots")
+	}
+	if s.consul != "" {
+		registry, err := consul.New(consul.Options{Address: s.consul, Deployment: s.cluster})
+		if err != nil {
+			return options, err
+		}
+		options.Registry = registry
+	}
+	return options, nil
+}
+
 // serve shows everything that a program needs to embed the agent.
 func serve(ctx context.Context, settings *settings, listener net.Listener) error {
 	program := &host{settings: settings}
-	options := agent.Options{
-		Program: "example", Version: "1.0", Cluster: settings.cluster, Member: settings.name,
-		AgentAddress: "http://" + listener.Addr().String(), Hosts: settings.hosts,
-		Records: filepath.Join(settings.dir, "records"),
-		Server:  protocol.Options{ChangeTokens: []protocol.Token{protocol.NewToken(settings.token)}},
-		Peer:    protocol.Peer{Token: settings.token},
-		Log:     slog.New(slog.NewTextHandler(os.Stderr, nil)),
+	options, err := settings.agentOptions()
+	if err != nil {
+		return err
 	}
-	if settings.readToken != "" {
-		options.Server.ReadTokens = []protocol.Token{protocol.NewToken(settings.readToken)}
-	}
-	if settings.exportSnapshots {
-		options.Snapshots = filepath.Join(settings.dir, "snapshots")
-	}
-	if settings.consul != "" {
-		registry, err := consul.New(consul.Options{Address: settings.consul, Deployment: settings.cluster})
-		if err != nil {
-			return err
-		}
-		options.Registry = registry
+	options.AgentAddress = "http://" + listener.Addr().String()
+	if options.Server.RecoveryCommand, err = settings.recoveryCommand(); err != nil {
+		return err
 	}
 	a, err := agent.New(program, options)
 	if err != nil {

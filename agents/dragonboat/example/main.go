@@ -3,6 +3,7 @@
 //
 //	example cluster --groups 200     three hosts and a spare one, one process each, until standard input closes
 //	example host --name host-1 …     one host
+//	example recover --name host-1 …  makes a stopped host the only voter
 //	example registry                 a simulated Consul, on a free port
 package main
 
@@ -20,15 +21,17 @@ func main() {
 
 func run(args []string) error {
 	if len(args) == 0 {
-		return fmt.Errorf("missing command: use cluster, host or registry")
+		return fmt.Errorf("missing command: use cluster, host, recover or registry")
 	}
 	switch args[0] {
 	case "cluster":
 		return runCluster(args[1:])
 	case "host":
 		return runHost(args[1:])
+	case "recover":
+		return runRecover(args[1:])
 	case "registry":
 		return runRegistry(args[1:])
 	}
-	return fmt.Errorf("unknown command %q: use cluster, host or registry", args[0])
+	return fmt.Errorf("unknown command %q: use cluster, host, recover or registry", args[0])
 }

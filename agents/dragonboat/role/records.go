@@ -65,6 +65,23 @@ func (r *Records) Write(record Record) error {
 	return r.write(record)
 }
 
+// Replace makes a record the only one of its shard, after a recovery. The memberships in the others
+// could seem newer than the recovered one.
+func (r *Records) Replace(record Record) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.write(record); err != nil {
+		return err
+	}
+	paths, err := filepath.Glob(filepath.Join(r.dir, fmt.Sprintf("shard-%d-replica-*.json", record.Shard)))
+	for _, path := range paths {
+		if path != r.path(record.Shard, record.Replica) {
+			err = errors.Join(err, os.Remove(path))
+		}
+	}
+	return err
+}
+
 func (r *Records) write(record Record) error {
 	record.At = time.Now().UTC()
 	data, err := json.MarshalIndent(record, "", " ")

@@ -29,6 +29,9 @@
 //     anything except indexes changed. The server then calls View for exactly those groups and
 //     sends events.
 //
+// A node that is also an [Exporter] serves snapshots as archives, which [Unpack] reads for an offline
+// recovery.
+//
 // [CheckLeader] and [CheckAction] check the rules against the leader's own view;
 // [WaitUntilAllowed] retries them for a while. [Peer] calls other agents, for example to identify a
 // new member.

@@ -9,9 +9,12 @@ import (
 	"io"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+	"unicode"
 )
 
 const (
@@ -55,6 +58,9 @@ type Options struct {
 	KeepAlive time.Duration
 	// OnPanic is called with the stack of each recovered panic. It may be nil.
 	OnPanic func(what string)
+	// RecoveryCommand is the program and its arguments that make this node the only voter while it is
+	// stopped; PROTOCOL.md has the contract. Every reader sees it, so it must contain no secret.
+	RecoveryCommand []string
 	// ExtraCalls are additional calls, which agents of the same library use among themselves.
 	ExtraCalls []Call
 }
@@ -76,6 +82,17 @@ const maxChangeTime = 10 * time.Second
 var ErrNoCredentials = errors.New("no token and no certificate is let in: " +
 	"give ReadTokens, ChangeTokens or CertificateRights")
 
+// Clients refuse an identity with a longer recovery command.
+const maxArguments, maxArgumentLength = 32, 512
+
+// ErrRecoveryCommand means that clients could not show Options.RecoveryCommand.
+var ErrRecoveryCommand = fmt.Errorf("RecoveryCommand may have %d arguments of %d printable bytes each",
+	maxArguments, maxArgumentLength)
+
+func isInvalidArgument(argument string) bool {
+	return len(argument) > maxArgumentLength || strings.ContainsFunc(argument, func(r rune) bool { return !unicode.IsPrint(r) })
+}
+
 // Server serves the protocol for one node.
 type Server struct {
 	node    Node
@@ -86,6 +103,8 @@ type Server struct {
 	views chan struct{}
 	ended chan struct{}
 	end   sync.Once
+	// isExporting is set during a download.
+	isExporting atomic.Bool
 
 	slots sync.Mutex
 	// busy holds the groups with a running change or snapshot.
@@ -107,6 +126,9 @@ func NewServer(node Node, table *GroupTable, options Options) (*Server, error) {
 	}
 	if !mayCome {
 		return nil, ErrNoCredentials
+	}
+	if len(options.RecoveryCommand) > maxArguments || slices.ContainsFunc(options.RecoveryCommand, isInvalidArgument) {
+		return nil, ErrRecoveryCommand
 	}
 	if options.ChangeLimit <= 0 || options.ChangeLimit > maxChangeTime {
 		options.ChangeLimit = maxChangeTime
@@ -137,6 +159,7 @@ func (s *Server) Handler() http.Handler {
 	mux.HandleFunc("GET "+Base+"/groups", s.groups)
 	mux.HandleFunc("GET "+Base+"/groups/{group}", s.group)
 	mux.HandleFunc("POST "+Base+"/groups/{group}/changes", s.change)
+	mux.HandleFunc("POST "+Base+"/snapshot", s.download)
 	mux.HandleFunc("GET "+Base+"/events", s.events)
 	for _, call := range s.options.ExtraCalls {
 		mux.HandleFunc(call.Method+" "+Base+"/"+call.Path, s.more(call))
@@ -199,6 +222,7 @@ func rightsIn(request *http.Request) Rights {
 func (s *Server) identity(w http.ResponseWriter, request *http.Request) {
 	identity := s.node.Identity()
 	identity.Protocol = Version
+	identity.RecoveryCommand = s.options.RecoveryCommand
 	identity.Rights = rightsIn(request).names()
 	if identity.Capabilities == nil {
 		identity.Capabilities = []Capability{}
@@ -206,11 +230,15 @@ func (s *Server) identity(w http.ResponseWriter, request *http.Request) {
 	answer(w, request, identity)
 }
 
-func (s *Server) groups(w http.ResponseWriter, request *http.Request) {
+func (s *Server) refresh() {
 	_, _ = guarded(s, viewLimit, func(ctx context.Context) struct{} {
 		s.node.Refresh(ctx)
 		return struct{}{}
 	})
+}
+
+func (s *Server) groups(w http.ResponseWriter, request *http.Request) {
+	s.refresh()
 	answer(w, request, s.table.Since(request.URL.Query().Get("since")))
 }
 

@@ -67,6 +67,8 @@ type Identity struct {
 	Instance string `json:"instance"`
 	// RaftAddress is this node's Raft address, as a membership would contain it.
 	RaftAddress *string `json:"raft_address,omitempty"`
+	// RecoveryCommand is that of the server's options.
+	RecoveryCommand []string `json:"recovery_command,omitempty"`
 	// Rights are those of the caller; the server fills them in.
 	Rights       []string     `json:"rights"`
 	Capabilities []Capability `json:"capabilities"`
@@ -78,6 +80,8 @@ type Capability struct {
 	Supported bool    `json:"supported"`
 	Target    bool    `json:"target"`
 	Note      *string `json:"note"`
+	// Download is for [Snapshot]: the node is an [Exporter].
+	Download bool `json:"download,omitempty"`
 }
 
 // LogPosition is a position in the log.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -18,11 +19,13 @@ import (
 // Run runs one command until it ends or the process receives a signal.
 func Run(arguments []string) error {
 	if len(arguments) == 0 {
-		return fmt.Errorf("example serve … | example measure …")
+		return fmt.Errorf("example serve … | example recover … | example measure …")
 	}
 	switch arguments[0] {
 	case "serve":
 		return serve(arguments[1:])
+	case "recover":
+		return recoverNode(arguments[1:])
 	case "measure":
 		return measure.Run(arguments[1:], os.Stdout)
 	default:
@@ -33,6 +36,9 @@ func Run(arguments []string) error {
 func serve(arguments []string) error {
 	options, withParent, err := read(arguments)
 	if err != nil {
+		return err
+	}
+	if options.RecoveryCommand, err = recoveryCommand(options); err != nil {
 		return err
 	}
 	running, err := node.Start(options)
@@ -53,13 +59,46 @@ func serve(arguments []string) error {
 	return running.Close()
 }
 
-func read(arguments []string) (node.Options, bool, error) {
-	flags := flag.NewFlagSet("serve", flag.ContinueOnError)
-	options := node.Options{}
+// recoveryCommand works from any folder. It has no token: every reader of the agent sees it.
+func recoveryCommand(options node.Options) ([]string, error) {
+	program, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	dir, err := filepath.Abs(options.Dir)
+	return []string{program, "recover", "-id", options.ID, "-cluster", options.ClusterID, "-dir", dir, "-raft", options.Raft}, err
+}
+
+func recoverNode(arguments []string) error {
+	var options node.Options
+	flags := nodeFlags("recover", &options)
+	snapshot := flags.String("snapshot", "", "a downloaded snapshot that replaces the node's data")
+	if err := flags.Parse(arguments); err != nil {
+		return err
+	}
+	if options.ID == "" || options.Dir == "" || options.Raft == "" {
+		return fmt.Errorf("-id, -dir and -raft are needed")
+	}
+	if err := node.Recover(options, *snapshot); err != nil {
+		return err
+	}
+	fmt.Printf("%s is now the only voter. Start the program.\n", options.ID)
+	return nil
+}
+
+// nodeFlags has the options that identify a node.
+func nodeFlags(command string, options *node.Options) *flag.FlagSet {
+	flags := flag.NewFlagSet(command, flag.ContinueOnError)
 	flags.StringVar(&options.ID, "id", "", "the member's id")
 	flags.StringVar(&options.ClusterID, "cluster", "example", "the cluster's id")
 	flags.StringVar(&options.Dir, "dir", "", "where the node keeps its data")
 	flags.StringVar(&options.Raft, "raft", "", "Raft's address; the agent is on the next port")
+	return flags
+}
+
+func read(arguments []string) (node.Options, bool, error) {
+	var options node.Options
+	flags := nodeFlags("serve", &options)
 	flags.BoolVar(&options.Bootstrap, "bootstrap", false, "make a cluster of this node, if it has no data")
 	flags.DurationVar(&options.Timeout, "timeout", time.Second, "heartbeat and election time-out")
 	flags.StringVar(&options.Certificate, "cert", "", "certificate of the agent (PEM), which then uses TLS")

@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
 
 	"quorate.dev/agent/go/protocol"
 	agent "quorate.dev/agent/hashicorp-raft"
@@ -57,6 +58,8 @@ type Options struct {
 	HandOverAfter time.Duration
 	// OnReady is called when replay has finished. It may be nil.
 	OnReady func(startup.Start)
+	// RecoveryCommand is published by the agent. It must lead to [Recover].
+	RecoveryCommand []string
 	// Log receives Raft's log; nil discards it.
 	Log io.Writer
 }
@@ -136,8 +139,9 @@ func (n *Node) start() error {
 		AgentAddress: agent.PortOffset(n.scheme(), 1), Peer: protocol.Peer{Token: n.options.Token},
 		Snapshots: snapshots, Directory: filepath.Join(n.options.Dir, "agent"), Startup: n.Starting,
 		Server: protocol.Options{
-			ReadTokens:   []protocol.Token{protocol.NewToken(n.options.ReadToken)},
-			ChangeTokens: []protocol.Token{protocol.NewToken(n.options.Token)},
+			ReadTokens:      []protocol.Token{protocol.NewToken(n.options.ReadToken)},
+			ChangeTokens:    []protocol.Token{protocol.NewToken(n.options.Token)},
+			RecoveryCommand: n.options.RecoveryCommand,
 		},
 	})
 	if err != nil {
@@ -149,16 +153,27 @@ func (n *Node) start() error {
 }
 
 func (n *Node) openFiles() error {
-	if err := os.MkdirAll(n.options.Dir, 0o700); err != nil {
-		return err
-	}
 	var err error
-	n.store, err = boltdb.New(boltdb.Options{Path: filepath.Join(n.options.Dir, "raft.db"), NoSync: true})
+	n.store, err = openStore(n.options.Dir, true)
 	if err != nil {
 		return err
 	}
 	n.Persisted, err = startup.OpenAppliedFile(filepath.Join(n.options.Dir, "applied"), n.options.PersistEvery)
 	return err
+}
+
+func openStore(dir string, noSync bool) (*boltdb.BoltStore, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	// Without a timeout, bolt waits for the lock of another process forever.
+	store, err := boltdb.New(boltdb.Options{
+		Path: filepath.Join(dir, "raft.db"), NoSync: noSync, BoltOptions: &bbolt.Options{Timeout: time.Second},
+	})
+	if errors.Is(err, bbolt.ErrTimeout) {
+		return nil, fmt.Errorf("the program is still running with %s: stop it first", dir)
+	}
+	return store, err
 }
 
 func (n *Node) raftParts() (*raft.Config, raft.SnapshotStore, error) {
