@@ -45,6 +45,23 @@ groups:
           summary: "{{ $labels.cluster }} has critical issues"
           description: "They do not reduce its availability yet. The Issues page of Quorate lists them."
 
+      - alert: QuorateRestoreTestFailed
+        expr: quorate_cluster_restore_test_failed == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: "The newest restore test of {{ $labels.cluster }} failed"
+          description: "Its snapshots may be useless. The Snapshots page of Quorate shows the cause."
+
+      # Only for clusters whose schedule has restore_test_within.
+      - alert: QuorateRestoreTestOverdue
+        expr: quorate_cluster_restore_test_overdue == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: "The restore test of {{ $labels.cluster }} is overdue"
+          description: "No recent snapshot has passed one. The Issues page of Quorate shows the next step."
+
       - alert: QuorateIssue
         expr: sum by (job, instance) (quorate_own_findings{severity=~"warning|critical"}) > 0
         for: 5m

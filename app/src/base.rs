@@ -50,6 +50,19 @@ pub fn cluster_path(name: &str) -> String {
     }
 }
 
+/// The page for the recovery of a cluster, or of one group: `cluster/group`. `source` is the query
+/// that chooses where the data comes from. Only the server renders this page.
+#[must_use]
+pub fn recovery_path(place: &str, source: &[(&str, String)]) -> String {
+    let mut query = source.to_vec();
+    let mut name = place;
+    if let Some((cluster, group)) = place.split_once('/') {
+        name = cluster;
+        query.push(("group", group.to_owned()));
+    }
+    with_query(&format!("{}/recovery", cluster_path(name)), &query)
+}
+
 /// The page of a change.
 #[must_use]
 pub fn change_path(id: &str) -> String {

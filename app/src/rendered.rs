@@ -18,6 +18,16 @@ use crate::{
     live::{Live, PageState},
 };
 
+pub mod plans;
+
+/// Fails unless `html` contains all `texts`.
+#[track_caller]
+pub fn assert_contains(html: &str, texts: &[&str]) {
+    for text in texts {
+        assert!(html.contains(text), "{text} is missing: {html}");
+    }
+}
+
 /// The HTML of a view under the base path `/q`, one element per line, without hydration marks.
 pub fn html(view: impl FnOnce() -> AnyView) -> String {
     let owner = Owner::new();

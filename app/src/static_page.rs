@@ -2,11 +2,12 @@
 //! contain them.
 
 use leptos::prelude::*;
+use quorate_domain::problem::Problem;
 
 use crate::{
     assets::Assets,
     base::{BasePath, path},
-    components::ring::mark,
+    components::{notice::problem_notice, ring::mark},
     shell::escaped,
     theme::Theme,
     words,
@@ -77,39 +78,70 @@ pub fn guide(frame: &Frame, html: String) -> String {
     })
 }
 
+/// Why a request has failed, in full. `back` is the path of the page to return to.
+#[must_use]
+pub fn failure(frame: &Frame, title: &str, problem: &Problem, back: &str) -> String {
+    page(frame, title, None, || {
+        view! {
+            {problem_notice(problem, None)}
+            <p><a class="button" href=path(back)>{words::BACK}</a></p>
+        }
+        .into_any()
+    })
+}
+
 /// A required text field of at most `longest` characters.
 #[must_use]
 pub fn text_field(name: &'static str, label: &'static str, longest: u16) -> AnyView {
-    field(name, label, longest, None, None)
+    field(name, label, longest.into(), FieldRule::Required, "")
 }
 
-/// The reason for the audit log, which needs at least three characters that are not blanks.
+/// The reason for the audit log.
 #[must_use]
 pub fn reason_field(label: &'static str) -> AnyView {
-    let (pattern, title) = (words::REASON_PATTERN, words::REASON_LEAST);
-    field("reason", label, 500, Some(pattern), Some(title))
+    field(
+        "reason",
+        label,
+        words::actions::REASON_LIMIT,
+        FieldRule::Reason,
+        "",
+    )
 }
 
-fn field(
+/// What the browser requires of a field.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum FieldRule {
+    Optional,
+    Required,
+    /// At least three characters that are not blanks.
+    Reason,
+}
+
+/// A text field of at most `longest` characters that contains `value` at first.
+#[must_use]
+pub fn field(
     name: &'static str,
-    label: &'static str,
-    longest: u16,
-    pattern: Option<&'static str>,
-    title: Option<&'static str>,
+    label: &str,
+    longest: usize,
+    rule: FieldRule,
+    value: &str,
 ) -> AnyView {
+    let (is_reason, is_required) = (rule == FieldRule::Reason, rule != FieldRule::Optional);
+    let value = (!value.is_empty()).then(|| value.to_owned());
     view! {
         <div class="field">
-            <label class="field-label" for=name>{label}</label>
+            <label class="field-label" for=name>{label.to_owned()}</label>
             <input
                 class="input"
                 id=name
                 name=name
                 type="text"
-                pattern=pattern
-                title=title
+                value=value
+                pattern=is_reason.then_some(words::REASON_PATTERN)
+                title=is_reason.then_some(words::REASON_LEAST)
                 maxlength=longest.to_string()
                 autocomplete="off"
-                required=true
+                required=is_required
             />
         </div>
     }

@@ -75,8 +75,18 @@ join_allowed = [${JSON.stringify(this.spare.peer)}]`;
 
   /** Stops a member, and starts it again with its data. */
   async restart(name: string): Promise<void> {
-    await this.running.get(name)!.stop();
-    this.run(name, this.commands.get(name)!);
+    await this.service("stop", name);
+    await this.service("start", name);
+  }
+
+  /** Stops a member, or starts it again with its options. */
+  async service(command: "stop" | "start", name: string): Promise<void> {
+    if (command === "stop") await this.running.get(name)!.stop();
+    else this.run(name, this.commands.get(name)!);
+  }
+
+  dataDir(name: string): string {
+    return join(this.folder, name);
   }
 
   /** Resolves when a member's process has ended. */
@@ -87,6 +97,12 @@ join_allowed = [${JSON.stringify(this.spare.peer)}]`;
   /** Stores a value; false if etcd refuses it or does not answer. */
   async put(key: string, value: string): Promise<boolean> {
     return (await call(this.seed, "kv/put", { key: btoa(key), value: btoa(value) })) !== undefined;
+  }
+
+  /** Reads a value; undefined if it is missing or etcd does not answer. */
+  async get(key: string): Promise<string | undefined> {
+    const value = (await call(this.seed, "kv/range", { key: btoa(key) }))?.kvs?.[0].value;
+    return value === undefined ? undefined : atob(value);
   }
 
   /** etcd's own member list, from one of the members. */

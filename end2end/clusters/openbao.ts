@@ -35,8 +35,16 @@ export class OpenBao {
    * Takes about ten seconds.
    * @param options more lines for the configuration of every node
    */
-  static async start(folder: string, options = ""): Promise<OpenBao> {
-    const args = ["openbao", join(folder, "nodes"), options];
+  static start(folder: string, options = ""): Promise<OpenBao> {
+    return OpenBao.launch(folder, ["openbao", join(folder, "nodes"), options]);
+  }
+
+  /** Without a learner. A node that starts needs `unsealKey`. */
+  static startWithShamir(folder: string): Promise<OpenBao> {
+    return OpenBao.launch(folder, ["openbao-shamir", join(folder, "nodes")]);
+  }
+
+  private static async launch(folder: string, args: string[]): Promise<OpenBao> {
     const program = new Program(debugProgram("examples/fixture"), args, { log: join(folder, "openbao.log") });
     try {
       const lines = await program.until("an OpenBao cluster", startupLines, 120_000);
@@ -50,17 +58,29 @@ export class OpenBao {
   }
 
   /** The table for Quorate's configuration. */
-  table(name: string): string {
+  table(name: string, mayJoin = [this.fresh]): string {
     return `[[clusters]]
 name = "${name}"
 kind = "openbao"
 seeds = ${JSON.stringify(this.seeds)}
 token_file = ${JSON.stringify(this.tokenFile)}
-join_allowed = [${JSON.stringify(this.fresh.api)}]`;
+join_allowed = ${JSON.stringify(mayJoin.map(({ api }) => api))}`;
   }
 
   get token(): string {
     return readFileSync(this.tokenFile, "utf8").trim();
+  }
+
+  get rootToken(): string {
+    return readFileSync(join(dirname(this.tokenFile), "root-token"), "utf8");
+  }
+
+  get unsealKey(): string {
+    return readFileSync(join(dirname(this.tokenFile), "unseal-key"), "utf8");
+  }
+
+  dataDir(id: string): string {
+    return join(dirname(this.tokenFile), id);
   }
 
   /** Environment variables with which `bao` calls this node. */
@@ -118,11 +138,11 @@ join_allowed = [${JSON.stringify(this.fresh.api)}]`;
   }
 
   /** One call to one node; undefined if it does not answer or refuses. */
-  async call(id: string, method: string, path: string, body?: unknown, timeout = 2_000): Promise<any> {
+  async call(id: string, method: string, path: string, body?: unknown, timeout = 2_000, token = this.token): Promise<any> {
     try {
       const response = await fetch(`${this.nodes.get(id)!.api}/v1/${path}`, {
         method,
-        headers: { "X-Vault-Token": this.token },
+        headers: { "X-Vault-Token": token },
         body: body === undefined ? undefined : JSON.stringify(body),
         redirect: "manual",
         signal: AbortSignal.timeout(timeout),

@@ -153,6 +153,21 @@ test("runs a snapshot schedule with scripts off", async ({ ownConsole, signedIn 
   const admin = await signedIn(console, { javaScriptEnabled: false });
   await admin.goto(`${console.address}/snapshots`);
   const download = admin.waitForEvent("download");
-  await new SnapshotsPage(admin).row("sim").getByRole("link", { name: "Download" }).click();
+  const row = new SnapshotsPage(admin).row("sim");
+  await row.getByLabel("More actions for sim").click();
+  await row.getByRole("link", { name: "Download" }).click();
   expect((await download).suggestedFilename()).toMatch(/\.snap\.age$/);
+
+  await test.step("a restore test shows what it has proved", async () => {
+    await expect(row).toContainText("Never tested");
+    const timer = Rest.withRole(console.address, "maintainer", ["--config", console.config]);
+    const snapshot = (await timer.get("/snapshots")).items[0].id;
+    await timer.post("/clusters/sim/restore-tests", { snapshot, passed: true, level: "loads", text: "It loads." });
+    await admin.reload();
+    await expect(row).toContainText("Passed without keys");
+    await expect(admin.getByRole("region", { name: "Latest restore test" })).toContainText(/Decrypts\s*not proved/);
+    await row.getByLabel("More actions for sim").click();
+    await row.getByRole("link", { name: "Restore the snapshot" }).click();
+    await expect(admin).toHaveURL(`${console.address}/clusters/sim/recovery?from_snapshot=${snapshot}`);
+  });
 });

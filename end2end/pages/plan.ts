@@ -21,6 +21,11 @@ export class PlanPage {
       await expect(dialog.getByRole("list", { name: "Steps" })).toBeVisible({ timeout: 5_000 });
     }).toPass({ timeout: 60_000 });
     await dialog.getByRole("button", { name: "Start plan" }).click();
+    return PlanPage.opened(page);
+  }
+
+  /** Waits for the page of a plan that was just started. */
+  static async opened(page: Page): Promise<PlanPage> {
     await page.waitForURL(/\/plans\/[^/]+$/);
     await expect(liveStatus(page)).toBeVisible();
     return new PlanPage(page);
@@ -53,5 +58,39 @@ export class PlanPage {
       tasks.push(next);
       await act(next);
     }
+  }
+
+  /** Runs each command that the page shows, and confirms where it asks for that, until the plan has succeeded. */
+  async followCommands(run: (command: string) => Promise<void>) {
+    for (let done = 0; ; ) {
+      const next = await until(`the next task after step ${done}`, async () => {
+        const shown = await this.readTask();
+        if (/^(Stopped|Paused|Cancelled)\b/.test(shown.sentence)) throw new Error(shown.sentence);
+        if (shown.sentence.startsWith("Succeeded.")) return null;
+        return shown.sentence.startsWith("Waiting for you:") && shown.step > done ? shown : undefined;
+      }, { timeout: STEP_TIMEOUT_MS });
+      if (next === null) return;
+      if (next.command !== undefined) await run(next.command);
+      if (next.needsConfirmation) {
+        const loaded = this.page.waitForEvent("load");
+        await this.currentStep.getByRole("button", { name: "Confirm that it is done" }).click();
+        await loaded;
+        await expect(this.page.getByRole("main")).not.toContainText("The step was not confirmed");
+      }
+      done = next.step;
+    }
+  }
+
+  /** In one call, so that all parts belong to the same step. */
+  private readTask() {
+    return this.page.getByRole("main").evaluate((main) => {
+      const text = (selector: string) => main.querySelector(selector)?.textContent?.trim();
+      return {
+        sentence: text(".head-sentence") ?? "",
+        step: Number(text('[aria-current="step"] .plan-mark')),
+        command: text('[aria-current="step"] .command-text'),
+        needsConfirmation: text('[aria-current="step"] .button-primary[value="confirm"]') !== undefined,
+      };
+    });
   }
 }

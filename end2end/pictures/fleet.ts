@@ -72,6 +72,10 @@ export async function startFleet(folder: string): Promise<ConsoleServer> {
   const isDone = ({ state }: { state: string }) => state === "succeeded";
   const haveSnapshots = async () => (await rest.get("/changes")).items.filter(isDone).length === CLUSTERS.length;
   await until("every cluster has a snapshot", async () => (await haveSnapshots()) || undefined);
+  for (const { id, cluster } of (await rest.get("/snapshots")).items) {
+    const result = { snapshot: id, passed: true, level: "decrypts", keys: 48_210, duration_ms: 3_200, text: "The snapshot loads and decrypts." };
+    if (cluster !== "k8s-stage") await rest.post(`/clusters/${cluster}/restore-tests`, result);
+  }
   const change = (expected: Exit, ...args: string[]) => requestChange(server, token, expected, args);
   change(Exit.Done, "snapshot", "vault-us", "--reason", "Before the upgrade", "--ticket", "CHG-2291");
   change(Exit.Done, "transfer", "vault-us", "bao-us2-a", "--reason", "bao-us1-a is upgraded first", "--ticket", "CHG-2291");

@@ -47,6 +47,15 @@ QUORATE_TOKEN=$(quorate token create test | tail -n 1)
 export QUORATE_URL QUORATE_TOKEN
 timeout 30 sh -c 'until quorate ctl show keys --json | grep "\"participating\": 1"; do sleep 1; done'
 
+# The restrictions of its unit allow a restore test, with the commands that the issues about restore tests print.
+operator=$(quorate token create restore-tests --role operator | tail -n 1)
+QUORATE_TOKEN=$operator quorate ctl snapshot keys --reason test --yes --wait
+install -d -m 700 /etc/quorate/restore-tests/keys
+printf 'OPTIONS=--program etcd\nQUORATE_TOKEN=%s\n' "$operator" >/etc/quorate/restore-tests/keys/environment
+systemctl start quorate-restore-test@keys.service || { journalctl -u quorate-restore-test@keys.service && exit 1; }
+systemctl enable --now quorate-restore-test@keys.timer
+quorate snapshot list keys | grep ' loads '
+
 # `quorate check` finds files that only root can read.
 cp --preserve /etc/quorate/quorate.toml valid.toml
 install --mode 600 /dev/null /etc/quorate/ca.pem
@@ -71,6 +80,7 @@ systemctl restart quorate
 # Removing keeps the configuration, purging keeps the audit log.
 apt-get remove --yes quorate
 systemctl is-active quorate && exit 1
+systemctl is-active quorate-restore-test@keys.timer && exit 1
 test -e /etc/quorate/quorate.toml
 apt-get purge --yes quorate
 test ! -e /etc/quorate

@@ -91,6 +91,33 @@ tests:
               summary: "locked-out has critical issues"
               description: "They do not reduce its availability yet. The Issues page of Quorate lists them."
 
+  - name: a restore test failed, or is overdue
+    interval: 30s
+    input_series:
+      - series: 'quorate_cluster_restore_test_failed{job="quorate", instance="a", cluster="damaged"}'
+        values: 1x4
+      - series: 'quorate_cluster_restore_test_failed{job="quorate", instance="a", cluster="untested"}'
+        values: 0x4
+      - series: 'quorate_cluster_restore_test_overdue{job="quorate", instance="a", cluster="damaged"}'
+        values: 0x4
+      - series: 'quorate_cluster_restore_test_overdue{job="quorate", instance="a", cluster="untested"}'
+        values: 1x4
+    alert_rule_test:
+      - alertname: QuorateRestoreTestFailed
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { job: quorate, instance: a, cluster: damaged, severity: warning }
+            exp_annotations:
+              summary: "The newest restore test of damaged failed"
+              description: "Its snapshots may be useless. The Snapshots page of Quorate shows the cause."
+      - alertname: QuorateRestoreTestOverdue
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { job: quorate, instance: a, cluster: untested, severity: warning }
+            exp_annotations:
+              summary: "The restore test of untested is overdue"
+              description: "No recent snapshot has passed one. The Issues page of Quorate shows the next step."
+
   - name: Quorate is down, has issues, or shows no clusters
     interval: 30s
     input_series:

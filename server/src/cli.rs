@@ -12,6 +12,7 @@ mod logs;
 mod notify;
 mod output;
 mod privileges;
+mod recover;
 mod serve;
 mod service_manager;
 mod signals;
@@ -21,10 +22,8 @@ mod tokens;
 use clap::{Parser, Subcommand};
 use rustix::fs::Mode;
 
+use crate::configuration::INSTALLED_CONFIGURATION;
 use exit::Exit;
-
-/// The configuration file of the installed service, used if no other is given.
-const INSTALLED_CONFIGURATION: &str = "/etc/quorate/quorate.toml";
 
 /// One console for every Raft cluster.
 #[derive(Debug, Parser)]
@@ -55,6 +54,8 @@ enum Command {
     BreakGlass(break_glass::BreakGlass),
     /// Fetch snapshots from object storage, and check snapshot files
     Snapshot(snapshot::Snapshot),
+    /// Print the steps that recover a cluster, without a server
+    Recover(recover::Recover),
     /// Control clusters through the REST API of a running server
     Ctl(ctl::Ctl),
     /// Export, verify and manage the audit log
@@ -79,6 +80,7 @@ pub fn run() -> Exit {
         Command::Token(token) => token.run(),
         Command::BreakGlass(break_glass) => break_glass.run(),
         Command::Snapshot(snapshot) => snapshot.run(),
+        Command::Recover(recover) => recover.run(),
         Command::Ctl(ctl) => ctl.run(),
         Command::Audit(audit) => audit.run(),
     }

@@ -186,6 +186,7 @@ fn system_programs(tier: Tier) -> Vec<Program> {
     }
     if tier >= Tier::Full {
         programs.extend([
+            ("bwrap", "bubblewrap"),
             ("strace", "strace"),
             ("dpkg-shlibdeps", "dpkg-dev"),
             ("systemd-analyze", "systemd"),

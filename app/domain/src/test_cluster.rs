@@ -212,6 +212,7 @@ impl TestCluster {
                 supported: true,
                 note: None,
                 target: action != Verb::Transfer || self.choosable,
+                adds_download: false,
             })
             .collect();
         Observation {
@@ -230,6 +231,7 @@ impl TestCluster {
 
     pub fn registration(&self) -> Registration {
         Registration {
+            config_file: None,
             name: "vault-eu".into(),
             kind: self.kind,
             tags: vec!["prod".to_owned()],

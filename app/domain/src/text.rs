@@ -14,6 +14,7 @@ mod membership;
 mod plans;
 mod progress;
 mod reasons;
+mod recovery;
 pub mod remote;
 mod store;
 
@@ -30,4 +31,5 @@ pub use membership::*;
 pub use plans::*;
 pub use progress::*;
 pub use reasons::*;
+pub use recovery::*;
 pub use store::*;

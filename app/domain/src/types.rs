@@ -27,8 +27,10 @@ mod picture;
 mod plan;
 pub mod problem;
 mod quorum;
+mod recovery;
 mod release;
 mod response;
+mod restore_test;
 mod restriction;
 pub mod secret;
 pub mod selector;
@@ -40,8 +42,8 @@ mod view;
 pub use self::{
     access::*, action::*, actor::*, approval::*, capability::Capability, change::*, check::*,
     cluster::*, event::*, finding::*, group::*, history::*, job::*, leadership::*, maintenance::*,
-    member::*, next_step::*, observation::*, picture::*, plan::*, quorum::*, response::*,
-    restriction::*, snapshot::*, state::*, timestamp::*, view::*,
+    member::*, next_step::*, observation::*, picture::*, plan::*, quorum::*, recovery::*,
+    response::*, restore_test::*, restriction::*, snapshot::*, state::*, timestamp::*, view::*,
 };
 pub(crate) use peer_address::{ETCD_CLIENT_PORT, PeerAddress};
 pub(crate) use release::Release;

@@ -2,6 +2,12 @@
 
 use leptos::prelude::*;
 use quorate_domain::{cluster::ClusterName, snapshots::ScheduleStatus, timestamp::Timestamp};
+#[cfg(feature = "ssr")]
+use quorate_domain::{
+    health::FindingCode,
+    snapshots::{RestoreLevel, RestoreTest},
+    view::ClusterSummary,
+};
 use serde::{Deserialize, Serialize};
 use server_fn::codec::Json;
 
@@ -21,6 +27,29 @@ pub struct SnapshotRow {
     pub check: SnapshotCheck,
     /// The storages that have a copy.
     pub stored_in: Vec<String>,
+    /// The result of its newest restore test.
+    pub restore_state: RestoreState,
+}
+
+/// What restore tests have shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RestoreState {
+    Untested,
+    Failed,
+    Overdue,
+    /// It loads, but it is not proved that anybody can decrypt it.
+    WithoutKeys,
+    Passed,
+}
+
+/// The newest restore test of a cluster. The server writes its texts, which keeps the browser program small.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoreTestRow {
+    pub cluster: ClusterName,
+    pub state: RestoreState,
+    pub at: Option<Timestamp>,
+    /// Labels and values.
+    pub facts: Vec<(String, String)>,
 }
 
 /// What Quorate knows about the content of a snapshot.
@@ -51,6 +80,8 @@ pub struct SnapshotOverview {
     pub schedules: Vec<ScheduleStatus>,
     /// For each earlier history, a sentence and the command that releases its snapshots.
     pub held: Vec<(String, String)>,
+    /// Of the clusters that have a test or can have one.
+    pub restore_tests: Vec<RestoreTestRow>,
 }
 
 #[cfg(feature = "ssr")]
@@ -78,13 +109,54 @@ pub async fn list(
     });
     let (cluster, after) = (cluster.as_deref(), after.as_deref());
     let page = snapshots.list(&operator, cluster, after, ROWS).await?;
+    let tests = snapshots.newest_restore_tests(&operator);
+    let clusters = control.monitor.rows(&operator);
+    let restore_tests = clusters.iter().filter_map(|cluster| {
+        let test = tests.iter().find(|test| test.cluster == cluster.name);
+        RestoreTestRow::of(cluster, test)
+    });
+    let restore_tests = restore_tests.collect();
     Ok(SnapshotOverview {
+        restore_tests,
         snapshots: rows(newest),
         page: rows(page.items),
         next: page.next,
         held: held.collect(),
         schedules: control.schedules.list(&operator).await?,
     })
+}
+
+#[cfg(feature = "ssr")]
+impl RestoreState {
+    /// `best`: the most that a test of this backend can prove.
+    fn of(test: Option<&RestoreTest>, best: Option<RestoreLevel>) -> Self {
+        match test {
+            None => Self::Untested,
+            Some(test) if !test.passed => Self::Failed,
+            Some(test) if test.level < best => Self::WithoutKeys,
+            Some(_) => Self::Passed,
+        }
+    }
+}
+
+#[cfg(feature = "ssr")]
+impl RestoreTestRow {
+    pub(crate) fn of(cluster: &ClusterSummary, test: Option<&RestoreTest>) -> Option<Self> {
+        let best = cluster.kind.profile().best_restore_level;
+        let mut codes = cluster.findings.iter().map(|finding| finding.code);
+        let is_overdue = codes.any(|code| code == FindingCode::RestoreTestOverdue);
+        let state = match RestoreState::of(test, best) {
+            state if is_overdue && state != RestoreState::Failed => RestoreState::Overdue,
+            state => state,
+        };
+        let facts = test.map(|test| crate::words::snapshots::restore_test_facts(test, best));
+        (best.is_some() || test.is_some()).then(|| Self {
+            cluster: cluster.name.clone(),
+            state,
+            at: test.map(|test| test.at),
+            facts: facts.unwrap_or_default(),
+        })
+    }
 }
 
 #[cfg(feature = "ssr")]
@@ -102,6 +174,9 @@ fn rows(snapshots: Vec<quorate_control::Snapshot>) -> Vec<SnapshotRow> {
             it if it.sha256.is_some() => SnapshotCheck::Verified,
             _ => SnapshotCheck::InCluster,
         };
+        let kind = snapshot.origin.as_ref().and_then(|origin| origin.kind);
+        let best = kind.and_then(|kind| kind.profile().best_restore_level);
+        let restore_state = RestoreState::of(snapshot.restore_test.as_ref(), best);
         let copies = snapshot.copies.into_iter();
         let stored = copies.filter(|copy| copy.state == CopyState::Stored);
         Some(SnapshotRow {
@@ -112,6 +187,7 @@ fn rows(snapshots: Vec<quorate_control::Snapshot>) -> Vec<SnapshotRow> {
             is_file: snapshot.here,
             check,
             stored_in: stored.map(|copy| copy.storage).collect(),
+            restore_state,
         })
     });
     rows.collect()

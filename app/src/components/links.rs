@@ -3,13 +3,20 @@
 use leptos::prelude::*;
 use quorate_domain::cluster::ClusterName;
 
-use crate::base::{cluster_path, path};
+use crate::base::{cluster_path, path, recovery_path};
 
 /// A cluster's name, as a link to its page.
 #[must_use]
 pub fn cluster_link(cluster: &ClusterName) -> AnyView {
     let href = cluster_path(cluster.as_str());
     view! { <a href=href>{cluster.0.clone()}</a> }.into_any()
+}
+
+/// A link to the recovery of `place`: a cluster, or `cluster/group`.
+#[must_use]
+pub fn recovery_link(place: &str, class: &'static str, text: &'static str) -> AnyView {
+    let href = recovery_path(place, &[]);
+    view! { <a class=class href=href rel="external">{text}</a> }.into_any()
 }
 
 /// A link to an audit entry.

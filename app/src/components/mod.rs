@@ -21,6 +21,7 @@ pub mod page_head;
 pub mod panel;
 pub mod plan_steps;
 pub mod rail;
+pub mod recovery_sources;
 pub mod ring;
 pub mod spark;
 pub mod states;

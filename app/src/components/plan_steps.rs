@@ -24,18 +24,27 @@ pub fn plan_effect(plan: &Plan) -> AnyView {
 }
 
 /// The list of steps. The current one has `form`, and its command while the plan waits for it: at
-/// any other time, running it is not safe.
+/// any other time, running it is not safe. A recovery also has its later commands, which only its
+/// runbook and paper show.
 #[must_use]
 pub fn plan_steps(shown: &ShownPlan, mut form: Option<AnyView>) -> AnyView {
     let current = shown.current().map(|(at, _)| at);
     let waits = shown.plan.state == PlanState::Waiting;
     let mut items = Vec::with_capacity(shown.plan.steps.len());
     let is_cancelled = shown.plan.state == PlanState::Cancelled;
+    let is_recovery = shown.plan.recovery.is_some();
     let mut explained: Vec<&str> = Vec::new();
     for (at, step) in (shown.first_step..).zip(&shown.plan.steps) {
-        let task = (waits && current == Some(at)).then(|| manual_task(step, form.take()));
+        let task = if waits && current == Some(at) {
+            Some(manual_task(step, form.take()))
+        } else if is_recovery && step.state != PlanStepState::Done && !shown.plan.state.is_final() {
+            Some(view! { <div class="plan-later">{manual_task(step, None)}</div> }.into_any())
+        } else {
+            None
+        };
         // A rolling plan has the same details for each member. Most are about what will happen.
         let has_detail = match step.state {
+            _ if is_recovery => true,
             PlanStepState::Current => true,
             PlanStepState::Pending => !explained.contains(&step.detail.as_str()),
             PlanStepState::Done | PlanStepState::Failed => {
@@ -69,11 +78,10 @@ fn item(
         PlanStepState::Failed => ("failed", "✕".to_owned()),
     };
     let current = (step.state == PlanStepState::Current).then_some("step");
-    let took = step.started_at.zip(step.ended_at);
     let result = if is_cancelled && step.state == PlanStepState::Failed {
         words::STEP_CANCELLED.to_owned()
     } else {
-        words::step_state(step.state, took.map(|(began, ended)| ended.since(began)))
+        words::step_state(step)
     };
     let group = step.group.as_deref().map(words::in_group);
     let detail = format!("{}{detail}", group.unwrap_or_default());
@@ -90,10 +98,15 @@ fn item(
 }
 
 fn manual_task(step: &PlanStep, form: Option<AnyView>) -> AnyView {
-    let host = step.host.as_deref().filter(|_| step.command.is_some());
-    // Most titles name the host.
-    let host = host.filter(|host| !step.text.contains(&format!(" on {host}")));
-    let host = host.map(words::run_on).map(|text| view! { <p>{text}</p> });
+    let is_recovery = matches!(step.task, Task::Recover { .. });
+    let host = match &step.host {
+        _ if step.command.is_none() => None,
+        // Most titles name the host. In a recovery, the wrong machine costs data.
+        Some(host) if !is_recovery && step.text.contains(&format!(" on {host}")) => None,
+        Some(host) => Some(words::run_on(host)),
+        None => is_recovery.then(|| words::RUN_HERE.to_owned()),
+    };
+    let host = host.map(|text| view! { <p>{text}</p> });
     let command = step.command.clone();
     let command = command.map(|command| view! { <Command command label=words::COMMAND/> });
     view! { {host} {command} {form} }.into_any()

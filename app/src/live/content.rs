@@ -1,6 +1,6 @@
 //! What the server shows on each page. All decisions about a cluster come from its services.
 
-use crate::pages::snapshots::problem_tag;
+use crate::pages::snapshots::is_about_snapshots;
 use quorate_control::{Control, ControlError, Operator};
 use quorate_domain::{
     health::{FindingCode, Severity},
@@ -242,7 +242,7 @@ fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
     // The fleet shows the worst finding, and the snapshots page those about snapshots.
     let worst = row.findings.first().cloned();
     row.findings
-        .retain(|it| Some(it) == worst.as_ref() || problem_tag(it.code).is_some());
+        .retain(|it| Some(it) == worst.as_ref() || is_about_snapshots(it.code));
     for finding in &mut row.findings {
         finding.hint = None;
         finding.next_steps.clear();

@@ -32,6 +32,12 @@ impl ShownPlan {
         Self::with_steps(plan, false, 0, 1)
     }
 
+    /// For a runbook: all steps.
+    #[must_use]
+    pub fn whole(plan: Plan, can_control: bool) -> Self {
+        Self::with_steps(plan, can_control, 0, usize::MAX)
+    }
+
     fn with_steps(mut plan: Plan, can_control: bool, earlier: usize, most: usize) -> Self {
         let step_count = plan.steps.len();
         let current = plan.current().map_or(step_count, |(at, _)| at);

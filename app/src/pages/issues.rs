@@ -7,6 +7,7 @@ use quorate_domain::{
     health::{Finding, Severity},
     next_step::NextStep,
     permission::Permission,
+    plan::Goal,
     view::{ClusterSummary, findings_by_severity},
 };
 
@@ -15,7 +16,7 @@ use crate::{
     components::{
         Subject,
         change_button::change_button,
-        links::cluster_link,
+        links::{cluster_link, recovery_link},
         next_steps::next_steps,
         page_head::PageHead,
         panel::Panel,
@@ -177,6 +178,9 @@ fn fix(cluster: &ClusterSummary, steps: &[NextStep], member: Option<&str>) -> Op
     let (name, tags) = (&cluster.name, &cluster.tags);
     if let Some(goal) = steps.iter().find_map(|step| step.plan.clone()) {
         let text = common::plans::goal(&goal);
+        if matches!(goal, Goal::Recover { .. }) {
+            return Some(recovery_link(name.as_str(), "button button-small", text));
+        }
         let label = format!("{text} {}, {name}", member.unwrap_or_default());
         return Some(change_button(name, tags, Subject::Plan(goal), text, label));
     }

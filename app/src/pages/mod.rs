@@ -17,6 +17,8 @@ pub mod not_found;
 #[cfg(feature = "ssr")]
 pub mod one_time_link;
 pub mod plan;
+#[cfg(feature = "ssr")]
+pub mod recovery;
 pub mod sign_in;
 pub mod snapshots;
 #[cfg(feature = "ssr")]

@@ -1,5 +1,5 @@
 //! One plan: whom it waits for, its steps with the current command, before → after, and what to do
-//! if something goes wrong. Complete without scripts.
+//! if something goes wrong; for a recovery, its sources. Complete without scripts.
 
 use leptos::prelude::*;
 use leptos_router::hooks::{use_params_map, use_query_map};
@@ -12,11 +12,13 @@ use crate::{
         next_steps::next_steps,
         panel::{Panel, text_panel},
         plan_steps::{plan_effect, plan_steps},
+        recovery_sources::recovery_sources,
         ring::{RingSize, ring, ring_members},
         states::{ErrorState, LoadingState},
         timestamp::moment_utc,
     },
     live::{ShownPlan, parsed, use_live},
+    pages::cluster::{action_button::plan_button, live_cluster::LiveCluster},
     reactive::{memo, reactive_view},
     words::{self as common, changes, plans as words},
 };
@@ -75,6 +77,9 @@ fn head(shown: Memo<Option<ShownPlan>>) -> AnyView {
         memo(move || shown.with(|it| it.as_ref().map(words::sentence).unwrap_or_default()));
     let facts = memo(move || shown.with(|it| it.as_ref().map(words::facts).unwrap_or_default()));
     let controls = reactive_view(move || shown.with(|it| it.as_ref().and_then(forms::controls)));
+    let is_recovery =
+        memo(move || shown.with(|it| it.as_ref().is_some_and(|it| it.plan.recovery.is_some())));
+    let print = reactive_view(move || is_recovery.get().then(print_button));
     view! {
         <header class="head cluster-head">
             {picture}
@@ -87,34 +92,46 @@ fn head(shown: Memo<Option<ShownPlan>>) -> AnyView {
                 </p>
                 <p class="head-facts">{move || facts.get()}</p>
             </div>
+            {print}
             {controls}
         </header>
     }
     .into_any()
 }
 
+fn print_button() -> AnyView {
+    let print = |_| {
+        // The browser's own menu can still print.
+        let _blocked = window().print();
+    };
+    view! { <button type="button" class="button needs-script" on:click=print>{words::PRINT}</button> }
+        .into_any()
+}
+
 /// Everything below the head.
 fn details(shown: &ShownPlan) -> AnyView {
     let plan = &shown.plan;
-    let remains = (!plan.next_steps.is_empty()).then(|| {
-        let steps = next_steps(&plan.next_steps, "issue-step");
-        text_panel("remains", changes::NEXT_STEPS, steps.into_any())
-    });
-    let list = plan_steps(shown, forms::confirmation(shown));
+    let remains = (!plan.next_steps.is_empty()).then(|| remains(plan));
+    let list = plan_steps(shown, forms::of_current_step(shown));
     let promise = (!plan.state.is_final()).then_some(words::CHECKED_AGAIN);
     let aside = view! { <span class="panel-aside">{promise}</span> }.into_any();
     let steps =
         view! { <Panel id="steps" title=changes::STEPS aside=aside>{list}</Panel> }.into_any();
     let warnings = (!plan.checks.is_empty())
         .then(|| text_panel("checks", words::WARNINGS, checks(&plan.checks)));
-    let title = if plan.state.is_final() {
+    let title = if plan.state.is_final() || plan.recovery.is_some() {
         common::actions::NOTES
     } else {
         words::IF_WRONG
     };
     let remarks =
         (!plan.notes.is_empty()).then(|| text_panel("notes", title, notes("", &plan.notes)));
-    let effect = text_panel("before-after", changes::BEFORE_AND_AFTER, plan_effect(plan));
+    let effect = match &plan.recovery {
+        Some(it) => recovery_sources(&it.sources, &it.source, &it.basis, |source| {
+            source.name.clone().into_any()
+        }),
+        None => text_panel("before-after", changes::BEFORE_AND_AFTER, plan_effect(plan)),
+    };
     view! {
         {remains}
         {forms::approval(shown)}
@@ -126,11 +143,34 @@ fn details(shown: &ShownPlan) -> AnyView {
     .into_any()
 }
 
-fn request(plan: &Plan) -> AnyView {
-    let place = match &plan.group {
+/// What to do after the end, with a button for each plan that can follow.
+fn remains(plan: &Plan) -> AnyView {
+    let place = place(plan);
+    let cluster = LiveCluster::of(memo(move || place.clone()));
+    let goals = plan.next_steps.iter().filter_map(|step| step.plan.clone());
+    let buttons: Vec<AnyView> = goals
+        .enumerate()
+        .map(|(at, goal)| plan_button(cluster, goal, format!("next-plan-{at}")))
+        .collect();
+    let buttons =
+        (!buttons.is_empty()).then(|| view! { <div class="panel-buttons">{buttons}</div> });
+    let steps = next_steps(&plan.next_steps, "issue-step");
+    text_panel(
+        "remains",
+        changes::NEXT_STEPS,
+        view! { {steps} {buttons} }.into_any(),
+    )
+}
+
+fn place(plan: &Plan) -> String {
+    match &plan.group {
         Some(group) => format!("{}/{group}", plan.cluster),
         None => plan.cluster.to_string(),
-    };
+    }
+}
+
+fn request(plan: &Plan) -> AnyView {
+    let place = place(plan);
     let href = cluster_path(&place);
     let id = plan.id.clone();
     let rows = [

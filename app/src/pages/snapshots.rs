@@ -1,25 +1,19 @@
-//! The snapshots of all clusters: the newest of each, the schedules, then the older files.
+//! The snapshots of all clusters: the newest of each, the schedules and the latest restore test, then the
+//! older files.
 
 use leptos::prelude::*;
 use leptos_router::hooks::use_query_map;
 use quorate_domain::{
-    action::{Action, Verb},
-    cluster::ClusterName,
-    health::FindingCode,
-    permission::Permission,
-    timestamp::Timestamp,
-    view::ClusterSummary,
+    cluster::ClusterName, health::FindingCode, timestamp::Timestamp, view::ClusterSummary,
 };
 
 use crate::{
     api::{
         self,
-        snapshots::{SnapshotCheck, SnapshotOverview, SnapshotRow},
+        snapshots::{RestoreState, SnapshotCheck, SnapshotOverview, SnapshotRow},
     },
-    base::{path, segment, with_query},
+    base::{path, with_query},
     components::{
-        Subject,
-        change_button::change_button,
         links::cluster_link,
         page_head::PageHead,
         panel::Panel,
@@ -28,19 +22,20 @@ use crate::{
         table::{Column, table},
         tags::{Tag, Tone},
         timestamp::moment,
+        unbroken::unbroken,
     },
     live::{PageState, use_live},
     pages::fleet::no_cluster,
-    reactive::memo,
+    reactive::{memo, reactive_view},
     session::use_session,
-    words::{self as common, cluster as cluster_words, figures, snapshots as words},
+    words::{self as common, figures, snapshots as words},
 };
 
+mod buttons;
+mod restore_tests;
 mod schedules;
 #[cfg(all(test, feature = "ssr"))]
 mod tests;
-
-const TAKE: Permission = Permission::Act(Verb::Snapshot);
 
 #[component]
 pub fn SnapshotsPage() -> impl IntoView {
@@ -49,18 +44,27 @@ pub fn SnapshotsPage() -> impl IntoView {
     let loading = memo(move || state.with(PageState::is_fleet_loading));
     // A snapshot ends with its change, and the list is read again.
     let running = memo(move || state.with(|state| state.navigation.running_changes));
+    // Nothing else shows that a restore test was reported.
+    let tests = memo(move || state.with(|state| restore_tests::issues(&state.fleet)));
     let query = use_query_map();
     let parameter = move |name: &str| query.with(|map| map.get(name));
     let overview = Resource::new(
-        move || (running.get(), parameter("cluster"), parameter("after")),
-        |(_, cluster, after)| api::snapshots::list(cluster, after),
+        move || {
+            (
+                running.get(),
+                tests.get(),
+                parameter("cluster"),
+                parameter("after"),
+            )
+        },
+        |(_, _, cluster, after)| api::snapshots::list(cluster, after),
     );
     let session = use_session();
     let nothing = no_cluster::sentence(session.as_ref());
     let sentence = memo(move || match overview.get() {
         _ if loading.get() => Default::default(),
         Some(Ok(_)) if clusters.with(Vec::is_empty) => (nothing.to_owned(), String::new()),
-        Some(Ok(overview)) => clusters.with(|clusters| sentence(clusters, &overview.snapshots)),
+        Some(Ok(overview)) => clusters.with(|clusters| sentence(clusters, &overview)),
         _ => Default::default(),
     });
     view! {
@@ -69,7 +73,9 @@ pub fn SnapshotsPage() -> impl IntoView {
                 title=common::SNAPSHOTS
                 sentence=Signal::derive(move || sentence.get().0)
                 rest=Signal::derive(move || sentence.get().1)
-            />
+            >
+                {reactive_view(move || clusters.with(|clusters| buttons::recover(clusters)))}
+            </PageHead>
             {move || overview.get().map(|result| match result {
                 Ok(_) if loading.get() => view! { <LoadingState/> }.into_any(),
                 Ok(_) if clusters.with(Vec::is_empty) => no_cluster::next_step(session.as_ref()),
@@ -101,7 +107,13 @@ fn clusters(fleet: &[ClusterSummary]) -> Vec<Cluster> {
     clusters.collect()
 }
 
-pub(crate) const fn problem_tag(code: FindingCode) -> Option<(Tone, &'static str)> {
+/// Whether the page needs findings with this code.
+#[cfg(feature = "ssr")]
+pub(crate) const fn is_about_snapshots(code: FindingCode) -> bool {
+    problem_tag(code).is_some() || restore_tests::is_issue(code)
+}
+
+const fn problem_tag(code: FindingCode) -> Option<(Tone, &'static str)> {
     match code {
         FindingCode::SnapshotLate => Some((Tone::Warn, words::LATE)),
         FindingCode::SnapshotFails => Some((Tone::Bad, words::FAILED)),
@@ -116,7 +128,8 @@ fn newest<'a>(snapshots: &'a [SnapshotRow], cluster: &ClusterName) -> Option<&'a
     snapshots.iter().find(|it| it.cluster == *cluster)
 }
 
-fn sentence(clusters: &[Cluster], snapshots: &[SnapshotRow]) -> (String, String) {
+fn sentence(clusters: &[Cluster], overview: &SnapshotOverview) -> (String, String) {
+    let (snapshots, tests) = (&overview.snapshots, &overview.restore_tests);
     let names = clusters.iter().map(|cluster| &cluster.name);
     let missing: Vec<&str> = names
         .filter(|name| newest(snapshots, name).is_none())
@@ -133,12 +146,25 @@ fn sentence(clusters: &[Cluster], snapshots: &[SnapshotRow]) -> (String, String)
         FindingCode::SnapshotSmall,
         FindingCode::SnapshotLost,
     ];
-    let problems = words::problems(&codes.map(with));
-    let (statement, rest) = words::sentence(clusters.len(), &missing);
+    let mut problems: Vec<(&str, Vec<&str>)> = codes.map(with).into();
+    let (mut statement, rest) = words::sentence(clusters.len(), &missing);
+    problems.extend(restore_tests::problems(tests));
+    // Without any test, nothing is known about restores.
+    if tests.iter().any(|test| test.at.is_some()) {
+        let is_restorable = |cluster: &&Cluster| {
+            let state = restore_tests::of(tests, &cluster.name).map(|test| test.state);
+            state == Some(RestoreState::Passed)
+                && cluster.problem.is_none()
+                && !missing.contains(&cluster.name.as_str())
+        };
+        let restorable = clusters.iter().filter(is_restorable).count();
+        statement = words::restorable(restorable, clusters.len());
+    }
+    let problems = words::problems(&problems);
     (statement, format!("{rest} {problems}").trim().to_owned())
 }
 
-/// `only` is the cluster to which the older snapshots are limited.
+/// `only` is the cluster to which the older snapshots and the restore test are limited.
 fn lists(clusters: &[Cluster], overview: &SnapshotOverview, only: Option<String>) -> AnyView {
     let snapshots = &overview.snapshots;
     let first = snapshots
@@ -157,18 +183,20 @@ fn lists(clusters: &[Cluster], overview: &SnapshotOverview, only: Option<String>
     });
     let older: Vec<&SnapshotRow> = older.collect();
     let older = (!older.is_empty()).then(|| older_panel(clusters, &older));
+    let test = restore_tests::panel(&overview.restore_tests, only.as_deref());
     let more = overview.next.clone().map(|next| {
         let link = older_path(only, Some(next));
         view! { <p><a class="button" rel="next" href=link>{words::NEXT_PAGE}</a></p> }.into_any()
     });
     let newest = newest_table(clusters, overview);
-    let missing = missing_roles(clusters);
-    let schedules = schedules::panels(clusters, &overview.schedules);
-    let schedules =
-        (!schedules.is_empty()).then(|| view! { <div class="panels">{schedules}</div> }.into_any());
+    let missing = buttons::missing_roles(clusters);
+    let mut panels = schedules::panels(clusters, &overview.schedules);
+    panels.extend(test);
+    let panels =
+        (!panels.is_empty()).then(|| view! { <div class="panels">{panels}</div> }.into_any());
     view! {
         <Panel id="newest" title=words::NEWEST>{newest} {first} {held} {missing}</Panel>
-        {schedules}
+        {panels}
         {older}
         {more}
     }
@@ -197,28 +225,32 @@ fn newest_table(clusters: &[Cluster], overview: &SnapshotOverview) -> AnyView {
         Column::Text(words::TREND),
         Column::Text(words::STORED_IN),
         Column::Text(words::CHECK),
+        Column::Text(words::RESTORE_TEST),
         Column::Text(words::NEXT),
-        Column::Text(words::FILE),
-        Column::Actions(words::ACTIONS),
+        // Its links work without scripts.
+        Column::Text(words::ACTIONS),
     ];
     let rows = clusters.iter().map(|cluster| {
         let name = &cluster.name;
-        let (link, take) = (cluster_link(name), take_now(name, &cluster.tags).into_any());
+        let snapshot = newest(&overview.snapshots, name);
+        let (link, actions) = (cluster_link(name), buttons::of_cluster(cluster, snapshot));
+        let test = restore_tests::of(&overview.restore_tests, name);
+        let test = test.map(restore_tests::cell).into_any();
         let problem = cluster.problem.and_then(problem_tag);
         let next = next_run(overview, name).map(moment).into_any();
-        match newest(&overview.snapshots, name) {
+        match snapshot {
             Some(snapshot) => {
-                let [taken, size, stored, check, file] = details(snapshot, &cluster.tags);
+                let [taken, size, stored, check] = details(snapshot);
                 let check = problem.map_or(check, tag);
                 let tone = problem.map_or(Tone::Plain, |(tone, _)| tone);
                 let trend = trend(overview, name, tone);
-                [link, taken, size, trend, stored, check, next, file, take]
+                [link, taken, size, trend, stored, check, test, next, actions]
             }
             None => {
                 let never = tag((Tone::Warn, words::NEVER));
                 let check = problem.map(tag).into_any();
-                let [size, trend, stored, file] = std::array::from_fn(|_| ().into_any());
-                [link, never, size, trend, stored, check, next, file, take]
+                let [size, trend, stored] = std::array::from_fn(|_| ().into_any());
+                [link, never, size, trend, stored, check, test, next, actions]
             }
         }
     });
@@ -256,28 +288,53 @@ fn older_panel(clusters: &[Cluster], snapshots: &[&SnapshotRow]) -> AnyView {
         Column::Number(words::SIZE),
         Column::Text(words::STORED_IN),
         Column::Text(words::CHECK),
+        Column::Text(words::RESTORE_TEST),
         Column::Text(words::FILE),
     ];
     let rows = snapshots.iter().map(|snapshot| {
         let mut clusters = clusters.iter();
         let cluster = clusters.find(|cluster| cluster.name == snapshot.cluster);
         let tags = cluster.map_or(&[][..], |cluster| &cluster.tags);
-        let [taken, size, stored, check, file] = details(snapshot, tags);
+        let [taken, size, stored, check] = details(snapshot);
+        let state = snapshot.restore_state;
+        let test = (state != RestoreState::Untested).then(|| tag(restore_tests::label(state)));
+        let file = buttons::of_snapshot(snapshot, tags, "button button-small");
         let link = cluster_link(&snapshot.cluster);
-        [link, taken, size, stored, check, file]
+        [
+            link,
+            taken,
+            size,
+            stored,
+            check,
+            test.into_any(),
+            file.into_any(),
+        ]
     });
     let table = table("ledger files", words::OLDER, columns, rows);
     view! { <Panel id="older" title=words::OLDER>{table}</Panel> }.into_any()
 }
 
-/// Time, size, place, check and file.
-fn details(snapshot: &SnapshotRow, tags: &[String]) -> [AnyView; 5] {
+/// Labels and their values.
+fn fact_list(facts: &[(String, String)]) -> AnyView {
+    let facts = facts.iter().map(|(label, value)| {
+        view! { <div><dt>{label.clone()}</dt><dd>{unbroken(value)}</dd></div> }.into_any()
+    });
+    let facts: Vec<AnyView> = facts.collect();
+    view! { <dl class="facts">{facts}</dl> }.into_any()
+}
+
+/// `content`, with the age of `at` under it.
+fn with_age(content: AnyView, at: Timestamp) -> AnyView {
     let now = use_live().now;
-    let at = snapshot.at;
-    let taken = view! {
-        {moment(at)}
+    view! {
+        {content}
         <p class="under whole">{move || figures::ago(now.get().since(at))}</p>
-    };
+    }
+    .into_any()
+}
+
+/// Time, size, place and check.
+fn details(snapshot: &SnapshotRow) -> [AnyView; 4] {
     let check = match snapshot.check {
         SnapshotCheck::Verified => (Tone::Ok, words::VERIFIED),
         SnapshotCheck::InCluster => (Tone::Plain, words::NOT_VERIFIED),
@@ -290,62 +347,10 @@ fn details(snapshot: &SnapshotRow, tags: &[String]) -> [AnyView; 5] {
         SnapshotCheck::InCluster => words::IN_THE_CLUSTER.to_owned(),
         _ => words::places(snapshot.is_file, &snapshot.stored_in),
     };
-    let file = snapshot.is_file.then(|| download(snapshot, tags)).flatten();
     [
-        taken.into_any(),
+        with_age(moment(snapshot.at), snapshot.at),
         snapshot.bytes.map(words::size).into_any(),
         place.into_any(),
         tag(check),
-        file.into_any(),
     ]
-}
-
-/// A link for users who may download the file.
-fn download(snapshot: &SnapshotRow, tags: &[String]) -> Option<AnyView> {
-    if !is_allowed(Permission::DownloadSnapshot, &snapshot.cluster, tags) {
-        return None;
-    }
-    let file = path(&format!("/snapshots/{}/content", segment(&snapshot.id)));
-    let label = words::download_of(snapshot.cluster.as_str(), &snapshot.at.in_words());
-    // Without the attribute `download`, with which the browser would save a step-up page as the file.
-    let link = view! {
-        <a class="button button-small" href=file rel="external" aria-label=label>
-            {words::DOWNLOAD}
-        </a>
-    };
-    Some(link.into_any())
-}
-
-fn take_now(cluster: &ClusterName, tags: &[String]) -> Option<AnyView> {
-    let label = format!("{}, {cluster}", words::TAKE_NOW);
-    is_allowed(TAKE, cluster, tags).then(|| {
-        change_button(
-            cluster,
-            tags,
-            Subject::Change(Action::Snapshot),
-            words::TAKE_NOW,
-            label,
-        )
-    })
-}
-
-fn is_allowed(permission: Permission, cluster: &ClusterName, tags: &[String]) -> bool {
-    use_session().is_some_and(|session| session.allows_on(permission, cluster, tags))
-}
-
-/// The roles that users need for the buttons that their rows do not have.
-fn missing_roles(clusters: &[Cluster]) -> Option<AnyView> {
-    let buttons = [
-        (words::DOWNLOAD, Permission::DownloadSnapshot),
-        (words::TAKE_NOW, TAKE),
-    ];
-    let missing = buttons.into_iter().filter(|(_, permission)| {
-        let mut clusters = clusters.iter();
-        !clusters.all(|cluster| is_allowed(*permission, &cluster.name, &cluster.tags))
-    });
-    let missing = missing
-        .map(|(text, permission)| cluster_words::disabled(text, &cluster_words::needs(permission)))
-        .collect::<Vec<_>>();
-    let text = missing.join(" · ");
-    (!text.is_empty()).then(|| view! { <p class="panel-body hint">{text}</p> }.into_any())
 }

@@ -43,6 +43,7 @@ pub fn title(verb: Verb, member: Option<&str>) -> String {
         Verb::Compact => "Compact old revisions".to_owned(),
         Verb::Disarm => "Disarm all alarms".to_owned(),
         Verb::AcceptCluster => "Accept the cluster".to_owned(),
+        Verb::Recover => "Recover the cluster".to_owned(),
     }
 }
 

@@ -34,6 +34,8 @@ pub mod notifications;
 #[cfg(feature = "ssr")]
 pub mod one_time_link;
 pub mod plans;
+#[cfg(feature = "ssr")]
+pub mod recovery;
 pub mod ring;
 pub mod snapshots;
 #[cfg(feature = "ssr")]
@@ -47,6 +49,7 @@ pub const ISSUES: &str = "Issues";
 pub const CHANGES: &str = "Changes";
 pub const GUIDE: &str = "Recovery guide";
 pub const OPEN_GUIDE: &str = "Open the recovery guide";
+pub const BACK: &str = "Back";
 pub const BACK_TO_ISSUES: &str = "Back to the issues";
 pub const CHANGE: &str = "Change";
 pub const PLAN: &str = "Plan";

@@ -1,6 +1,8 @@
 //! Text for plans: their dialog, their page and their list.
 
-use quorate_domain::plan::{Goal, OpenPlan, PlanState, PlanStepState};
+use quorate_domain::plan::{
+    Goal, OpenPlan, PlanState, PlanStep, PlanStepKind, PlanStepState, Task,
+};
 
 use super::figures::{count, duration};
 use crate::live::ShownPlan;
@@ -8,6 +10,7 @@ use crate::live::ShownPlan;
 pub const PLANS: &str = "Plans";
 pub const OPEN: &str = "Open plan";
 pub const IS_OPEN: &str = "A plan is open.";
+pub const RECOVERY: &str = "Recovery…";
 
 /// The label of a button, and the title of its dialog.
 #[must_use]
@@ -18,6 +21,7 @@ pub const fn goal(goal: &Goal) -> &'static str {
         Goal::Evacuate { .. } => "Evacuate zone",
         Goal::Restart { .. } => "Rolling restart or upgrade",
         Goal::Defragment => "Defragment all",
+        Goal::Recover { .. } => "Recover…",
     }
 }
 
@@ -90,6 +94,14 @@ pub const CANCEL_EFFECT: &str =
 pub const CONFIRM: &str = "Confirm that it is done";
 pub const CONFIRM_NEEDED: &str = "Quorate cannot observe the end of this step.";
 pub const CONFIRM_OPTIONAL: &str = "Confirm it only if the plan does not continue by itself.";
+pub const PRINT: &str = "Print";
+pub const RUN_HERE: &str = "Run on the machine where Quorate is installed:";
+pub const SNAPSHOT_FILE: &str = "Decrypted snapshot";
+pub const UPLOAD: &str = "Upload";
+pub const SOURCES: &str = "Recover from";
+pub const BEST_FIRST: &str = "best first";
+pub const CHOSEN: &str = "Chosen";
+pub const MORE_SOURCES: &str = "More sources";
 
 /// Whom the plan waits for, in bold, and what for.
 #[must_use]
@@ -151,9 +163,21 @@ pub fn some_steps(shown: &ShownPlan) -> String {
 }
 
 #[must_use]
-pub fn step_state(state: PlanStepState, took_ms: Option<u64>) -> String {
-    match (state, took_ms) {
-        (PlanStepState::Done, Some(took)) => format!("done in {}", duration(took)),
+pub fn step_state(step: &PlanStep) -> String {
+    let is_manual_recovery =
+        step.kind == PlanStepKind::Manual && matches!(step.task, Task::Recover { .. });
+    match (step.state, step.started_at.zip(step.ended_at)) {
+        (PlanStepState::Done, Some((_, ended))) if is_manual_recovery => {
+            let how = if step.needs_confirmation {
+                "confirmed"
+            } else {
+                "seen"
+            };
+            format!("{how} {} UTC", ended.clock())
+        }
+        (PlanStepState::Done, Some((began, ended))) => {
+            format!("done in {}", duration(ended.since(began)))
+        }
         (PlanStepState::Done, None) => "done".to_owned(),
         (PlanStepState::Failed, _) => "failed".to_owned(),
         (PlanStepState::Pending | PlanStepState::Current, _) => String::new(),

@@ -1,8 +1,8 @@
 //! Text for the page with the snapshots of all clusters.
 
 use quorate_domain::{
-    snapshots::{KeepRule, ScheduleStatus},
-    text::duration,
+    snapshots::{KeepRule, RestoreLevel, RestoreTest, ScheduleStatus},
+    text::{duration, grouped},
 };
 
 /// The snapshots of a schedule that a user could not start, each with its reason.
@@ -24,16 +24,79 @@ pub fn sentence(clusters: usize, missing: &[&str]) -> (String, String) {
         (1, all) => format!("1 of {all} clusters has a snapshot."),
         (with, all) => format!("{with} of {all} clusters have a snapshot."),
     };
-    let rest = match missing {
-        [] => String::new(),
-        _ if with == 0 => String::new(),
-        [one, two, three, _, ..] => {
-            let more = missing.len().saturating_sub(3);
-            format!("Missing: {one}, {two}, {three} and {more} more.")
-        }
-        few => format!("Missing: {}.", few.join(", ")),
+    let rest = match missing.is_empty() || with == 0 {
+        true => String::new(),
+        false => named("Missing", missing),
     };
     (statement, rest)
+}
+
+/// `Late: a, b, c and 2 more.`
+fn named(label: &str, names: &[&str]) -> String {
+    match names {
+        [one, two, three, _, ..] => {
+            let more = names.len().saturating_sub(3);
+            format!("{label}: {one}, {two}, {three} and {more} more.")
+        }
+        few => format!("{label}: {}.", few.join(", ")),
+    }
+}
+
+/// `restorable`: the clusters whose snapshots have no issue, and whose newest restore test passed.
+#[must_use]
+pub fn restorable(restorable: usize, clusters: usize) -> String {
+    match (restorable, clusters) {
+        (0, _) => "No restore is proved to work.".to_owned(),
+        (1, 1) => "The cluster can be restored.".to_owned(),
+        (some, all) => format!("{some} of {all} clusters can be restored."),
+    }
+}
+
+/// What a restore test has done and proved. `best`: the most that a test of this backend can prove.
+#[must_use]
+pub fn restore_test_facts(test: &RestoreTest, best: Option<RestoreLevel>) -> Vec<(String, String)> {
+    let proved = |level| match test.level >= Some(level) {
+        true => "yes".to_owned(),
+        false => "not proved".to_owned(),
+    };
+    let has_keys = best.max(test.level) == Some(RestoreLevel::Decrypts);
+    let started = test.program.as_ref().map(|program| match test.is_isolated {
+        true => format!("{program}, isolated"),
+        false => format!("{program}, not isolated"),
+    });
+    let keys = test.keys.map(|count| format!("{} keys", grouped(count)));
+    let revision = test.revision.map(|it| format!("revision {}", grouped(it)));
+    let found: Vec<String> = keys.into_iter().chain(revision).collect();
+    let facts = [
+        ("Tested", Some(test.at.in_words())),
+        ("Snapshot", test.snapshot_at.map(|at| at.in_words())),
+        ("Started", started),
+        ("Loads", Some(proved(RestoreLevel::Loads))),
+        ("Decrypts", has_keys.then(|| proved(RestoreLevel::Decrypts))),
+        ("Found", (!found.is_empty()).then(|| found.join(", "))),
+        ("Took", Some(duration(test.duration_ms))),
+        ("Result", Some(test.text.clone())),
+    ];
+    let known = facts.into_iter();
+    known
+        .filter_map(|(label, value)| Some((label.to_owned(), value?)))
+        .collect()
+}
+
+pub const RESTORE_TEST: &str = "Restore test";
+pub const LATEST_RESTORE_TEST: &str = "Latest restore test";
+pub const NEVER_TESTED: &str = "Never tested";
+pub const OVERDUE: &str = "Overdue";
+pub const PASSED: &str = "Passed";
+pub const WITHOUT_KEYS: &str = "Passed without keys";
+pub const TEST_FAILED: &str = "Test failed";
+pub const TEST_OVERDUE: &str = "Test overdue";
+pub const RECOVER: &str = "Recover a cluster";
+pub const RECOVER_THIS: &str = "Recover this cluster";
+pub const RESTORE: &str = "Restore";
+#[must_use]
+pub fn restore_of(cluster: &str, at: &str) -> String {
+    format!("Restore the snapshot of {cluster} from {at}")
 }
 
 pub const FIRST: &str =
@@ -46,7 +109,7 @@ pub fn problems(clusters_by_label: &[(&str, Vec<&str>)]) -> String {
     let sentences = clusters_by_label
         .iter()
         .filter(|(_, names)| !names.is_empty())
-        .map(|(label, names)| format!("{label}: {}.", names.join(", ")));
+        .map(|(label, names)| named(label, names));
     sentences.collect::<Vec<_>>().join(" ")
 }
 
@@ -201,6 +264,7 @@ mod tests {
             encrypted: true,
             keep: None,
             alert_after_ms: None,
+            restore_test_within_ms: None,
             paused: false,
             next: None,
         };

@@ -8,11 +8,9 @@ use std::path::Path;
 use quorate_audit_verify::note::{Note, SigningKey, VerifierKey};
 use quorate_domain::operator::Operator;
 use serde_json::json;
-use sqlx::Connection as _;
+use sqlx::{ConnectOptions as _, Connection as _, sqlite::SqliteConnectOptions};
 
-use super::{
-    AUDIT_FILE, Draft, Log, keys::KeyFile, trouble::Trouble, verification::connect, writer::Order,
-};
+use super::{AUDIT_FILE, Draft, Log, keys::KeyFile, trouble::Trouble, writer::Order};
 use crate::{LogError, tables::checkpoints};
 
 /// The public keys that currently sign, in their published form.
@@ -47,8 +45,13 @@ pub async fn trusted(log: &Log) -> Result<Vec<VerifierKey>, LogError> {
 /// `Unavailable`, `Read`.
 pub async fn trusted_in(directory: &Path) -> Result<Vec<VerifierKey>, LogError> {
     let mut former = Vec::new();
-    if directory.join(AUDIT_FILE).exists() {
-        let mut connection = connect(directory).await?;
+    let file = directory.join(AUDIT_FILE);
+    if file.exists() {
+        // Without this file, nobody has the log open. SQLite would create it, and fail in a read-only directory.
+        let is_closed = !directory.join(format!("{AUDIT_FILE}-wal")).exists();
+        let options = SqliteConnectOptions::new().filename(file).read_only(true);
+        let connection = options.immutable(is_closed).connect().await;
+        let mut connection = connection.map_err(LogError::unavailable)?;
         former = checkpoints::keys(&mut connection).await?;
         let _closed_anyway = connection.close().await;
     }

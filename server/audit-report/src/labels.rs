@@ -87,7 +87,7 @@ fn capitalized(text: &str) -> String {
 }
 
 /// Recorded actions with their labels. Without an English label, the recorded name is readable.
-pub const ACTIONS: [(&str, &str, &str); 77] = [
+pub const ACTIONS: [(&str, &str, &str); 80] = [
     ("add_learner", "", "添加学习成员"),
     ("promote", "", "提升为投票成员"),
     ("demote", "", "降为学习成员"),
@@ -136,6 +136,7 @@ pub const ACTIONS: [(&str, &str, &str); 77] = [
     ("snapshots_found", "", "发现快照"),
     ("snapshots_lost", "", "快照丢失或损坏"),
     ("snapshots_released", "", "解除快照保留"),
+    ("restore_test", "", "恢复测试"),
     ("schedule_paused", "", "暂停计划"),
     ("schedule_resumed", "", "恢复计划"),
     ("token_created", "", "创建令牌"),
@@ -191,6 +192,16 @@ pub const ACTIONS: [(&str, &str, &str); 77] = [
         "plan_step_claimed",
         "Step of a plan claimed",
         "认领计划步骤",
+    ),
+    (
+        "plan_step_reopened",
+        "Step of a plan due again",
+        "计划步骤重新待办",
+    ),
+    (
+        "snapshot_uploaded",
+        "Decrypted snapshot uploaded",
+        "上传已解密的快照",
     ),
     ("plan_paused", "Plan paused", "暂停计划"),
     ("plan_resumed", "Plan resumed", "继续计划"),

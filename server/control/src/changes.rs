@@ -1,14 +1,16 @@
 //! Changes of clusters, from preview to outcome: `actions` previews and submits them, `approvals`
 //! waits for other people, `jobs` runs them. Each of the three imports only those after it.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 
 use async_trait::async_trait;
-use quorate_domain::{cluster::Kind, job::ChangeId};
+use quorate_domain::job::ChangeId;
 use quorate_drivers::{Exchange, SnapshotReceipt, SnapshotTarget};
 use tokio_util::task::TaskTracker;
 
-use crate::{Access, ApprovalPolicy, Core, Monitor, Result, StepUp, auth::Scope};
+use crate::{
+    Access, ApprovalPolicy, Core, Monitor, Result, StepUp, auth::Scope, monitor::ClusterMonitor,
+};
 
 pub(crate) mod actions;
 pub(crate) mod approvals;
@@ -25,13 +27,16 @@ use store::ChangeTable;
 #[async_trait]
 pub(crate) trait SnapshotKeeper: Send + Sync {
     /// Checks the storages that a request names.
-    fn check_storage(&self, names: &[String], cluster: Scope<'_>, kind: Kind) -> Result<()>;
+    fn check_storage(&self, names: &[String], monitor: &ClusterMonitor) -> Result<()>;
 
     /// The storages that receive a copy: the requested ones, or those of the cluster's schedules.
     fn storages(&self, cluster: Scope<'_>, requested: Option<&[String]>) -> Vec<String>;
 
     /// Where the driver writes the snapshot.
     fn target(&self, job: &Job) -> SnapshotTarget;
+
+    /// A file with the verified content of a snapshot of the job's cluster, or why there is none.
+    async fn content(&self, job: &Job, snapshot: &str) -> Result<PathBuf, String>;
 
     /// Lists a snapshot that the driver has verified completely, and stores its copies. `None` if
     /// Quorate stops meanwhile: the next start does it again.

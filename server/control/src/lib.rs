@@ -71,7 +71,7 @@ pub use notify::{
     Notification, NotificationReceiver, Notifications, NotifiedIssue, ReceiverSettings,
 };
 pub use plans::defragmentation::DefragmentSchedule;
-pub use plans::{Plans, maintenance::Maintenances};
+pub use plans::{Plans, maintenance::Maintenances, recovery::recovery_without_server};
 pub use quorate_audit_log::{
     clock::Clock,
     copies::{
@@ -92,7 +92,7 @@ pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;
 pub use settings::Settings;
 pub use snapshots::{
-    HeldSnapshots, SnapshotLimits, SnapshotSchedule, Snapshots,
+    DIRECTORY as SNAPSHOT_DIRECTORY, HeldSnapshots, SnapshotLimits, SnapshotSchedule, Snapshots,
     data::{CopyState, Snapshot, SnapshotCopy},
     schedules::{Schedules, StartedRun},
 };

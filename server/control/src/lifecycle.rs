@@ -203,7 +203,7 @@ impl Control {
             #[cfg(feature = "test-hooks")]
             timeout_override: Arc::default(),
         };
-        let plans = Plans::new(&changes, &database);
+        let plans = Plans::new(&changes, &snapshots, &database);
         let services = Services {
             maintenance: plans.maintenance.clone(),
             plans,

@@ -15,12 +15,15 @@ use quorate_domain::{
 };
 use serde_json::json;
 
-use crate::{Changes, ControlError, Core, Database, Maintenances, Monitor, Operator, Page, Result};
+use crate::{
+    Changes, ControlError, Core, Database, Maintenances, Monitor, Operator, Page, Result, Snapshots,
+};
 
 mod approvals;
 mod commands;
 pub(crate) mod defragmentation;
 pub(crate) mod maintenance;
+pub(crate) mod recovery;
 mod run;
 pub(crate) mod store;
 mod submit;
@@ -33,6 +36,7 @@ pub struct Plans {
     core: Arc<Core>,
     monitor: Monitor,
     changes: Changes,
+    snapshots: Snapshots,
     pub(crate) maintenance: Maintenances,
     table: WorkTable,
     open: Arc<Mutex<BTreeMap<String, Arc<PlanRun>>>>,
@@ -54,11 +58,12 @@ impl PlanRun {
 }
 
 impl Plans {
-    pub(crate) fn new(changes: &Changes, database: &Database) -> Self {
+    pub(crate) fn new(changes: &Changes, snapshots: &Snapshots, database: &Database) -> Self {
         Self {
             core: Arc::clone(&changes.core),
             monitor: changes.monitor.clone(),
             changes: changes.clone(),
+            snapshots: snapshots.clone(),
             maintenance: Maintenances::new(changes, WorkTable::of_maintenance(database.clone())),
             table: WorkTable::of_plans(database.clone()),
             open: Arc::default(),
@@ -122,6 +127,7 @@ impl Plans {
 
     /// Continues the plans that [`Plans::load`] has read.
     pub(crate) fn continue_loaded(&self) {
+        self.remove_staged();
         let open: Vec<_> = self.open.lock().values().cloned().collect();
         for run in open {
             self.core.loops.spawn(self.clone().run(run));
@@ -163,6 +169,7 @@ impl Plans {
         *run.plan.lock() = plan;
         if let Some(id) = ended {
             self.open.lock().remove(&id);
+            self.remove_staged();
         }
         self.core.tick();
     }
@@ -171,6 +178,12 @@ impl Plans {
     fn is_open(&self, id: &str) -> bool {
         self.open.lock().contains_key(id)
     }
+}
+
+/// A plan of a whole program and one of a group exclude each other too.
+fn overlaps(one: &Plan, other: &Plan) -> bool {
+    one.cluster == other.cluster
+        && (one.group.is_none() || other.group.is_none() || one.group == other.group)
 }
 
 /// A role that may transfer leadership may also start maintenance.

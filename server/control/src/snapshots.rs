@@ -30,6 +30,8 @@ mod keeper;
 mod list;
 mod local;
 mod plan;
+mod restore_tests;
+mod restoring;
 pub(crate) mod schedules;
 mod status;
 pub(crate) mod store;
@@ -45,7 +47,8 @@ use store::SnapshotTable;
 const RETRY_EVERY: Duration = Duration::from_secs(60);
 /// How often the storages are listed, in addition to the start and each new snapshot.
 const INVENTORY_EVERY: Duration = Duration::from_secs(10 * 60);
-const DIRECTORY: &str = "snapshots";
+/// The folder of the snapshots in the data directory.
+pub const DIRECTORY: &str = "snapshots";
 
 /// Creates the snapshot directory, accessible to its owner only.
 pub(crate) fn prepare(data_dir: &Path) -> Result<()> {
@@ -170,18 +173,25 @@ impl Snapshots {
     async fn compare_and_delete(&self, monitor: &ClusterMonitor, occasion: Occasion) -> Result<()> {
         let (cluster, table) = (monitor.name(), &self.snapshot_table);
         let _one = self.lock(cluster).await;
+        // The snapshots that a recovery saves must not displace the one that it restores.
+        let permit = || {
+            self.core
+                .log
+                .deletion_permit()
+                .filter(|_| !monitor.is_being_recovered())
+        };
         for settings in self.plan.storages_for(monitor.scope()) {
             let compared = self
                 .take_inventory(cluster, settings, Reading::Changed)
                 .await?;
             if let Some(storage) = compared.filter(|_| occasion == Occasion::NewSnapshot)
-                && let Some(permit) = self.core.log.deletion_permit()
+                && let Some(permit) = permit()
             {
                 self.delete_expired(cluster, (settings, &storage), &permit)
                     .await?;
             }
         }
-        match self.core.log.deletion_permit() {
+        match permit() {
             Some(permit) => {
                 self.delete_excess_files(&table.of_cluster(cluster).await?, &permit)
                     .await

@@ -73,6 +73,9 @@ impl Schedules {
                 progress.since = progress.since.minus_ms(MONTH_MS);
                 progress.done_up_to = progress.done_up_to.minus_ms(MONTH_MS);
             }
+            for since in state.tests_required_since.values_mut() {
+                *since = since.minus_ms(MONTH_MS);
+            }
         }
         for monitor in self.changes.monitor.clusters.values() {
             // A failure shows as a finding that is missing.

@@ -12,7 +12,7 @@ use std::{
 use futures::TryStreamExt as _;
 use quorate_domain::{
     cluster::Membership, event::Event, job::Change, maintenance::Maintenance, permission::Grant,
-    plan::Plan,
+    plan::Plan, snapshots::RestoreTest,
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -60,6 +60,7 @@ const COLUMNS: &[Column] = &[
     column::<Requester>("plans", "requester", DELETE_ROW),
     column::<ReceiverState>("notification_receivers", "state", DELETE_ROW),
     column::<Snapshot>("snapshots", "document", DELETE_ROW),
+    column::<RestoreTest>("restore_tests", "document", DELETE_ROW),
     column::<ScheduleState>("schedules", "state", DELETE_ROW),
 ];
 

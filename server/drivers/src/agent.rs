@@ -6,6 +6,7 @@
 mod answers;
 mod change;
 mod check;
+mod download;
 mod events;
 #[doc(hidden)]
 pub mod fuzzing;
@@ -14,6 +15,7 @@ mod memory;
 mod multi_group;
 mod poll_result;
 mod probe;
+mod recovery;
 
 use std::{
     collections::BTreeMap,
@@ -24,11 +26,14 @@ use std::{
 use async_trait::async_trait;
 use futures::future::join_all;
 use quorate_domain::{
+    action::Action,
+    capability,
     change::Step,
     cluster::{Kind, MemberId, Thresholds},
     groups::Fleet,
     health::History,
     observation::Observation,
+    recovery::{NodeProbe, RecoveryOperation},
 };
 use tokio::{sync::watch, time::Instant};
 use url::Url;
@@ -41,6 +46,7 @@ use crate::{
         events::Followers,
         history::former_urls,
         notes::client_certificate,
+        recovery::{complete_probe, decide, status_wait},
         replacement::{Decision, Replacement},
         replication::storing,
     },
@@ -113,7 +119,8 @@ impl Agent {
             }
             let left = end.saturating_duration_since(Instant::now());
             let wait = self.connection.status_timeout.min(left);
-            let answers = join_all(new.into_iter().map(|url| self.probe(url, depth, wait))).await;
+            let answers =
+                join_all(new.into_iter().map(|url| self.poll_node(url, depth, wait))).await;
             self.memory().learn(&answers);
             responses.extend(
                 answers
@@ -124,7 +131,7 @@ impl Agent {
         responses
     }
 
-    async fn probe(&self, url: Url, depth: Depth, most: Duration) -> NodeResponse {
+    async fn poll_node(&self, url: Url, depth: Depth, most: Duration) -> NodeResponse {
         let (token, url) = (self.connection.token.as_ref(), &url);
         let probing = |wait| probe::probe_node(&self.client, token, url.clone(), &self.group, wait);
         let mut response = self.timeouts.limit(url, None, depth, most, probing).await;
@@ -132,10 +139,32 @@ impl Agent {
         response
     }
 
+    async fn send(&self, step: &Step, target: &SnapshotTarget) -> Applied {
+        match &step.action {
+            Action::Snapshot if self.has_download() => {
+                download::of_program(self, step, target).await
+            }
+            Action::Recover {
+                operation: RecoveryOperation::Save { member, address },
+            } => download::of_member(self, (member, address), target).await,
+            _ => change::apply(self, step).await,
+        }
+    }
+
+    /// Never for one group of many: its file would count as a snapshot of the program.
+    fn has_download(&self) -> bool {
+        let capabilities = match &self.multi_group {
+            None => return false,
+            Some(multi_group) if multi_group.has_many_groups() => multi_group.capabilities(),
+            Some(_) => self.memory().capabilities.clone(),
+        };
+        !capability::keeps_snapshots(Kind::Agent, &capabilities)
+    }
+
     /// The last index in the log of `member`; `None` unless it responds at `url` and its Raft runs.
     async fn last_index(&self, member: MemberId, url: Url) -> Option<u64> {
         let wait = self.connection.status_timeout;
-        let response = self.probe(url, Depth::Complete, wait).await;
+        let response = self.poll_node(url, Depth::Complete, wait).await;
         let is_member = response.id() == Some(&member) && self.memory().is_own(&response);
         let status = response.self_report()?;
         let runs = response.answered() && status.fault.is_none();
@@ -175,6 +204,11 @@ impl Driver for Agent {
                 memory.replacement = Replacement::detect(known, responses.values());
             }
             let mut observation = poll_result::build_observation(&mut memory, &responses);
+            if self.multi_group.is_none() {
+                // Only the snapshot of the whole program is downloaded and stored.
+                let capabilities = observation.capabilities.iter_mut();
+                capabilities.for_each(|it| it.adds_download = false);
+            }
             let notes = &mut observation.notes;
             notes.extend(client_certificate(self.client.connections()));
             (observation, memory.to_follow())
@@ -187,13 +221,14 @@ impl Driver for Agent {
         observation
     }
 
-    async fn apply(&self, step: &Step, _target: &SnapshotTarget) -> Applied {
-        let decision = self.memory().replacement.decide(step);
+    async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
+        let decision = decide(self, step, self.connection.status_timeout).await;
+        let decision = decision.unwrap_or_else(|| self.memory().replacement.decide(step));
         match decision {
-            Decision::Send => change::apply(self, step).await,
+            Decision::Send => self.send(step, target).await,
             Decision::Refuse(refused) => refused,
-            Decision::Accept(cluster_id, accepted) => {
-                self.memory().continue_with(cluster_id);
+            Decision::Accept(successor, accepted) => {
+                self.memory().continue_with(successor);
                 self.multi_group.iter().for_each(MultiGroup::forget);
                 accepted
             }
@@ -220,6 +255,20 @@ impl Driver for Agent {
             .await
     }
 
+    async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
+        let url = {
+            let memory = self.memory();
+            memory
+                .address_book
+                .allowed(api_address, memory.membership.as_ref())
+        };
+        let reported = match url {
+            Some(url) => self.inspect(&url, status_wait(deadline)).await,
+            None => None,
+        };
+        complete_probe(self, api_address, reported, deadline).await
+    }
+
     fn cluster_id(&self) -> Option<String> {
         self.memory().cluster_id.clone()
     }
@@ -232,7 +281,7 @@ impl Driver for Agent {
         // The history has the addresses as agents reported them, unchecked.
         let mut former = former_urls(history);
         former.retain(|url| address_book.configured().any(|seed| may_follow(seed, url)));
-        address_book.set_former(former);
+        address_book.set_former(former, history.former_cluster_id());
     }
 
     fn pushes(&self) -> Option<watch::Receiver<u64>> {

@@ -15,6 +15,7 @@
 //! - `outcome`: results of changes
 //! - `check`: lines of `quorate check`
 //! - `replacement`: notices that another cluster took the place of the polled one
+//! - `recovery`: the state of a single node, and the choice of a recovered cluster
 //! - `history`: several leaders, and former voters that respond
 //! - `replication`: proof that a leader replicates to members now
 //! - `metrics_page`: the start time of a process, and labels, from its metrics
@@ -36,6 +37,7 @@ pub(crate) mod peer_ports;
 pub(crate) mod polling;
 pub(crate) mod pulse;
 pub(crate) mod recent;
+pub(crate) mod recovery;
 pub(crate) mod replacement;
 pub(crate) mod replication;
 pub(crate) mod silent_nodes;

@@ -25,6 +25,8 @@ use quorate_domain::{
     groups::Fleet,
     health::History,
     observation::{Note, Observation},
+    recovery::NodeProbe,
+    timestamp::Timestamp,
 };
 use quorate_limits::SEED_ADDRESSES;
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
@@ -284,6 +286,14 @@ impl Driver for DiscoveringDriver {
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
         self.shared.driver.is_listening(address, deadline).await
+    }
+
+    async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
+        self.shared.driver.probe(api_address, deadline).await
+    }
+
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        self.shared.driver.credential_created_at()
     }
 
     fn cluster_id(&self) -> Option<String> {

@@ -17,6 +17,7 @@ mod maintenance;
 mod pages;
 mod probe;
 mod quota;
+mod recovery;
 mod replication;
 mod report;
 mod requests;
@@ -36,6 +37,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
     observation::{Answer, Observation, SelfReport},
+    recovery::NodeProbe,
 };
 use url::Url;
 
@@ -154,6 +156,28 @@ impl Backend for Etcd {
         wait: Duration,
     ) -> Vec<NodeResponse> {
         self.probe_shared(members, wait).await
+    }
+
+    async fn inspect(&self, url: &Url, wait: Duration) -> Option<NodeProbe> {
+        self.inspect_member(url, wait).await
+    }
+
+    fn forget(&self) {
+        self.cluster.state().memory = Memory::default();
+        self.session.forget();
+    }
+
+    /// Former voters reject the token of the recovered cluster, and then report no cluster ID.
+    fn classify(&self, state: &mut State<Self>, responses: &mut [NodeResponse]) {
+        let address_book = &state.address_book;
+        for node in responses
+            .iter_mut()
+            .filter(|node| node.reported.needs_token)
+        {
+            if node.cluster_id.is_none() && address_book.foreign().contains(&node.url) {
+                node.cluster_id = address_book.former_cluster_id().map(str::to_owned);
+            }
+        }
     }
 
     fn update_leader(leader: &mut NodeResponse, details: &LeaderDetails) {

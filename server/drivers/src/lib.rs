@@ -17,6 +17,8 @@ use quorate_domain::{
     cluster::{Kind, MemberId},
     health::History,
     observation::Observation,
+    recovery::NodeProbe,
+    timestamp::Timestamp,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -32,6 +34,7 @@ pub mod http;
 pub mod openbao;
 pub mod openziti;
 pub mod raftadmin;
+pub mod restore_test;
 pub mod snapshot;
 
 use common::backend::PolledDriver;
@@ -90,6 +93,18 @@ pub trait Driver: Send + Sync {
         false
     }
 
+    /// What the node at `api_address` reports now, whichever cluster it belongs to. Addresses are refused
+    /// as for members. Polls do not call this, and it changes nothing that they remember.
+    async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
+        common::recovery::complete_probe(self, api_address, None, deadline).await
+    }
+
+    /// When Quorate's credential was created, by the cluster's clock, if a poll has read that. A snapshot
+    /// from before does not contain it.
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        None
+    }
+
     /// The ID of the polled cluster, once a member has reported one.
     fn cluster_id(&self) -> Option<String> {
         None
@@ -137,7 +152,7 @@ pub trait Driver: Send + Sync {
 #[derive(Clone, Debug)]
 pub struct SnapshotTarget {
     /// The final path. Until the snapshot is verified, the data is in `file.part`, which is deleted
-    /// on any failure.
+    /// on any failure. A restore reads this file.
     pub file: PathBuf,
     /// The maximum size in bytes. A larger snapshot is discarded while it is received.
     pub most_bytes: u64,
@@ -206,6 +221,8 @@ pub struct SnapshotReceipt {
     pub member: Option<String>,
     /// The type of the seal that encrypts its secrets.
     pub seal: Option<String>,
+    /// How many keys unseal it, or with an automatic seal how many recovery keys there must be.
+    pub seal_threshold: Option<u64>,
 }
 
 /// One result of `quorate check`.

@@ -16,12 +16,14 @@ mod leader;
 mod missing_evidence;
 mod permissions;
 mod probe;
+mod recovery;
 mod rejection;
 mod relayed;
 mod removals;
 mod replication;
 mod replies;
 mod report;
+mod restore;
 mod unexpected;
 
 use std::time::{Duration, Instant};
@@ -31,6 +33,8 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
     observation::{Answer, Observation, SelfReport},
+    recovery::NodeProbe,
+    timestamp::Timestamp,
 };
 use url::Url;
 
@@ -79,11 +83,9 @@ pub(crate) struct Memory {
     last_report: LastReport,
 }
 
-impl Openbao {
-    /// # Errors
-    /// If a seed is not an address, or the certificates cannot be used.
-    pub fn new(connection: Connection) -> Result<Self, ConnectError> {
-        let memory = Memory {
+impl Memory {
+    fn new() -> Self {
+        Self {
             addresses: ReportedAddresses::default(),
             leader_address: None,
             leader_since: Instant::now(),
@@ -94,10 +96,17 @@ impl Openbao {
             rejections: Rejections::default(),
             forwarding: Forwarding::default(),
             last_report: LastReport::default(),
-        };
+        }
+    }
+}
+
+impl Openbao {
+    /// # Errors
+    /// If a seed is not an address, or the certificates cannot be used.
+    pub fn new(connection: Connection) -> Result<Self, ConnectError> {
         Ok(Self {
             client: Client::new(&connection)?,
-            cluster: Cluster::new(&connection, Preference::Reported, memory)?,
+            cluster: Cluster::new(&connection, Preference::Reported, Memory::new())?,
             kind: connection.kind,
             name: connection.name,
             token: connection.token,
@@ -168,6 +177,18 @@ impl Backend for Openbao {
         wait: Duration,
     ) -> Option<LeaderDetails> {
         self.renew_evidence(leader, last, depth, wait).await
+    }
+
+    async fn inspect(&self, url: &Url, wait: Duration) -> Option<NodeProbe> {
+        self.inspect_node(url, wait).await
+    }
+
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        self.cluster.state().memory.permissions.as_ref()?.created
+    }
+
+    fn forget(&self) {
+        self.cluster.state().memory = Memory::new();
     }
 
     async fn identify(&self, url: &Url, wait: Duration) -> Option<MemberId> {

@@ -1,6 +1,7 @@
 //! Verifies that a snapshot file is complete and undamaged, by reading it to its end and checking
 //! each part and digest. This file handles OpenBao and Vault, where a streaming reader alone does
-//! not notice a truncated file; `snapshot/etcd.rs` handles etcd.
+//! not notice a truncated file; `snapshot/etcd.rs` handles etcd, and
+//! `snapshot/agent.rs` programs with an agent.
 
 use std::{
     collections::BTreeMap,
@@ -14,6 +15,7 @@ use quorate_limits::SNAPSHOT_UNPACKED;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+mod agent;
 mod bolt;
 mod etcd;
 mod part_file;
@@ -41,7 +43,7 @@ pub struct Verified {
 pub enum SnapshotError {
     #[error("the file cannot be read")]
     Read(#[source] io::Error),
-    #[error("this is not a snapshot of OpenBao, Vault or etcd")]
+    #[error("this is not a snapshot of OpenBao, Vault, etcd or an agent")]
     NotGzip,
     #[error("the file is truncated or damaged: it cannot be unpacked completely")]
     Cut(#[source] io::Error),
@@ -63,6 +65,8 @@ pub enum SnapshotError {
     Trailing,
     #[error("the unpacked snapshot is too large")]
     TooLarge,
+    #[error("the agent stopped the snapshot: {0}")]
+    Export(String),
 }
 
 const META: &str = "meta.json";
@@ -89,6 +93,9 @@ pub fn verify(file: &Path) -> Result<Verified, SnapshotError> {
     file.seek(SeekFrom::Start(0)).map_err(SnapshotError::Read)?;
     if etcd::is_beginning(&head) {
         return etcd::verify(file);
+    }
+    if agent::is_beginning(&head) {
+        return agent::verify(file);
     }
     verify_reader(file)
 }

@@ -5,6 +5,7 @@
 //! counts as stored once its signed manifest exists, which is written last.
 
 mod connection;
+mod data_directory;
 mod digest;
 mod encryption;
 mod error;

@@ -27,11 +27,17 @@ pub struct Storage {
     store: Arc<dyn ObjectStore>,
     /// Prefix of all objects.
     root: Path,
+    /// Snapshots have other names there.
+    pub(crate) is_data_directory: bool,
 }
 
 impl Storage {
     pub(crate) fn new(store: Arc<dyn ObjectStore>, root: Path) -> Self {
-        Self { store, root }
+        Self {
+            store,
+            root,
+            is_data_directory: false,
+        }
     }
 
     /// Uploads a file and reads it back.

@@ -4,7 +4,7 @@
 //! The manifest is written after the snapshot has been read back, and deleted before it. So a snapshot
 //! with a manifest is complete, whenever Quorate or the storage stopped.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, os::unix::fs::MetadataExt as _, path::Path};
 
 use quorate_audit_verify::note::VerifierKey;
 use tokio::fs::File;
@@ -12,9 +12,9 @@ use tokio::fs::File;
 use crate::{Digest, Manifest, Signature, Storage, StorageError, encryption};
 
 const FOLDER: &str = "snapshots";
-const MANIFEST: &str = "json";
-const PLAIN: &str = "snap";
-const ENCRYPTED: &str = "snap.age";
+pub(crate) const MANIFEST: &str = "json";
+pub(crate) const PLAIN: &str = "snap";
+pub(crate) const ENCRYPTED: &str = "snap.age";
 
 /// Where a snapshot is in a storage.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,24 +33,28 @@ pub struct StoredSnapshot {
 }
 
 impl SnapshotName {
-    fn of(manifest: &Manifest) -> Self {
+    #[must_use]
+    pub fn of(manifest: &Manifest) -> Self {
         Self {
             id: manifest.id.clone(),
             cluster: manifest.cluster.clone(),
         }
     }
-
-    fn path(&self, ending: &str) -> String {
-        format!("{FOLDER}/{}/{}.{ending}", self.cluster, self.id)
-    }
-}
-
-fn object_of(manifest: &Manifest) -> String {
-    let ending = manifest.encrypted.as_ref().map_or(PLAIN, |_| ENCRYPTED);
-    SnapshotName::of(manifest).path(ending)
 }
 
 impl Storage {
+    pub(crate) fn path(&self, name: &SnapshotName, ending: &str) -> String {
+        match self.is_data_directory {
+            true => format!("{}.{ending}", name.file_stem()),
+            false => format!("{FOLDER}/{}/{}.{ending}", name.cluster, name.id),
+        }
+    }
+
+    fn object_of(&self, manifest: &Manifest) -> String {
+        let ending = manifest.encrypted.as_ref().map_or(PLAIN, |_| ENCRYPTED);
+        self.path(&SnapshotName::of(manifest), ending)
+    }
+
     /// Stores `file`, which `manifest` describes. `sign` turns a text into a signed note.
     ///
     /// # Errors
@@ -64,7 +68,7 @@ impl Storage {
     ) -> Result<(), StorageError> {
         let (name, document) = (SnapshotName::of(manifest), manifest.signed(sign)?);
         // An interrupted change stores its snapshot again. Replacing a complete one could leave it damaged.
-        match self.get(&name.path(MANIFEST)).await {
+        match self.get(&self.path(&name, MANIFEST)).await {
             Ok(found) if found == document && self.verify_object(manifest).await.is_ok() => {
                 return Ok(());
             }
@@ -73,8 +77,9 @@ impl Storage {
             Err(error) => return Err(error),
         }
         let is_known = |sent: &Digest| check(manifest.object(), sent, "the file of the snapshot");
-        self.store(&object_of(manifest), file, is_known).await?;
-        self.put(&name.path(MANIFEST), document).await
+        self.store(&self.object_of(manifest), file, is_known)
+            .await?;
+        self.put(&self.path(&name, MANIFEST), document).await
     }
 
     /// The snapshots with a manifest, of one cluster or of all, oldest first. Each has a fingerprint, which
@@ -86,6 +91,9 @@ impl Storage {
         &self,
         cluster: Option<&str>,
     ) -> Result<BTreeMap<SnapshotName, String>, StorageError> {
+        if self.is_data_directory {
+            return self.snapshots_in_data_directory(cluster).await;
+        }
         let folder = cluster.map_or(FOLDER.to_owned(), |name| format!("{FOLDER}/{name}"));
         let versions = self.versions(&folder).await?;
         let complete = versions.keys().filter_map(|path| {
@@ -95,7 +103,7 @@ impl Storage {
                 id: id.to_owned(),
                 cluster: cluster.to_owned(),
             };
-            let parts = [MANIFEST, PLAIN, ENCRYPTED].map(|it| versions.get(&name.path(it)));
+            let parts = [MANIFEST, PLAIN, ENCRYPTED].map(|it| versions.get(&self.path(&name, it)));
             let mut fingerprint = Digest::of(format!("{parts:?}").as_bytes()).sha256;
             fingerprint.truncate(16);
             Some((name, fingerprint))
@@ -113,18 +121,33 @@ impl Storage {
         name: &SnapshotName,
         keys: &[VerifierKey],
     ) -> Result<StoredSnapshot, StorageError> {
-        let (manifest, signature) = Manifest::open(&self.get(&name.path(MANIFEST)).await?, keys)?;
-        let problem = if SnapshotName::of(&manifest) != *name {
+        let stored = self.manifest(name, keys).await?;
+        let manifest = &stored.manifest;
+        let problem = if SnapshotName::of(manifest) != *name {
             "its manifest is that of another snapshot"
-        } else if self.size(&object_of(&manifest)).await? != manifest.object().bytes {
+        } else if self.size(&self.object_of(manifest)).await? != manifest.object().bytes {
             "its size differs from that in its manifest"
         } else {
-            return Ok(StoredSnapshot {
-                manifest,
-                signature,
-            });
+            return Ok(stored);
         };
         Err(StorageError::Changed(problem.to_owned()))
+    }
+
+    /// The first half of [`Self::snapshot`]: the manifest may be that of another snapshot.
+    ///
+    /// # Errors
+    /// `NotFound`, `Changed`, or errors of the storage.
+    pub async fn manifest(
+        &self,
+        name: &SnapshotName,
+        keys: &[VerifierKey],
+    ) -> Result<StoredSnapshot, StorageError> {
+        let document = self.get(&self.path(name, MANIFEST)).await?;
+        let (manifest, signature) = Manifest::open(&document, keys)?;
+        Ok(StoredSnapshot {
+            manifest,
+            signature,
+        })
     }
 
     /// Reads the object of a snapshot completely, and compares it with its manifest.
@@ -132,16 +155,16 @@ impl Storage {
     /// # Errors
     /// `Changed`, `NotFound`, or errors of the storage.
     pub async fn verify_object(&self, manifest: &Manifest) -> Result<(), StorageError> {
-        let found = self.digest(&object_of(manifest)).await?;
+        let found = self.digest(&self.object_of(manifest)).await?;
         check(manifest.object(), &found, "the stored snapshot")
     }
 
-    /// Downloads a snapshot to the new file `out`, decrypted if `identities` are given. The file appears
+    /// Downloads a snapshot to the private file `out`, decrypted if `identities` are given. The file appears
     /// only after its content was compared with the manifest.
     ///
     /// # Errors
     /// `Changed`, also if an unknown key has signed it. `Encryption`, also for `identities` with a snapshot that
-    /// is not encrypted. `File`, also if `out` exists. Or errors of the storage.
+    /// is not encrypted. `File`, also if `out` exists with other content. Or errors of the storage.
     pub async fn fetch_snapshot(
         &self,
         snapshot: &StoredSnapshot,
@@ -159,10 +182,14 @@ impl Storage {
                            had no encrypt_to, leave out --identity";
             return Err(StorageError::Encryption(problem.to_owned()));
         }
+        let expected = identities.map_or(manifest.object(), |_| &manifest.content);
+        if has_content(out, expected).await {
+            return Ok(());
+        }
         let mut received = temporary_file(out)?;
         let file = received.reopen().map_err(StorageError::file(out))?;
         let mut file = File::from_std(file);
-        let object = self.download(&object_of(manifest), &mut file).await?;
+        let object = self.download(&self.object_of(manifest), &mut file).await?;
         check(manifest.object(), &object, "the stored snapshot")?;
         file.sync_all().await.map_err(StorageError::file(out))?;
         if let Some(identities) = identities {
@@ -186,7 +213,7 @@ impl Storage {
     /// `Refused` while it is locked; then it stays complete. Or errors of the storage.
     pub async fn delete_snapshot(&self, name: &SnapshotName) -> Result<(), StorageError> {
         for ending in [MANIFEST, ENCRYPTED, PLAIN] {
-            self.delete(&name.path(ending)).await?;
+            self.delete(&self.path(name, ending)).await?;
         }
         Ok(())
     }
@@ -200,6 +227,18 @@ pub(crate) fn check(expected: &Digest, found: &Digest, what: &str) -> Result<(),
         "{what} has changed: expected {} bytes with SHA-256 {}, found {} bytes with SHA-256 {}",
         expected.bytes, expected.sha256, found.bytes, found.sha256
     )))
+}
+
+/// Whether an earlier download has left this file. Another user could still change a file of their own.
+async fn has_content(file: &Path, expected: &Digest) -> bool {
+    let user = rustix::process::geteuid().as_raw();
+    let found = file.symlink_metadata();
+    if !found.is_ok_and(|found| found.is_file() && found.uid() == user) {
+        return false;
+    }
+    let file = file.to_owned();
+    let found = blocking(move || Digest::of_file(&file).map_err(StorageError::file(&file)));
+    found.await.is_ok_and(|found| found == *expected)
 }
 
 /// A private file next to `file`, deleted when dropped.

@@ -6,6 +6,7 @@ use quorate_domain::{
     action::Action,
     change::Step,
     cluster::{MemberId, Role},
+    recovery::{NodeState, RecoveryOperation},
 };
 use quorate_drivers::{Applied, Exchange, Receipt, SnapshotReceipt, SnapshotTarget};
 use serde_json::{Value, json};
@@ -15,6 +16,7 @@ use tokio::time::Instant;
 use crate::{
     Cluster, Fault,
     node::Running,
+    poll::probe,
     raft::{Pending, World},
 };
 
@@ -65,10 +67,16 @@ pub(super) async fn apply(cluster: &Cluster, step: &Step, target: &SnapshotTarge
             let forget = matches!(fault, Some(Fault::Forget));
             match cluster.with(|world| accept(world, step, forget)) {
                 Err(Refusal { code, text }) => refused(sent, code.to_owned(), text),
-                Ok(deferred) if step.action == Action::Snapshot => {
-                    snapshot(cluster, sent, target, deferred).await
-                }
-                Ok(deferred) => accepted(sent, new_member(cluster, &step.action), deferred, None),
+                Ok(deferred) => match &step.action {
+                    Action::Snapshot => {
+                        let leader = cluster.lock().leader();
+                        snapshot(cluster, leader, sent, target).await
+                    }
+                    Action::Recover {
+                        operation: RecoveryOperation::Save { member, .. },
+                    } => snapshot(cluster, Some(member.clone()), sent, target).await,
+                    action => accepted(sent, new_member(cluster, action), deferred, None),
+                },
             }
         }
     }
@@ -78,6 +86,9 @@ pub(super) async fn apply(cluster: &Cluster, step: &Step, target: &SnapshotTarge
 fn accept(world: &mut World, step: &Step, forget: bool) -> Result<bool, Refusal> {
     if step.action == Action::Snapshot {
         return Ok(false);
+    }
+    if let Action::Recover { operation } = &step.action {
+        return recover(world, operation).map(|()| false);
     }
     if world.leader().is_none() {
         return Err(refusal("no-leader", "there is no leader"));
@@ -96,6 +107,28 @@ fn accept(world: &mut World, step: &Step, forget: bool) -> Result<bool, Refusal>
         due,
     });
     Ok(true)
+}
+
+/// The cluster has no data, so a restore only adds an entry to its log.
+fn recover(world: &mut World, operation: &RecoveryOperation) -> Result<(), Refusal> {
+    let addresses = match operation {
+        RecoveryOperation::Save { address, .. } => std::slice::from_ref(address),
+        RecoveryOperation::Adopt { addresses, .. } => addresses.as_slice(),
+        RecoveryOperation::Restore { .. } | RecoveryOperation::Verify => {
+            if world.leader().is_none() {
+                return Err(refusal("no-leader", "there is no leader"));
+            }
+            world.write(1);
+            return Ok(());
+        }
+    };
+    match addresses
+        .iter()
+        .any(|it| probe(world, it).state == NodeState::Running)
+    {
+        true => Ok(()),
+        false => Err(refusal("no-response", "nothing responds at this address")),
+    }
 }
 
 /// The backend's own checks. Like real backends, it does not check for a majority.
@@ -136,7 +169,8 @@ fn possible(world: &World, action: &Action) -> Result<(), Refusal> {
         | Action::CheckIntegrity
         | Action::Compact
         | Action::Disarm
-        | Action::AcceptCluster => Ok(()),
+        | Action::AcceptCluster
+        | Action::Recover { .. } => Ok(()),
     }
 }
 
@@ -154,19 +188,14 @@ fn new_member(cluster: &Cluster, action: &Action) -> Option<MemberId> {
 
 async fn snapshot(
     cluster: &Cluster,
+    member: Option<MemberId>,
     sent: Value,
     target: &SnapshotTarget,
-    deferred: bool,
 ) -> Applied {
-    let (member, index, term) = {
+    let (index, term) = {
         let world = cluster.lock();
-        let leader = world.leader();
-        let node = leader.as_ref().and_then(|id| world.nodes.get(id));
-        (
-            leader.clone(),
-            node.map(|node| node.last_index),
-            node.map(|node| node.term),
-        )
+        let node = member.as_ref().and_then(|id| world.nodes.get(id));
+        (node.map(|node| node.last_index), node.map(|node| node.term))
     };
     let text = format!("simulated snapshot at index {}", index.unwrap_or(0));
     // As many bytes as the log has entries.
@@ -184,9 +213,9 @@ async fn snapshot(
         index,
         term,
         member: member.map(|id| id.0),
-        seal: None,
+        ..SnapshotReceipt::default()
     };
-    accepted(sent, None, deferred, Some(Box::new(receipt)))
+    accepted(sent, None, false, Some(Box::new(receipt)))
 }
 
 fn accepted(

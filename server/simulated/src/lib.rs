@@ -24,6 +24,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Role},
     observation::Observation,
+    recovery::{NodeProbe, NodeState},
 };
 use quorate_drivers::{Applied, Connection, Depth, Diagnosis, Driver, SnapshotTarget, following};
 use tokio::sync::watch;
@@ -185,6 +186,11 @@ impl Cluster {
         self.with(|world| world.elect(&MemberId::from(id)));
     }
 
+    /// Restarts the member as the only voter, as an offline recovery does.
+    pub fn recover_alone(&self, id: &str) {
+        self.with(|world| world.recover_alone(id));
+    }
+
     /// Starts a process that is not a member yet, and returns its address.
     pub fn spare(&self, id: &str) -> String {
         self.with(|world| world.spare(id))
@@ -334,13 +340,13 @@ impl Driver for Simulated {
     }
 
     async fn is_listening(&self, address: &str, _deadline: Duration) -> bool {
-        let address = address.strip_prefix("http://").unwrap_or(address);
-        let listens = |node: &Node| node.running != Running::Killed && !node.hidden;
-        let world = self.cluster.lock();
-        world
-            .nodes
-            .values()
-            .any(|node| node.address == address && listens(node))
+        poll::probe(&self.cluster.lock(), address).state != NodeState::Stopped
+    }
+
+    async fn probe(&self, api_address: &str, _deadline: Duration) -> NodeProbe {
+        let mut world = self.cluster.lock();
+        world.advance();
+        poll::probe(&world, api_address)
     }
 
     async fn diagnose(&self) -> Vec<Diagnosis> {

@@ -54,9 +54,21 @@ impl World {
             | Action::CheckIntegrity
             | Action::Compact
             | Action::Disarm
-            | Action::AcceptCluster => {}
+            | Action::AcceptCluster
+            | Action::Recover { .. } => {}
         }
         self.replicate();
+    }
+
+    /// Restarts `id` as the only voter. The other nodes keep their configuration.
+    pub(super) fn recover_alone(&mut self, id: &str) {
+        let own = MemberId::from(id);
+        self.set_running(id, Running::Killed);
+        self.node(id, |node| {
+            node.members = vec![member(&own, &node.address, Role::Voter)]
+        });
+        self.revive(id);
+        self.elect(&own);
     }
 
     fn set_role(&mut self, leader: &MemberId, id: &MemberId, role: Role) {

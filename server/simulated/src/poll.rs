@@ -10,6 +10,7 @@ use quorate_domain::{
         Answer, NodeReport, Note, Observation, Progress, ResponseDetails, ResponseStatus,
         SelfReport,
     },
+    recovery::{NodeProbe, NodeState},
 };
 use quorate_drivers::clock;
 use tokio::time::Instant;
@@ -57,6 +58,34 @@ pub(super) fn build_observation(world: &World) -> Observation {
 /// The instance that the member reports, if it answers.
 pub(super) fn instance(world: &World, id: &MemberId) -> Option<String> {
     report(world, id, world.nodes.get(id)?)?.says?.instance
+}
+
+/// What the node at `address` reports, with or without `http://`.
+pub(super) fn probe(world: &World, address: &str) -> NodeProbe {
+    let mut probe = NodeProbe {
+        address: address.to_owned(),
+        ..NodeProbe::default()
+    };
+    let address = address.strip_prefix("http://").unwrap_or(address);
+    let listens = |node: &Node| node.running != Running::Killed && !node.hidden;
+    let mut nodes = world.nodes.iter();
+    let Some((id, node)) = nodes.find(|(_, it)| it.address == address && listens(it)) else {
+        return probe;
+    };
+    probe.state = match answer(node) {
+        Answer::Answered => NodeState::Running,
+        Answer::Sealed => NodeState::Sealed,
+        Answer::NotStarted => NodeState::Empty,
+        Answer::Denied(_) => NodeState::Denied,
+        Answer::Silent(_) | Answer::InvalidResponse(_) | Answer::NotAsked => NodeState::Listening,
+    };
+    if probe.state == NodeState::Running {
+        probe.id = Some(id.clone());
+        probe.leader = self_report(world, id, node).names_leader;
+        probe.members.clone_from(&node.members);
+        probe.index = Some(node.last_index);
+    }
+    probe
 }
 
 /// Prefers the leader, then the most advanced node.
@@ -231,8 +260,10 @@ fn capabilities(world: &World) -> Vec<Capability> {
         supported: true,
         note: None,
         target: action != Verb::Transfer || !world.chooses_leader,
+        adds_download: false,
     };
-    Verb::USUAL.into_iter().map(capability).collect()
+    let verbs = Verb::USUAL.into_iter().chain([Verb::Recover]);
+    verbs.map(capability).collect()
 }
 
 fn milliseconds(duration: std::time::Duration) -> u64 {

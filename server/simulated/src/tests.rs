@@ -7,6 +7,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Membership, Role},
     observation::{Answer, Note, Observation},
+    recovery::{NodeState, RecoveryOperation},
 };
 use quorate_drivers::{Applied, SnapshotTarget};
 
@@ -342,4 +343,31 @@ async fn upgraded_member_has_new_instance_and_version() {
     cluster.kill("n2");
     assert_eq!(driver.instance(&id, DEADLINE).await, None);
     assert!(!driver.is_listening("10.0.0.2:7000", DEADLINE).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn survivor_takes_writes_after_a_recovery() {
+    let cluster = Cluster::healthy(3, 0);
+    cluster.kill("n1");
+    cluster.kill("n2");
+    let verify = || Action::Recover {
+        operation: RecoveryOperation::Verify,
+    };
+    assert!(matches!(
+        apply(&cluster, verify()).await,
+        Applied::Refused { .. }
+    ));
+    cluster.recover_alone("n3");
+    assert!(matches!(
+        apply(&cluster, verify()).await,
+        Applied::Accepted(_)
+    ));
+    let driver = cluster.driver();
+    let lost = driver.probe("http://10.0.0.1:7000", DEADLINE).await;
+    assert_eq!(lost.state, NodeState::Stopped);
+    let survivor = driver.probe("http://10.0.0.3:7000", DEADLINE).await;
+    assert_eq!(
+        (survivor.leader, survivor.members.len()),
+        (Some("n3".into()), 1)
+    );
 }

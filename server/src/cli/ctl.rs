@@ -16,10 +16,20 @@ use quorate_domain::plan::Goal;
 
 use super::output;
 use crate::cli::exit::Exit;
-use client::{Client, Failure};
+pub use client::Client;
+use client::Failure;
+pub use plans::{recovery::RecoveryArgs, runbook};
 
 #[derive(Debug, Args)]
 pub struct Ctl {
+    #[command(flatten)]
+    server: ServerArgs,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Args)]
+pub struct ServerArgs {
     /// URL of the server
     #[arg(
         long,
@@ -31,8 +41,19 @@ pub struct Ctl {
     /// PEM file with additional trusted certificate authorities
     #[arg(long, env = "QUORATE_CA_FILE", value_name = "FILE")]
     ca_file: Option<std::path::PathBuf>,
-    #[command(subcommand)]
-    command: Command,
+}
+
+impl ServerArgs {
+    fn client(&self) -> Result<Client, String> {
+        Client::new(&self.url, self.ca_file.as_deref())
+    }
+
+    /// For commands that also work without a server: `None` unless there is a token.
+    pub fn optional_client(&self) -> anyhow::Result<Option<Client>> {
+        let token = std::env::var_os("QUORATE_TOKEN").filter(|token| !token.is_empty());
+        let client = token.map(|_| self.client()).transpose();
+        client.map_err(anyhow::Error::msg)
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -76,6 +97,15 @@ enum Command {
     Maintenance(maintenance::MaintenanceCommand),
     #[command(flatten)]
     Goal(plans::GoalCommand),
+    /// Recover a cluster from a surviving member or from a snapshot
+    Recover {
+        #[command(flatten)]
+        recovery: RecoveryArgs,
+        #[command(flatten)]
+        args: change::ChangeArgs,
+    },
+    /// Upload the decrypted snapshot that a recovery waits for
+    UploadSnapshot(plans::recovery::UploadArgs),
     /// List plans, newest first
     Plans {
         /// Show only plans of this cluster
@@ -235,7 +265,7 @@ pub struct ReadArgs {
 
 impl Ctl {
     pub fn run(self) -> Exit {
-        match Client::new(&self.url, self.ca_file.as_deref()) {
+        match self.server.client() {
             Ok(client) => super::wait_for(async { Ok(execute(&client, self.command).await) }),
             Err(problem) => output::misused(&problem),
         }
@@ -260,6 +290,8 @@ async fn execute(client: &Client, command: Command) -> Exit {
         Command::Wait(args) => args.execute(client).await,
         Command::Maintenance(command) => command.execute(client).await,
         Command::Goal(command) => command.execute(client).await,
+        Command::Recover { recovery, args } => recovery.execute(client, &args).await,
+        Command::UploadSnapshot(args) => args.execute(client).await,
         Command::Plans { cluster, read } => plans::all(client, cluster, &read).await,
         Command::Plan(command) => command.execute(client).await,
         Command::Changes { cluster, read } => show::changes(client, cluster, &read).await,

@@ -201,6 +201,7 @@ fn setup(cluster: &supervisor::Demo) -> anyhow::Result<ClusterSetup> {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            config_file: None,
             hosts: HostCommands {
                 stop: Some(request_command(cluster, Request::Stop, "{name}")),
                 start: Some(request_command(cluster, Request::Start, "{name}")),

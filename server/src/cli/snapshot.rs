@@ -1,4 +1,4 @@
-//! `quorate snapshot`: lists and fetches snapshots in object storage, and checks files. Needs no server.
+//! `quorate snapshot`: lists, fetches and tests stored snapshots, and checks files. Needs no server.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +9,8 @@ use crate::cli::exit::Exit;
 
 mod fetch;
 mod list;
-mod source;
+mod restore_test;
+pub(super) mod source;
 
 #[derive(Debug, Args)]
 pub struct Snapshot {
@@ -24,10 +25,12 @@ enum Command {
         /// The snapshot file
         file: PathBuf,
     },
-    /// List the snapshots in object storage, newest first, and check their signatures
+    /// List the stored snapshots, newest first, and check their signatures
     List(list::List),
-    /// Download a snapshot from object storage, check its signature, and decrypt it
+    /// Download a stored snapshot, check its signature, and decrypt it
     Fetch(fetch::Fetch),
+    /// Start the real program from a stored snapshot, to prove that it can be restored
+    Test(restore_test::Test),
 }
 
 impl Snapshot {
@@ -36,6 +39,7 @@ impl Snapshot {
             Command::Verify { file } => verify(&file),
             Command::List(list) => super::wait_for(list.run()),
             Command::Fetch(fetch) => super::wait_for(fetch.run()),
+            Command::Test(test) => super::wait_for(test.run()),
         }
     }
 }

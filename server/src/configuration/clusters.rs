@@ -209,6 +209,7 @@ impl ClusterSection {
             thresholds: std::mem::take(&mut self.thresholds).thresholds(path, problems),
             read_only: self.read_only,
             ca_file: self.ca_file.as_deref().map(absolute_path),
+            config_file: None,
             hosts: std::mem::take(&mut self.hosts).commands(kind?, path, problems),
         };
         let defragment = std::mem::take(&mut self.defragment);

@@ -65,6 +65,9 @@ use snapshots::SnapshotsSection;
 use storage::StorageSection;
 use time_span::DAY_MS;
 
+/// The configuration file of the installed service, used if no other is given.
+pub const INSTALLED_CONFIGURATION: &str = "/etc/quorate/quorate.toml";
+
 /// The annotated example file: every key with its default. It is a valid configuration.
 #[must_use]
 pub fn printed() -> String {
@@ -159,7 +162,15 @@ impl Configuration {
         // `env::vars` panics on any variable that is not UTF-8, also on those of other programs.
         let text_of = |text: OsString| text.to_string_lossy().into_owned();
         let environment = std::env::vars_os().map(|(name, value)| (text_of(name), text_of(value)));
-        Self::parse(&text, environment)
+        let mut configuration = Self::parse(&text, environment)?;
+        // A printed command runs in another directory.
+        let file = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());
+        if file != Path::new(INSTALLED_CONFIGURATION) {
+            for cluster in &mut configuration.clusters {
+                cluster.registration.config_file = Some(file.display().to_string());
+            }
+        }
+        Ok(configuration)
     }
 
     /// Parses `text`, with `environment` on top of it.

@@ -32,6 +32,7 @@ struct ScheduleSection {
     keep: Option<KeepRule>,
     encrypt_to: Vec<String>,
     alert_after: Option<TimeSpan>,
+    restore_test_within: Option<TimeSpan>,
 }
 
 impl SnapshotsSection {
@@ -120,9 +121,13 @@ impl ScheduleSection {
             let problem = "expected a number above 0 for last, daily, weekly or monthly";
             problems.add(format_args!("{path}.keep"), problem);
         }
-        if self.alert_after.is_some_and(|it| it.ms == 0) {
-            let problem = "expected a duration above 0";
-            problems.add(format_args!("{path}.alert_after"), problem);
+        for (key, span) in [
+            ("alert_after", self.alert_after),
+            ("restore_test_within", self.restore_test_within),
+        ] {
+            if span.is_some_and(|it| it.ms == 0) {
+                problems.add(format_args!("{path}.{key}"), "expected a duration above 0");
+            }
         }
         if let Err(problem) = Recipients::parse(self.encrypt_to.clone()) {
             problems.add(format_args!("{path}.encrypt_to"), problem);
@@ -140,6 +145,7 @@ impl ScheduleSection {
             keep: self.keep,
             encrypt_to: self.encrypt_to,
             alert_after_ms: self.alert_after.map(|it| it.ms),
+            restore_test_within_ms: self.restore_test_within.map(|it| it.ms),
         })
     }
 }

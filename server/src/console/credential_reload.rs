@@ -16,6 +16,8 @@ use quorate_domain::{
     groups::Fleet,
     health::History,
     observation::Observation,
+    recovery::NodeProbe,
+    timestamp::Timestamp,
 };
 use quorate_drivers::{
     Applied, Connection, Depth, Diagnosis, Driver, SnapshotTarget, discovery::MemberAddresses,
@@ -141,6 +143,14 @@ impl Driver for ReloadingDriver {
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
         self.current().is_listening(address, deadline).await
+    }
+
+    async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
+        self.current().probe(api_address, deadline).await
+    }
+
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        self.current().credential_created_at()
     }
 
     fn cluster_id(&self) -> Option<String> {

@@ -12,19 +12,16 @@ use axum::{
 use leptos_axum::generate_route_list;
 use quorate_domain::next_step::GuideSection;
 use quorate_limits::REQUEST_BODY;
-use tower_http::{
-    compression::{
-        CompressionLayer,
-        predicate::{DefaultPredicate, Predicate},
-    },
-    limit::RequestBodyLimitLayer,
+use tower_http::compression::{
+    CompressionLayer,
+    predicate::{DefaultPredicate, Predicate},
 };
 
 use crate::http::{
     assets, audit_files,
     auth::{authentication, break_glass, oidc_sign_in, sessions, sign_in, step_up},
     downloads,
-    forms::{acknowledgement, approval, erasure, maintenance, plan, schedule},
+    forms::{acknowledgement, approval, erasure, maintenance, plan, recovery, schedule},
     guards::{cross_site, headers, oversize, problems, request},
     health,
     live::events,
@@ -51,6 +48,14 @@ impl Route {
     pub const fn post(path: &'static str, handler: MethodRouter<Console>) -> Self {
         Self {
             method: "POST",
+            path,
+            handler,
+        }
+    }
+
+    pub const fn put(path: &'static str, handler: MethodRouter<Console>) -> Self {
+        Self {
+            method: "PUT",
             path,
             handler,
         }
@@ -117,6 +122,12 @@ fn session_routes() -> Vec<Route> {
         Route::post("/password", post(sign_in::password)),
         Route::post("/maintenance/{id}/end", post(maintenance::by_form)),
         Route::post("/plans/{id}/decision", post(plan::by_form)),
+        Route::post(
+            "/plans/{id}/snapshot",
+            post(recovery::upload).layer(DefaultBodyLimit::disable()),
+        ),
+        Route::get("/clusters/{name}/recovery", get(recovery::page)),
+        Route::post("/clusters/{name}/recovery", post(recovery::start)),
         Route::post("/changes/{id}/decision", post(approval::by_form)),
         Route::post("/snapshots/schedules/{name}", post(schedule::by_form)),
     ]
@@ -147,8 +158,8 @@ pub fn build(console: &Console, life: std::time::Duration) -> Router {
     of(public_routes())
         .nest("/api/v1", rest::routes(console))
         .merge(with_session(console, life))
-        .layer(DefaultBodyLimit::max(body))
-        .layer(RequestBodyLimitLayer::new(body))
+        // `oversize` limits each body, with an exception that this limit would not make.
+        .layer(DefaultBodyLimit::disable())
         .layer(from_fn(move |request, next| {
             oversize::refuse(body, request, next)
         }))

@@ -5,10 +5,18 @@ use axum::{
     response::{Html, IntoResponse, Response},
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use quorate_app::{static_page::Frame, theme::Theme};
+use quorate_app::{
+    static_page::{self, Frame},
+    theme::Theme,
+};
+use quorate_control::ControlError;
+use quorate_domain::problem::Problem;
 use serde::Deserialize;
 
-use crate::http::{guards::headers::page_policy, state::Console};
+use crate::http::{
+    guards::{headers::page_policy, problems::HttpError},
+    state::Console,
+};
 
 /// The query of a page that shows the result of its last form.
 #[derive(Default, Deserialize)]
@@ -36,4 +44,26 @@ pub fn html(status: StatusCode, frame: &Frame, text: String) -> Response {
             .insert(header::CONTENT_SECURITY_POLICY, policy);
     }
     response
+}
+
+/// A page with the whole text of `error`, which a redirect must not contain. `back` is a path.
+pub fn failure(
+    console: &Console,
+    headers: &HeaderMap,
+    title: &str,
+    error: ControlError,
+    back: &str,
+) -> Response {
+    let (frame, problem) = (frame(console, headers), problem_of(error));
+    let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    html(
+        status,
+        &frame,
+        static_page::failure(&frame, title, &problem, back),
+    )
+}
+
+/// An error for a page that shows it. Logs internal errors.
+pub fn problem_of(error: ControlError) -> Problem {
+    *HttpError::from(error).0
 }

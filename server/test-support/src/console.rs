@@ -67,6 +67,7 @@ impl Running {
                 thresholds: Thresholds::default(),
                 read_only: false,
                 ca_file: None,
+                config_file: None,
                 hosts: HostCommands::default(),
             },
             driver: cluster.driver(),

@@ -7,5 +7,6 @@ pub mod console_view;
 pub mod discovery;
 pub mod groups;
 pub mod raftadmin;
+pub mod recovery;
 pub mod replay;
 pub mod vault;

@@ -268,10 +268,12 @@ impl Cluster {
         peer
     }
 
-    /// Gives a node that has never run the name that a printed command has chosen for it.
+    /// Gives a stopped node the name that a printed command has chosen for it.
     pub fn rename(&mut self, name: &str, new_name: &str) {
         let data = self.dir.path().join(new_name);
-        assert!(!data.exists(), "{new_name} was a member before");
+        let mut others = self.nodes.iter().filter(|node| node.name != name);
+        let is_taken = others.any(|node| node.name == new_name);
+        assert!(!is_taken, "{new_name} was a member before");
         let node = self.node_mut(name);
         (node.name, node.data) = (new_name.to_owned(), data);
     }

@@ -2,14 +2,20 @@
 //! with mutual TLS, and an API server that uses only the member on its own machine. kubeadm itself and the
 //! kubelet do not run.
 
-use std::{collections::BTreeMap, fs, path::PathBuf, process::Command, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::PathBuf,
+    process::Command,
+    time::Duration,
+};
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType,
     ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth},
     IsCa, KeyPair,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::{
@@ -142,7 +148,8 @@ impl ControlPlane {
         }
     }
 
-    fn path(&self, name: &str) -> String {
+    /// The path of a file in the folder of the machines, such as `ca.crt`.
+    pub fn path(&self, name: &str) -> String {
         self.dir.path().join(name).display().to_string()
     }
 
@@ -153,7 +160,7 @@ impl ControlPlane {
     }
 
     /// Returns the paths of a new certificate and its key. Without hosts, it is for a client.
-    fn issue(&self, name: &str, hosts: &[&str]) -> (String, String) {
+    pub fn issue(&self, name: &str, hosts: &[&str]) -> (String, String) {
         let names: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
         let mut params = CertificateParams::new(names).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
@@ -259,23 +266,64 @@ impl ControlPlane {
 
     /// Whether the API server lists the `ConfigMap` from its cache, as it does for controllers.
     pub async fn lists_object(&self, name: &str) -> bool {
+        self.listed_objects().await.unwrap().contains(name)
+    }
+
+    /// The names of the `ConfigMap`s in the API server's cache; `None` while it refuses to list them.
+    pub async fn listed_objects(&self) -> Option<BTreeSet<String>> {
         let url = self.api_url("api/v1/namespaces/default/configmaps?resourceVersion=0");
         let response = self.http.get(url).bearer_auth(ADMIN_TOKEN).send().await;
-        let list = response.unwrap().error_for_status().unwrap().text().await;
-        list.unwrap().contains(&format!("\"name\":\"{name}\""))
+        let list: Value = response.ok()?.json().await.ok()?;
+        let name = |item: &Value| item["metadata"]["name"].as_str().map(str::to_owned);
+        list["items"].as_array()?.iter().map(name).collect()
+    }
+
+    /// The names of the `ConfigMap`s in etcd.
+    pub fn stored_objects(&self) -> BTreeSet<String> {
+        let prefix = "/registry/configmaps/default/";
+        let keys = self.etcdctl(&["get", prefix, "--prefix", "--keys-only"]);
+        let names = keys.lines().filter_map(|key| key.strip_prefix(prefix));
+        names.map(str::to_owned).collect()
+    }
+
+    /// Builds requests that create a `ConfigMap` with this name, and succeed if it exists.
+    pub fn object_writer(&self) -> impl Fn(&str) -> reqwest::RequestBuilder + Send + use<> {
+        let url = self.api_url("api/v1/namespaces/default/configmaps");
+        let http = self.http.clone();
+        move |name: &str| {
+            let object =
+                json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": name } });
+            http.patch(format!("{url}/{name}?fieldManager=test"))
+                .bearer_auth(ADMIN_TOKEN)
+                .header("Content-Type", "application/apply-patch+yaml")
+                .body(object.to_string())
+        }
+    }
+
+    /// The name of the etcd member that claims leadership.
+    pub async fn leader(&self) -> Option<String> {
+        for machine in &self.machines {
+            let request = self.http.get(format!("{}/metrics", machine.metrics));
+            let metrics = request.send().await.ok()?.text().await.ok()?;
+            if metrics.contains("\netcd_server_is_leader 1") {
+                return Some(machine.name.clone());
+            }
+        }
+        None
+    }
+
+    /// Runs `etcdctl` on the first machine. It must succeed.
+    pub fn etcdctl(&self, arguments: &[&str]) -> String {
+        let (certificate, key) = self.issue("etcdctl", &[]);
+        let mut command = Command::new(Version::V3_6.etcdctl());
+        command.args(["--endpoints", &self.machines[0].client]);
+        command.args(["--cacert", &self.path("ca.crt")]);
+        command.args(["--cert", &certificate, "--key", &key]);
+        run(command.args(arguments))
     }
 
     pub fn save_snapshot(&self) {
-        let (certificate, key) = self.issue("backup", &[]);
-        let mut save = Command::new(Version::V3_6.etcdctl());
-        save.args([
-            "--endpoints",
-            &self.machines[0].client,
-            "--cacert",
-            &self.path("ca.crt"),
-        ]);
-        save.args(["--cert", &certificate, "--key", &key]);
-        run(save.args(["snapshot", "save", &self.path("snapshot")]));
+        self.etcdctl(&["snapshot", "save", &self.path("snapshot")]);
     }
 
     /// Restores all members from the saved snapshot, with their old IDs. The API server keeps running.

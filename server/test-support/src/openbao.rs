@@ -19,12 +19,12 @@ pub use calls::Load;
 pub use node::{Node, Seal};
 pub use partition::NetworkPartition;
 
-/// The minimal policy for Quorate.
+/// The minimal policy for Quorate, with the optional permission to restore.
 pub const POLICY: &str = r#"
 path "sys/storage/raft/configuration"           { capabilities = ["read"] }
 path "sys/storage/raft/autopilot/state"         { capabilities = ["read"] }
 path "sys/storage/raft/autopilot/configuration" { capabilities = ["read"] }
-path "sys/storage/raft/snapshot"                { capabilities = ["read"] }
+path "sys/storage/raft/snapshot"                { capabilities = ["read", "update"] }
 path "sys/ha-status"                            { capabilities = ["read"] }
 path "sys/metrics"                              { capabilities = ["read"] }
 path "sys/storage/raft/promote"                 { capabilities = ["update"] }
@@ -41,6 +41,8 @@ pub struct Shape {
     pub voters: usize,
     pub learners: usize,
     pub seal: Seal,
+    /// How many keys unseal a node with a Shamir seal.
+    pub threshold: usize,
     /// If false, elections and autopilot are several times faster than by default.
     pub default_timing: bool,
     /// Members send their id in every response. OpenBao disables this by default.
@@ -70,6 +72,7 @@ impl Default for Shape {
             voters: 3,
             learners: 1,
             seal: Seal::Static,
+            threshold: 1,
             default_timing: false,
             node_id_header: false,
             options: String::new(),
@@ -90,6 +93,8 @@ pub struct Cluster {
     pub network: Option<NetworkPartition>,
     /// For clusters with a Shamir seal.
     pub unseal_key: Option<String>,
+    /// The other keys that a threshold above 1 needs.
+    more_keys: Vec<String>,
     dir: PathBuf,
     http: reqwest::Client,
     _own_dir: Option<tempfile::TempDir>,
@@ -127,6 +132,7 @@ impl Cluster {
             shape,
             network,
             unseal_key: None,
+            more_keys: Vec::new(),
             dir: dir.to_owned(),
             // Initialization cannot be repeated and may take long on a busy machine. All later
             // calls use a short timeout, because tests repeat them or expect them to fail.
@@ -187,6 +193,7 @@ impl Cluster {
             voters,
             learners,
             seal,
+            threshold,
             default_timing,
             ..
         } = self.shape;
@@ -195,7 +202,7 @@ impl Cluster {
         }
         let shares = match seal {
             Seal::Static => json!({ "recovery_shares": 1, "recovery_threshold": 1 }),
-            Seal::Shamir => json!({ "secret_shares": 1, "secret_threshold": 1 }),
+            Seal::Shamir => json!({ "secret_shares": threshold, "secret_threshold": threshold }),
         };
         self.until("the first node answers", 60, async |it| {
             it.health("n1").await == Some(501)
@@ -205,7 +212,8 @@ impl Cluster {
         assert_eq!(status, 200, "init: {response}");
         self.root = response["root_token"].as_str().unwrap().to_owned();
         if seal == Seal::Shamir {
-            self.unseal_key = Some(response["keys"][0].as_str().unwrap().to_owned());
+            self.more_keys = serde_json::from_value(response["keys"].clone()).unwrap();
+            self.unseal_key = self.more_keys.pop();
             self.unseal("n1").await;
         }
         self.until("n1 leads", 90, async |it| {
@@ -272,17 +280,23 @@ impl Cluster {
         self.operator = self.token(&["quorate"]).await;
     }
 
-    /// Sends the key until the node reports that it is unsealed.
+    /// The keys that unseal a node; none with a static seal.
+    #[must_use]
+    pub fn unseal_keys(&self) -> Vec<String> {
+        let keys = self.more_keys.iter().chain(&self.unseal_key);
+        keys.cloned().collect()
+    }
+
+    /// Sends the keys, and waits until the node reports that it is unsealed.
     pub async fn unseal(&self, id: &str) {
-        let key = self
-            .unseal_key
-            .clone()
-            .expect("only clusters with a Shamir seal are unsealed");
-        // A joining node that gets its key twice ignores `sys/step-down` until it restarts.
-        self.until("sending the unseal key", 60, async |it| {
-            it.put(id, "sys/unseal", json!({ "key": key })).await.0 == 200
-        })
-        .await;
+        assert!(self.unseal_key.is_some(), "only a Shamir seal has keys");
+        for key in self.unseal_keys() {
+            // A joining node that gets its key twice ignores `sys/step-down` until it restarts.
+            self.until("sending the unseal key", 60, async |it| {
+                it.put(id, "sys/unseal", json!({ "key": key })).await.0 == 200
+            })
+            .await;
+        }
         self.until("unsealing", 60, async |it| {
             matches!(it.health(id).await, Some(200 | 429))
         })

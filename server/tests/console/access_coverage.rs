@@ -77,7 +77,7 @@ fn request(
     }
     if let Some(form) = &example.form {
         request = request
-            .header("content-type", "application/x-www-form-urlencoded")
+            .header("content-type", example.form_type())
             .body(form.clone());
     }
     match credentials {

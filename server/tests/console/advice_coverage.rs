@@ -23,6 +23,12 @@ const REFERS_TO: &str = "refers-to:";
 /// Sentences of next steps, one function each.
 const STEPS: &str = include_str!("../../../app/domain/src/text/findings/advice.rs");
 
+/// Other sentences, among which are functions that return a whole next step.
+const WHOLE_STEPS: &str = concat!(
+    include_str!("../../../app/domain/src/text/recovery.rs"),
+    include_str!("../../../app/domain/src/text/findings/restore_tests.rs"),
+);
+
 /// Commands of next steps, one method each.
 const COMMANDS: &str = include_str!("../../../app/domain/src/text/backends.rs");
 
@@ -59,7 +65,7 @@ fn findings() -> Vec<String> {
         MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused,
         SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, AuditRefuses,
         AuditCopyBehind, AuditCopyFails, AuditReportFails, DiskFull, NotificationFails,
-        DataDamaged, DataFileReplaced,
+        DataDamaged, DataFileReplaced, RestoreTestFailed, RestoreTestOverdue,
         ClusterSplit, FormerVoterRunning, DataWentBack, MemberStarting, BackendError, EvidenceMissing,
     );
     let codes = all.iter().map(|(_, code)| code.as_str());
@@ -88,7 +94,10 @@ fn groups() -> Vec<String> {
 }
 
 fn steps() -> Vec<String> {
-    let functions = STEPS.lines().filter_map(|line| {
+    let whole = WHOLE_STEPS
+        .lines()
+        .filter(|it| it.ends_with("-> NextStep {"));
+    let functions = STEPS.lines().chain(whole).filter_map(|line| {
         let (name, _) = line.strip_prefix("pub fn ")?.split_once('(')?;
         Some(format!("step {name}"))
     });
@@ -99,9 +108,10 @@ fn steps() -> Vec<String> {
     functions.chain(commands).collect()
 }
 
-fn example(verb: Verb) -> Action {
+/// `None` if only a plan can request it, so that it has no preview and no command.
+fn example(verb: Verb) -> Option<Action> {
     let member = "n4".into();
-    match verb {
+    Some(match verb {
         Verb::AddLearner => Action::AddLearner {
             address: "https://10.0.0.5:7000".to_owned(),
             member: None,
@@ -116,7 +126,8 @@ fn example(verb: Verb) -> Action {
         Verb::Compact => Action::Compact,
         Verb::Disarm => Action::Disarm,
         Verb::AcceptCluster => Action::AcceptCluster,
-    }
+        Verb::Recover => return None,
+    })
 }
 
 /// Preview notes, for every backend that supports the change.
@@ -128,7 +139,8 @@ async fn previews() -> Vec<String> {
     let mut noted = Vec::new();
     for (_, kind) in kinds {
         view.kind = kind;
-        for verb in Verb::ALL {
+        for action in Verb::ALL.into_iter().filter_map(example) {
+            let verb = action.verb();
             let is_possible = match (verb, kind) {
                 (_, Kind::Simulated) => false,
                 (Verb::Defragment | Verb::Compact | Verb::Disarm, kind) => kind == Kind::Etcd,
@@ -140,7 +152,7 @@ async fn previews() -> Vec<String> {
                 _ => true,
             };
             let may_choose = !matches!(kind, Kind::Openbao | Kind::Vault);
-            if is_possible && !text::notes(&view, &example(verb), may_choose).is_empty() {
+            if is_possible && !text::notes(&view, &action, may_choose).is_empty() {
                 let kind = kind.title().to_lowercase();
                 noted.push(format!("preview {} {kind}", verb.as_str()));
             }
@@ -151,7 +163,7 @@ async fn previews() -> Vec<String> {
 }
 
 fn commands() -> Vec<String> {
-    let verbs = Verb::ALL.into_iter();
+    let verbs = Verb::ALL.into_iter().filter(|it| example(*it).is_some());
     verbs
         .map(|verb| format!("command {}", verb.as_str()))
         .collect()

@@ -46,7 +46,7 @@ async fn every_changing_route_writes_an_audit_entry() {
         request = match (&example.json, &example.form) {
             (Some(body), _) => request.json(body),
             (_, Some(form)) => request
-                .header("content-type", "application/x-www-form-urlencoded")
+                .header("content-type", example.form_type())
                 .body(form.clone()),
             _ => request,
         };

@@ -28,6 +28,11 @@ async fn only_same_origin_pages_can_post() {
                 "application/json",
                 r#"{"topic":{"page":"fleet"}}"#,
             ),
+            (
+                "/plans/none/snapshot",
+                "multipart/form-data; boundary=x",
+                "--x--\r\n",
+            ),
             ("/password", FORM, "new=short"),
             ("/maintenance/none/end", FORM, "how=end&cluster=sim"),
             (

@@ -23,11 +23,26 @@ impl Ctl {
     /// `line` may begin with `quorate ctl`, as printed commands do.
     pub fn spawn(&self, line: &str) -> Child {
         let line = format!("exec \"$0\" ctl {}", line.trim_start_matches("quorate ctl"));
-        Command::new("sh")
-            .args(["-c", &line, env!("CARGO_BIN_EXE_quorate")])
+        let mut command = Command::new("sh");
+        command.args(["-c", &line, env!("CARGO_BIN_EXE_quorate")]);
+        self.start(command.stdin(Stdio::null()))
+    }
+
+    /// The child's stdin is the keyboard, and its stdout the screen.
+    pub fn spawn_in_terminal(&self, line: &str) -> Child {
+        let line = format!("exec \"$PROGRAM\" ctl {line}");
+        let mut command = Command::new("script");
+        command
+            .args(["--quiet", "--return", "--command", &line, "/dev/null"])
+            .env("SHELL", "/bin/sh")
+            .env("PROGRAM", env!("CARGO_BIN_EXE_quorate"));
+        self.start(command.stdin(Stdio::piped()))
+    }
+
+    fn start(&self, command: &mut Command) -> Child {
+        command
             .env("QUORATE_URL", &self.address)
             .env("QUORATE_TOKEN", &self.token)
-            .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .kill_on_drop(true)

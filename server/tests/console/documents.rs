@@ -251,7 +251,7 @@ fn every_documented_rest_call_is_routed() {
         for word in document.words() {
             let mut parts = word.split_whitespace();
             let (method, path) = match (parts.next(), parts.next()) {
-                (Some(method @ ("GET" | "POST")), Some(path)) => (Some(method), path),
+                (Some(method @ ("GET" | "POST" | "PUT")), Some(path)) => (Some(method), path),
                 (Some(path), None) if path.starts_with("/api/v1/") => (None, path),
                 _ => continue,
             };

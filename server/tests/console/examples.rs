@@ -18,6 +18,16 @@ pub struct Example {
     pub form: Option<String>,
 }
 
+impl Example {
+    /// The content type of its form.
+    pub fn form_type(&self) -> &'static str {
+        match &self.form {
+            Some(form) if form.starts_with("--part") => "multipart/form-data; boundary=part",
+            _ => "application/x-www-form-urlencoded",
+        }
+    }
+}
+
 /// Ids that exist on this server.
 pub struct ExistingIds {
     pub change: String,
@@ -163,7 +173,8 @@ pub async fn of(
                 ..Example::default()
             });
         }
-        ("GET", _) => None,
+        // No plan waits for an upload.
+        ("GET", _) | ("PUT", "/api/v1/snapshots/{id}/content") => None,
         // A separate name: failed sign-ins delay the next one for the same name.
         ("POST", "/sign-in") => {
             return form(
@@ -193,6 +204,9 @@ pub async fn of(
         ("POST", "/api/v1/clusters/{name}/snapshots/release") => {
             Some(json!({ "history": "none", "reason": "a test" }))
         }
+        ("POST", "/api/v1/clusters/{name}/restore-tests") => Some(json!({
+            "snapshot": existing.snapshot, "passed": true, "level": "loads", "text": "It loads.",
+        })),
         ("POST", "/step-up/{id}") => return form(path, "method=password&password=x"),
         // Only previews the erasure.
         ("POST", "/access/erase") => {
@@ -209,6 +223,11 @@ pub async fn of(
         ("POST", "/changes/{id}/decision") => return form(path, "decision=approve&digest=ab"),
         ("POST", "/maintenance/{id}/end") => return form(path, "how=end&cluster=sim"),
         ("POST", "/plans/{id}/decision") => return form(path, "decision=pause&digest=ab&step=0"),
+        ("POST", "/plans/{id}/snapshot") => return form(path, "--part--\r\n"),
+        // The name is not that of the cluster.
+        ("POST", "/clusters/{name}/recovery") => {
+            return form(path, "digest=ab&reason=an+example&confirmation=other");
+        }
         ("POST", "/audit/exports") => return form(path, "format=csv&range=week"),
         ("POST", route) if route.starts_with("/api/v1/") => Some(json!({})),
         ("POST", "/api/ui/preview") => Some(json!({ "cluster": CLUSTER, "action": promote })),

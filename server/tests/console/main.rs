@@ -47,6 +47,7 @@ mod printed_commands;
 mod program;
 mod proxied;
 mod recovery;
+mod recovery_plans;
 mod refusals;
 mod rest;
 mod restored;

@@ -10,7 +10,8 @@ use quorate_test_support::object_storage::store_snapshot;
 const STORAGE: &str = "[[storage]]\nname = \"local\"\nurl = \"file:///srv/backups\"\n";
 const SCHEDULE: &str = "[[snapshots.schedules]]\nname = \"nightly\"\nclusters = [\"sim\"]\n\
     cron = \"30 2 * * *\"\ntime_zone = \"Europe/Berlin\"\nstorage = [\"local\"]\n\
-    keep = { last = 4, monthly = 12 }\n";
+    keep = { last = 4, monthly = 12 }\nrestore_test_within = \"8d\"\n";
+const RESTORE_TESTS: &str = "/api/v1/clusters/sim/restore-tests";
 
 fn parse(text: &str) -> Result<Configuration, Vec<String>> {
     let cluster = "[[clusters]]\nname = \"sim\"\nkind = \"simulated\"\n";
@@ -23,6 +24,7 @@ fn schedule_errors_name_key_and_expected_value() {
     let schedule = &parse(&valid).unwrap().schedules[0];
     assert_eq!(schedule.keep.unwrap().monthly, 12);
     assert_eq!(schedule.timing.time_zone(), "Europe/Berlin");
+    assert_eq!(schedule.restore_test_within_ms, Some(8 * 24 * 3_600_000));
     for (was, is, expected) in [
         ("file:///srv", "ftp://host", "storage[0].url: expected"),
         (
@@ -49,6 +51,11 @@ fn schedule_errors_name_key_and_expected_value() {
             "[\"sim\"]",
             "[]",
             "snapshots.schedules[0].clusters: is empty",
+        ),
+        (
+            "8d",
+            "0s",
+            "snapshots.schedules[0].restore_test_within: expected",
         ),
         ("30 2", "30 25", "snapshots.schedules[0].cron: expected"),
         (
@@ -157,8 +164,19 @@ async fn ctl_runs_schedule_and_shows_where_snapshots_are() {
     let ended = ctl(&["schedule", "run", "nightly", "--reason", "a test", "--wait"]).await;
     assert!(ended.starts_with("sim: change "), "{ended}");
     assert!(ended.contains("Stored in local."), "{ended}");
+    let snapshots = console.get("/api/v1/snapshots").bearer_auth(&token);
+    let snapshots = json(snapshots.send().await.unwrap()).await;
+    let result = serde_json::json!({
+        "snapshot": snapshots["items"][0]["id"], "passed": true, "level": "decrypts", "text": "It decrypts.",
+    });
+    let report = console
+        .post(RESTORE_TESTS)
+        .bearer_auth(&token)
+        .json(&result);
+    assert_eq!(report.send().await.unwrap().status(), 201);
     let listed = ctl(&["snapshots", "sim"]).await;
     assert!(listed.contains("server, local  yes"), "{listed}");
+    assert!(listed.contains("  decrypts  "), "{listed}");
     let paused = ctl(&["schedule", "pause", "nightly"]).await;
     assert_eq!(paused, "nightly: paused\n");
     let schedules = ctl(&["schedules"]).await;
@@ -175,6 +193,38 @@ async fn ctl_runs_schedule_and_shows_where_snapshots_are() {
         "--wait",
     ]);
     assert!(taken.await.contains("Stored in local."));
+    console.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failed_restore_test_shows_in_rest_metrics_and_page() {
+    let console = Running::start().await;
+    let token = console.token(AccessRole::Maintainer).await;
+    let report = async |failure: &str| {
+        let result = serde_json::json!({
+            "passed": false, "failure": failure, "text": "<b>No</b> snapshot.", "seconds": 0.2,
+        });
+        let request = console.post(RESTORE_TESTS).bearer_auth(&token);
+        request.json(&result).send().await.unwrap().status()
+    };
+    assert_eq!(report("unheard-of").await, 400);
+    assert_eq!(report("not-fetched").await, 201);
+    let read = async |path: &str| console.get(path).bearer_auth(&token).send().await.unwrap();
+    let tests = json(read(RESTORE_TESTS).await).await;
+    assert_eq!(tests["items"].as_array().unwrap().len(), 1, "{tests}");
+    assert_eq!(tests["items"][0]["failure"], "not-fetched");
+
+    let cookie = console.session(AccessRole::Viewer).await;
+    let page = console.get("/snapshots").header("cookie", cookie).send();
+    let page = page.await.unwrap().text().await.unwrap();
+    assert!(page.contains("&lt;b&gt;No&lt;/b&gt; snapshot."), "{page}");
+    until("the metric shows the failure", async || {
+        // It changes with the next poll.
+        read("/api/v1/clusters/sim").await;
+        let metrics = read("/metrics").await.text().await.unwrap();
+        metrics.contains("quorate_cluster_restore_test_failed{cluster=\"sim\"} 1")
+    })
+    .await;
     console.stop().await;
 }
 

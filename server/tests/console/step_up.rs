@@ -307,7 +307,7 @@ fn step_up_settings_are_parsed_and_validated() {
     let read = |text: &str| Configuration::parse(text, []).map(|it| it.step_up);
     assert_eq!(read("").unwrap(), StepUpRules::default());
     let usual = read("[identity.step_up]").unwrap();
-    assert_eq!(usual.verbs, [Verb::Demote, Verb::Remove]);
+    assert_eq!(usual.verbs, [Verb::Demote, Verb::Remove, Verb::Recover]);
     assert!(usual.approvals && !usual.tokens);
     assert_eq!(usual.methods, Method::ALL);
     let own = read(

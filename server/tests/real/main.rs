@@ -17,5 +17,6 @@ mod plans;
 mod polling_cost;
 mod program;
 mod raftadmin;
+mod recovery;
 mod snapshots;
 mod truth;

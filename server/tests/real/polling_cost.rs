@@ -53,6 +53,7 @@ fn setup(connection: Connection) -> ClusterSetup {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            config_file: None,
             hosts: HostCommands::default(),
         },
         driver: connect(connection).unwrap(),

@@ -64,13 +64,19 @@ impl Program {
 
     /// Starts or restarts Quorate with this configuration.
     pub async fn configure(&mut self, clusters: &str) {
-        self.process.kill();
-        let address = self.dir.path().join("data/address");
-        let _ = std::fs::remove_file(&address);
+        self.kill();
         let clusters = clusters.replace("DIR", &self.path(""));
         let data = self.path("data");
         let server = format!("[server]\nlisten = \"127.0.0.1:0\"\ndata_dir = \"{data}\"\n");
         std::fs::write(self.dir.path().join("quorate.toml"), server + &clusters).unwrap();
+        self.restart().await;
+    }
+
+    /// Kills Quorate if it runs, and starts it at a new address.
+    pub async fn restart(&mut self) {
+        self.kill();
+        let address = self.dir.path().join("data/address");
+        let _ = std::fs::remove_file(&address);
         let arguments = ["serve", "--config", &self.path("quorate.toml")].map(str::to_owned);
         self.process.start(&arguments);
         self.address = until("quorate serve listens", 60, async || {
@@ -80,6 +86,14 @@ impl Program {
             ready.ok().map(|_| address)
         })
         .await;
+    }
+
+    pub fn kill(&mut self) {
+        self.process.kill();
+    }
+
+    pub fn log(&self) -> String {
+        self.process.log()
     }
 
     /// Stops Quorate as a service manager does.
@@ -132,11 +146,11 @@ impl Program {
         holds: impl Fn(&Value) -> bool,
     ) -> Value {
         let url = format!("{}/api/v1/clusters/{cluster}", self.address);
-        until(what, 90, async || {
-            let request = self.http.get(&url).bearer_auth(&self.token);
-            let view = console::json(request.send().await.ok()?).await;
-            (view["findings"].is_array() && holds(&view)).then_some(view)
-        })
-        .await
+        let read = async || match self.http.get(&url).bearer_auth(&self.token).send().await {
+            Ok(response) => console::json(response).await,
+            Err(_) => Value::Null,
+        };
+        let holds = |view: &Value| view["findings"].is_array() && holds(view);
+        quorate_test_support::wait::for_value(what, 90, read, holds).await
     }
 }

@@ -20,6 +20,8 @@ drwxr-xr-x 0/0 usr/lib/
 drwxr-xr-x 0/0 usr/lib/systemd/
 drwxr-xr-x 0/0 usr/lib/systemd/system/
 -rw-r--r-- 0/0 usr/lib/systemd/system/quorate.service
+-rw-r--r-- 0/0 usr/lib/systemd/system/quorate-restore-test@.service
+-rw-r--r-- 0/0 usr/lib/systemd/system/quorate-restore-test@.timer
 drwxr-xr-x 0/0 usr/lib/sysusers.d/
 -rw-r--r-- 0/0 usr/lib/sysusers.d/quorate.conf
 drwxr-xr-x 0/0 usr/share/
@@ -96,11 +98,12 @@ fn debian_package(package: &Path, root: &Path) -> anyhow::Result<()> {
     )?;
     crate::system::require(&[("systemd-analyze", "systemd")])?;
     step::run(
-        "checking the unit",
+        "checking the units",
         // The folder has no other units.
         Command::new("systemd-analyze")
             .arg(format!("--root={folder}"))
-            .args(["verify", "--recursive-errors=no", "quorate.service"]),
+            .args(["verify", "--recursive-errors=no", "quorate.service"])
+            .args(["service", "timer"].map(|kind| format!("quorate-restore-test@keys.{kind}"))),
     )?;
     let unit = root.join("usr/lib/systemd/system/quorate.service");
     let unit = unit.to_string_lossy();

@@ -8,12 +8,22 @@ use super::{Archive, Contents, FONT_LICENSE, architecture, gzip};
 use crate::{system, workspace::Workspace};
 
 /// Where files are installed, their modes, and where they are in the repository.
-const FILES: [(&str, u32, &str); 12] = [
+const FILES: [(&str, u32, &str); 14] = [
     ("etc/quorate/quorate.toml", 0o640, "packaging/quorate.toml"),
     (
         "usr/lib/systemd/system/quorate.service",
         0o644,
         "packaging/quorate.service",
+    ),
+    (
+        "usr/lib/systemd/system/quorate-restore-test@.service",
+        0o644,
+        "packaging/quorate-restore-test@.service",
+    ),
+    (
+        "usr/lib/systemd/system/quorate-restore-test@.timer",
+        0o644,
+        "packaging/quorate-restore-test@.timer",
     ),
     (
         "usr/lib/sysusers.d/quorate.conf",

@@ -13,7 +13,7 @@ use super::{Packages, VERSION};
 use crate::{step, system, workspace::Workspace};
 
 /// Packages of the system in which Quorate is installed, in addition to the essential ones.
-const SYSTEM: &str = "systemd-sysv,ca-certificates,curl,etcd-server";
+const SYSTEM: &str = "systemd-sysv,ca-certificates,curl,etcd-server,etcd-client,bubblewrap";
 /// How long the script in the system may take, in seconds.
 const TIMEOUT: &str = "600";
 
@@ -116,7 +116,9 @@ fn debian_system(workspace: &Workspace) -> anyhow::Result<PathBuf> {
         .lines()
         .find_map(|line| line.strip_prefix("VERSION_CODENAME="));
     let release = release.context("/etc/os-release names no Debian release")?;
-    let system = workspace.tools().join(format!("debian-{release}.tar"));
+    // Other packages need a new system.
+    let name = format!("debian-{release}-{}.tar", SYSTEM.replace(',', "_"));
+    let system = workspace.tools().join(name);
     if system.is_file() {
         return Ok(system);
     }

@@ -372,8 +372,12 @@ fn faults_cover_every_verb_and_most_hazards() {
                 .filter_map(|it| Some(it.restriction.as_ref()?.hazard)),
         );
     }
-    // Only OpenZiti checks integrity.
-    assert_eq!(verbs.len(), Verb::ALL.len() - 1, "{verbs:?}");
+    // Only OpenZiti checks integrity, and only a plan recovers.
+    let missing = Verb::ALL.into_iter().filter(|it| !verbs.contains(it));
+    assert!(
+        missing.eq([Verb::CheckIntegrity, Verb::Recover]),
+        "{verbs:?}"
+    );
     for code in [FindingCode::DataDiffers, FindingCode::ClusterSplit] {
         assert!(hazards.contains(&code.hazard().expect("a hazard")));
     }

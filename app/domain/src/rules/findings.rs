@@ -18,6 +18,7 @@ mod complaint;
 mod history;
 mod member;
 mod note;
+mod restore_test;
 mod snapshot;
 mod warning;
 pub(crate) mod work;
@@ -39,6 +40,7 @@ pub(crate) fn findings(status: &ClusterStatus<'_>) -> Vec<Finding> {
     access::access_findings(status, &mut found);
     warning::warnings(status, &mut found);
     snapshot::snapshot_findings(status, &mut found);
+    restore_test::restore_test_findings(status, &mut found);
     remove_symptoms_of_lost_quorum(&mut found);
     history::history_findings(status, &mut found);
     work::work_findings(status, &mut found);
@@ -219,7 +221,7 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
             // A learner that responds shows that Quorate's own connection works.
             let next_steps = match status.members.iter().any(|it| it.answering) {
                 true => absence::repair(status),
-                false => advice::reach_members(status),
+                false => [advice::reach_members(status), vec![text::recover_if_gone()]].concat(),
             };
             add(
                 FindingCode::NobodyAnswers,

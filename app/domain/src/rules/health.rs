@@ -111,6 +111,7 @@ impl Memory {
             trends: self.trends,
             last_snapshot_at: self.last_snapshot_at,
             snapshots: self.snapshots,
+            restore_tests: self.restore_tests,
             tolerance_history: self.tolerance_history,
             ..Self::default()
         }

@@ -27,6 +27,8 @@ pub fn check(view: &ClusterView, action: &Action) -> Vec<Check> {
     if *action == Action::AcceptCluster {
         checks.accept_cluster();
         checks.check_findings();
+    } else if let Action::Recover { operation } = action {
+        checks.recover(operation);
     } else if checks.check_preconditions() {
         match action {
             Action::AddLearner { address, member } => checks.add_learner(address, member.as_ref()),
@@ -34,7 +36,10 @@ pub fn check(view: &ClusterView, action: &Action) -> Vec<Check> {
             Action::Demote { member } => checks.demote(member),
             Action::Remove { member } => checks.remove(member),
             Action::Transfer { member } => checks.transfer(member.as_ref()),
-            Action::Snapshot | Action::CheckIntegrity | Action::AcceptCluster => {}
+            Action::Snapshot
+            | Action::CheckIntegrity
+            | Action::AcceptCluster
+            | Action::Recover { .. } => {}
             Action::Defragment { member } => checks.defragment(member),
             Action::Compact => checks.compact(),
             Action::Disarm => checks.disarm(),

@@ -1,12 +1,15 @@
-//! Rules about snapshots: when one has to wait, whether it is suspiciously small, and which history it
-//! belongs to.
+//! Rules about snapshots: when one has to wait, whether it is suspiciously small, which history it
+//! belongs to, and which restore tests count.
 
 use crate::text;
-use crate::types::{ClusterView, Finding, FindingCode, LeaderStatus, Severity};
+use crate::types::{ClusterView, Finding, FindingCode, LeaderStatus, Severity, Timestamp};
 
 mod retention;
 
-pub use crate::types::{KeepRule, ScheduleStatus, ScheduledCluster, SnapshotOrigin};
+pub use crate::types::{
+    KeepRule, RestoreFailure, RestoreLevel, RestoreTest, RestoreTestStatus, ScheduleStatus,
+    ScheduledCluster, SnapshotOrigin,
+};
 pub use retention::{PastSnapshot, expired};
 
 /// How many earlier snapshots show the usual size.
@@ -58,13 +61,21 @@ pub fn continued_history<'a>(
     (!has_other_id && !went_back && !has_changed).then_some(&previous.history)
 }
 
+/// When the last test passed whose snapshot was at most `within_ms` old. Otherwise, a timer that tests the same
+/// snapshot for ever would hide that nobody has tried the newer ones.
+#[must_use]
+pub fn last_proof_at(tests: &[RestoreTest], within_ms: u64) -> Option<Timestamp> {
+    let counts = |test: &&RestoreTest| {
+        let is_recent = |taken: Timestamp| taken <= test.at && test.at.since(taken) <= within_ms;
+        test.passed && test.snapshot_at.is_some_and(is_recent)
+    };
+    tests.iter().filter(counts).map(|test| test.at).max()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        test_cluster::TestCluster,
-        types::{Statement, Timestamp},
-    };
+    use crate::{test_cluster::TestCluster, types::Statement};
 
     #[test]
     fn snapshot_waits_for_healthy_leader() {

@@ -24,6 +24,8 @@ pub use crate::types::{
 mod actions;
 mod next_steps;
 
+pub(crate) use actions::verdict_of;
+
 /// Renders the state at `now`.
 #[must_use]
 pub fn render(state: &ClusterState, now: Timestamp) -> ClusterView {

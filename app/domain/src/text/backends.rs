@@ -1,6 +1,7 @@
 //! Sentences and printed commands that differ by backend: one module for each.
 
-use crate::types::{Action, ClusterView, Kind, Member, NextStep};
+use super::{RecoveryFacts, Script};
+use crate::types::{Action, ClusterView, Kind, Member, NextStep, RecoveryStep};
 
 mod agent;
 mod etcd;
@@ -85,6 +86,46 @@ pub trait BackendTexts {
 
     fn trailing_logs_command(&self, _leader: Endpoint<'_>) -> Option<String> {
         None
+    }
+
+    /// What is possible where Quorate has no plan for a recovery, in full sentences.
+    fn without_recovery_plan(&self, view: &ClusterView) -> String {
+        format!(
+            "Quorate has no recovery plan for {}: only the program itself can rewrite its data. If it has a command for that, docs/recovery.md describes the precautions.",
+            view.backend()
+        )
+    }
+
+    /// The members that a recovery builds at the addresses in `with`.
+    ///
+    /// # Errors
+    /// The entry that is no address.
+    fn new_machines<'a>(
+        &self,
+        _with: &'a [String],
+        _former: &[Member],
+    ) -> Result<Vec<Member>, &'a str> {
+        Ok(Vec::new())
+    }
+
+    fn can_bump_revision(&self, _version: Option<&str>) -> bool {
+        false
+    }
+
+    /// Adds the lines that rewrite the data of a stopped member, or that load a snapshot into an empty node,
+    /// and that start it. Returns the title and the detail of the step.
+    fn rewrite(&self, _script: &mut Script<'_>) -> (String, String) {
+        (String::new(), String::new())
+    }
+
+    /// What Quorate would do in this step of a recovery, as a command for a person.
+    fn recovery_command(&self, _step: RecoveryStep, _script: &Script<'_>) -> Option<String> {
+        None
+    }
+
+    /// What remains to be done after a recovery.
+    fn recovery_notes(&self, _facts: &RecoveryFacts<'_>) -> Vec<String> {
+        Vec::new()
     }
 }
 

@@ -1,7 +1,9 @@
 //! The title of a change, its steps, remaining manual steps, and why a preview is out of date.
 
 use super::{duration, listed, of_backend, reason};
-use crate::types::{Action, ClusterView, MemberId, ReasonCode, Role, Verb, Verdict};
+use crate::types::{
+    Action, ClusterView, MemberId, ReasonCode, RecoveryOperation, Role, Verb, Verdict,
+};
 
 /// A verb as a button label.
 #[must_use]
@@ -18,6 +20,7 @@ pub const fn verb(verb: Verb) -> &'static str {
         Verb::Compact => "Compact",
         Verb::Disarm => "Disarm",
         Verb::AcceptCluster => "Accept cluster",
+        Verb::Recover => "Recover",
     }
 }
 
@@ -70,6 +73,7 @@ pub fn change_title(view: &ClusterView, action: &Action) -> String {
         Action::Compact => format!("Compact old revisions of {cluster}"),
         Action::Disarm => format!("Disarm all alarms of {cluster}"),
         Action::AcceptCluster => format!("Accept {cluster} as it is now"),
+        Action::Recover { operation } => super::operation_title(view, operation),
     }
 }
 
@@ -95,6 +99,7 @@ pub fn request(view: &ClusterView, action: &Action) -> String {
             format!("to transfer leadership to {}", view.name_of(member))
         }
         Action::Transfer { member: None } => "to make the leader step down".to_owned(),
+        Action::Snapshot if view.groups.is_some() => "for a snapshot of every group".to_owned(),
         Action::Snapshot => "for a snapshot of the leader's state".to_owned(),
         Action::Defragment { member } => {
             format!("at {} to defragment its store", view.name_of(member))
@@ -103,6 +108,7 @@ pub fn request(view: &ClusterView, action: &Action) -> String {
         Action::Compact => "to delete all revisions before the current one".to_owned(),
         Action::Disarm => "to clear all alarms".to_owned(),
         Action::AcceptCluster => "the former history of the cluster; nothing is sent".to_owned(),
+        Action::Recover { operation } => super::operation_request(operation).to_owned(),
     }
 }
 
@@ -128,7 +134,7 @@ pub fn waiting(view: &ClusterView, action: &Action, timeout_ms: u64) -> String {
             )
         }
         Action::Transfer { member: None } => "until a majority confirms another leader".to_owned(),
-        Action::Snapshot if view.kind.profile().keeps_snapshots => {
+        Action::Snapshot if view.keeps_snapshots() => {
             "until the leader has stored the snapshot".to_owned()
         }
         Action::Snapshot => "until the download is complete".to_owned(),
@@ -142,6 +148,7 @@ pub fn waiting(view: &ClusterView, action: &Action, timeout_ms: u64) -> String {
         Action::Compact => "until the leader has deleted them".to_owned(),
         Action::Disarm => "until no member reports an alarm".to_owned(),
         Action::AcceptCluster => "until the cluster has been polled again".to_owned(),
+        Action::Recover { .. } => "until that is done".to_owned(),
     };
     format!("{until}, at most {}", duration_in_seconds(timeout_ms))
 }
@@ -158,11 +165,12 @@ fn duration_in_seconds(milliseconds: u64) -> String {
 #[must_use]
 pub fn final_check(view: &ClusterView, action: &Action) -> String {
     match action {
-        Action::Snapshot if view.kind.profile().keeps_snapshots => {
+        Action::Snapshot if view.keeps_snapshots() => {
             "that the leader reports the snapshot and its index; the file stays at the leader"
                 .to_owned()
         }
         Action::Snapshot => "the complete file against its own checksums".to_owned(),
+        Action::Recover { operation } => super::operation_check(operation).to_owned(),
         Action::CheckIntegrity => "the result; nothing is repaired".to_owned(),
         Action::AcceptCluster => "that no issue about its history is left".to_owned(),
         _ => "that the majority and the leader are as expected".to_owned(),
@@ -187,7 +195,7 @@ pub fn notes(view: &ClusterView, action: &Action, may_choose: bool) -> Vec<Strin
         | Action::Demote { .. }
         | Action::Transfer { .. }
         | Action::Snapshot
-        | Action::AcceptCluster => Vec::new(),
+        | Action::AcceptCluster | Action::Recover { .. } => Vec::new(),
         Action::Compact => vec![super::compacting_frees_space()],
         Action::Disarm => vec![super::replace_damaged_member_first()],
         Action::Defragment { member } => vec![
@@ -285,7 +293,10 @@ pub const CHECK: &str = "Check";
 #[must_use]
 pub fn step_prefix(backend: &str, action: &Action) -> String {
     match action {
-        Action::AcceptCluster => "Forget".to_owned(),
+        Action::AcceptCluster
+        | Action::Recover {
+            operation: RecoveryOperation::Adopt { .. },
+        } => "Forget".to_owned(),
         _ => format!("Ask {backend}"),
     }
 }

@@ -34,6 +34,7 @@ pub(crate) fn line(view: &ClusterView, action: &Action) -> String {
         Action::Compact => vec!["compact", cluster],
         Action::Disarm => vec!["disarm", cluster],
         Action::AcceptCluster => vec!["accept-cluster", cluster],
+        Action::Recover { .. } => vec!["recover", cluster],
     };
     if let Some(group) = &view.group {
         words.extend(["--group", group]);

@@ -2,13 +2,13 @@
 
 use super::{command, duration};
 use crate::types::{
-    Action, ClusterName, ClusterView, Goal, NextStep, OpenPlan, PlanStep, Statement, StopReason,
-    Task, WaitReason,
+    Action, ClusterName, ClusterView, Goal, NextStep, OpenPlan, Plan, PlanStep, Statement,
+    StopReason, Task, WaitReason,
 };
 
 mod steps;
 
-pub(crate) use steps::{step_command, step_text, unseal_command};
+pub(crate) use steps::{HostTemplates, step_command, step_text, unseal_command};
 
 pub(crate) fn plan_title(goal: &Goal, view: &ClusterView) -> String {
     let title = match goal {
@@ -24,6 +24,7 @@ pub(crate) fn plan_title(goal: &Goal, view: &ClusterView) -> String {
             version: Some(version),
         } => format!("Upgrade to {version}"),
         Goal::Defragment => "Defragment all voters".to_owned(),
+        Goal::Recover { .. } => format!("Recover {}", view.name),
     };
     match &view.group {
         Some(group) => format!("{title} in {group}"),
@@ -46,6 +47,19 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
             version: Some(version),
         } => vec!["restart", cluster, "--version", version],
         Goal::Defragment => vec!["defragment", cluster, "--all"],
+        Goal::Recover {
+            from,
+            from_snapshot,
+            ..
+        } => {
+            let from = from.iter().flat_map(|it| ["--from", it]);
+            let snapshot = from_snapshot.iter().flat_map(|it| ["--from-snapshot", it]);
+            ["recover", cluster]
+                .into_iter()
+                .chain(from)
+                .chain(snapshot)
+                .collect()
+        }
     };
     words.extend(goal.with().iter().flat_map(|it| ["--with", it]));
     words.extend(group.into_iter().flat_map(|it| ["--group", it]));
@@ -99,8 +113,11 @@ pub(crate) fn plan_paused(plan: &OpenPlan) -> Statement {
     Statement::new(text.trim_end(), steps)
 }
 
-pub(crate) fn plan_succeeded() -> String {
-    "All steps are done.".to_owned()
+pub(crate) fn plan_succeeded(plan: &Plan) -> String {
+    match &plan.recovery {
+        Some(recovery) => super::recovered(recovery),
+        None => "All steps are done.".to_owned(),
+    }
 }
 
 pub(crate) fn nothing_to_do() -> String {
@@ -196,6 +213,13 @@ pub(crate) fn wait_reason(reason: &WaitReason, step: &PlanStep) -> Option<String
         String::new()
     };
     Some(match reason {
+        WaitReason::Person if step.needs_confirmation && step.attempt > 0 => {
+            format!(
+                "{name} runs again, and may form a second cluster. {}.",
+                step.text
+            )
+        }
+        WaitReason::Credential => super::needs_new_credential(),
         WaitReason::Person => format!("{}.", step.text),
         WaitReason::Unseal { .. } => format!("Unseal {name}, unless it unseals itself."),
         WaitReason::Progress(text) => return text.clone(),
@@ -240,6 +264,8 @@ pub fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
             "The requester or an approver no longer has the permission for this plan.".to_owned()
         }
         StopReason::ClusterGone => "The cluster is no longer configured.".to_owned(),
+        StopReason::Healed => super::has_healed(),
+        StopReason::WrongResult(mismatch) => super::mismatch(mismatch),
     }
 }
 

@@ -112,6 +112,8 @@ pub enum Permission {
     DownloadSnapshot,
     /// Let retention delete the snapshots of an earlier history.
     ReleaseSnapshots,
+    /// Report the result of a restore test, which can end an issue.
+    ReportRestoreTest,
     /// Accounts, tokens, sessions of others, configuration.
     Administer,
     /// Read the audit log.

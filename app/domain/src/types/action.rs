@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::MemberId;
+use crate::types::{MemberId, RecoveryOperation};
 
 /// A change that an operator requests. On the wire: `{"action":"promote","member":"n4"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +44,13 @@ pub enum Action {
     /// Quorate continues with the cluster as it is now, although its ID or its history is not the known
     /// one. Nothing is sent to it.
     AcceptCluster,
+    /// A step of a recovery. It cannot be requested by itself.
+    Recover {
+        /// The browser does not read it, which keeps its program small.
+        #[cfg_attr(target_arch = "wasm32", serde(skip))]
+        #[cfg_attr(not(target_arch = "wasm32"), serde(flatten))]
+        operation: RecoveryOperation,
+    },
 }
 
 /// The action's name without its target.
@@ -61,10 +68,11 @@ pub enum Verb {
     Compact,
     Disarm,
     AcceptCluster,
+    Recover,
 }
 
 impl Verb {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::AddLearner,
         Self::Promote,
         Self::Demote,
@@ -76,6 +84,7 @@ impl Verb {
         Self::Compact,
         Self::Disarm,
         Self::AcceptCluster,
+        Self::Recover,
     ];
 
     /// Every driver covers these, if only to explain why it does not support them. The others are
@@ -104,6 +113,7 @@ impl Verb {
             Self::Compact => "compact",
             Self::Disarm => "disarm",
             Self::AcceptCluster => "accept_cluster",
+            Self::Recover => "recover",
         }
     }
 }
@@ -123,6 +133,7 @@ impl Action {
             Self::Compact => Verb::Compact,
             Self::Disarm => Verb::Disarm,
             Self::AcceptCluster => Verb::AcceptCluster,
+            Self::Recover { .. } => Verb::Recover,
         }
     }
 
@@ -139,14 +150,26 @@ impl Action {
             | Self::CheckIntegrity
             | Self::Compact
             | Self::Disarm
-            | Self::AcceptCluster => None,
+            | Self::AcceptCluster
+            | Self::Recover { .. } => None,
         }
     }
 
     /// Whether it needs the cluster's only slot for running changes.
     #[must_use]
     pub const fn is_exclusive(&self) -> bool {
-        !matches!(self, Self::Snapshot)
+        !self.takes_snapshot()
+    }
+
+    #[must_use]
+    pub const fn takes_snapshot(&self) -> bool {
+        matches!(
+            self,
+            Self::Snapshot
+                | Self::Recover {
+                    operation: RecoveryOperation::Save { .. }
+                }
+        )
     }
 
     /// Only removing a member requires typing its name.

@@ -1,6 +1,6 @@
 //! How backends differ, as data. Rules read these values and never compare a `Kind`.
 
-use crate::types::{ETCD_CLIENT_PORT, Kind};
+use crate::types::{ETCD_CLIENT_PORT, Kind, RestoreLevel};
 
 /// How a backend changes its membership.
 #[derive(Clone, Copy, Debug, Default)]
@@ -45,10 +45,12 @@ pub struct BackendProfile {
     /// A member's own index includes entries whose acknowledgement never reached the leader.
     pub needs_index_from_leader: bool,
     pub ignores_lost_leader_as_learner: bool,
-    /// Snapshots stay in the cluster. Otherwise Quorate downloads them.
+    /// Snapshots stay in the cluster, unless it offers a download: use `capability::keeps_snapshots`.
     pub keeps_snapshots: bool,
     /// A follower can serve a snapshot, which spares the leader.
     pub has_follower_snapshots: bool,
+    /// A member serves a snapshot without a leader. Vault redirects to the one that it has lost.
+    pub serves_snapshot_alone: bool,
     /// Raft is a library in a program that reports its own name.
     pub is_named_by_program: bool,
     /// Its store returns unused space only by a defragmentation.
@@ -57,9 +59,58 @@ pub struct BackendProfile {
     pub is_part_of_kubeadm: bool,
     /// It runs inside Quorate: it needs no seeds, and the lag of its members is a setting.
     pub is_simulated: bool,
+    /// The most that a restore test can prove; `None` if there is no such test.
+    pub best_restore_level: Option<RestoreLevel>,
+}
+
+/// How a backend gets its data back.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RecoveryRules {
+    pub has_plan: bool,
+    /// Only the host program can rewrite its data, with a command that its agent publishes.
+    pub needs_published_command: bool,
+    /// A running node takes a snapshot through its API, and no tool loads one offline.
+    pub restores_by_api: bool,
+    /// A tool builds each voter from the applied data. Otherwise one node starts, with its whole log.
+    pub rebuilds_all_voters: bool,
+    pub gets_new_id: bool,
+    /// The log goes on from the index of the source.
+    pub keeps_index: bool,
+    pub keeps_alarms: bool,
+    pub has_seal: bool,
+    /// After a start without a quorum, it accepts connections and responds to nothing.
+    pub is_mute_without_quorum: bool,
 }
 
 impl Kind {
+    #[must_use]
+    pub fn recovery_rules(self) -> RecoveryRules {
+        let planned = RecoveryRules {
+            has_plan: true,
+            ..RecoveryRules::default()
+        };
+        match self {
+            Self::Agent => RecoveryRules {
+                needs_published_command: true,
+                ..planned
+            },
+            Self::Openbao | Self::Vault => RecoveryRules {
+                restores_by_api: true,
+                keeps_index: true,
+                has_seal: true,
+                ..planned
+            },
+            Self::Etcd => RecoveryRules {
+                rebuilds_all_voters: true,
+                gets_new_id: true,
+                keeps_alarms: true,
+                is_mute_without_quorum: true,
+                ..planned
+            },
+            Self::Openziti | Self::Raftadmin | Self::Simulated => RecoveryRules::default(),
+        }
+    }
+
     #[must_use]
     pub fn membership_rules(self) -> MembershipRules {
         let usual = MembershipRules::default();
@@ -108,10 +159,12 @@ impl Kind {
             ignores_lost_leader_as_learner: false,
             keeps_snapshots: false,
             has_follower_snapshots: false,
+            serves_snapshot_alone: !matches!(self, Self::Vault),
             is_named_by_program: false,
             has_defragmentation: false,
             is_part_of_kubeadm: false,
             is_simulated: false,
+            best_restore_level: None,
         };
         match self {
             Self::Agent => BackendProfile {
@@ -124,6 +177,7 @@ impl Kind {
                 contact_lost_ms: Some(10_000),
                 is_contact_evidence: false,
                 election_ms: 13_000,
+                best_restore_level: Some(RestoreLevel::Decrypts),
                 ..usual
             },
             Self::Etcd => BackendProfile {
@@ -134,6 +188,7 @@ impl Kind {
                 ignores_lost_leader_as_learner: true,
                 has_defragmentation: true,
                 is_part_of_kubeadm: true,
+                best_restore_level: Some(RestoreLevel::Loads),
                 ..usual
             },
             Self::Openziti => BackendProfile {
@@ -149,6 +204,7 @@ impl Kind {
             Self::Simulated => BackendProfile {
                 is_named_by_program: true,
                 is_simulated: true,
+                best_restore_level: Some(RestoreLevel::Decrypts),
                 ..usual
             },
         }

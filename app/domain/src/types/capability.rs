@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::Verb;
+use crate::types::{Kind, Verb};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capability {
@@ -12,6 +12,9 @@ pub struct Capability {
     pub note: Option<String>,
     /// Whether a transfer may name its target. Always true for other actions.
     pub target: bool,
+    /// For snapshots: this program offers a download, although others of its kind keep their snapshots.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub adds_download: bool,
 }
 
 /// The capability for `verb`, if the backend reports one.
@@ -20,4 +23,11 @@ pub fn of(capabilities: &[Capability], verb: Verb) -> Option<&Capability> {
     capabilities
         .iter()
         .find(|capability| capability.action == verb)
+}
+
+/// Whether snapshots stay in the cluster. Otherwise Quorate downloads them.
+#[must_use]
+pub fn keeps_snapshots(kind: Kind, capabilities: &[Capability]) -> bool {
+    let adds_download = of(capabilities, Verb::Snapshot).is_some_and(|it| it.adds_download);
+    kind.profile().keeps_snapshots && !adds_download
 }

@@ -87,6 +87,8 @@ pub enum Expectation {
     NoAlarm,
     /// The cluster that responds has the history that Quorate knows.
     NotReplaced,
+    /// The driver has checked the result itself.
+    Response,
 }
 
 impl Expectation {
@@ -95,7 +97,7 @@ impl Expectation {
     pub const fn is_observable(&self) -> bool {
         !matches!(
             self,
-            Self::Receipt | Self::MemberAnswers { .. } | Self::NotReplaced
+            Self::Receipt | Self::MemberAnswers { .. } | Self::NotReplaced | Self::Response
         )
     }
 }

@@ -84,7 +84,13 @@ pub enum ReasonCode {
     OpenIssue,
     /// The new node may have the ID of a voter.
     MayDisplaceVoter,
+    /// The cluster has a leader, or may get one without a recovery.
+    WouldHeal,
     // Warnings.
+    /// The source of a recovery lacks writes.
+    LosesWrites,
+    /// A recovery needs keys or a credential that Quorate does not have.
+    NeedsKeys,
     /// The name of the cluster stands for other data afterwards.
     OtherCluster,
     ToleranceFalls,
@@ -159,6 +165,9 @@ impl ReasonCode {
             | Self::ClusterSplit
             | Self::FormerVoterRunning
             | Self::DataWentBack
+            | Self::WouldHeal
+            | Self::LosesWrites
+            | Self::NeedsKeys
             | Self::OldRevisionsLost => Axis::Durability,
             _ => Axis::Availability,
         }

@@ -102,6 +102,8 @@ pub enum FindingCode {
     SnapshotSmall,
     /// Snapshots have disappeared from a storage, or were damaged there.
     SnapshotLost,
+    RestoreTestFailed,
+    RestoreTestOverdue,
     AuditRefuses,
     AuditCopyBehind,
     AuditCopyFails,
@@ -175,6 +177,8 @@ impl FindingCode {
             Self::SnapshotFails => "snapshot-fails",
             Self::SnapshotSmall => "snapshot-small",
             Self::SnapshotLost => "snapshot-lost",
+            Self::RestoreTestFailed => "restore-test-failed",
+            Self::RestoreTestOverdue => "restore-test-overdue",
             Self::AuditRefuses => "audit-refuses",
             Self::AuditCopyBehind => "audit-copy-behind",
             Self::AuditCopyFails => "audit-copy-fails",
@@ -213,6 +217,8 @@ impl FindingCode {
                 | Self::SnapshotFails
                 | Self::SnapshotSmall
                 | Self::SnapshotLost
+                | Self::RestoreTestFailed
+                | Self::RestoreTestOverdue
                 | Self::AuditRefuses
                 | Self::AuditCopyBehind
                 | Self::AuditCopyFails

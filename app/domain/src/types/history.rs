@@ -24,6 +24,9 @@ pub struct History {
     pub abandoned: Vec<MemberId>,
     /// When an administrator last accepted the state.
     pub accepted_at: Option<Timestamp>,
+    /// The IDs that recoveries have replaced. Their snapshots are still those of this cluster.
+    #[serde(default)]
+    pub earlier_ids: Vec<String>,
 }
 
 impl History {
@@ -38,6 +41,13 @@ impl History {
             self.split.map(|split| split.since),
         ];
         times.into_iter().flatten().max()
+    }
+
+    /// The cluster ID of former voters, if the recovery has given the cluster another one.
+    #[must_use]
+    pub fn former_cluster_id(&self) -> Option<&str> {
+        let former = self.recovery.as_ref()?.cluster_id.as_deref();
+        former.filter(|_| former != self.cluster_id.as_deref())
     }
 
     /// The API addresses of former voters, which are polled to notice their return.
@@ -73,6 +83,9 @@ pub struct ForcedRecovery {
     pub at: Timestamp,
     /// Without those that were observed to be empty or have joined again.
     pub former_voters: Vec<Member>,
+    /// The cluster ID before, which the former voters still have. `None` if it has stayed the same.
+    #[serde(default)]
+    pub cluster_id: Option<String>,
     /// The former voters have elected a leader.
     pub is_reversed: bool,
 }

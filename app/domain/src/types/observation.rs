@@ -181,6 +181,9 @@ pub struct SelfReport {
     /// A number that is equal on all members with the same applied index, unless their data differs
     /// (etcd: the revision).
     pub data_revision: Option<u64>,
+    /// The program and its arguments for offline recovery on its machine; empty if it publishes none.
+    #[serde(default)]
+    pub recovery_command: Vec<String>,
 }
 
 /// The size of a member's store, in bytes.

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    Actor, Approvals, ChangeId, Check, ClusterName, MemberId, Needed, NextStep, Picture, Role,
-    Timestamp,
+    Actor, Approvals, ChangeId, Check, ClusterName, MemberId, Mismatch, Needed, NextStep, Picture,
+    Recovery, RecoveryStep, Role, Timestamp,
 };
 
 /// What a plan achieves. Each entry of `with` is a learner by name or ID, the address of a new
@@ -37,6 +37,16 @@ pub enum Goal {
         version: Option<String>,
     },
     Defragment,
+    /// From a member, or from a snapshot by its ID or `latest`; with neither, from the best source.
+    /// `with` names new machines for a snapshot. Without it, those of the former members are used.
+    Recover {
+        #[serde(default)]
+        from: Option<String>,
+        #[serde(default)]
+        from_snapshot: Option<String>,
+        #[serde(default)]
+        with: Vec<String>,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,6 +132,8 @@ pub struct Plan {
     /// In a preview: the approvals that it will need.
     pub needs_approval: Option<Needed>,
     pub approvals: Option<Approvals>,
+    #[serde(default)]
+    pub recovery: Option<Box<Recovery>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -213,6 +225,11 @@ pub enum Task {
     Restart,
     /// Done when the maintenance has ended, and the member has the plan's version.
     AwaitReturn,
+    /// `address` is the API address of the step's member.
+    Recover {
+        step: RecoveryStep,
+        address: Option<String>,
+    },
 }
 
 /// The open plan of a cluster, as its rules and its page need it.
@@ -233,6 +250,8 @@ pub struct OpenPlan {
     pub adds_to: Option<Vec<MemberId>>,
     /// It adds or removes voters, so their number is temporary.
     pub changes_voters: bool,
+    /// It stops members and replaces data, so a lost quorum and a new history are expected.
+    pub is_recovery: bool,
 }
 
 /// The plan or the maintenance that a change belongs to. It has the approvals and the step-up.
@@ -250,7 +269,8 @@ impl Goal {
         match self {
             Self::Replace { with, .. }
             | Self::Resize { with, .. }
-            | Self::Evacuate { with, .. } => with,
+            | Self::Evacuate { with, .. }
+            | Self::Recover { with, .. } => with,
             Self::Restart { .. } | Self::Defragment => &[],
         }
     }
@@ -262,6 +282,33 @@ impl Plan {
     pub fn current(&self) -> Option<(usize, &PlanStep)> {
         let mut steps = self.steps.iter().enumerate();
         steps.find(|(_, step)| step.state != PlanStepState::Done)
+    }
+}
+
+impl PlanStep {
+    /// A pending step without texts and without a member.
+    pub(crate) const fn new(task: Task, timeout_ms: u64) -> Self {
+        Self {
+            kind: task.kind(),
+            state: PlanStepState::Pending,
+            task,
+            text: String::new(),
+            detail: String::new(),
+            group: None,
+            member: None,
+            member_id: None,
+            host: None,
+            command: None,
+            needs_confirmation: false,
+            claimed: false,
+            timeout_ms,
+            started_at: None,
+            ended_at: None,
+            holds_since: None,
+            attempt: 0,
+            change: None,
+            maintenance: None,
+        }
     }
 }
 
@@ -281,6 +328,7 @@ impl Task {
             | Self::Join { .. }
             | Self::StopNode
             | Self::Restart => PlanStepKind::Manual,
+            Self::Recover { step, .. } => step.kind(),
         }
     }
 }
@@ -301,6 +349,8 @@ pub enum WaitReason {
     /// The cluster would tolerate fewer failures than the preview showed.
     LowTolerance,
     NotInSync,
+    /// A person must give Quorate a credential that the restored cluster accepts.
+    Credential,
     /// Its condition holds, but not for long enough.
     Settling,
 }
@@ -325,4 +375,7 @@ pub enum StopReason {
     /// The requester or an approver has lost the permission.
     PermissionLost,
     ClusterGone,
+    /// The cluster has a leader again, and the recovery has rewritten nothing.
+    Healed,
+    WrongResult(Mismatch),
 }

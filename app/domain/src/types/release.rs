@@ -21,6 +21,10 @@ impl Release {
         Self::parse(version).is_some_and(|other| other.0.starts_with(&self.0))
     }
 
+    pub(crate) fn patch(&self) -> u64 {
+        self.0.get(2).copied().unwrap_or(0)
+    }
+
     /// Major and minor number.
     pub(crate) fn series(&self) -> (u64, u64) {
         let number = |at: usize| self.0.get(at).copied().unwrap_or(0);

@@ -130,7 +130,10 @@ impl FindingCode {
             | Self::PlanPaused
             | Self::SnapshotLate
             | Self::SnapshotFails
-            | Self::SnapshotSmall | Self::SnapshotLost
+            | Self::SnapshotSmall
+            | Self::SnapshotLost
+            | Self::RestoreTestFailed
+            | Self::RestoreTestOverdue
             // About Quorate itself. It sends nothing that it cannot record.
             | Self::AuditRefuses
             | Self::AuditCopyBehind

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{ClusterName, Kind, Timestamp};
+use crate::types::{ClusterName, Kind, Member, MemberId, Timestamp};
 
 /// How many snapshots to keep: the last ones, and the newest of each of the last days, weeks and months
 /// (in UTC) that have one.
@@ -31,6 +31,15 @@ pub struct SnapshotOrigin {
     pub version: Option<String>,
     /// The type of the seal that encrypts its secrets, such as `shamir` or `transit`.
     pub seal: Option<String>,
+    /// How many keys unseal it, or with an automatic seal how many recovery keys there must be.
+    #[serde(default)]
+    pub seal_threshold: Option<u64>,
+    /// The members at that time, for a recovery when none is left to report them.
+    #[serde(default)]
+    pub members: Vec<Member>,
+    /// The member that created it, and its command for offline recovery, if an agent publishes one.
+    #[serde(default)]
+    pub recovery_command: Option<(MemberId, Vec<String>)>,
 }
 
 /// A schedule with what a user may see of it.
@@ -47,6 +56,7 @@ pub struct ScheduleStatus {
     /// `None`: nothing is deleted.
     pub keep: Option<KeepRule>,
     pub alert_after_ms: Option<u64>,
+    pub restore_test_within_ms: Option<u64>,
     pub paused: bool,
     /// The next planned time, without jitter; `None` while it is paused.
     pub next: Option<Timestamp>,

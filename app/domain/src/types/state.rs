@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::{
     ChangeId, ClusterName, History, HostCommands, Kind, MemberId, Observation, OpenPlan,
-    Reservation, SnapshotStatus, Term, Thresholds, Timestamp,
+    Reservation, RestoreTestStatus, SnapshotStatus, Term, Thresholds, Timestamp,
 };
 
 /// Everything known about one cluster: the input of every rule.
@@ -39,6 +39,8 @@ pub struct Registration {
     /// The path of the private certificate authority, which printed commands need.
     pub ca_file: Option<String>,
     pub hosts: HostCommands,
+    /// The absolute path of Quorate's configuration, unless commands find it by default.
+    pub config_file: Option<String>,
 }
 
 /// The history of a cluster beyond the newest poll: what is needed to judge trends and silence.
@@ -57,6 +59,7 @@ pub struct Memory {
     /// When Quorate last took a snapshot. The store knows it too, this saves a query per page.
     pub last_snapshot_at: Option<Timestamp>,
     pub snapshots: SnapshotStatus,
+    pub restore_tests: RestoreTestStatus,
     /// When each current finding began.
     pub finding_since: BTreeMap<String, Timestamp>,
     /// Voters that lack entries which the leader has committed: the last index that they have stored,

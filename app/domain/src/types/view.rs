@@ -6,7 +6,7 @@ use crate::types::{
     Capability, ChangeId, ClusterName, Finding, FindingCode, GroupsView, Kind, LagSource, Leader,
     LeaderStatus, Level, MemberId, MemberState, OpenPlan, Participation, PictureMember, Quorum,
     Readiness, Reads, ReasonCode, Reservation, ResponseStatus, Revision, Role, SnapshotStatus,
-    StoreSize, Term, Thresholds, Timestamp, Verb, Verdict,
+    StoreSize, Term, Thresholds, Timestamp, Verb, Verdict, capability,
 };
 
 /// Whether an action on a member (or on the cluster) is allowed, and if not, why.
@@ -205,6 +205,12 @@ impl ClusterView {
     #[must_use]
     pub fn member(&self, id: &MemberId) -> Option<&MemberView> {
         self.members.iter().find(|member| member.id == *id)
+    }
+
+    /// Whether snapshots stay in the cluster. Otherwise Quorate downloads them.
+    #[must_use]
+    pub fn keeps_snapshots(&self) -> bool {
+        capability::keeps_snapshots(self.kind, &self.capabilities)
     }
 
     /// Whether the cluster cannot rely on this member, even while it replicates.

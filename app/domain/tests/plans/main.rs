@@ -11,6 +11,7 @@ mod cases;
 mod cluster;
 mod faults;
 mod poll;
+mod recovery;
 mod reservation;
 mod run;
 mod sabotage;

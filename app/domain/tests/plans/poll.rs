@@ -13,7 +13,7 @@ use quorate_domain::{
 
 use crate::cluster::{Cluster, Node, Process};
 
-const COMMIT_INDEX: u64 = 1_000_000;
+pub const COMMIT_INDEX: u64 = 1_000_000;
 
 pub fn observe(cluster: &Cluster, now: Timestamp) -> Observation {
     let still_runs = |node: &Node| node.is_removed && node.runs();
@@ -59,7 +59,7 @@ pub fn instance(cluster: &Cluster, node: &Node) -> Option<String> {
     is_reported.then(|| node.starts.to_string())
 }
 
-fn member(node: &Node) -> Member {
+pub fn member(node: &Node) -> Member {
     Member {
         id: node.id(),
         name: node.id().0,
@@ -141,6 +141,7 @@ fn capabilities(cluster: &Cluster) -> Vec<Capability> {
         },
         note: None,
         target: action != Verb::Transfer || !cluster.picks_successor(),
+        adds_download: false,
     };
     Verb::ALL.map(capability).into()
 }

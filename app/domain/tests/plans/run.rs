@@ -155,6 +155,8 @@ impl Run {
             _ => false,
         };
         let evidence = Evidence {
+            probes: &[],
+            has_upload: false,
             view: &view,
             registration: &self.state.registration,
             fleet: None,
@@ -215,6 +217,7 @@ impl Run {
             },
         };
         Ok(StepChange {
+            is_delayed: false,
             action: action.clone(),
             state,
             is_unsent,
@@ -313,9 +316,10 @@ fn remember(state: &mut ClusterState, cluster: &Cluster, now: Timestamp) {
     state.observation = Some(observation);
 }
 
-fn initial_state(cluster: &Cluster) -> ClusterState {
+pub fn initial_state(cluster: &Cluster) -> ClusterState {
     ClusterState {
         registration: Registration {
+            config_file: None,
             name: "model".into(),
             kind: cluster.kind,
             tags: Vec::new(),

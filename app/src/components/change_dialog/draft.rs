@@ -54,6 +54,8 @@ impl ActionInput {
             Verb::Compact => Action::Compact,
             Verb::Disarm => Action::Disarm,
             Verb::AcceptCluster => Action::AcceptCluster,
+            // Only a plan can request it.
+            Verb::Recover => return None,
         })
     }
 }

@@ -146,7 +146,8 @@ pub fn opened(
     close: Callback<()>,
 ) -> AnyView {
     let (title, place) = (words::goal(&initial), view.place());
-    let (main, with) = (RwSignal::new(String::new()), RwSignal::new(String::new()));
+    let main = RwSignal::new(String::new());
+    let with = RwSignal::new(initial.with().join(", "));
     let fields = vec![
         main_field(view, &initial, main),
         with_field(view, &initial, with),
@@ -219,6 +220,8 @@ fn goal(kind: &Goal, main: &str, with: &str) -> Option<Goal> {
         Goal::Evacuate { .. } => Goal::Evacuate { zone: main?, with },
         Goal::Restart { .. } => Goal::Restart { version: main },
         Goal::Defragment => Goal::Defragment,
+        // It has a page of its own.
+        Goal::Recover { .. } => return None,
     })
 }
 
@@ -261,7 +264,7 @@ fn main_field(view: &ClusterView, goal: &Goal, value: RwSignal<String>) -> AnyVi
             view! { <TextField id=id label=words::VERSION value=value hint=hint is_name=true/> }
                 .into_any()
         }
-        Goal::Defragment => ().into_any(),
+        Goal::Defragment | Goal::Recover { .. } => ().into_any(),
     }
 }
 
@@ -270,7 +273,7 @@ fn with_field(view: &ClusterView, goal: &Goal, value: RwSignal<String>) -> AnyVi
     let label = match goal {
         Goal::Replace { .. } => words::WITH_ONE,
         Goal::Resize { .. } | Goal::Evacuate { .. } => words::WITH_MANY,
-        Goal::Restart { .. } | Goal::Defragment => return ().into_any(),
+        Goal::Restart { .. } | Goal::Defragment | Goal::Recover { .. } => return ().into_any(),
     };
     let (address_hint, example) = text::of_backend(view.kind).address_hint();
     let mut hints = vec![address_hint.to_owned()];

@@ -5,16 +5,17 @@ use quorate_domain::{
     action::{Action, Verb},
     cluster::MemberId,
     permission::{self, Permission},
+    plan::Goal,
     preflight::Level,
     view::{ActionVerdict, ClusterView},
 };
 
 use super::live_cluster::LiveCluster;
 use crate::{
-    components::{DialogTarget, Subject},
+    components::{DialogTarget, Subject, links::recovery_link},
     reactive::{memo, reactive_view},
     session::{UserSession, use_session},
-    words::cluster as words,
+    words::{cluster as words, plans},
 };
 
 /// Why a button is disabled: a short form for the button, and the full sentence.
@@ -53,11 +54,11 @@ pub fn refusal(
     Some(DisabledReason { brief, full })
 }
 
-/// The action of a verb, on this member or on the whole cluster.
+/// The action of a verb, on this member or on the whole cluster; `None` if only a plan can request it.
 #[must_use]
-pub fn action(verb: Verb, member: Option<&MemberId>, leads: bool) -> Action {
+pub fn action(verb: Verb, member: Option<&MemberId>, leads: bool) -> Option<Action> {
     let target = || member.cloned().unwrap_or_else(|| MemberId::from(""));
-    match verb {
+    Some(match verb {
         Verb::AddLearner => Action::AddLearner {
             address: String::new(),
             member: None,
@@ -75,7 +76,8 @@ pub fn action(verb: Verb, member: Option<&MemberId>, leads: bool) -> Action {
         Verb::Compact => Action::Compact,
         Verb::Disarm => Action::Disarm,
         Verb::AcceptCluster => Action::AcceptCluster,
-    }
+        Verb::Recover => return None,
+    })
 }
 
 /// Opens the dialog with the cluster as shown at that moment.
@@ -125,6 +127,15 @@ pub fn dialog_button(
     .into_any()
 }
 
+/// The button of a next step with a plan. A recovery has a page instead of a dialog.
+pub fn plan_button(cluster: LiveCluster, goal: Goal, id: String) -> AnyView {
+    let (label, appearance) = (plans::goal(&goal), ButtonStyle::Primary);
+    if matches!(goal, Goal::Recover { .. }) {
+        return recovery_link(&cluster.place(), appearance.class(), label);
+    }
+    dialog_button(cluster, Subject::Plan(goal), label, appearance, id)
+}
+
 /// A button for `verb`; hidden if the cluster does not support it.
 #[component]
 pub fn ActionButton(
@@ -144,10 +155,10 @@ pub fn ActionButton(
     id: String,
 ) -> impl IntoView {
     let session = use_session();
-    let press = open_dialog(
-        cluster,
-        Subject::Change(action(verb, member.as_ref(), leads)),
-    );
+    let Some(action) = action(verb, member.as_ref(), leads) else {
+        return ().into_any();
+    };
+    let press = open_dialog(cluster, Subject::Change(action));
     let label = words::member_verb(verb, leads || member.is_none()).to_owned();
     let label = name.map_or(label.clone(), |name| format!("{label} {name}"));
     let member_id = member.clone();

@@ -6,18 +6,19 @@ use quorate_domain::{
     action::{Action, Verb},
     cluster::MemberId,
     health::{Finding, FindingCode, Severity},
+    plan::Goal,
     view::ClusterView,
 };
 
 use super::{
-    action_button::{ActionButton, ButtonStyle, dialog_button},
+    action_button::{ActionButton, ButtonStyle, plan_button},
     inspector,
     live_cluster::LiveCluster,
 };
 use crate::{
-    components::{Subject, next_steps::next_steps, tags::Tone},
+    components::{next_steps::next_steps, tags::Tone},
     reactive::{keyed_list, memo, reactive_view},
-    words::{cluster as words, plans},
+    words::cluster as words,
 };
 
 #[component]
@@ -37,10 +38,17 @@ pub fn Issues(cluster: LiveCluster) -> impl IntoView {
 /// Begins the key of the issue that is shown in full.
 const URGENT: char = '!';
 
-/// The findings that no banner of a plan or a maintenance replaces. Critical ones always stay.
+/// The findings that no banner of a plan or a maintenance replaces. Critical ones stay, unless a
+/// running recovery repairs or causes them.
 fn shown(view: &ClusterView) -> impl Iterator<Item = &Finding> {
     let plan = view.plan.as_ref().filter(|plan| plan.state.is_active());
+    let is_recovering = plan.is_some_and(|plan| plan.is_recovery);
     view.findings.iter().filter(move |finding| {
+        let mut goals = finding.next_steps.iter().map(|step| &step.plan);
+        let offers_recovery = goals.any(|goal| matches!(goal, Some(Goal::Recover { .. })));
+        if is_recovering && (finding.muted || offers_recovery) {
+            return false;
+        }
         let member = plan.zip(finding.member.as_ref());
         let is_repaired = member.is_some_and(|(plan, id)| plan.leaving.contains(id));
         let has_banner = matches!(
@@ -104,21 +112,12 @@ fn issue(cluster: LiveCluster, key: String) -> AnyView {
     let advice = view! { <p>{move || details.get()}</p> {reactive_view(steps)} };
     let button = reactive_view(move || {
         let (steps, click) = next.get()?;
-        let goal = steps.into_iter().find_map(|step| step.plan);
-        let plan = goal.map(|goal| {
-            let (label, id) = (plans::goal(&goal), format!("{button}-plan"));
-            dialog_button(
-                cluster,
-                Subject::Plan(goal),
-                label,
-                ButtonStyle::Primary,
-                id,
-            )
-        });
-        let buttons: Vec<AnyView> = plan
-            .into_iter()
-            .chain([next_button(cluster, click, &button)])
-            .collect();
+        let mut buttons = Vec::new();
+        for goal in steps.into_iter().filter_map(|step| step.plan) {
+            let id = format!("{button}-plan-{}", buttons.len());
+            buttons.push(plan_button(cluster, goal, id));
+        }
+        buttons.push(next_button(cluster, click, &button));
         Some(buttons)
     });
     if is_urgent {

@@ -24,6 +24,12 @@ impl LiveCluster {
         }
     }
 
+    /// Its name, or `cluster/group`.
+    #[must_use]
+    pub fn place(self) -> String {
+        self.name.get()
+    }
+
     #[must_use]
     pub fn is_there(self) -> bool {
         self.with_view(|_| ()).is_some()

@@ -10,6 +10,7 @@ use super::{
 use crate::{
     components::{
         Subject,
+        links::recovery_link,
         open_menu::{Focus, close},
     },
     reactive::{memo, reactive_view},
@@ -40,7 +41,9 @@ pub fn cluster_menu(cluster: LiveCluster) -> AnyView {
     reactive_view(move || {
         let (name, goals) = offered.get();
         let items = goals.into_iter().map(|goal| plan_item(cluster, goal));
-        list("cluster-menu".to_owned(), &name, items.collect())
+        let mut items: Vec<AnyView> = items.collect();
+        items.push(recovery_link(&name, "menu-item", plans::RECOVERY));
+        list("cluster-menu".to_owned(), &name, items)
     })
 }
 
@@ -99,7 +102,10 @@ fn dialog_item(cluster: LiveCluster, subject: Subject, label: &'static str) -> A
 
 fn item(cluster: LiveCluster, id: MemberId, leads: bool, verb: Verb) -> AnyView {
     let session = use_session();
-    let press = open_dialog(cluster, Subject::Change(action(verb, Some(&id), leads)));
+    let Some(action) = action(verb, Some(&id), leads) else {
+        return ().into_any();
+    };
+    let press = open_dialog(cluster, Subject::Change(action));
     let refused = memo(move || {
         let refused =
             |view: &ClusterView| refusal(session.as_ref(), view, verdict(view, verb, Some(&id))?);

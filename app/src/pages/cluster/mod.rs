@@ -22,7 +22,7 @@ pub mod history;
 pub mod inspector;
 mod issues;
 mod key_figures;
-mod live_cluster;
+pub mod live_cluster;
 pub mod maintenance;
 mod members;
 mod menu;

@@ -234,10 +234,8 @@ fn dead_voter_offers_its_replacement_first() {
     assert!(replace.contains("Replace member</button>"), "{html}");
 }
 
-#[test]
-fn running_plan_replaces_the_issue_that_it_repairs() {
-    let mut view = replaceable();
-    view.plan = Some(OpenPlan {
+fn replacement() -> OpenPlan {
+    OpenPlan {
         id: "0193-p".to_owned(),
         title: "Replace bao-eu2-b".to_owned(),
         state: PlanState::Waiting,
@@ -248,7 +246,14 @@ fn running_plan_replaces_the_issue_that_it_repairs() {
         affected: Vec::new(),
         adds_to: None,
         changes_voters: true,
-    });
+        is_recovery: false,
+    }
+}
+
+#[test]
+fn running_plan_replaces_the_issue_that_it_repairs() {
+    let mut view = replaceable();
+    view.plan = Some(replacement());
     let html = part(view.clone(), AccessRole::Viewer, |cluster| {
         view! { <running::Running cluster/> <issues::Issues cluster/> }.into_any()
     });
@@ -263,6 +268,26 @@ fn running_plan_replaces_the_issue_that_it_repairs() {
     assert!(!html.contains("is unreachable"), "{html}");
     view.findings[0].severity = Severity::Critical;
     assert!(issues(view).contains("is unreachable"));
+}
+
+#[test]
+fn issue_links_to_recovery_until_one_runs() {
+    let mut view = sample::view();
+    view.findings[0].severity = Severity::Critical;
+    view.findings[0].next_steps[0].plan = Some(Goal::Recover {
+        from: None,
+        from_snapshot: None,
+        with: Vec::new(),
+    });
+    let html = issues(view.clone());
+    let (banner, _) = html.split_once("<details").unwrap();
+    assert!(banner.contains("/q/clusters/vault-eu/recovery"), "{html}");
+    assert!(banner.contains("Recover…</a>"), "{html}");
+    view.plan = Some(OpenPlan {
+        is_recovery: true,
+        ..replacement()
+    });
+    assert!(!issues(view).contains("is unreachable"));
 }
 
 #[test]

@@ -2,10 +2,13 @@
 //! permission again.
 
 use leptos::prelude::*;
-use quorate_domain::plan::{PlanState, Task};
+use quorate_domain::{
+    plan::{PlanState, Task},
+    recovery::RecoveryStep,
+};
 
 use crate::{
-    base::{cluster_path, path, segment},
+    base::{cluster_path, plan_path},
     components::{ask_first::ask_first, panel::Panel},
     live::ShownPlan,
     pages::change::approval::{decision, facts},
@@ -34,16 +37,38 @@ pub fn controls(shown: &ShownPlan) -> Option<AnyView> {
     Some(form(shown, "head-actions", buttons.into_any()))
 }
 
-/// For a current step that a person can confirm.
-pub fn confirmation(shown: &ShownPlan) -> Option<AnyView> {
+/// For a current step that needs a file, or that a person can confirm.
+pub fn of_current_step(shown: &ShownPlan) -> Option<AnyView> {
     let (_, step) = shown.current().filter(|_| shown.can_control)?;
-    let hint = match step.task {
-        _ if step.needs_confirmation => words::CONFIRM_NEEDED,
-        Task::Restart | Task::StopNode => words::CONFIRM_OPTIONAL,
+    let (class, hint) = match step.task {
+        Task::Recover {
+            step: RecoveryStep::Upload,
+            ..
+        } => return Some(upload(&shown.plan.id)),
+        _ if step.needs_confirmation => ("button button-primary", words::CONFIRM_NEEDED),
+        Task::Restart | Task::StopNode => ("button", words::CONFIRM_OPTIONAL),
+        Task::Recover { step, .. } if step.can_be_confirmed() => {
+            ("button", words::CONFIRM_OPTIONAL)
+        }
         _ => return None,
     };
-    let fields = view! { {button("confirm", words::CONFIRM)} <span class="hint">{hint}</span> };
+    let fields = view! {
+        <button class=class type="submit" name="decision" value="confirm">{words::CONFIRM}</button>
+        <span class="hint">{hint}</span>
+    };
     Some(form(shown, "plan-confirm", fields.into_any()))
+}
+
+fn upload(plan: &str) -> AnyView {
+    let action = format!("{}/snapshot", plan_path(plan));
+    view! {
+        <form class="plan-confirm" method="post" action=action enctype="multipart/form-data">
+            <label class="field-label" for="snapshot">{words::SNAPSHOT_FILE}</label>
+            <input id="snapshot" name="snapshot" type="file" required=true/>
+            <button class="button button-primary" type="submit">{words::UPLOAD}</button>
+        </form>
+    }
+    .into_any()
 }
 
 /// `None` for a plan without approvals.
@@ -68,7 +93,7 @@ fn button(value: &'static str, label: &'static str) -> AnyView {
 
 /// With the digest and the step that the page shows: a decision is valid only for them.
 fn form(shown: &ShownPlan, class: &'static str, fields: AnyView) -> AnyView {
-    let action = path(&format!("/plans/{}/decision", segment(&shown.plan.id)));
+    let action = format!("{}/decision", plan_path(&shown.plan.id));
     let digest = shown.plan.digest.clone();
     let step = shown
         .current()

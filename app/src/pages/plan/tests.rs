@@ -1,73 +1,18 @@
 //! The page of a plan as HTML.
 
-use std::collections::BTreeMap;
-
 use quorate_domain::{
     next_step::NextStep,
-    plan::{Goal, Plan, PlanState, PlanStep, PlanStepKind, PlanStepState, Task},
+    plan::{Goal, Plan, PlanState},
 };
 
 use super::details;
 use crate::{
     live::ShownPlan,
-    rendered::{at, html, person, picture},
+    rendered::{
+        assert_contains, html,
+        plans::{recovery, restart},
+    },
 };
-
-/// A restart of `steps` members, of which `done` have restarted.
-fn restart(state: PlanState, done: usize, steps: usize) -> Plan {
-    let step = |position: usize| PlanStep {
-        kind: PlanStepKind::Manual,
-        state: match position.cmp(&done) {
-            std::cmp::Ordering::Less => PlanStepState::Done,
-            std::cmp::Ordering::Equal => PlanStepState::Current,
-            std::cmp::Ordering::Greater => PlanStepState::Pending,
-        },
-        task: Task::Restart,
-        text: format!("Restart <n{position}>"),
-        detail: String::new(),
-        group: None,
-        member: None,
-        member_id: None,
-        host: Some(format!("host-{position}")),
-        command: Some(format!("systemctl restart n{position}")),
-        claimed: false,
-        needs_confirmation: false,
-        timeout_ms: 60_000,
-        started_at: None,
-        ended_at: None,
-        holds_since: None,
-        attempt: 0,
-        change: None,
-        maintenance: None,
-    };
-    Plan {
-        id: "0193-p".to_owned(),
-        cluster: "demo".into(),
-        group: None,
-        goal: Goal::Restart { version: None },
-        title: "Restart all members".to_owned(),
-        state,
-        waiting_for: None,
-        outcome: None,
-        next_steps: Vec::new(),
-        steps: (0..steps).map(step).collect(),
-        digest: "ab12".to_owned(),
-        checks: Vec::new(),
-        notes: Vec::new(),
-        before: picture(3, 0),
-        after: picture(3, 0),
-        lowest_tolerance: 0,
-        membership: BTreeMap::new(),
-        command: String::new(),
-        requested_by: Some(person("admin")),
-        reason: "Kernel update".to_owned(),
-        ticket: None,
-        created_at: Some(at(0)),
-        ended_at: None,
-        needs_approval: None,
-        approvals: None,
-    }
-}
 
 fn page(plan: Plan, can_control: bool) -> String {
     html(|| details(&ShownPlan::new(plan, can_control)))
@@ -106,8 +51,41 @@ fn long_plan_shows_the_steps_around_the_current_one() {
 #[test]
 fn stopped_plan_shows_how_to_go_on() {
     let mut stopped = restart(PlanState::Stopped, 1, 3);
-    stopped.next_steps = vec![NextStep::manual("Start n1 again.")];
-    assert!(page(stopped, true).contains("Start n1 again."));
+    stopped.next_steps = vec![NextStep {
+        plan: Some(Goal::Restart { version: None }),
+        ..NextStep::manual("Start n1 again.")
+    }];
+    let texts = ["Start n1 again.", "Rolling restart or upgrade</button>"];
+    assert_contains(&page(stopped, true), &texts);
+}
+
+#[test]
+fn stopped_recovery_links_to_another_one() {
+    let mut stopped = recovery(PlanState::Stopped, 1);
+    stopped.group = Some("7".to_owned());
+    stopped.next_steps = vec![NextStep {
+        plan: Some(stopped.goal.clone()),
+        ..NextStep::manual("Recover again.")
+    }];
+    let html = page(stopped, true);
+    assert_contains(&html, &["href=\"/q/clusters/demo/recovery?group=7\""]);
+    assert!(!html.contains("systemctl"), "{html}");
+}
+
+#[test]
+fn recovery_shows_its_source_and_asks_for_the_upload() {
+    let html = page(recovery(PlanState::Waiting, 2), true);
+    let texts = [
+        "confirmed 14:00:09 UTC",
+        "seen 14:00:09 UTC",
+        "Run on host-2:",
+        "action=\"/q/plans/0193-p/snapshot\"",
+        "Chosen",
+        "Loses at least 2 entries",
+    ];
+    assert_contains(&html, &texts);
+    assert!(!html.contains("value=\"confirm\""), "{html}");
+    assert_eq!(html.matches("plan-later").count(), 1, "{html}");
 }
 
 #[test]

@@ -3,10 +3,10 @@
 use leptos::prelude::*;
 use quorate_domain::{action::Verb, permission::Permission, snapshots::ScheduleStatus};
 
-use super::{Cluster, tag};
+use super::{Cluster, fact_list, tag};
 use crate::{
     base::{path, segment},
-    components::{panel::Panel, tags::Tone, unbroken::unbroken},
+    components::{panel::Panel, tags::Tone},
     session::use_session,
     words::snapshots as words,
 };
@@ -42,14 +42,14 @@ fn panel(clusters: &[Cluster], schedule: &ScheduleStatus) -> AnyView {
             facts.push((words::LAST_ERROR, format!("{}: {error}", cluster.name)));
         }
     }
-    let facts = facts.into_iter().map(|(label, value)| {
-        view! { <div><dt>{label}</dt><dd>{unbroken(&value)}</dd></div> }.into_any()
-    });
-    let facts: Vec<AnyView> = facts.collect();
+    let facts = facts
+        .into_iter()
+        .map(|(label, value)| (label.to_owned(), value));
+    let facts = fact_list(&facts.collect::<Vec<_>>());
     let buttons = buttons(clusters, schedule);
     view! {
         <Panel id=format!("schedule-{}", schedule.name) title=schedule.name.clone() aside=tag(state)>
-            <dl class="facts">{facts}</dl>
+            {facts}
             {buttons}
         </Panel>
     }

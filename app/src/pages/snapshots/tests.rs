@@ -1,7 +1,12 @@
-use quorate_domain::permission::AccessRole;
+use quorate_domain::{
+    cluster::Kind,
+    permission::AccessRole,
+    snapshots::{RestoreFailure, RestoreLevel, RestoreTest},
+};
 
 use super::*;
 use crate::{
+    api::snapshots::RestoreTestRow,
     rendered::{at, html},
     sample,
 };
@@ -19,6 +24,7 @@ fn snapshot(id: &str, cluster: &str, seconds: u64, is_file: bool) -> SnapshotRow
             SnapshotCheck::InCluster
         },
         stored_in: Vec::new(),
+        restore_state: RestoreState::Untested,
     }
 }
 
@@ -49,9 +55,16 @@ fn newest_snapshot_of_each_cluster_comes_first() {
     }
     assert!(newest.contains("/q/snapshots/s-3/content") && !newest.contains("s-1"));
     assert!(older.contains("/q/snapshots/s-1/content") && !older.contains("s-3"));
+    assert!(newest.contains("/q/clusters/blue/recovery?from_snapshot=s-3"));
+    assert!(older.contains("/q/clusters/blue/recovery?from_snapshot=s-1"));
+    assert!(!html.contains("from_snapshot=s-2"), "the cluster keeps it");
     let clusters = clusters(&["blue", "green"].map(sample::healthy));
+    let overview = SnapshotOverview {
+        snapshots: snapshots.to_vec(),
+        ..SnapshotOverview::default()
+    };
     assert_eq!(
-        sentence(&clusters, &snapshots).0,
+        sentence(&clusters, &overview).0,
         "Both clusters have a snapshot."
     );
 }
@@ -87,6 +100,7 @@ fn schedules_show_next_run_and_pause_button() {
         encrypted: true,
         keep: None,
         alert_after_ms: None,
+        restore_test_within_ms: None,
         paused: false,
         next: Some(at(60)),
     };
@@ -120,6 +134,8 @@ fn page_shows_missing_roles_once() {
     let missing = "Download: needs admin · Take now: needs operator";
     assert_eq!(html.matches(missing).count(), 1, "{html}");
     assert!(!html.contains("/q/snapshots/"), "{html}");
+    assert!(!html.contains("from_snapshot"), "{html}");
+    assert!(html.contains("/q/clusters/blue/recovery"), "{html}");
 }
 
 #[test]
@@ -127,4 +143,63 @@ fn page_without_snapshots_shows_how_to_take_one() {
     let html = page(AccessRole::Operator, &[]);
     assert!(html.contains("quorate ctl snapshot"), "{html}");
     assert_eq!(html.matches(words::NEVER).count(), 2, "{html}");
+}
+
+/// A test that has proved `level`, or has failed.
+fn tested(
+    name: &str,
+    kind: Kind,
+    level: Option<RestoreLevel>,
+    seconds: u64,
+) -> Option<RestoreTestRow> {
+    let test = RestoreTest {
+        cluster: name.into(),
+        snapshot: Some("s-1".to_owned()),
+        snapshot_at: Some(at(0)),
+        at: at(seconds),
+        passed: level.is_some(),
+        level,
+        failure: level.is_none().then_some(RestoreFailure::Damaged),
+        text: format!("About {name}."),
+        program: None,
+        keys: Some(48_210),
+        revision: None,
+        is_isolated: true,
+        duration_ms: 3_200,
+    };
+    let cluster = ClusterSummary {
+        kind,
+        ..sample::healthy(name)
+    };
+    RestoreTestRow::of(&cluster, Some(&test))
+}
+
+#[test]
+fn snapshot_that_only_loads_is_not_called_restorable() {
+    let names = ["keys", "sealed", "broken"];
+    let clusters = clusters(&names.map(sample::healthy));
+    let tests = [
+        tested("keys", Kind::Etcd, Some(RestoreLevel::Loads), 30),
+        tested("sealed", Kind::Openbao, Some(RestoreLevel::Loads), 20),
+        tested("broken", Kind::Etcd, None, 10),
+    ];
+    let overview = SnapshotOverview {
+        snapshots: names.map(|name| snapshot("s-1", name, 0, true)).to_vec(),
+        restore_tests: tests.into_iter().flatten().collect(),
+        ..SnapshotOverview::default()
+    };
+    let (statement, rest) = sentence(&clusters, &overview);
+    assert_eq!(statement, "1 of 3 clusters can be restored.");
+    assert_eq!(rest, "Test failed: broken. Passed without keys: sealed.");
+
+    let page = |only: Option<&str>| html(|| lists(&clusters, &overview, only.map(str::to_owned)));
+    assert!(
+        page(None).contains("About broken."),
+        "a failure comes first"
+    );
+    let sealed = page(Some("sealed"));
+    for expected in ["Decrypts", "not proved", "48,210 keys"] {
+        assert!(sealed.contains(expected), "{expected}: {sealed}");
+    }
+    assert!(!page(Some("keys")).contains("Decrypts"));
 }

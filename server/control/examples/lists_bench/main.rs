@@ -45,6 +45,7 @@ fn settings(directory: &Path, clusters: &[Cluster]) -> Settings {
         .enumerate()
         .map(|(number, cluster)| ClusterSetup {
             registration: Registration {
+                config_file: None,
                 name: format!("cluster-{number}").into(),
                 kind: Kind::Simulated,
                 tags: Vec::new(),
@@ -99,6 +100,7 @@ fn with_schedule(directory: &Path, mut settings: Settings) -> Settings {
         }),
         encrypt_to: Vec::new(),
         alert_after_ms: None,
+        restore_test_within_ms: None,
     }];
     settings
 }

@@ -101,6 +101,14 @@ pub(super) const MIGRATIONS: &[&str] = &[
      CREATE INDEX snapshots_by_cluster ON snapshots (cluster, id);
      CREATE INDEX snapshots_with_file ON snapshots (id) WHERE file IS NOT NULL;
 
+     CREATE TABLE restore_tests (
+         id INTEGER PRIMARY KEY,
+         cluster TEXT NOT NULL,
+         passed INTEGER NOT NULL,
+         document TEXT NOT NULL
+     ) STRICT;
+     CREATE INDEX restore_tests_by_cluster ON restore_tests (cluster, id);
+
      CREATE TABLE maintenance (
          id TEXT PRIMARY KEY,
          cluster TEXT NOT NULL,

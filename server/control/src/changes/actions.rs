@@ -83,7 +83,10 @@ impl Changes {
         group: Option<&str>,
         action: &Action,
     ) -> Result<Preview> {
-        let monitor = self.monitor.changeable(operator, cluster, group).await?;
+        let monitor = self
+            .monitor
+            .target_of(operator, (cluster, group), action)
+            .await?;
         validate_action(action)?;
         let view = self.monitor.view_for_change(&monitor).await;
         let action = &member_names::with_member_id(&view, action.clone())?;

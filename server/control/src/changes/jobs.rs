@@ -83,7 +83,7 @@ pub(crate) async fn delete_unsent(changes: &Changes, id: &ChangeId) {
 /// Refuses a second snapshot of the same cluster. Snapshots do not take the slot of other changes.
 pub(crate) fn snapshot_running(monitor: &ClusterMonitor, action: &Action) -> Option<Check> {
     let running = monitor.running_snapshot.lock().is_some();
-    (running && matches!(action, Action::Snapshot)).then(|| Check {
+    (running && action.takes_snapshot()).then(|| Check {
         code: ReasonCode::ChangeRunning,
         level: Level::Refuse,
         axis: Axis::Durability,

@@ -7,6 +7,7 @@ use futures::FutureExt as _;
 use quorate_audit_log::Intent;
 use quorate_domain::{
     change::Step, cluster::MemberId, groups::Fleet, health::History, observation::Observation,
+    recovery::NodeProbe, timestamp::Timestamp,
 };
 use quorate_drivers::{
     Applied, Depth, Driver, Exchange, SnapshotTarget, discovery::MemberAddresses,
@@ -102,6 +103,14 @@ impl ClusterClient {
 
     pub(crate) async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
         self.driver.is_listening(address, deadline).await
+    }
+
+    pub(crate) async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
+        self.driver.probe(api_address, deadline).await
+    }
+
+    pub(crate) fn credential_created_at(&self) -> Option<Timestamp> {
+        self.driver.credential_created_at()
     }
 
     /// Sends one changing request and waits at most `longest`.

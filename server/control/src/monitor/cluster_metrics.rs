@@ -2,7 +2,8 @@
 //! number of them.
 
 use quorate_domain::{
-    health::{Finding, Severity, Verdict},
+    health::{Finding, FindingCode, Severity, Verdict},
+    snapshots::{RestoreLevel, RestoreTestStatus},
     view::{ClusterView, MemberState},
 };
 
@@ -54,6 +55,31 @@ pub(crate) fn update(view: &ClusterView) {
     }
 }
 
+/// Updates the metrics about the restore tests of a cluster.
+pub(crate) fn update_restore_tests(view: &ClusterView, tests: &RestoreTestStatus) {
+    let gauge = |metric: &'static str, value: f64| {
+        metrics::gauge!(metric, "cluster" => view.name.to_string()).set(value);
+    };
+    let has = |code| number(view.finding(code).is_some().into());
+    let failed = has(FindingCode::RestoreTestFailed);
+    gauge("quorate_cluster_restore_test_failed", failed);
+    let overdue = has(FindingCode::RestoreTestOverdue);
+    gauge("quorate_cluster_restore_test_overdue", overdue);
+    let passed = tests.newest_passed.as_ref();
+    let level = match passed.and_then(|test| test.level) {
+        None => 0.0,
+        Some(RestoreLevel::Loads) => 1.0,
+        Some(RestoreLevel::Decrypts) => 2.0,
+    };
+    gauge("quorate_cluster_restore_test_level", level);
+    let seconds = passed.and_then(|test| u32::try_from(test.at.unix_ms() / 1_000).ok());
+    let seconds = seconds.map_or(f64::NAN, f64::from);
+    gauge(
+        "quorate_cluster_restore_test_passed_timestamp_seconds",
+        seconds,
+    );
+}
+
 /// Whether a maintenance or a plan explains all that reduces the availability.
 fn is_risk_planned(findings: &[Finding]) -> bool {
     let is_problem = |it: &Finding| it.code.affects_verdict() && it.severity >= Severity::Warning;
@@ -75,7 +101,7 @@ fn number(count: usize) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::{health::FindingCode, timestamp::Timestamp};
+    use quorate_domain::timestamp::Timestamp;
 
     use super::*;
 

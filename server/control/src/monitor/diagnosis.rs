@@ -6,6 +6,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use quorate_domain::{
+    cluster::{Member, Membership},
     health::{Finding, FindingCode, Severity},
     observation::{NodeReport, Note, Observation},
     view::{ClusterView, MemberView},
@@ -64,6 +65,40 @@ pub async fn diagnose(setups: &[ClusterSetup], data_dir: &Path) -> Diagnoses {
         clusters: join_all(clusters).await,
         saved_state_error,
     }
+}
+
+/// Watches a cluster, and then one of its groups, as [`diagnose`] does. Without a saved state, `members` are
+/// the last known ones: nodes without a leader may report none.
+pub(crate) async fn watch_without_server(
+    (setup, data_dir): (&ClusterSetup, &Path),
+    group: Option<&str>,
+    members: &[Member],
+) -> (ClusterMonitor, Option<ClusterMonitor>) {
+    let states = read_states(data_dir, &[&setup.registration.name]).await;
+    let mut saved = states
+        .ok()
+        .and_then(|it| it.into_iter().next())
+        .unwrap_or_default();
+    if saved.membership.is_none() && !members.is_empty() && setup.driver.groups().is_none() {
+        saved.membership = Some(Membership::simple(members.to_vec()));
+    }
+    // The seeds may name only lost machines.
+    let addresses = members.iter().filter_map(|it| it.api_address.as_deref());
+    let addresses: Vec<_> = addresses.filter_map(|it| it.parse().ok()).collect();
+    setup.driver.set_fallback_addresses(&addresses);
+    let (registration, client) = (
+        setup.registration.clone(),
+        ClusterClient::new(Arc::clone(&setup.driver)),
+    );
+    let program = ClusterMonitor::new(registration, client, Vec::new(), setup.polling, saved);
+    watch(&program, setup.driver.as_ref(), |_, _| false).await;
+    let Some((group, driver)) = group.and_then(|it| Some((it, setup.driver.group(it)?))) else {
+        return (program, None);
+    };
+    let monitor =
+        ClusterMonitor::of_group(&program, group, ClusterClient::new(Arc::clone(&driver)));
+    watch(&monitor, driver.as_ref(), |_, _| false).await;
+    (program, Some(monitor))
 }
 
 async fn diagnose_cluster(setup: &ClusterSetup, saved: SavedClusterState) -> ClusterDiagnosis {

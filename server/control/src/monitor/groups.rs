@@ -10,6 +10,8 @@ use std::{
 use parking_lot::Mutex;
 use quorate_audit_log::MAX_PAGE_SIZE;
 use quorate_domain::{
+    action::Action,
+    capability,
     cluster::ClusterName,
     groups::{Class, Fleet, GroupRow},
     plan::OpenPlan,
@@ -249,6 +251,26 @@ impl Monitor {
         Ok(Arc::clone(monitor))
     }
 
+    /// Like [`Monitor::changeable`], but a program with many groups may take a snapshot or be
+    /// recovered as a whole.
+    pub(crate) async fn target_of(
+        &self,
+        operator: &Operator,
+        (cluster, group): (&str, Option<&str>),
+        action: &Action,
+    ) -> Result<Arc<ClusterMonitor>> {
+        let program = self.visible(operator, cluster)?;
+        let is_of_whole = match action {
+            Action::Snapshot => !program.keeps_snapshots(),
+            Action::Recover { .. } => true,
+            _ => false,
+        };
+        if group.is_none() && is_of_whole {
+            return Ok(Arc::clone(program));
+        }
+        self.changeable(operator, cluster, group).await
+    }
+
     /// The current view; polls first if the last poll is older than a second.
     pub(crate) async fn fresh(&self, monitor: &ClusterMonitor) -> ClusterView {
         monitor.mark_viewed();
@@ -374,6 +396,16 @@ fn fleet(monitor: &ClusterMonitor) -> Result<Arc<RwLock<Fleet>>> {
 }
 
 impl ClusterMonitor {
+    /// Whether snapshots stay in the cluster. Those of a single group of many always do.
+    pub(crate) fn keeps_snapshots(&self) -> bool {
+        let state = self.state.read();
+        let reported = state
+            .observation
+            .as_ref()
+            .map(|it| it.capabilities.as_slice());
+        capability::keeps_snapshots(self.registration.kind, reported.unwrap_or_default())
+    }
+
     /// Adds what the groups contribute to a program's view.
     pub(crate) fn with_groups(&self, mut view: ClusterView, now: Timestamp) -> ClusterView {
         view.group.clone_from(&self.group);

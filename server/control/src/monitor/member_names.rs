@@ -31,7 +31,8 @@ pub(crate) fn with_member_id(view: &ClusterView, action: Action) -> Result<Actio
         | Action::CheckIntegrity
         | Action::Compact
         | Action::Disarm
-        | Action::AcceptCluster) => other,
+        | Action::AcceptCluster
+        | Action::Recover { .. }) => other,
     })
 }
 

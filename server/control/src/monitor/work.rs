@@ -26,6 +26,18 @@ impl ClusterMonitor {
         self.share_work();
     }
 
+    /// Whether a recovery of it, or of one of its groups, is open.
+    pub(crate) fn is_being_recovered(&self) -> bool {
+        let own = self
+            .state
+            .read()
+            .work
+            .plan
+            .as_ref()
+            .is_some_and(|it| it.is_recovery);
+        own || self.groups.plans.lock().values().any(|it| it.is_recovery)
+    }
+
     /// Under the lock of the monitors, so that a new one misses nothing.
     fn share_work(&self) {
         for (group, monitor) in self.groups.monitors.lock().iter() {

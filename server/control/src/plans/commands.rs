@@ -6,6 +6,7 @@ use quorate_audit_log::Draft;
 use quorate_domain::{
     job::ChangeState,
     plan::{self, Next, Plan, PlanState, Task},
+    recovery::RecoveryStep,
 };
 
 use super::{PlanRun, Plans, draft};
@@ -176,6 +177,24 @@ impl Plans {
                 self.maintenance.confirm_restart(operator, &id).await
             }
             (Some(Task::StartNode { .. } | Task::StopNode), Some(facts)) => {
+                facts.with(|evidence| {
+                    plan::advance(plan, &Next::Finish(None), evidence, self.core.now())
+                });
+                Ok(())
+            }
+            (Some(Task::Recover { step, address }), Some(facts)) if step.can_be_confirmed() => {
+                let probe = facts
+                    .probes
+                    .iter()
+                    .find(|it| Some(&it.address) == address.as_ref());
+                let runs = probe.is_some_and(|it| it.state.has_data(facts.view.kind));
+                if runs && step != RecoveryStep::Load {
+                    let name = plan.current().and_then(|(_, it)| it.member.as_deref());
+                    return Err(ControlError::WrongState {
+                        what: format!("{} still runs", name.unwrap_or("this member")),
+                        hint: "Run the command of the step on its machine first.",
+                    });
+                }
                 facts.with(|evidence| {
                     plan::advance(plan, &Next::Finish(None), evidence, self.core.now())
                 });

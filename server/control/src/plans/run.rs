@@ -14,6 +14,7 @@ use quorate_domain::{
         self, Evidence, Next, PartOf, Plan, PlanState, PlanStep, PlanStepKind, StepChange,
         StopReason, Task, WaitReason, Work,
     },
+    recovery::NodeProbe,
     text,
     timestamp::Timestamp,
     view::ClusterView,
@@ -42,6 +43,8 @@ pub(super) struct Facts {
     pub(super) change: Option<StepChange>,
     pub(super) maintenance: Option<Maintenance>,
     is_listening: bool,
+    pub(super) probes: Vec<NodeProbe>,
+    has_upload: bool,
 }
 
 impl Facts {
@@ -54,6 +57,8 @@ impl Facts {
                 change: self.change.as_ref(),
                 maintenance: self.maintenance.as_ref(),
                 is_listening: self.is_listening,
+                probes: &self.probes,
+                has_upload: self.has_upload,
             })
         })
     }
@@ -127,6 +132,8 @@ impl Plans {
             return Ok(Duration::ZERO);
         };
         let mut pause = match next {
+            // Each probe signs in again.
+            Next::Wait(_) if plan.recovery.is_some() => CHECK_EVERY * 2,
             Next::Wait(_) => CHECK_EVERY,
             _ => Duration::ZERO,
         };
@@ -187,6 +194,9 @@ impl Plans {
             }
             _ => false,
         };
+        let probes = super::recovery::probes(plan, &monitor).await;
+        let mut source = plan.recovery.iter().map(|it| &it.source);
+        let has_upload = source.any(|it| self.snapshots.has_upload(&plan.cluster, it));
         let view = monitor.with_work_of_groups(self.monitor.fresh(&monitor).await);
         Ok(Some(Facts {
             monitor,
@@ -194,6 +204,8 @@ impl Plans {
             change,
             maintenance,
             is_listening,
+            probes,
+            has_upload,
         }))
     }
 
@@ -313,7 +325,12 @@ fn after_refusal(plan: &mut Plan, error: &ControlError, now: Timestamp) -> Next 
             return Next::Stop(StopReason::ChangeFailed(error.sentence()));
         }
     }
-    plan::within_time(plan, Next::Wait(WaitReason::Refused(error.sentence())), now)
+    let reason = match error {
+        // A poll came between the decision and the request. The next decision is based on it.
+        ControlError::Moved { .. } => WaitReason::Progress(None),
+        _ => WaitReason::Refused(error.sentence()),
+    };
+    plan::within_time(plan, Next::Wait(reason), now)
 }
 
 fn describe(change: Change) -> StepChange {
@@ -323,6 +340,8 @@ fn describe(change: Change) -> StepChange {
     };
     StepChange {
         is_unsent: change.is_unsent,
+        is_delayed: change.waiting_for.as_deref()
+            == Some(crate::wording::WAITS_AFTER_OUTSIDE_CHANGE),
         action: change.action,
         state: change.state,
         text: change.outcome.or(change.waiting_for),
@@ -378,6 +397,10 @@ fn entry_for(next: &Next, before: &Plan, plan: &Plan) -> Option<Draft> {
     match (next, before.current()) {
         _ if plan.state.is_final() => Some(draft(None, "plan_ended", plan, &text())),
         (Next::Pause(_), _) => Some(draft(None, "plan_paused", plan, &text())),
+        (Next::Reopen(at), _) => {
+            let what = format!("step {} is due again.", at + 1);
+            Some(draft(None, "plan_step_reopened", plan, &what))
+        }
         (Next::Finish(_), Some((at, step))) if step.kind != PlanStepKind::Change => {
             let what = format!("step {} is done: {}.", at + 1, step.text);
             Some(draft(None, "plan_step_done", before, &what))

@@ -118,7 +118,11 @@ impl Plans {
             .require_permission(&operator, needed, REFUSAL)
             .await?;
         validate_request(&mut request)?;
-        let _deciding = monitor.decision_lock.lock().await;
+        let is_recovery = matches!(request.goal, Goal::Recover { .. });
+        if is_recovery {
+            self.require_recover(&operator, &cluster).await?;
+        }
+        let mut deciding = Some(monitor.decision_lock.lock().await);
         monitor.poll(POLL_WAIT).await;
         let view = monitor.view(self.core.now());
         let seen = audited_state(&view, &[]);
@@ -140,6 +144,11 @@ impl Plans {
             .await?;
         let requester = Requester::of(&self.changes.access, &operator).await?;
         let _submitting = self.submitting.lock().await;
+        if is_recovery {
+            // A plan that it cancels may be waiting for this lock.
+            deciding.take();
+            self.clear_for_recovery(&plan, &operator).await?;
+        }
         if let Err(error) = self.require_no_other_plan(&plan) {
             return Err(self.refused(&operator, &cluster, error).await);
         }
@@ -209,6 +218,12 @@ impl Plans {
             Some(previewed) if *previewed != plan.digest => {
                 moved("The members or the steps are no longer those of the preview.".to_owned())
             }
+            // The preview of a recovery is also the runbook for a cluster that needs none.
+            _ if plan.checks.iter().any(|it| it.level == Level::Refuse) => {
+                Err(ControlError::Refused {
+                    checks: plan.checks,
+                })
+            }
             _ => Ok(plan),
         }
     }
@@ -220,6 +235,9 @@ impl Plans {
         goal: &Goal,
     ) -> Result<Plan> {
         let (view, registration) = (monitor.with_work_of_groups(view), &monitor.registration);
+        if matches!(goal, Goal::Recover { .. }) {
+            return self.propose_recovery(monitor, &view, goal).await;
+        }
         let hosts = plan::leaving_hosts(goal, &view, registration);
         let mut names = monitor.with_fleet(|fleet| {
             let of_hosts = hosts.iter().filter_map(|host| Some(fleet?.groups_of(host)));
@@ -263,16 +281,9 @@ impl Plans {
         Ok(plan)
     }
 
-    /// A plan of a whole program and one of a group exclude each other too.
     fn require_no_other_plan(&self, plan: &Plan) -> Result<()> {
         let open: Vec<Plan> = self.open.lock().values().map(|it| it.plan()).collect();
-        let overlaps =
-            |it: &&Plan| it.group.is_none() || plan.group.is_none() || it.group == plan.group;
-        let Some(other) = open
-            .iter()
-            .filter(|it| it.cluster == plan.cluster)
-            .find(overlaps)
-        else {
+        let Some(other) = open.iter().find(|it| super::overlaps(it, plan)) else {
             return Ok(());
         };
         let check = Check::new(
@@ -293,6 +304,17 @@ impl Plans {
                 .await?;
         }
         Ok(())
+    }
+
+    pub(super) async fn require_recover(
+        &self,
+        operator: &Operator,
+        cluster: &ClusterName,
+    ) -> Result<()> {
+        let needed = (Permission::Act(Verb::Recover), Some(cluster));
+        self.monitor
+            .require_permission(operator, needed, REFUSAL)
+            .await
     }
 
     /// Records that a request is refused because of `error`, and returns `error`.
@@ -319,7 +341,7 @@ impl Plans {
         demands.reduce(ApprovalRequirement::strictest)
     }
 
-    async fn monitor_of(
+    pub(super) async fn monitor_of(
         &self,
         operator: &Operator,
         cluster: &str,
@@ -336,6 +358,11 @@ fn validate_goal(goal: &Goal) -> Result<()> {
     let name = match goal {
         Goal::Replace { member: name, .. } | Goal::Evacuate { zone: name, .. } => Some(name),
         Goal::Restart { version } => version.as_ref(),
+        Goal::Recover {
+            from,
+            from_snapshot,
+            ..
+        } => from.as_ref().or(from_snapshot.as_ref()),
         Goal::Resize { .. } | Goal::Defragment => None,
     };
     name.map_or(Ok(()), |name| request::validate_name(name))?;

@@ -1,7 +1,7 @@
 //! Copies of snapshots in object storage. A copy that fails is repeated in the background while Quorate has
 //! the file.
 
-use quorate_audit_log::{Draft, signing_keys};
+use quorate_audit_log::Draft;
 use quorate_domain::{audit::Outcome, text::listed};
 use serde_json::json;
 
@@ -42,15 +42,13 @@ impl Snapshots {
         let settings = settings.ok_or("the storage is no longer configured for this cluster")?;
         let source = self.file_to_hand_out(snapshot).zip(snapshot.manifest());
         let (file, manifest) = source.ok_or("the file of the snapshot is not available")?;
-        let sign = |text: &str| {
-            signing_keys::sign(&self.core.log, text).map_err(|error| error.to_string())
-        };
+        let sign = |text: &str| self.sign(text);
         let connected = settings.connect().map_err(|error| error.to_string())?;
         let saved = connected.save_snapshot(file, &manifest, sign);
         saved.await.map_err(|error| error.to_string())
     }
 
-    /// Completes what failed or was interrupted: the encryption of files, and their copies.
+    /// Completes what failed or was interrupted: the encryption of files, their manifests, and their copies.
     pub(crate) async fn repeat_pending(&self) -> Result<()> {
         for mut snapshot in self.snapshot_table.with_files().await? {
             let Some(monitor) = self.monitor.clusters.get(&snapshot.cluster) else {
@@ -72,6 +70,7 @@ impl Snapshots {
                 tracing::warn!(%error, id = snapshot.id, "cannot encrypt a snapshot");
                 continue;
             }
+            self.write_manifest(&snapshot).await;
             let before = snapshot.copies.clone();
             self.store_copies(&mut snapshot).await?;
             let newly = before.iter().zip(&snapshot.copies).filter(|(before, now)| {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use quorate_domain::{
     cluster::ClusterName,
     job::ChangeId,
-    snapshots::{PastSnapshot, SnapshotOrigin},
+    snapshots::{PastSnapshot, RestoreTest, SnapshotOrigin},
     timestamp::Timestamp,
 };
 use quorate_object_storage::{Digest, Manifest, Signature, StoredSnapshot};
@@ -44,6 +44,8 @@ pub struct Snapshot {
     pub released: bool,
     /// In object storage.
     pub copies: Vec<SnapshotCopy>,
+    /// Its newest restore test. It has a row of its own, and is added when snapshots are listed.
+    pub restore_test: Option<RestoreTest>,
     /// The file on this machine.
     #[serde(skip)]
     pub(crate) file: Option<PathBuf>,

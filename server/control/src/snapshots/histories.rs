@@ -2,7 +2,8 @@
 
 use quorate_audit_log::{Draft, escape};
 use quorate_domain::{
-    cluster::ClusterName,
+    cluster::{ClusterName, MemberId},
+    observation::Observation,
     permission::Permission,
     snapshots::{SnapshotOrigin, continued_history},
     timestamp::Timestamp,
@@ -58,6 +59,18 @@ fn last_origin(snapshots: &[Snapshot]) -> Option<&SnapshotOrigin> {
     origins.max_by_key(|origin| origin.sequence)
 }
 
+/// That of the member that has made the snapshot, or else of any other.
+fn recovery_command(
+    observation: Option<&Observation>,
+    receipt: &SnapshotReceipt,
+) -> Option<(MemberId, Vec<String>)> {
+    let nodes = observation.iter().flat_map(|it| &it.nodes);
+    let commands = nodes.filter_map(|it| Some((&it.id, &it.says.as_ref()?.recovery_command)));
+    let published = commands.filter(|(_, command)| !command.is_empty());
+    let (id, command) = published.min_by_key(|(id, _)| Some(&id.0) != receipt.member.as_ref())?;
+    Some((id.clone(), command.clone()))
+}
+
 impl Snapshots {
     /// The origin of a new snapshot, and whether it ends a history with earlier ones.
     pub(super) async fn origin(
@@ -65,6 +78,7 @@ impl Snapshots {
         job: &Job,
         receipt: &SnapshotReceipt,
     ) -> Result<(SnapshotOrigin, bool)> {
+        let members = quorate_domain::recovery::members(&job.monitor.view(job.now()));
         let mut origin = {
             let state = job.monitor.state.read();
             let mut nodes = state.observation.iter().flat_map(|it| &it.nodes);
@@ -79,6 +93,9 @@ impl Snapshots {
                 history_changed_at: state.memory.history.changed_at(),
                 version: version.or(common),
                 seal: receipt.seal.clone(),
+                seal_threshold: receipt.seal_threshold,
+                members,
+                recovery_command: recovery_command(state.observation.as_ref(), receipt),
             }
         };
         let earlier = self.snapshot_table.of_cluster(job.monitor.name()).await?;

@@ -4,10 +4,7 @@ use std::{path::PathBuf, sync::Arc};
 
 use async_trait::async_trait;
 use quorate_database::free_bytes;
-use quorate_domain::{
-    cluster::Kind,
-    text::{grouped, listed, size},
-};
+use quorate_domain::text::{grouped, listed, size};
 use quorate_drivers::{Exchange, SnapshotReceipt, SnapshotTarget};
 use quorate_object_storage::Digest;
 
@@ -15,12 +12,13 @@ use super::{
     Occasion, copies::describe_copies, digest, plan::distinct_names, schedules::schedule_of,
 };
 use crate::{
-    Result, Snapshot, SnapshotCopy, Snapshots,
+    ControlError, Result, Snapshot, SnapshotCopy, Snapshots,
     auth::Scope,
     changes::{
         SnapshotKeeper,
         jobs::{Ending, Job},
     },
+    monitor::ClusterMonitor,
 };
 
 const NEW_HISTORY: &str = " The cluster was restored or rebuilt since the previous snapshot, or has lost data. \
@@ -28,8 +26,15 @@ const NEW_HISTORY: &str = " The cluster was restored or rebuilt since the previo
 
 #[async_trait]
 impl SnapshotKeeper for Snapshots {
-    fn check_storage(&self, names: &[String], cluster: Scope<'_>, kind: Kind) -> Result<()> {
-        self.plan.check_storage(names, cluster, kind)
+    fn check_storage(&self, names: &[String], monitor: &ClusterMonitor) -> Result<()> {
+        if monitor.keeps_snapshots() && !names.is_empty() {
+            let problem = format!(
+                "snapshots of {} stay in the cluster, so they cannot be stored elsewhere",
+                monitor.registration.kind.title()
+            );
+            return Err(ControlError::invalid(problem, "Leave out the storage."));
+        }
+        self.plan.check_storage(names, monitor.scope())
     }
 
     fn storages(&self, cluster: Scope<'_>, requested: Option<&[String]>) -> Vec<String> {
@@ -42,6 +47,10 @@ impl SnapshotKeeper for Snapshots {
             free_bytes,
             ..SnapshotTarget::new(self.file_of(job))
         }
+    }
+
+    async fn content(&self, job: &Job, snapshot: &str) -> Result<PathBuf, String> {
+        self.verified_content(job.monitor.name(), snapshot).await
     }
 
     async fn keep(
@@ -114,6 +123,7 @@ impl Snapshots {
             None => self.add_row(job, receipt).await?,
         };
         self.encrypt_file(&mut snapshot).await?;
+        self.write_manifest(&snapshot).await;
         let storages = snapshot.copies.iter().map(|copy| copy.storage.as_str());
         let storages: Vec<&str> = storages.collect();
         if !storages.is_empty() {

@@ -1,6 +1,9 @@
 //! The snapshots that a user may see.
 
-use super::store::{Row, SNAPSHOTS, with_file};
+use super::{
+    restore_tests::with_test,
+    store::{Row, SNAPSHOTS, with_file},
+};
 use crate::{ControlError, Operator, Page, Result, Snapshot, Snapshots};
 
 impl Snapshots {
@@ -45,12 +48,12 @@ impl Snapshots {
 
     fn shown(&self, mut snapshot: Snapshot) -> Snapshot {
         let summaries = self.summaries.lock();
-        let mut held = summaries
-            .get(&snapshot.cluster)
-            .into_iter()
-            .flat_map(|it| &it.held);
+        let Some(summary) = summaries.get(&snapshot.cluster) else {
+            return snapshot;
+        };
+        let mut held = summary.held.iter();
         snapshot.held =
             snapshot.exists() && held.any(|it| Some(it.history.as_str()) == snapshot.history());
-        snapshot
+        with_test(snapshot, &summary.restore_tests)
     }
 }

@@ -7,13 +7,13 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_audit_log::{DeletionPermit, Draft};
+use quorate_audit_log::{DeletionPermit, Draft, signing_keys};
 use quorate_domain::{
     cluster::ClusterName,
     snapshots::{KeepRule, expired},
 };
 use quorate_limits::SNAPSHOT_BYTES;
-use quorate_object_storage::{Digest, Recipients};
+use quorate_object_storage::{Digest, Recipients, SnapshotName, Storage};
 use serde_json::json;
 use uuid::fmt::Hyphenated;
 
@@ -69,18 +69,36 @@ impl Snapshots {
         let _ = self.local.limits.set(limits);
     }
 
-    /// Where the driver writes a snapshot. Cluster names are not safe paths.
+    /// Where the driver writes a snapshot.
     pub(super) fn file_named(&self, cluster: &ClusterName, id: &str) -> PathBuf {
-        let plain = |character: char| {
-            if character.is_ascii_alphanumeric() || matches!(character, '-' | '_') {
-                character
-            } else {
-                '_'
-            }
+        let name = SnapshotName {
+            id: id.to_owned(),
+            cluster: cluster.to_string(),
         };
-        let cluster: String = cluster.as_str().chars().take(64).map(plain).collect();
         let directory = self.core.data_dir.join(DIRECTORY);
-        directory.join(format!("{cluster}-{id}.snap"))
+        directory.join(format!("{}.snap", name.file_stem()))
+    }
+
+    /// Lets commands find and check the file without a server. The snapshot is good without that, so a failure is
+    /// only logged, and `repeat_pending` tries again.
+    pub(super) async fn write_manifest(&self, snapshot: &Snapshot) {
+        let has_file = snapshot.file.as_deref().is_some_and(Path::is_file);
+        let Some(manifest) = snapshot.manifest().filter(|_| has_file) else {
+            return;
+        };
+        let write = async {
+            let storage = Storage::in_data_directory(&self.core.data_dir.join(DIRECTORY))?;
+            storage
+                .save_manifest(&manifest, |text| self.sign(text))
+                .await
+        };
+        if let Err(error) = write.await {
+            tracing::warn!(%error, id = snapshot.id, "cannot write the manifest of a snapshot");
+        }
+    }
+
+    pub(super) fn sign(&self, text: &str) -> Result<String, String> {
+        signing_keys::sign(&self.core.log, text).map_err(|error| error.to_string())
     }
 
     /// Encrypts the plain files that no row names, as after the loss of `quorate.db`. Their history is unknown,
@@ -108,6 +126,7 @@ impl Snapshots {
                 tokio::fs::remove_file(&file)
                     .await
                     .map_err(ControlError::file(&file))?;
+                remove_manifest(&file).await;
             }
         }
         Ok(())
@@ -229,6 +248,12 @@ impl Snapshots {
             self.local.stuck.lock().insert(file);
             return Ok(());
         }
+        remove_manifest(&self.file_named(&snapshot.cluster, &snapshot.id)).await;
         self.snapshot_table.update_file(&snapshot).await
     }
+}
+
+/// `plain`: the name of the snapshot's file before encryption.
+async fn remove_manifest(plain: &Path) {
+    let _may_be_missing = tokio::fs::remove_file(plain.with_extension("json")).await;
 }

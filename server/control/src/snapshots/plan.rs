@@ -6,10 +6,8 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 use quorate_domain::{
-    cluster::{ClusterName, Kind},
-    selector::ClusterSelector,
-    snapshots::KeepRule,
-    text::listed,
+    cluster::ClusterName, selector::ClusterSelector, snapshots::KeepRule, text::listed,
+    timestamp::Timestamp,
 };
 use quorate_object_storage::StorageSettings;
 use quorate_schedule::{Progress, Schedule};
@@ -29,6 +27,7 @@ pub struct SnapshotSchedule {
     /// Public keys of age.
     pub encrypt_to: Vec<String>,
     pub alert_after_ms: Option<u64>,
+    pub restore_test_within_ms: Option<u64>,
 }
 
 impl SnapshotSchedule {
@@ -42,6 +41,8 @@ impl SnapshotSchedule {
 pub(crate) struct ScheduleState {
     pub(crate) is_paused: bool,
     pub(crate) progress: BTreeMap<ClusterName, Progress>,
+    /// Since when it requires restore tests of each cluster.
+    pub(crate) tests_required_since: BTreeMap<ClusterName, Timestamp>,
 }
 
 #[derive(Default)]
@@ -59,6 +60,16 @@ impl SnapshotPlan {
     ) -> impl Iterator<Item = &'a SnapshotSchedule> {
         let schedules = self.schedules.iter();
         schedules.filter(move |schedule| schedule.covers(cluster))
+    }
+
+    pub(crate) fn tests_required_since(
+        &self,
+        schedule: &SnapshotSchedule,
+        cluster: &ClusterName,
+    ) -> Option<Timestamp> {
+        let states = self.states.lock();
+        let state = states.get(&schedule.name)?;
+        state.tests_required_since.get(cluster).copied()
     }
 
     /// The storages of all schedules that cover the cluster.
@@ -101,19 +112,7 @@ impl SnapshotPlan {
     }
 
     /// Checks the storages that a request for a snapshot names. Those of other clusters seem not to exist.
-    pub(crate) fn check_storage(
-        &self,
-        names: &[String],
-        cluster: Scope<'_>,
-        kind: Kind,
-    ) -> Result<()> {
-        if kind.profile().keeps_snapshots && !names.is_empty() {
-            let problem = format!(
-                "snapshots of {} stay in the cluster, so they cannot be stored elsewhere",
-                kind.title()
-            );
-            return Err(ControlError::invalid(problem, "Leave out the storage."));
-        }
+    pub(crate) fn check_storage(&self, names: &[String], cluster: Scope<'_>) -> Result<()> {
         let known = self.storages_for(cluster).map(|it| it.name.as_str());
         let known: Vec<&str> = known.collect();
         let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) else {
@@ -154,6 +153,7 @@ mod tests {
             keep: Some(KeepRule::default()),
             encrypt_to: Vec::new(),
             alert_after_ms: None,
+            restore_test_within_ms: None,
         }
     }
 

@@ -106,6 +106,7 @@ impl Schedules {
                     .all(|it| !self.plan().encrypt_to(it.scope()).is_empty()),
                 keep: schedule.keep,
                 alert_after_ms: schedule.alert_after_ms,
+                restore_test_within_ms: schedule.restore_test_within_ms,
                 paused: state.is_paused,
                 next: next.filter(|_| !state.is_paused),
             });
@@ -219,11 +220,10 @@ impl Schedules {
         let (changes, cluster) = (&self.changes, monitor.name().as_str());
         let preview = changes.preview(operator, cluster, &Action::Snapshot);
         let preview = preview.await?;
-        let stays_in_cluster = monitor.registration.kind.profile().keeps_snapshots;
         let request = ChangeParameters {
             fingerprint: Some(preview.fingerprint),
             reason: reason.to_owned(),
-            storage: (!stays_in_cluster).then(|| schedule.storage.clone()),
+            storage: (!monitor.keeps_snapshots()).then(|| schedule.storage.clone()),
             ..ChangeParameters::default()
         };
         changes
@@ -232,7 +232,8 @@ impl Schedules {
     }
 }
 
-/// A program with many groups has no snapshot of its own.
+/// A program with many groups has a snapshot of its own only if it can be downloaded.
 fn covers(schedule: &SnapshotSchedule, monitor: &ClusterMonitor) -> bool {
-    schedule.covers(monitor.scope()) && monitor.client.groups().is_none()
+    let has_snapshots = || monitor.client.groups().is_none() || !monitor.keeps_snapshots();
+    schedule.covers(monitor.scope()) && has_snapshots()
 }

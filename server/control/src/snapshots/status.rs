@@ -6,7 +6,10 @@ use std::{
 };
 
 use quorate_domain::{
-    cluster::ClusterName, health::SnapshotStatus, snapshots::COMPARED_SIZES, timestamp::Timestamp,
+    cluster::ClusterName,
+    health::SnapshotStatus,
+    snapshots::{COMPARED_SIZES, RestoreTest},
+    timestamp::Timestamp,
 };
 
 use crate::{
@@ -28,6 +31,8 @@ pub(crate) struct Summary {
     /// The newest snapshots that exist and that decisions rely on, newest first.
     pub(super) recent: Vec<Snapshot>,
     pub(super) held: Vec<HeldSnapshots>,
+    /// Newest first.
+    pub(super) restore_tests: Vec<RestoreTest>,
     /// The IDs that the next run of each schedule deletes.
     pub(super) to_delete: BTreeMap<String, Vec<String>>,
 }
@@ -37,6 +42,8 @@ impl Snapshots {
         // An older status must not replace a newer one.
         let _one = self.updating.lock().await;
         let mut snapshots = self.snapshot_table.of_cluster(monitor.name()).await?;
+        let tests = self.snapshot_table.restore_tests(monitor.name()).await?;
+        let test_status = self.restore_test_status(monitor, &tests);
         let held = HeldSnapshots::of(&snapshots);
         // One from the future was taken while the clock was wrong, and would hide that newer ones are missing.
         let now = self.core.now();
@@ -72,6 +79,7 @@ impl Snapshots {
                 .cloned()
                 .collect(),
             held,
+            restore_tests: tests,
             to_delete: to_delete.collect(),
         };
         self.summaries
@@ -80,6 +88,7 @@ impl Snapshots {
         {
             let memory = &mut monitor.state.write().memory;
             memory.snapshots = status;
+            memory.restore_tests = test_status;
             memory.last_snapshot_at = snapshots.iter().find(|it| it.exists()).map(|it| it.at);
         }
         monitor.tick();

@@ -1,13 +1,13 @@
-//! Rows of the snapshots that Quorate created, and what it remembers of each schedule.
+//! Rows of the snapshots that Quorate created and of their restore tests, and what it remembers of each schedule.
 
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
 };
 
-use quorate_domain::cluster::ClusterName;
+use quorate_domain::{cluster::ClusterName, snapshots::RestoreTest};
 
-use super::ScheduleState;
+use super::{ScheduleState, restore_tests::with_test};
 use crate::{
     ControlError, Database, Json, Result, Snapshot, SnapshotCopy,
     base::{database::Statement, list::List},
@@ -22,6 +22,9 @@ pub(crate) const SNAPSHOTS: List = List {
     condition: "TRUE",
     doing: "listing snapshots",
 };
+
+/// For each cluster.
+const KEPT_RESTORE_TESTS: u32 = 100;
 
 pub(super) type Row = (Json<Snapshot>, Option<String>);
 
@@ -101,6 +104,33 @@ impl SnapshotTable {
         self.execute_all("deleting snapshots", deletes).await
     }
 
+    /// Deletes the oldest tests of the cluster, except for the last one that passed: no number of failures may
+    /// hide which snapshot still works.
+    pub(crate) async fn insert_restore_test(&self, test: &RestoreTest) -> Result<()> {
+        let insert =
+            sqlx::query("INSERT INTO restore_tests (cluster, passed, document) VALUES (?, ?, ?)")
+                .bind(test.cluster.as_str())
+                .bind(test.passed)
+                .bind(Json(test));
+        let delete = sqlx::query(
+            "DELETE FROM restore_tests WHERE cluster = ?1
+             AND id NOT IN (SELECT id FROM restore_tests WHERE cluster = ?1 ORDER BY id DESC LIMIT ?2)
+             AND id IS NOT (SELECT MAX(id) FROM restore_tests WHERE cluster = ?1 AND passed)",
+        )
+        .bind(test.cluster.as_str())
+        .bind(KEPT_RESTORE_TESTS);
+        self.execute_all("adding a restore test", vec![insert, delete])
+            .await
+    }
+
+    /// The last one that was reported comes first, whatever the clock did.
+    pub(crate) async fn restore_tests(&self, cluster: &ClusterName) -> Result<Vec<RestoreTest>> {
+        let tests =
+            sqlx::query_as("SELECT document FROM restore_tests WHERE cluster = ? ORDER BY id DESC")
+                .bind(cluster.as_str());
+        self.0.documents("listing restore tests", tests).await
+    }
+
     async fn execute_all(&self, doing: &'static str, statements: Vec<Statement>) -> Result<()> {
         if statements.is_empty() {
             return Ok(());
@@ -122,7 +152,9 @@ impl SnapshotTable {
         )
         .bind(cluster.as_str());
         let rows = self.0.rows("listing snapshots", snapshots).await?;
-        Ok(rows.into_iter().map(with_file).collect())
+        let tests = self.restore_tests(cluster).await?;
+        let snapshots = rows.into_iter().map(with_file);
+        Ok(snapshots.map(|it| with_test(it, &tests)).collect())
     }
 
     /// The snapshots with a file on this machine, newest first.

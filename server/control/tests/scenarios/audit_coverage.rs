@@ -34,6 +34,7 @@ const READ_ONLY: &[&str] = &[
     "plans.open",
     "plans.list",
     "plans.allows",
+    "plans.recovery_options",
     "audit_log.size",
     "audit_log.status",
     "audit_log.checkpoint",
@@ -52,6 +53,8 @@ const READ_ONLY: &[&str] = &[
     "snapshots.newest_of_each_cluster",
     "snapshots.get",
     "snapshots.held",
+    "snapshots.restore_tests",
+    "snapshots.newest_restore_tests",
     "snapshots.take_inventory_for_tests",
     "snapshots.set_limits",
     "snapshots.repeat_copies_for_tests",
@@ -138,6 +141,7 @@ const COVERED: &[&str] = &[
     "plans.cancel",
     "plans.confirm",
     "plans.claim",
+    "plans.upload_snapshot",
     "audit_log.entries",
     "audit_log.rows",
     "audit_log.entry",
@@ -161,6 +165,7 @@ const COVERED: &[&str] = &[
     "changes.submit_with_proof",
     // Tested in the snapshot scenarios.
     "snapshots.release",
+    "snapshots.report_restore_test",
     "schedules.start",
     "schedules.set_paused",
     // Tested in the step-up scenarios.

@@ -59,8 +59,19 @@ impl Fixture {
 
     /// Restarts Quorate in the directory of a stopped one, once that has released its files.
     pub async fn again(directory: tempfile::TempDir, cluster: Cluster) -> Self {
+        Self::again_with(directory, cluster, |_| {}).await
+    }
+
+    /// Restarts it with other settings than usual.
+    pub async fn again_with(
+        directory: tempfile::TempDir,
+        cluster: Cluster,
+        change: impl Fn(&mut Settings),
+    ) -> Self {
         let control = until("the former console let go of its files", || async {
-            match Control::start(settings(directory.path(), &cluster)).await {
+            let mut settings = settings(directory.path(), &cluster);
+            change(&mut settings);
+            match Control::start(settings).await {
                 Ok(control) => Some(control),
                 Err(ControlError::AlreadyRunning { .. }) => None,
                 Err(other) => panic!("{other}"),
@@ -222,6 +233,7 @@ pub fn settings_with(directory: &std::path::Path, driver: Arc<dyn Driver>) -> Se
         read_only: false,
         clusters: vec![ClusterSetup {
             registration: Registration {
+                config_file: None,
                 name: ClusterName::from(CLUSTER),
                 kind: Kind::Simulated,
                 tags: vec!["test".to_owned()],

@@ -4,6 +4,7 @@
 mod accidents;
 mod account_fixture;
 mod accounts;
+mod action_roles;
 mod advice;
 mod approval_endings;
 mod approvals;
@@ -30,6 +31,7 @@ mod plan_access;
 mod plan_interruptions;
 mod plans;
 mod restart;
+mod restore_tests;
 mod revocation;
 mod role_coverage;
 mod saved_addresses;

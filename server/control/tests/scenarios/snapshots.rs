@@ -114,7 +114,7 @@ fn storage(name: &str, folder: &Path) -> StorageSettings {
 }
 
 /// Runs every night, and keeps two snapshots.
-fn schedule(name: &str, storage: &str) -> SnapshotSchedule {
+pub fn schedule(name: &str, storage: &str) -> SnapshotSchedule {
     SnapshotSchedule {
         name: name.to_owned(),
         selector: ClusterSelector::new(&[CLUSTER], &[]),
@@ -126,6 +126,7 @@ fn schedule(name: &str, storage: &str) -> SnapshotSchedule {
         }),
         encrypt_to: Vec::new(),
         alert_after_ms: Some(3_600_000),
+        restore_test_within_ms: None,
     }
 }
 
@@ -276,7 +277,7 @@ async fn storage_that_is_named_twice_gets_one_copy() {
     assert_eq!(copies(&fixture).await, [CopyState::Stored]);
 }
 
-async fn finding(fixture: &Fixture, code: FindingCode) -> Finding {
+pub async fn finding(fixture: &Fixture, code: FindingCode) -> Finding {
     let of = |view: &ClusterView| view.findings.iter().find(|it| it.code == code).cloned();
     let view = fixture.wait_for_view(|view| of(view).is_some()).await;
     of(&view).unwrap()

@@ -43,6 +43,8 @@ pub(super) struct Identity {
     pub raft_address: Option<String>,
     #[serde(default, deserialize_with = "identifiers")]
     pub rights: Vec<String>,
+    #[serde(default, deserialize_with = "identifiers")]
+    pub recovery_command: Vec<String>,
     #[serde(default, deserialize_with = "bounded_list")]
     pub capabilities: Vec<AgentCapability>,
 }
@@ -55,6 +57,8 @@ pub(super) struct AgentCapability {
     supported: bool,
     #[serde(default = "yes")]
     target: bool,
+    #[serde(default)]
+    download: bool,
     #[serde(default, deserialize_with = "optional_sentence")]
     note: Option<String>,
 }
@@ -72,6 +76,7 @@ impl Identity {
             let AgentCapability {
                 supported,
                 target,
+                download,
                 note,
                 ..
             } = capability.clone();
@@ -80,6 +85,7 @@ impl Identity {
                 supported,
                 note,
                 target,
+                adds_download: download,
             })
         };
         self.capabilities.iter().filter_map(known).collect()
@@ -245,6 +251,9 @@ impl View {
             fault: self.stop_reason(),
             version: identity.and_then(|identity| identity.program.clone()),
             raft_address: identity.and_then(|identity| identity.raft_address.clone()),
+            recovery_command: identity
+                .map(|identity| identity.recovery_command.clone())
+                .unwrap_or_default(),
             ..SelfReport::default()
         }
     }

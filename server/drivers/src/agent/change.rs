@@ -1,7 +1,9 @@
 //! Sends one change to the leader, with the membership revision it was decided on, and interprets
 //! the response.
 
-use quorate_domain::{action::Action, change::Step, cluster::MemberId};
+use quorate_domain::{
+    action::Action, change::Step, cluster::MemberId, recovery::RecoveryOperation,
+};
 use serde_json::{Value, json};
 use url::Url;
 
@@ -24,6 +26,12 @@ use crate::{
 const MAX_REDIRECTS: u32 = 2;
 
 pub(super) async fn apply(agent: &Agent, step: &Step) -> Applied {
+    if let Action::Recover { operation } = &step.action {
+        return match operation {
+            RecoveryOperation::Verify => agent.verify().await,
+            _ => not_sent("not-supported", "Agents cannot do this while they run."),
+        };
+    }
     if agent
         .multi_group
         .as_ref()

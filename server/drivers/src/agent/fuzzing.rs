@@ -37,6 +37,7 @@ pub fn evaluate(identity: &[u8], view: &[u8]) -> bool {
         .map(|node| node.id.clone())
         .collect();
     let registration = Registration {
+        config_file: None,
         name: ClusterName::from("fuzzed"),
         kind: Kind::Agent,
         tags: Vec::new(),

@@ -11,7 +11,10 @@ use url::Url;
 use super::probe::NodeResponse;
 use crate::{
     common::{
-        address_book::AddressBook, node::own, notes::DifferingViews, replacement::Replacement,
+        address_book::AddressBook,
+        node::own,
+        notes::DifferingViews,
+        replacement::{Replacement, Successor},
     },
     http::{may_follow, origin},
 };
@@ -48,10 +51,11 @@ impl ClusterMemory {
     }
 
     /// Forgets the members, to continue with another cluster.
-    pub fn continue_with(&mut self, cluster_id: String) {
-        self.cluster_id = Some(cluster_id);
+    pub fn continue_with(&mut self, successor: Successor) {
+        self.cluster_id = successor.cluster_id;
+        self.replacement = Replacement::default();
         self.membership = None;
-        self.address_book.forget_members();
+        self.address_book.forget_members(successor.addresses);
     }
 
     /// All addresses to poll.

@@ -10,9 +10,10 @@ use std::{
 
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
 use quorate_domain::{
+    capability::Capability,
     cluster::{Kind, MemberId},
     groups::{Fleet, Host},
-    observation::{Answer, NodeReport, Note, Observation},
+    observation::{Answer, NodeReport, Note, Observation, SelfReport},
     timestamp::Timestamp,
 };
 use quorate_limits::Limit;
@@ -22,6 +23,7 @@ use url::Url;
 use super::{
     Agent,
     answers::Identity,
+    download::Source,
     group_list::fetch_groups,
     probe::{GROUP, NodeResponse},
 };
@@ -63,6 +65,8 @@ struct MultiGroupState {
     /// Addresses that report more than Quorate reads, with the limit they exceed.
     refused: BTreeMap<String, &'static Limit>,
     about: Option<Identity>,
+    /// The last identity at each address that published a recovery command.
+    recoverable: BTreeMap<Url, Identity>,
 }
 
 /// What is known about the host at an address.
@@ -104,6 +108,31 @@ impl MultiGroup {
         let fleet = self.write();
         let found = fleet.hosts().find(|it| &*it.id == host.as_str())?;
         origin(&found.address).ok()
+    }
+
+    pub fn capabilities(&self) -> Vec<Capability> {
+        let state = self.state();
+        let about = state.about.as_ref();
+        about.map(Identity::capabilities).unwrap_or_default()
+    }
+
+    /// The hosts that together have all groups.
+    ///
+    /// # Errors
+    /// Why there are none, as a sentence.
+    pub fn snapshot_sources(&self) -> Result<Vec<Source>, String> {
+        let fleet = self.write();
+        let sources = fleet.snapshot_sources().map_err(|group| {
+            format!("No snapshot was saved: no host that responds runs the group {group}.")
+        })?;
+        let source = |(host, groups): (&Host, Vec<String>)| -> Result<Source, String> {
+            Ok(Source {
+                member: MemberId::from(host.id.as_ref()),
+                url: origin(&host.address).map_err(|why| why.to_string())?,
+                groups,
+            })
+        };
+        sources.into_iter().map(source).collect()
     }
 
     /// Forgets all hosts and groups, to continue with another cluster.
@@ -203,6 +232,7 @@ impl MultiGroup {
 
     /// A report for each host. Its replicas are reported by group.
     fn hosts(&self, agent: &Agent, now: Timestamp) -> Vec<NodeReport> {
+        let mut own_reports = self.own_reports();
         let fleet = self.write();
         let report = |host: &Host| {
             let url = origin(&host.address).ok()?;
@@ -215,10 +245,24 @@ impl MultiGroup {
                 answer: host.answer.clone(),
                 response: response.response_details(),
                 at: host.heard_at.unwrap_or(now),
-                says: None,
+                says: own_reports.remove(&*host.id).filter(|_| host.answers()),
             })
         };
         fleet.hosts().filter_map(report).collect()
+    }
+
+    /// What hosts report about themselves that depends on no group, by their names.
+    fn own_reports(&self) -> BTreeMap<String, SelfReport> {
+        let report = |identity: &Identity| {
+            let report = SelfReport {
+                recovery_command: identity.recovery_command.clone(),
+                raft_address: identity.raft_address.clone(),
+                version: identity.program.clone(),
+                ..SelfReport::default()
+            };
+            (identity.member.clone(), report)
+        };
+        self.state().recoverable.values().map(report).collect()
     }
 
     /// Starts a poll. Returns whether it reads everything.

@@ -44,7 +44,9 @@ pub(super) fn build_observation(
     let mut notes = about_addresses(responses.values());
     notes.extend(memory.replacement.note().or_else(|| two_clusters(&foreign)));
     notes.extend(differing(memory, &ours, leader));
-    let (former, cluster_id) = (memory.address_book.former(), memory.cluster_id.as_deref());
+    let former = memory.address_book.former();
+    let cluster_id = memory.address_book.former_cluster_id();
+    let cluster_id = cluster_id.or(memory.cluster_id.as_deref());
     notes.extend(former_voters(responses.values(), former, cluster_id));
     notes.extend(several_leaders(responses.values().filter_map(|node| {
         let view = node

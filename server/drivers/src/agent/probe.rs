@@ -111,6 +111,7 @@ pub(super) fn read(url: Url, at: Timestamp, identity: Identity, view: View) -> N
         true => Identity {
             member: view.member.clone(),
             raft_address: None,
+            recovery_command: Vec::new(),
             ..identity
         },
         false => identity,

@@ -41,6 +41,10 @@ pub(crate) struct AddressBook {
     other_nodes: Vec<Url>,
     /// Where voters were before a forced recovery.
     former: Vec<Url>,
+    /// The cluster ID of these voters, if the recovered cluster has another one.
+    former_cluster_id: Option<String>,
+    /// Where a recovered cluster responded when it was adopted. They are polled like seeds.
+    adopted: Vec<Url>,
     /// Addresses at which several members answer, as behind a load balancer. They are polled, but
     /// identify no member.
     shared: BTreeSet<Url>,
@@ -74,6 +78,8 @@ impl AddressBook {
             saved: None,
             other_nodes: Vec::new(),
             former: Vec::new(),
+            former_cluster_id: None,
+            adopted: Vec::new(),
             shared: BTreeSet::new(),
         }
     }
@@ -98,13 +104,35 @@ impl AddressBook {
         self.saved.get_or_insert_with(|| addresses.by_member());
     }
 
-    /// Replaces the addresses of former voters. Returns whether they have changed.
-    pub(crate) fn set_former(&mut self, addresses: Vec<Url>) -> bool {
+    /// Replaces the addresses of former voters, and their own cluster ID. Returns whether the addresses
+    /// have changed.
+    pub(crate) fn set_former(&mut self, addresses: Vec<Url>, cluster_id: Option<&str>) -> bool {
+        self.former_cluster_id = cluster_id.map(str::to_owned);
         std::mem::replace(&mut self.former, addresses) != self.former
     }
 
     pub(crate) fn former(&self) -> &[Url] {
         &self.former
+    }
+
+    pub(crate) fn former_cluster_id(&self) -> Option<&str> {
+        self.former_cluster_id.as_deref()
+    }
+
+    /// The addresses of former voters that belong to another cluster since the recovery.
+    pub(crate) fn foreign(&self) -> &[Url] {
+        match self.former_cluster_id {
+            Some(_) => &self.former,
+            None => &[],
+        }
+    }
+
+    /// `address`, if it is polled anyway or a member could refer to it. It may then get the credential.
+    pub(crate) fn allowed(&self, address: &str, membership: Option<&Membership>) -> Option<Url> {
+        let url = http::origin(address).ok()?;
+        let known = self.targets(membership);
+        let leads_there = |(known, _): &(Url, _)| *known == url || http::may_follow(known, &url);
+        known.iter().any(leads_there).then_some(url)
     }
 
     /// The seeds, then the remembered addresses.
@@ -134,8 +162,9 @@ impl AddressBook {
         self.reported.insert(member, vec![url]);
     }
 
-    /// Removes everything that the cluster reported. The seeds stay.
-    pub(crate) fn forget_members(&mut self) {
+    /// Removes everything that the cluster reported. The seeds stay, and `adopted` are polled with them.
+    pub(crate) fn forget_members(&mut self, adopted: Vec<Url>) {
+        self.adopted = adopted;
         self.reported.clear();
         self.confirmed = Recent::default();
         self.saved = Some(BTreeMap::new());
@@ -226,7 +255,10 @@ impl AddressBook {
         // Until the address of a member is known.
         let remembered = self.remembered.iter().filter(|_| targets.is_empty());
         let remembered: Vec<&Url> = remembered.collect();
-        let others = self.other_nodes.iter().chain(&self.former);
+        // After a recovery, the seeds may lead to former voters, whose membership lacks the present ones.
+        let saved = self.saved.iter().filter(|_| !self.former.is_empty());
+        let recovered = self.adopted.iter().chain(saved.flat_map(BTreeMap::values));
+        let others = self.other_nodes.iter().chain(&self.former).chain(recovered);
         for url in self.seeds.iter().chain(others).chain(remembered) {
             if seen.insert(url.clone()) {
                 targets.push((url.clone(), self.member_at(url)));

@@ -10,26 +10,32 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
     health::History,
-    observation::{Observation, SelfReport},
+    observation::{Note, Observation, SelfReport},
+    recovery::NodeProbe,
+    timestamp::Timestamp,
 };
 use tokio::sync::watch;
 use url::Url;
 
 use super::{
     cluster::{Cluster, ClusterState},
-    history::former_urls,
+    history::{former_urls, listening_former_voters},
     metrics_page::is_same_start,
     node::{NodeResponse, NodeStatus, membership_source},
     observation::Poll,
     peer_ports::PeerPorts,
     pulse::Pulse,
     recent::Recent,
+    recovery::{self, complete_probe, status_wait},
     replacement::Decision,
 };
 use crate::{
     Applied, Depth, Diagnosis, Driver, SnapshotTarget, discovery::MemberAddresses,
     http::Connections,
 };
+
+/// How long a poll waits for a connection to a former voter, whose machine is usually off.
+const CONNECTS_WITHIN: Duration = Duration::from_millis(250);
 
 /// The response of one node of backend `B`.
 pub(crate) type Node<B> = NodeResponse<<B as Backend>::Status>;
@@ -129,6 +135,19 @@ pub(crate) trait Backend: Sized + Send + Sync {
         None
     }
 
+    /// What the node at `url` reports, for [`Driver::probe`]; `None` if it reports no status.
+    async fn inspect(&self, _url: &Url, _wait: Duration) -> Option<NodeProbe> {
+        None
+    }
+
+    /// As [`Driver::credential_created_at`].
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        None
+    }
+
+    /// Forgets its memory and its session, to continue with another cluster.
+    fn forget(&self) {}
+
     /// Finds the ID of a node that answered without one.
     async fn identify(&self, _url: &Url, _wait: Duration) -> Option<MemberId> {
         None
@@ -222,22 +241,46 @@ impl<B: Backend> Driver for PolledDriver<B> {
     }
 
     async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
-        let mut observation = self.pulse.poll(&self.backend, depth, deadline).await;
+        let foreign = self
+            .backend
+            .cluster()
+            .state()
+            .address_book
+            .foreign()
+            .to_vec();
+        let connections = self.backend.connections();
+        let (mut observation, listening) = tokio::join!(
+            self.pulse.poll(&self.backend, depth, deadline),
+            listening_former_voters(connections, &foreign, CONNECTS_WITHIN.min(deadline))
+        );
+        for address in listening {
+            let is_it =
+                |it: &Note| matches!(it, Note::FormerVoter { address: at, .. } if *at == address);
+            if !observation.notes.iter().any(is_it) {
+                let has_data = None;
+                observation
+                    .notes
+                    .push(Note::FormerVoter { address, has_data });
+            }
+        }
         let mut ports = self
             .peer_ports
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        ports.update(self.backend.connections(), &mut observation);
+        ports.update(connections, &mut observation);
         observation
     }
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
-        let decision = self.backend.cluster().state().replacement.decide(step);
+        let cluster = self.backend.cluster();
+        let decision = recovery::decide(self, step, cluster.status_timeout).await;
+        let decision = decision.unwrap_or_else(|| cluster.state().replacement.decide(step));
         match decision {
             Decision::Send => self.backend.apply(step, target).await,
             Decision::Refuse(refused) => refused,
-            Decision::Accept(cluster_id, accepted) => {
-                self.backend.cluster().state().continue_with(cluster_id);
+            Decision::Accept(successor, accepted) => {
+                cluster.state().continue_with(successor);
+                self.backend.forget();
                 self.pulse.reset();
                 accepted
             }
@@ -272,6 +315,24 @@ impl<B: Backend> Driver for PolledDriver<B> {
             .await
     }
 
+    async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
+        let url = {
+            let state = self.backend.cluster().state();
+            state
+                .address_book
+                .allowed(api_address, state.membership.as_ref())
+        };
+        let reported = match url {
+            Some(url) => self.backend.inspect(&url, status_wait(deadline)).await,
+            None => None,
+        };
+        complete_probe(self, api_address, reported, deadline).await
+    }
+
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        self.backend.credential_created_at()
+    }
+
     fn cluster_id(&self) -> Option<String> {
         self.backend.cluster().state().cluster_id.clone()
     }
@@ -280,7 +341,10 @@ impl<B: Backend> Driver for PolledDriver<B> {
         let mut state = self.backend.cluster().state();
         state.cluster_id = state.cluster_id.take().or(history.cluster_id.clone());
         state.address_book.recall(addresses);
-        if state.address_book.set_former(former_urls(history)) {
+        if state
+            .address_book
+            .set_former(former_urls(history), history.former_cluster_id())
+        {
             self.pulse.reset();
         }
     }

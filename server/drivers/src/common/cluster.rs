@@ -15,7 +15,7 @@ use url::Url;
 use super::{
     adaptive_timeout::AdaptiveTimeout,
     address_book::{AddressBook, Preference},
-    replacement::Replacement,
+    replacement::{Replacement, Successor},
 };
 use crate::{ConnectError, Connection};
 
@@ -84,11 +84,12 @@ impl<M> Cluster<M> {
 
 impl<M> ClusterState<M> {
     /// Forgets the members, to continue with another cluster.
-    pub(crate) fn continue_with(&mut self, cluster_id: String) {
-        self.cluster_id = Some(cluster_id);
+    pub(crate) fn continue_with(&mut self, successor: Successor) {
+        self.cluster_id = successor.cluster_id;
+        self.replacement = Replacement::default();
         self.membership = None;
         self.leader = None;
-        self.address_book.forget_members();
+        self.address_book.forget_members(successor.addresses);
     }
 
     /// The API address of a member.

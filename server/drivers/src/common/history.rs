@@ -1,6 +1,9 @@
 //! The facts from which the domain follows a cluster's history. They are by address, because two sides
-//! of a split may have the same IDs. No I/O.
+//! of a split may have the same IDs.
 
+use std::time::Duration;
+
+use futures::future::join_all;
 use quorate_domain::{
     cluster::{MemberId, Membership},
     health::History,
@@ -9,7 +12,7 @@ use quorate_domain::{
 use url::Url;
 
 use super::node::NodeResponse;
-use crate::http::origin;
+use crate::http::{Connections, address_of, origin};
 
 /// The addresses of former voters. Once they have taken over, also those of the recovered side, which
 /// their membership may lack.
@@ -40,6 +43,21 @@ pub(crate) fn former_voters<'a, S: 'a>(
         Some(Note::FormerVoter { address, has_data })
     };
     responses.filter_map(note).collect()
+}
+
+/// Former voters at `addresses` that accept connections. etcd does nothing more after a start without
+/// a quorum, although its data is there.
+pub(crate) async fn listening_former_voters(
+    connections: &Connections,
+    addresses: &[Url],
+    wait: Duration,
+) -> Vec<String> {
+    let checks = addresses.iter().map(|url| async move {
+        let address = address_of(url);
+        let is_listening = connections.is_listening(&address, wait).await;
+        is_listening.then_some(address)
+    });
+    join_all(checks).await.into_iter().flatten().collect()
 }
 
 /// The claim of the node with this `id` to lead; `None` unless it votes in its `own` configuration.
@@ -102,6 +120,7 @@ mod tests {
                 recovery: Some(ForcedRecovery {
                     at: Timestamp::from_unix_ms(1),
                     former_voters: vec![voter("n2")],
+                    cluster_id: None,
                     is_reversed,
                 }),
                 ..History::default()

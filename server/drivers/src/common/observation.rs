@@ -231,10 +231,9 @@ fn notes<B: Backend>(backend: &B, poll: &Poll<'_, B>) -> Vec<Note> {
     let mut notes = about_addresses(poll.responses);
     notes.extend(client_certificate(backend.connections()));
     notes.extend(poll.state.replacement.note().or_else(|| two_clusters(poll)));
-    let (former, cluster_id) = (
-        poll.state.address_book.former(),
-        poll.state.cluster_id.as_deref(),
-    );
+    let former = poll.state.address_book.former();
+    let cluster_id = poll.state.address_book.former_cluster_id();
+    let cluster_id = cluster_id.or(poll.state.cluster_id.as_deref());
     notes.extend(former_voters(poll.responses, former, cluster_id));
     notes.extend(several_leaders(
         poll.responses.iter().filter_map(|node| claim(poll, node)),

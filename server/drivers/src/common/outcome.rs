@@ -20,13 +20,17 @@ pub(crate) fn accepted(exchange: Exchange, member: Option<MemberId>) -> Applied 
     })
 }
 
+/// The type of a seal, and its threshold.
+type Seal = (String, Option<u64>);
+
 /// For a snapshot that `member` sent and that was verified and saved as `file`.
 pub(crate) fn snapshot_saved(
     exchange: Exchange,
     verified: Verified,
-    (member, seal): (MemberId, Option<String>),
+    (member, seal): (MemberId, Option<Seal>),
     file: &Path,
 ) -> Applied {
+    let (seal, seal_threshold) = seal.unzip();
     let snapshot = SnapshotReceipt {
         file: Some(file.to_owned()),
         bytes: Some(verified.bytes),
@@ -35,6 +39,7 @@ pub(crate) fn snapshot_saved(
         term: verified.term,
         member: Some(member.0),
         seal,
+        seal_threshold: seal_threshold.flatten(),
     };
     Applied::Accepted(Receipt {
         exchange,

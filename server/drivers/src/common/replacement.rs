@@ -1,5 +1,6 @@
 //! Notices that another cluster has taken the place of the polled one, for example because it was
-//! initialized again. The driver continues with it only after an administrator has accepted it.
+//! initialized again. The driver continues with it only after an administrator has accepted it, or a
+//! recovery has adopted it.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +9,8 @@ use quorate_domain::{
     change::Step,
     observation::{Answer, Note},
 };
-use serde_json::json;
+use serde_json::{Value, json};
+use url::Url;
 
 use super::{
     node::NodeResponse,
@@ -72,20 +74,39 @@ impl Replacement {
             let text = "The cluster of the preview no longer responds in place of the known one.";
             return Decision::Refuse(not_sent("not-replaced", text));
         };
-        let exchange = Exchange {
-            received: json!({ "cluster_id": cluster_id, "addresses": self.addresses }),
-            ..Exchange::default()
+        let received = json!({ "cluster_id": cluster_id, "addresses": self.addresses });
+        let successor = Successor {
+            cluster_id: Some(cluster_id),
+            addresses: Vec::new(),
         };
-        Decision::Accept(cluster_id, accepted(exchange, None))
+        Decision::accept(successor, received)
     }
+}
+
+/// The cluster that a driver continues with.
+pub(crate) struct Successor {
+    pub cluster_id: Option<String>,
+    /// Where it responds, in addition to the seeds.
+    pub addresses: Vec<Url>,
 }
 
 pub(crate) enum Decision {
     /// The step is for the backend.
     Send,
     Refuse(Applied),
-    /// The driver must forget the known cluster and continue with the one that has this ID.
-    Accept(String, Applied),
+    /// The driver must forget the known cluster and continue with this one.
+    Accept(Successor, Applied),
+}
+
+impl Decision {
+    /// `received` is for the audit log.
+    pub(super) fn accept(successor: Successor, received: Value) -> Self {
+        let exchange = Exchange {
+            received,
+            ..Exchange::default()
+        };
+        Self::Accept(successor, accepted(exchange, None))
+    }
 }
 
 #[cfg(test)]
@@ -93,7 +114,6 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use quorate_domain::cluster::Revision;
-    use url::Url;
 
     use super::*;
 
@@ -147,7 +167,7 @@ mod tests {
             Decision::Refuse(_)
         ));
         assert!(
-            matches!(decide(Action::AcceptCluster, "new"), Decision::Accept(id, _) if id == "new")
+            matches!(decide(Action::AcceptCluster, "new"), Decision::Accept(it, _) if it.cluster_id.as_deref() == Some("new"))
         );
         assert!(matches!(
             decide(Action::AcceptCluster, "new"),

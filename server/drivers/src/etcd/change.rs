@@ -52,6 +52,9 @@ pub(super) struct Request {
 
 impl Etcd {
     pub(super) async fn apply_step(&self, step: &Step, target: &SnapshotTarget) -> Applied {
+        if let Action::Recover { operation } = &step.action {
+            return self.recover(operation, target).await;
+        }
         if matches!(step.action, Action::Snapshot) {
             return self.take_snapshot(step, target).await;
         }
@@ -178,7 +181,8 @@ fn request(action: &Action) -> Result<Request, (&'static str, &'static str)> {
         | Action::CheckIntegrity
         | Action::Compact
         | Action::Disarm
-        | Action::AcceptCluster => Err((
+        | Action::AcceptCluster
+        | Action::Recover { .. } => Err((
             "not-supported",
             "This action does not change the membership.",
         )),

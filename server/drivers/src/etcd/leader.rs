@@ -65,7 +65,11 @@ impl Etcd {
         responses: &[NodeResponse],
         wait: Duration,
     ) -> Vec<Url> {
-        let refusing = responses.iter().filter(|node| node.reported.needs_token);
+        // The recovered members would let calls with a token of the former cluster wait.
+        let foreign = self.cluster.state().address_book.foreign().to_vec();
+        let own = responses.iter().filter(|node| !foreign.contains(&node.url));
+        let own: Vec<&NodeResponse> = own.collect();
+        let refusing = own.iter().filter(|node| node.reported.needs_token);
         let refusing: Vec<Url> = refusing.map(|node| node.url.clone()).collect();
         if !self.session.is_due(!refusing.is_empty()) {
             return Vec::new();
@@ -76,7 +80,7 @@ impl Etcd {
             node.reported.needs_token
                 || (node.answered() && status.is_some_and(|status| !status.is_learner))
         };
-        let Some(node) = responses.iter().find(signs_in) else {
+        let Some(node) = own.iter().copied().find(signs_in) else {
             return Vec::new();
         };
         let renewed = self.session.renew(&self.api, &node.url, wait);

@@ -8,6 +8,7 @@ use prost::Message;
 pub(super) const STATUS: &str = "/etcdserverpb.Maintenance/Status";
 pub(super) const ALARM: &str = "/etcdserverpb.Maintenance/Alarm";
 pub(super) const DEFRAGMENT: &str = "/etcdserverpb.Maintenance/Defragment";
+pub(super) const HASH_KV: &str = "/etcdserverpb.Maintenance/HashKV";
 pub(super) const MOVE_LEADER: &str = "/etcdserverpb.Maintenance/MoveLeader";
 pub(super) const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
 pub(super) const MEMBER_LIST: &str = "/etcdserverpb.Cluster/MemberList";
@@ -16,6 +17,8 @@ pub(super) const MEMBER_PROMOTE: &str = "/etcdserverpb.Cluster/MemberPromote";
 pub(super) const MEMBER_REMOVE: &str = "/etcdserverpb.Cluster/MemberRemove";
 pub(super) const RANGE: &str = "/etcdserverpb.KV/Range";
 pub(super) const COMPACT: &str = "/etcdserverpb.KV/Compact";
+pub(super) const LEASE_GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
+pub(super) const LEASE_REVOKE: &str = "/etcdserverpb.Lease/LeaseRevoke";
 pub(super) const AUTHENTICATE: &str = "/etcdserverpb.Auth/Authenticate";
 pub(super) const USER_GET: &str = "/etcdserverpb.Auth/UserGet";
 
@@ -24,6 +27,13 @@ pub(super) const USER_GET: &str = "/etcdserverpb.Auth/UserGet";
 pub(super) struct MemberRequest {
     #[prost(uint64, tag = "1")]
     pub id: u64,
+}
+
+/// The revision for [`HASH_KV`], the seconds for [`LEASE_GRANT`], or the ID for [`LEASE_REVOKE`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct NumberRequest {
+    #[prost(uint64, tag = "1")]
+    pub number: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -66,25 +66,39 @@ struct SessionState {
     answered: Recent<Url, ()>,
 }
 
-impl Session {
-    pub fn new(connection: &Connection) -> Self {
-        let state = SessionState {
-            token: connection.token.clone(),
+impl SessionState {
+    fn new(token: Option<Secret>) -> Self {
+        Self {
+            token,
             status: AuthStatus::Unknown,
             at: None,
             last_attempt: None,
             was_accepted: false,
             unanswered: HashMap::new(),
             answered: Recent::default(),
-        };
+        }
+    }
+}
+
+impl Session {
+    pub fn new(connection: &Connection) -> Self {
         let certificate = connection.client_pem.as_ref();
         Self {
             login: connection.login.clone(),
             fixed: connection.token.clone(),
             certificate_name: certificate.and_then(sign_in::common_name),
             has_certificate: certificate.is_some(),
-            state: Mutex::new(state),
+            state: Mutex::new(SessionState::new(connection.token.clone())),
         }
+    }
+
+    /// Drops the token of the last sign-in, to continue with another cluster.
+    pub fn forget(&self) {
+        *self.state() = SessionState::new(self.fixed.clone());
+    }
+
+    pub const fn login(&self) -> Option<&Login> {
+        self.login.as_ref()
     }
 
     pub fn token(&self) -> Option<Secret> {
@@ -212,6 +226,7 @@ impl Session {
                     supported: exists && missing_permission.is_none(),
                     note,
                     target: true,
+                    adds_download: false,
                 }
             })
             .collect()

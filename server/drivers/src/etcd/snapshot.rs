@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::change::Step;
+use quorate_domain::{change::Step, cluster::MemberId};
 use quorate_limits::SNAPSHOT_SILENCE;
 use serde_json::json;
 use url::Url;
@@ -39,17 +39,28 @@ impl Etcd {
             Some(address) => self.cluster.state().member_with_raft_address(address),
             None => Some(leader),
         };
-        let Some((member, url)) = source else {
+        let Some(source) = source else {
             let text = "The client address of the member to read from is unknown.";
             return not_sent("address-unknown", text);
         };
+        self.save_member(source, self.cluster.change_timeout, target)
+            .await
+    }
+
+    /// Needs no leader. `wait` is the timeout until the member begins to send.
+    pub(super) async fn save_member(
+        &self,
+        (member, url): (MemberId, Url),
+        wait: Duration,
+        target: &SnapshotTarget,
+    ) -> Applied {
         self.renew_token(&url).await;
         // The snapshot contains at least everything that was applied before, whatever index it
         // reports.
         let status = self.read_status(&url, self.cluster.status_timeout).await;
         let reached = status.ok().map(|status| status.applied_index);
         let sent = json!({ "method": SNAPSHOT, "url": address_of(&url), "body": {} });
-        match self.fetch(&url, target).await {
+        match self.fetch(&url, wait, target).await {
             Ok(mut verified) => {
                 verified.index = verified.index.max(reached);
                 let received = json!({
@@ -70,9 +81,10 @@ impl Etcd {
     async fn fetch(
         &self,
         url: &Url,
+        wait: Duration,
         target: &SnapshotTarget,
     ) -> Result<snapshot::Verified, SnapshotFailure> {
-        let (token, wait) = (self.session.token(), self.cluster.change_timeout);
+        let token = self.session.token();
         let mut request = call(url, SNAPSHOT, Vec::new(), token.as_ref(), wait);
         // It may take any time, as long as data arrives.
         request.deadline = None;

@@ -7,7 +7,8 @@ use quorate_limits::{RESPONSE_BYTES, RESPONSE_HEADER_BYTES};
 use reqwest::{
     Method, StatusCode,
     header::{
-        AUTHORIZATION, CONNECTION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, LOCATION,
+        AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName,
+        HeaderValue, LOCATION,
     },
 };
 use serde::de::DeserializeOwned;
@@ -105,6 +106,16 @@ impl Call {
             .extend_pairs(fields)
             .finish();
         self.with_body("application/x-www-form-urlencoded", body)
+    }
+
+    /// Streams a file of this size as the body.
+    #[must_use]
+    pub(crate) fn file(mut self, file: tokio::fs::File, bytes: u64) -> Self {
+        let kind = HeaderValue::from_static("application/octet-stream");
+        self.headers.insert(CONTENT_TYPE, kind);
+        self.headers.insert(CONTENT_LENGTH, bytes.into());
+        self.body = Some(file.into());
+        self
     }
 
     fn with_body(mut self, kind: &'static str, body: String) -> Self {

@@ -175,6 +175,8 @@ pub(super) struct HaNode {
 /// `auth/token/lookup-self`
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct TokenInfo {
+    /// In seconds since the epoch.
+    pub creation_time: Option<i64>,
     pub expire_time: Option<String>,
     #[serde(default)]
     pub renewable: bool,

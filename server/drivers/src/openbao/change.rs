@@ -1,6 +1,8 @@
 //! Applies one step: sends one change to the leader and interprets the response. A change with an
 //! uncertain result is reported as unknown and never sent again.
 
+use std::time::Duration;
+
 use quorate_domain::{action::Action, change::Step, cluster::MemberId};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -20,12 +22,17 @@ use crate::{
         },
         polling::leader_of,
     },
-    http::{HttpError, Reply},
+    http::{Call, HttpError, Reply},
     snapshot::{self, PartFile, SnapshotFailure, failed_snapshot, next_chunk},
 };
 
+pub(super) const SNAPSHOT: &str = "sys/storage/raft/snapshot";
+
 impl Openbao {
     pub(super) async fn apply_step(&self, step: &Step, target: &SnapshotTarget) -> Applied {
+        if let Action::Recover { operation } = &step.action {
+            return self.recover(operation, step, target).await;
+        }
         let Some((id, leader)) = leader_of(self, step).await else {
             return leader_unknown();
         };
@@ -45,11 +52,14 @@ impl Openbao {
             }
             Action::Transfer { .. } => self.send(&leader, "sys/step-down", json!({})).await,
             Action::AddLearner { address, .. } => self.join(&leader, address).await,
-            Action::Snapshot => self.snapshot(&leader, id, target).await,
+            Action::Snapshot => {
+                let call = self.snapshot_call(&leader, self.cluster.change_timeout);
+                self.snapshot(call, &leader, id, target).await
+            }
             Action::Defragment { .. } => {
                 not_sent("not-supported", "OpenBao compacts its store automatically.")
             }
-            Action::Compact | Action::Disarm | Action::AcceptCluster => {
+            Action::Compact | Action::Disarm | Action::AcceptCluster | Action::Recover { .. } => {
                 not_sent("not-supported", "OpenBao does not support this.")
             }
             Action::CheckIntegrity => not_sent("not-supported", "OpenBao has no integrity check."),
@@ -72,19 +82,32 @@ impl Openbao {
         }
     }
 
-    /// Downloads a snapshot from the leader. The file gets its final name only after it has been
-    /// verified.
-    async fn snapshot(&self, leader: &Url, id: MemberId, target: &SnapshotTarget) -> Applied {
-        let url = api_url(leader, "sys/storage/raft/snapshot");
+    /// `wait` is the timeout until the node begins to send.
+    pub(super) fn snapshot_call(&self, node: &Url, wait: Duration) -> Call {
+        let call = self.client.get(&api_url(node, SNAPSHOT)).within(wait);
+        call.secret_header(TOKEN, self.token.as_ref())
+    }
+
+    /// Downloads a snapshot from the member `id` at `node`. The file gets its final name only after it
+    /// has been verified.
+    pub(super) async fn snapshot(
+        &self,
+        call: Call,
+        node: &Url,
+        id: MemberId,
+        target: &SnapshotTarget,
+    ) -> Applied {
+        let url = api_url(node, SNAPSHOT);
         let sent = json!({ "method": "GET", "url": url.as_str() });
-        match self.fetch(&url, target).await {
+        match Self::fetch(call, target).await {
             Ok(verified) => {
                 let received = json!({
                     "status": 200, "bytes": verified.bytes, "sha256": verified.sha256,
                     "index": verified.index, "term": verified.term,
                     "configuration_index": verified.configuration_index,
                 });
-                let seal = self.seal_status(leader).await.ok().map(|(_, it)| it.seal);
+                let seal = self.seal_status(node).await.ok();
+                let seal = seal.map(|(_, it)| (it.seal, it.threshold.map(u64::from)));
                 snapshot_saved(
                     Exchange { sent, received },
                     verified,
@@ -95,7 +118,7 @@ impl Openbao {
             Err((code, mut text)) => {
                 // The last file of the archive is encrypted by the seal, after the status 200 was sent.
                 if code == "snapshot-not-whole"
-                    && let Ok((_, seal)) = self.seal_status(leader).await
+                    && let Ok((_, seal)) = self.seal_status(node).await
                     && seal.is_automatic()
                 {
                     text += ". The leader cuts snapshots off if it cannot use its seal. Check its log before you restart any node, which would then stay sealed";
@@ -106,8 +129,7 @@ impl Openbao {
     }
 
     async fn fetch(
-        &self,
-        url: &Url,
+        call: Call,
         target: &SnapshotTarget,
     ) -> Result<snapshot::Verified, SnapshotFailure> {
         let http_error = |why: HttpError| {
@@ -117,12 +139,7 @@ impl Openbao {
             };
             refusal.unwrap_or_else(|| (why.code(), why.to_string()))
         };
-        let call = self.client.get(url).within(self.cluster.change_timeout);
-        let mut stream = call
-            .secret_header(TOKEN, self.token.as_ref())
-            .stream()
-            .await
-            .map_err(http_error)?;
+        let mut stream = call.stream().await.map_err(http_error)?;
         let mut part = PartFile::create(target).await?;
         while let Some(chunk) = next_chunk(&mut stream).await.map_err(http_error)? {
             part.write(&chunk).await?;
@@ -137,7 +154,7 @@ pub(super) fn request_record(method: &Method, url: &Url, body: &Value) -> Value 
 }
 
 /// Interprets a complete response to a change.
-fn interpret_reply(exchange: Exchange, reply: &Reply) -> Applied {
+pub(super) fn interpret_reply(exchange: Exchange, reply: &Reply) -> Applied {
     if (200..300).contains(&reply.status) {
         return accepted(exchange, None);
     }

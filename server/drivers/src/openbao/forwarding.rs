@@ -65,7 +65,7 @@ impl Openbao {
         forwards && state.membership.is_some() && !state.address_book.is_shared(url)
     }
 
-    fn is_vault(&self, state: &State<Self>) -> bool {
+    pub(super) fn is_vault(&self, state: &State<Self>) -> bool {
         let permissions = state.memory.permissions.as_ref();
         let kind = permissions.and_then(|permissions| permissions.kind);
         kind.unwrap_or(self.kind) == Kind::Vault

@@ -6,14 +6,13 @@
 use std::time::Duration;
 
 use quorate_domain::cluster::{Member, MemberId, Membership};
-use reqwest::header::HeaderValue;
 use serde::Deserialize;
 use url::Url;
 
 use super::{
     Openbao,
     answers::raft_address,
-    probe::{NO_FORWARDING, NodeResponse},
+    probe::{NodeResponse, without_forwarding},
 };
 use crate::common::{metrics_page, observation::Poll, wire_text::optional_identifier};
 
@@ -57,8 +56,7 @@ impl Openbao {
         wait: Duration,
     ) -> Option<String> {
         let call = self.node(url, wait).get("sys/metrics?format=prometheus");
-        let call = call.header(NO_FORWARDING, HeaderValue::from_static("true"));
-        let reply = call.send().await.ok()?.success().ok()?;
+        let reply = without_forwarding(call).send().await.ok()?.success().ok()?;
         let page = std::str::from_utf8(&reply.body).ok()?;
         // The gauge is missing in the first seconds of a process.
         let id = metrics_page::label(page, &OWN_GAUGE.replace('.', "_"), "peer_id");

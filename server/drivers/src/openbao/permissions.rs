@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::{
     answers::{AutopilotSettings, Help, TokenInfo},
+    change::SNAPSHOT,
     probe::NodeClient,
     replies::{read_data, read_json},
     unexpected::is_unexpected,
@@ -26,6 +27,8 @@ pub(super) struct Permissions {
     pub are_known: bool,
     /// The paths on which a permission is missing.
     pub missing: Vec<&'static str>,
+    /// When the token was created, by the server's clock.
+    pub created: Option<Timestamp>,
     /// When the token expires.
     pub expires: Option<Timestamp>,
     /// Whether Quorate can renew the token.
@@ -55,8 +58,11 @@ const REQUIREMENTS: [Requirement; 8] = [
         Some(Verb::Remove),
     ),
     requirement("sys/step-down", &["update", "sudo"], Some(Verb::Transfer)),
-    requirement("sys/storage/raft/snapshot", &["read"], Some(Verb::Snapshot)),
+    requirement(SNAPSHOT, &["read"], Some(Verb::Snapshot)),
 ];
+
+/// It allows replacing all data, so its lack is a choice and no finding.
+const RESTORE: Requirement = requirement(SNAPSHOT, &["update"], Some(Verb::Recover));
 
 const fn requirement(
     path: &'static str,
@@ -125,6 +131,8 @@ pub(super) async fn query_permissions(
     });
     if let Ok(token_info) = token_info {
         permissions.expires = token_info.expires_at(clock::now());
+        let created = token_info.creation_time;
+        permissions.created = created.map(|it| Timestamp::from_unix_ms(it.saturating_mul(1_000)));
         permissions.is_renewable = token_info.renewable;
         permissions.uses_left = token_info.uses_left();
         permissions
@@ -179,9 +187,10 @@ fn evaluate(absent: &[Verb], allowed: Option<&BTreeMap<String, Vec<String>>>) ->
         are_known: allowed.is_some(),
         ..Permissions::default()
     };
-    for verb in Verb::USUAL {
+    for verb in Verb::USUAL.into_iter().chain([Verb::Recover]) {
         let requirement = REQUIREMENTS
             .iter()
+            .chain([&RESTORE])
             .find(|requirement| requirement.verb == Some(verb));
         let lacks = requirement.and_then(|requirement| first_missing(requirement, allowed?));
         let exists = !absent.contains(&verb);
@@ -201,6 +210,7 @@ fn evaluate(absent: &[Verb], allowed: Option<&BTreeMap<String, Vec<String>>>) ->
             supported: exists && lacks.is_none(),
             note,
             target: verb != Verb::Transfer,
+            adds_download: false,
         });
     }
     for requirement in &REQUIREMENTS {
@@ -266,6 +276,17 @@ mod tests {
     }
 
     #[test]
+    fn missing_restore_permission_is_no_finding() {
+        let paths = REQUIREMENTS.map(|it| (it.path, it.permissions));
+        let permissions = evaluate(&[], Some(&allowed(&paths)));
+        let lacking = permissions.capabilities.iter().filter(|it| !it.supported);
+        let lacking: Vec<_> = lacking.map(|it| (it.action, it.note.as_deref())).collect();
+        let note = "Quorate's token lacks `update` on sys/storage/raft/snapshot.";
+        assert_eq!(lacking, [(Verb::Recover, Some(note))]);
+        assert_eq!(permissions.notes, []);
+    }
+
+    #[test]
     fn root_token_has_all_permissions() {
         let paths: Vec<(&str, &[&str])> = REQUIREMENTS
             .iter()
@@ -285,6 +306,9 @@ mod tests {
             .filter(|each| each.supported)
             .map(|each| each.action)
             .collect();
-        assert_eq!(supported, [Verb::Remove, Verb::Transfer, Verb::Snapshot]);
+        assert_eq!(
+            supported,
+            [Verb::Remove, Verb::Transfer, Verb::Snapshot, Verb::Recover]
+        );
     }
 }

@@ -33,8 +33,10 @@ const HEALTH: &str = "sys/health";
 /// Makes a standby answer itself. Those of Vault, and of OpenBao with `disable_standby_reads`,
 /// normally forward the request for the configuration to the leader. They answer late if the leader
 /// does not respond, and the response proves nothing about the standby.
-pub(super) const NO_FORWARDING: HeaderName =
-    HeaderName::from_static("x-vault-no-request-forwarding");
+pub(super) fn without_forwarding(call: Call) -> Call {
+    let name = HeaderName::from_static("x-vault-no-request-forwarding");
+    call.header(name, HeaderValue::from_static("true"))
+}
 
 /// The response of one node.
 pub(super) type NodeResponse = node::NodeResponse<ServerStatus>;
@@ -235,7 +237,7 @@ pub(super) async fn probe_node(
     let configuration = node.get("sys/storage/raft/configuration");
     let configuration = configuration.within(node.wait * 3 / 4);
     let configuration = match only_itself {
-        true => configuration.header(NO_FORWARDING, HeaderValue::from_static("true")),
+        true => without_forwarding(configuration),
         false => configuration,
     };
     // Each response is parsed on arrival, so that a slow member does not keep the others in memory.

@@ -13,6 +13,7 @@ pub(super) fn capabilities(leader: Option<&NodeResponse>) -> Vec<Capability> {
             supported: true,
             note: note(action, leader),
             target: true,
+            adds_download: false,
         })
         .collect()
 }

@@ -67,7 +67,7 @@ impl Openziti {
                 let text = "OpenZiti does not support defragmentation by API.";
                 Err(not_sent("not-supported", text))
             }
-            Action::Compact | Action::Disarm | Action::AcceptCluster => {
+            Action::Compact | Action::Disarm | Action::AcceptCluster | Action::Recover { .. } => {
                 Err(not_sent("not-supported", "OpenZiti does not support this."))
             }
             Action::CheckIntegrity => self.check_integrity(&leader).await,

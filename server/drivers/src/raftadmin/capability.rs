@@ -30,6 +30,7 @@ pub(super) fn capabilities() -> Vec<Capability> {
             _ => None,
         },
         target: true,
+        adds_download: false,
     };
     Verb::USUAL.into_iter().map(capability).collect()
 }

@@ -3,4 +3,5 @@
 mod groups;
 mod invalid_responses;
 mod mutated;
+mod recovery;
 mod stand_in;

@@ -4,6 +4,7 @@
 mod input;
 mod mutated;
 mod recorded;
+mod recovery;
 
 use std::{sync::Arc, time::Duration};
 

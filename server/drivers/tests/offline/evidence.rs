@@ -48,6 +48,7 @@ pub fn mutations(body: &Value) -> Vec<(String, Value)> {
 /// The view after 30 s of polls with this result, which is longer than any election is tolerated.
 pub fn lasting_view(observation: &Observation) -> ClusterView {
     let registration = Registration {
+        config_file: None,
         name: ClusterName::from("mutated"),
         kind: observation.kind,
         tags: Vec::new(),

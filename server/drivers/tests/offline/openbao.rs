@@ -4,6 +4,7 @@ mod check;
 mod input;
 mod mutated;
 mod recorded;
+mod recovery;
 
 use std::sync::Arc;
 

@@ -34,6 +34,7 @@ impl WatchedCluster {
 
     pub fn with_thresholds(driver: Arc<dyn Driver>, thresholds: Thresholds) -> Self {
         let registration = Registration {
+            config_file: None,
             name: ClusterName::from("real"),
             kind: driver.kind(),
             tags: Vec::new(),

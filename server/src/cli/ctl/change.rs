@@ -30,13 +30,13 @@ pub struct ChangeArgs {
     pub ticket: Option<String>,
     /// Show the steps and checks without making the change
     #[arg(long)]
-    dry_run: bool,
+    pub dry_run: bool,
     /// Wait until it has ended
     #[arg(long)]
     pub wait: bool,
     /// Do not ask for confirmation
     #[arg(long)]
-    yes: bool,
+    pub yes: bool,
     /// Print the response as JSON
     #[arg(long)]
     pub json: bool,
@@ -185,6 +185,16 @@ fn step_text(step: &Value) -> String {
 }
 
 pub fn show_preview(preview: &Value, step_text: fn(&Value) -> String) {
+    show_summary(preview);
+    for (number, step) in list(preview, "/steps").iter().enumerate() {
+        output::print(format!("  {}. {}", number + 1, step_text(step)));
+    }
+    show_notes(preview);
+}
+
+/// Prints the title, the members before and after, and the checks.
+pub fn show_summary(preview: &Value) {
+    let is_recovery = preview["goal"] == "recover";
     output::print(show::text(preview, "/title"));
     for side in ["before", "after"] {
         output::print(format!(
@@ -192,17 +202,25 @@ pub fn show_preview(preview: &Value, step_text: fn(&Value) -> String) {
             picture(preview.pointer(&format!("/{side}")))
         ));
     }
-    if let Some(lowest) = preview["lowest_tolerance"].as_i64() {
+    if let Some(lowest) = preview["lowest_tolerance"]
+        .as_i64()
+        .filter(|_| !is_recovery)
+    {
         output::print(format!("  at its weakest: {}", tolerance(Some(lowest))));
     }
-    let checks = list(preview, "/checks");
-    for check in checks {
-        let level = Level::deserialize(&check["level"]).map_or("", words::level);
+    for check in list(preview, "/checks") {
+        let level = match Level::deserialize(&check["level"]) {
+            // The steps are still valid, as a runbook for later.
+            Ok(Level::Refuse) if is_recovery => "not now",
+            level => level.map_or("", words::level),
+        };
         output::print(format!("  {level:7}  {}", show::text(check, "/text")));
     }
-    for (number, step) in list(preview, "/steps").iter().enumerate() {
-        output::print(format!("  {}. {}", number + 1, step_text(step)));
-    }
+}
+
+/// Prints the notes that are not among the checks.
+pub fn show_notes(preview: &Value) {
+    let checks = list(preview, "/checks");
     let is_new = |note: &&Value| checks.iter().all(|check| check["text"] != **note);
     for note in list(preview, "/notes").iter().filter(is_new) {
         let note = output::plain(note.as_str().unwrap_or_default());
@@ -245,7 +263,7 @@ fn tolerance(failures: Option<i64>) -> String {
     }
 }
 
-fn is_refused(preview: &Value) -> bool {
+pub fn is_refused(preview: &Value) -> bool {
     list(preview, "/checks")
         .iter()
         .any(|check| show::text(check, "/level") == "refuse")
@@ -253,13 +271,20 @@ fn is_refused(preview: &Value) -> bool {
 
 /// Asks on the terminal; fails without one.
 pub fn confirmed() -> Result<bool, Failure> {
+    let answer = ask("Make this change? [y/N]")?;
+    Ok(matches!(answer.to_lowercase().as_str(), "y" | "yes"))
+}
+
+/// The line that the user types on the terminal; fails without one.
+pub fn ask(question: &str) -> Result<String, Failure> {
     if !std::io::stdin().is_terminal() {
         let text = "cannot ask for confirmation without a terminal; add --yes".to_owned();
         return Err(Failure::Ended(Exit::Usage, text));
     }
     let mut err = std::io::stderr().lock();
-    let _ = write!(err, "Make this change? [y/N] ").and_then(|()| err.flush());
+    let _ = write!(err, "{question} ").and_then(|()| err.flush());
     let mut answer = String::new();
-    let read = std::io::stdin().lock().read_line(&mut answer);
-    Ok(read.is_ok() && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
+    // An answer that cannot be read stays empty, which confirms nothing.
+    let _ = std::io::stdin().lock().read_line(&mut answer);
+    Ok(answer.trim().to_owned())
 }

@@ -1,7 +1,10 @@
 //! Plans from the command line: the goals with their preview and confirmation, and the commands for
 //! an existing plan.
 
+mod confirmation;
 mod progress;
+pub mod recovery;
+pub mod runbook;
 
 use clap::{Args, Subcommand};
 use quorate_domain::plan::Goal;
@@ -113,11 +116,7 @@ pub async fn request(
     args: &ChangeArgs,
     exec: Option<&str>,
 ) -> Result<Exit, Failure> {
-    let path = ["clusters", cluster, "plans"];
-    let mut body = json!(goal);
-    body["group"] = json!(args.group);
-    body["dry_run"] = json!(true);
-    let preview = match client.post(&path, &body, None).await {
+    let preview = match preview(client, cluster, goal, args).await {
         // A script that is run again must not fail.
         Err(Failure::Problem(problem))
             if problem
@@ -133,11 +132,40 @@ pub async fn request(
     if let Some(exit) = change::review(&preview, step_text, args)? {
         return Ok(exit);
     }
-    body["dry_run"] = json!(false);
+    submit(client, goal, &preview, args, exec).await
+}
+
+async fn preview(
+    client: &Client,
+    cluster: &str,
+    goal: &Goal,
+    args: &ChangeArgs,
+) -> Result<Value, Failure> {
+    let mut body = json!(goal);
+    body["group"] = json!(args.group);
+    body["dry_run"] = json!(true);
+    client
+        .post(&["clusters", cluster, "plans"], &body, None)
+        .await
+}
+
+/// Starts exactly the steps of the preview.
+async fn submit(
+    client: &Client,
+    goal: &Goal,
+    preview: &Value,
+    args: &ChangeArgs,
+    exec: Option<&str>,
+) -> Result<Exit, Failure> {
+    let mut body = json!(goal);
+    body["group"] = json!(args.group);
     body["digest"] = preview["digest"].clone();
     body["reason"] = json!(args.reason);
     body["ticket"] = json!(args.ticket);
-    let submitted = client.post(&path, &body, None).await;
+    let cluster = text(preview, "/cluster");
+    let submitted = client
+        .post(&["clusters", &cluster, "plans"], &body, None)
+        .await;
     let plan = submitted.map_err(|failure| failure.or_unknown("plans"))?;
     let id = text(&plan, "/id");
     if args.wait || exec.is_some() {
@@ -290,6 +318,7 @@ fn print_details(plan: &Value) {
     change::show_preview(plan, |step| {
         format!("[{}] {}", text(step, "/state"), step_text(step))
     });
+    runbook::print_sources(&plan["recovery"]);
     print(plan, false);
     if let Some((_, step)) = current(plan).filter(|_| plan["state"] == "waiting") {
         print_manual_step(plan, step);
@@ -298,21 +327,26 @@ fn print_details(plan: &Value) {
 
 /// Prints what a person has to do now.
 fn print_manual_step(plan: &Value, step: &Value) {
+    print_instructions(step);
+    if step["needs_confirmation"] == true {
+        output::print(format!("Then run: {}", confirm_command(plan)));
+    }
+}
+
+/// Prints the details of a step, and its command with the machine.
+fn print_instructions(step: &Value) {
     if step["detail"] != "" {
         output::print(text(step, "/detail"));
     }
     if let Some(script) = step["command"].as_str() {
         output::print(match step["host"].is_string() {
-            true => format!("Run on {}:\n", text(step, "/host")),
-            false => "Run:\n".to_owned(),
+            true => format!("Run on {}:", text(step, "/host")),
+            false if step["task"]["task"] == "recover" => {
+                "Run where Quorate is installed:".to_owned()
+            }
+            false => "Run:".to_owned(),
         });
-        // Without indentation, which would change the meaning of a here-document.
-        for line in script.lines().chain([""]) {
-            output::print(output::plain(line));
-        }
-    }
-    if step["needs_confirmation"] == true {
-        output::print(format!("Then run: {}", confirm_command(plan)));
+        show::script(script);
     }
 }
 

@@ -90,11 +90,25 @@ fn open_work(view: &Value) {
 
 /// Prints the next steps of a finding or a plan, in order.
 pub fn next_steps(subject: &Value) {
-    for (number, step) in list(subject, "/next_steps").iter().enumerate() {
+    numbered(list(subject, "/next_steps"));
+}
+
+/// Prints next steps with their commands.
+pub fn numbered(steps: &[Value]) {
+    for (number, step) in steps.iter().enumerate() {
         output::print(format!("  {}. {}", number + 1, text(step, "/text")));
-        if step.pointer("/command").is_some_and(Value::is_string) {
-            output::print(format!("     {}", text(step, "/command")));
+        match step["command"].as_str() {
+            Some(command) if command.contains('\n') => script(command),
+            Some(command) => output::print(format!("     {}", output::plain(command))),
+            None => {}
         }
+    }
+}
+
+/// Prints a script without indentation, which would change the meaning of a here-document.
+pub fn script(script: &str) {
+    for line in [""].into_iter().chain(script.lines()).chain([""]) {
+        output::print(output::plain(line));
     }
 }
 

@@ -166,7 +166,14 @@ pub async fn list(
     let all = client.get(&["snapshots"], &query).await?;
     Ok(show::print(read, &all, |all| {
         let heading = [
-            "cluster", "taken", "index", "size", "where", "verified", "id",
+            "cluster",
+            "taken",
+            "index",
+            "size",
+            "where",
+            "verified",
+            "restore test",
+            "id",
         ];
         let rows = show::list(all, "/items").iter().map(|snapshot| {
             let bytes = snapshot.pointer("/bytes").and_then(Value::as_u64);
@@ -177,6 +184,7 @@ pub async fn list(
                 bytes.map_or("-".to_owned(), size),
                 places(snapshot),
                 verified(snapshot).to_owned(),
+                restore_test(snapshot),
                 show::text(snapshot, "/id"),
             ]
         });
@@ -209,6 +217,14 @@ fn verified(snapshot: &Value) -> &'static str {
     match snapshot.pointer("/sha256").is_some_and(Value::is_string) {
         true => "yes",
         false => "no",
+    }
+}
+
+/// What the newest restore test of a snapshot has proved.
+fn restore_test(snapshot: &Value) -> String {
+    match snapshot.pointer("/restore_test/passed") {
+        Some(Value::Bool(false)) => "failed".to_owned(),
+        _ => show::text(snapshot, "/restore_test/level"),
     }
 }
 

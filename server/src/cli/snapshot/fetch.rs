@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use anyhow::{Context as _, bail};
 use clap::Args;
 use quorate_control::Clock;
-use quorate_object_storage::{Manifest, Signature, StoredSnapshot};
+use quorate_object_storage::{Manifest, Signature, StorageError, StoredSnapshot};
 
 use super::source::{Source, SourceArgs};
 use crate::cli::{exit::Exit, output};
 
-const LATEST: &str = "latest";
+pub(super) const LATEST: &str = "latest";
 /// Manifests that are compared to find the latest snapshot.
 const COMPARED: usize = 100;
 /// By how much the clocks of two machines may differ.
@@ -39,13 +39,18 @@ impl Fetch {
         let id = Some(self.id.as_str()).filter(|id| *id != LATEST);
         let mut source = self.source.open(self.cluster.as_deref(), id).await?;
         let id = match self.id.as_str() {
-            LATEST => latest(&source).await?,
+            LATEST => latest(&source).await?.0,
             id => id.to_owned(),
         };
         source.listed.retain(|listed| listed.name.id == id);
         let mut problem = None;
         // If a copy is damaged, another storage may have the snapshot too.
         for (listed, stored) in source.read(&source.listed).await {
+            // The reason why a storage failed is of more use than that the server has no copy.
+            let is_missing = matches!(stored, Err(StorageError::NotFound(_)));
+            if is_missing && listed.storage.is_data_directory() {
+                continue;
+            }
             let fetch = async {
                 let (stored, identity) = (stored?, self.identity.as_deref());
                 let fetched = listed.storage.fetch_snapshot(&stored, identity, &self.out);
@@ -100,8 +105,9 @@ impl Fetch {
     }
 }
 
-/// The ID of the latest snapshot that passes the check of its signature. Warns of each newer one that does not.
-async fn latest(source: &Source) -> anyhow::Result<String> {
+/// The ID of the latest snapshot that passes the check of its signature. Warns of newer ones that do not, and
+/// returns their number too.
+pub(super) async fn latest(source: &Source) -> anyhow::Result<(String, u64)> {
     if !source.is_complete {
         bail!(
             "a storage that cannot be listed may have a later snapshot; choose another one with --storage"
@@ -148,5 +154,5 @@ async fn latest(source: &Source) -> anyhow::Result<String> {
             earlier.at.in_words()
         )));
     }
-    Ok(latest.id.clone())
+    Ok((latest.id.clone(), skipped))
 }

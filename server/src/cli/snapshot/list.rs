@@ -1,12 +1,18 @@
 //! `quorate snapshot list`.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use clap::Args;
 use quorate_domain::text::size;
 use quorate_object_storage::{Signature, StorageError, StoredSnapshot};
 use serde_json::{Value, json};
 
 use super::source::{Listed, SourceArgs};
-use crate::cli::{exit::Exit, output};
+use crate::cli::{
+    ctl::{Client, ServerArgs},
+    exit::Exit,
+    output,
+};
 
 #[derive(Debug, Args)]
 pub struct List {
@@ -20,22 +26,31 @@ pub struct List {
     json: bool,
     #[command(flatten)]
     source: SourceArgs,
+    #[command(flatten)]
+    server: ServerArgs,
 }
 
+/// The newest restore test of each snapshot, by its ID.
+type Tests = BTreeMap<String, Value>;
 type Read<'a> = (&'a Listed, Result<StoredSnapshot, StorageError>);
 
 impl List {
     pub async fn run(self) -> anyhow::Result<Exit> {
-        let source = self.source.open(self.cluster.as_deref(), None).await?;
+        let mut source = self.source.open(self.cluster.as_deref(), None).await?;
+        source.prefer_storages();
         let all = &source.listed;
         let read = source.read(all.get(..self.limit).unwrap_or(all)).await;
+        let tests = match self.server.optional_client()? {
+            Some(client) => restore_tests(&client, &read).await,
+            None => Tests::new(),
+        };
         if self.json {
-            let items: Vec<Value> = read.iter().map(item).collect();
+            let items: Vec<Value> = read.iter().map(|it| item(it, &tests)).collect();
             output::json(&json!({ "items": items, "total": all.len() }));
         } else if all.is_empty() && source.is_complete {
             output::print("The storage has no such snapshots.");
         } else if !all.is_empty() {
-            print_table(&read);
+            print_table(&read, &tests);
             if all.len() > read.len() {
                 output::print(format!("Add --limit {} to list all.", all.len()));
             }
@@ -48,7 +63,29 @@ impl List {
     }
 }
 
-fn item((listed, read): &Read<'_>) -> Value {
+/// Only the server has the results. The list is of use without them.
+async fn restore_tests(client: &Client, read: &[Read<'_>]) -> Tests {
+    let clusters = read.iter().map(|(listed, _)| listed.name.cluster.as_str());
+    let mut tests = Tests::new();
+    for cluster in clusters.collect::<BTreeSet<_>>() {
+        let list = client
+            .get(&["clusters", cluster, "restore-tests"], &[])
+            .await;
+        let Ok(list) = list else {
+            output::print_error(output::plain(&format!(
+                "warning: cannot get the restore tests of {cluster} from the server"
+            )));
+            continue;
+        };
+        for test in list["items"].as_array().into_iter().flatten().rev() {
+            let id = test["snapshot"].as_str().unwrap_or_default();
+            tests.insert(id.to_owned(), test.clone());
+        }
+    }
+    tests
+}
+
+fn item((listed, read): &Read<'_>, tests: &Tests) -> Value {
     let stored = read.as_ref().ok();
     json!({
         "id": listed.name.id,
@@ -56,13 +93,12 @@ fn item((listed, read): &Read<'_>) -> Value {
         "storage": listed.storage_name,
         "signature": stored.map(|it| it.signature),
         "manifest": stored.map(|it| &it.manifest),
-        // Unknown: Quorate runs no restore tests yet.
-        "last_restore_test": null,
+        "last_restore_test": tests.get(&listed.name.id),
         "error": read.as_ref().err().map(ToString::to_string),
     })
 }
 
-fn print_table(read: &[Read<'_>]) {
+fn print_table(read: &[Read<'_>], tests: &Tests) {
     let heading = [
         "TAKEN",
         "CLUSTER",
@@ -85,6 +121,11 @@ fn print_table(read: &[Read<'_>]) {
             Err(StorageError::Changed(_) | StorageError::NotFound(_)) => "DAMAGED",
             Err(_) => "UNREADABLE",
         };
+        let test = tests.get(&listed.name.id);
+        let test = test.and_then(|it| match it["passed"] == true {
+            true => it["level"].as_str(),
+            false => Some("FAILED"),
+        });
         let cells = [
             manifest.map(|it| it.at.to_string()),
             Some(listed.name.cluster.clone()),
@@ -94,7 +135,7 @@ fn print_table(read: &[Read<'_>]) {
             // The end of an ID is its random part.
             manifest.and_then(|it| it.origin.history.rsplit('-').next().map(str::to_owned)),
             Some(signature.to_owned()),
-            None,
+            test.map(str::to_owned),
             Some(listed.storage_name.clone()),
             Some(listed.name.id.clone()),
         ];

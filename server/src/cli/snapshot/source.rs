@@ -1,7 +1,8 @@
-//! The storages that a command reads, and the keys that it trusts.
+//! The storages that a command reads, including the data directory, and the keys that it trusts.
 
 use std::{
     cmp::Reverse,
+    collections::BTreeSet,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -10,8 +11,11 @@ use anyhow::Context as _;
 use clap::Args;
 use futures::StreamExt as _;
 use quorate_audit_verify::note::VerifierKey;
-use quorate_control::installation_keys;
-use quorate_object_storage::{SnapshotName, Storage, StorageError, StoredSnapshot};
+use quorate_control::{SNAPSHOT_DIRECTORY, installation_keys};
+use quorate_domain::recovery::RestorableSnapshot;
+use quorate_object_storage::{
+    Signature, SnapshotName, Storage, StorageError, StorageSettings, StoredSnapshot,
+};
 
 use crate::{
     cli::{INSTALLED_CONFIGURATION, audit::public_keys, output, privileges},
@@ -20,13 +24,15 @@ use crate::{
 
 /// Manifests that are read at the same time.
 const PARALLEL_READS: usize = 8;
+/// Shown for the data directory in place of the name of a storage.
+const SERVER: &str = "server";
 
 #[derive(Debug, Args)]
 pub struct SourceArgs {
     /// Configuration file with the storage
     #[arg(long, value_name = "FILE", default_value = INSTALLED_CONFIGURATION)]
-    config: PathBuf,
-    /// Only this storage. Default: all
+    pub config: PathBuf,
+    /// Only this storage. Default: all, and the data directory
     #[arg(long, value_name = "NAME")]
     storage: Option<String>,
     /// Public key that has signed the snapshots, or a file of such keys. Default: those of this installation
@@ -46,7 +52,7 @@ pub struct Listed {
 
 /// What the storages have.
 pub struct Source {
-    /// Newest first.
+    /// Newest first. A copy in the data directory follows those in storages.
     pub listed: Vec<Listed>,
     /// Whether each storage could be listed.
     pub is_complete: bool,
@@ -60,10 +66,20 @@ impl SourceArgs {
         let configuration = Configuration::read(&self.config)?;
         let mut storages = configuration.storage;
         storages.retain(|it| self.storage.as_ref().is_none_or(|only| it.name == *only));
+        let connect = |it: &StorageSettings| (it.name.clone(), it.connect());
+        let mut storages: Vec<_> = storages.iter().map(connect).collect();
+        let folder = configuration.data_dir.join(SNAPSHOT_DIRECTORY);
+        if self.storage.is_none() && folder.is_dir() {
+            storages.push((SERVER.to_owned(), Storage::in_data_directory(&folder)));
+        }
         anyhow::ensure!(
             !storages.is_empty(),
-            "{} has no such [[storage]] block",
-            self.config.display()
+            "{} has no such [[storage]] block{}",
+            self.config.display(),
+            match self.storage {
+                Some(_) => "",
+                None => ", and its data directory has no snapshots that you can read",
+            }
         );
         let mut source = Source {
             listed: Vec::new(),
@@ -76,9 +92,9 @@ impl SourceArgs {
                  these snapshots. Give Quorate's public key with --key",
             );
         }
-        for settings in storages {
+        for (storage_name, storage) in storages {
             let listing = async {
-                let storage = Arc::new(settings.connect()?);
+                let storage = Arc::new(storage?);
                 let names = match cluster.zip(id) {
                     Some((cluster, id)) => vec![SnapshotName {
                         id: id.to_owned(),
@@ -88,10 +104,10 @@ impl SourceArgs {
                 };
                 Ok::<_, StorageError>((names, storage))
             };
-            match listing.await.with_context(|| settings.name.clone()) {
+            match listing.await.with_context(|| storage_name.clone()) {
                 Ok((names, storage)) => {
                     source.listed.extend(names.into_iter().map(|name| Listed {
-                        storage_name: settings.name.clone(),
+                        storage_name: storage_name.clone(),
                         storage: Arc::clone(&storage),
                         name,
                     }))
@@ -125,6 +141,13 @@ impl SourceArgs {
 }
 
 impl Source {
+    /// Keeps a copy in the data directory only if no storage has the snapshot.
+    pub fn prefer_storages(&mut self) {
+        let mut seen = BTreeSet::new();
+        let listed = &mut self.listed;
+        listed.retain(|it| seen.insert(it.name.clone()) || !it.storage.is_data_directory());
+    }
+
     /// Reads and checks the manifests of these snapshots.
     pub async fn read<'a>(
         &self,
@@ -134,4 +157,29 @@ impl Source {
         let reads = futures::stream::iter(listed).map(read);
         reads.buffered(PARALLEL_READS).collect().await
     }
+}
+
+/// The snapshots of `cluster` that `quorate snapshot fetch` accepts with these options, newest first.
+pub async fn restorable(
+    source: &SourceArgs,
+    cluster: &str,
+) -> anyhow::Result<Vec<RestorableSnapshot>> {
+    let source = source.open(Some(cluster), None).await?;
+    let read = source.read(&source.listed).await.into_iter();
+    let stored = read.filter_map(|(_, stored)| stored.ok());
+    let trusted = stored.filter(|it| it.signature != Signature::UnknownKey);
+    let mut found: Vec<RestorableSnapshot> = trusted
+        .map(|StoredSnapshot { manifest, .. }| RestorableSnapshot {
+            id: manifest.id,
+            at: manifest.at,
+            index: manifest.index,
+            sha256: manifest.content.sha256,
+            origin: manifest.origin,
+            is_encrypted: manifest.encrypted.is_some(),
+            test: None,
+        })
+        .collect();
+    found.dedup_by(|one, other| one.id == other.id);
+    found.sort_by_key(|it| Reverse(it.origin.sequence));
+    Ok(found)
 }

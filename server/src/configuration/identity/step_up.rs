@@ -26,7 +26,9 @@ pub struct StepUpSection {
 impl Default for StepUpSection {
     fn default() -> Self {
         Self {
-            actions: ["demote", "remove", APPROVE].map(str::to_owned).to_vec(),
+            actions: ["demote", "remove", "recover", APPROVE]
+                .map(str::to_owned)
+                .to_vec(),
             methods: Method::ALL.map(|it| it.as_str().to_owned()).to_vec(),
             tokens: false,
             acr_values: Vec::new(),

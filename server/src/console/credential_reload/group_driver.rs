@@ -8,6 +8,8 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
     observation::Observation,
+    recovery::NodeProbe,
+    timestamp::Timestamp,
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
 use tokio::sync::watch;
@@ -84,6 +86,14 @@ impl Driver for GroupDriver {
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
         self.driver().is_listening(address, deadline).await
+    }
+
+    async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
+        self.driver().probe(api_address, deadline).await
+    }
+
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        self.driver().credential_created_at()
     }
 
     async fn diagnose(&self) -> Vec<Diagnosis> {

@@ -5,4 +5,5 @@ pub mod approval;
 pub mod erasure;
 pub mod maintenance;
 pub mod plan;
+pub mod recovery;
 pub mod schedule;

@@ -1,19 +1,21 @@
 //! The page's forms for decisions about a plan. They work without scripts. The redirect contains
-//! errors as codes, never as text.
+//! errors as codes, never as text; a refused confirmation gets a page with its reason.
 
 use axum::{
     Form,
     extract::{Extension, Path, State, rejection::FormRejection},
+    http::HeaderMap,
     response::Response,
 };
-use quorate_app::{base::segment, session::Visitor};
-use quorate_control::Decision;
+use quorate_app::{base::segment, session::Visitor, words::recovery::NOT_CONFIRMED};
+use quorate_control::{ControlError, Decision};
 use serde::Deserialize;
 
 use crate::http::{
     guards::problems::HttpError,
     redirects::{action_failed, back_with_error, see_other},
     state::Console,
+    static_pages::failure,
 };
 
 #[derive(Deserialize)]
@@ -43,6 +45,7 @@ pub async fn by_form(
     State(console): State<Console>,
     Extension(Visitor(visitor)): Extension<Visitor>,
     Path(id): Path<String>,
+    headers: HeaderMap,
     form: Result<Form<PlanForm>, FormRejection>,
 ) -> Result<Response, HttpError> {
     let operator = visitor.ok_or_else(HttpError::not_signed_in)?;
@@ -69,6 +72,11 @@ pub async fn by_form(
     };
     Ok(match decided {
         Ok(_) => see_other(&console, &page),
+        Err(error @ (ControlError::WrongState { .. } | ControlError::Refused { .. }))
+            if form.decision == DecisionKind::Confirm =>
+        {
+            failure(&console, &headers, NOT_CONFIRMED, error, &page)
+        }
         Err(error) => action_failed(&console, &page, &error),
     })
 }

@@ -14,6 +14,7 @@ use quorate_app::session::Visitor;
 use quorate_domain::audit::Source;
 
 use super::{
+    oversize::is_upload,
     problems::{self, HttpError, content_type},
     refusals,
     request::path_for_log,
@@ -102,6 +103,8 @@ fn wrong_body(request: &Request) -> Option<&'static str> {
     let is_function = request.uri().path().starts_with("/api/");
     let expected = if is_function {
         "application/json"
+    } else if is_upload(request) {
+        "multipart/form-data"
     } else {
         "application/x-www-form-urlencoded"
     };

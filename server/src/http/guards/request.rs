@@ -15,13 +15,15 @@ use axum::{
 use futures::FutureExt as _;
 use quorate_domain::audit::{Assurance, Source};
 
-use super::{client, peer::Peer, problems::HttpError};
+use super::{client, oversize, peer::Peer, problems::HttpError};
 use crate::http::{auth::break_glass, state::Console};
 
 pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 /// Longer than any poll or the first response to a step. After a timeout only the response is given
 /// up; the work continues.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// Enough for 10 GiB at 4 Mbit/s. An upload that stalls ends much earlier.
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(6 * 3_600);
 const USER_AGENT_LIMIT: usize = 256;
 
 /// Adds the [`Source`] to the request, removes all identity headers from it, and handles panics.
@@ -37,9 +39,13 @@ pub async fn receive(State(console): State<Console>, mut request: Request, next:
     let path = path_for_log(request.uri().path());
     let id = source.request_id.clone().unwrap_or_default();
     request.extensions_mut().insert(source);
+    let timeout = match oversize::is_upload(&request) {
+        true => UPLOAD_TIMEOUT,
+        false => REQUEST_TIMEOUT,
+    };
     let began = Instant::now();
     let answer = AssertUnwindSafe(next.run(request)).catch_unwind();
-    let mut response = match tokio::time::timeout(REQUEST_TIMEOUT, answer).await {
+    let mut response = match tokio::time::timeout(timeout, answer).await {
         Ok(Ok(response)) => response,
         Ok(Err(_)) => {
             tracing::error!(request_id = id, %method, path, "a request's handler panicked");

@@ -116,7 +116,8 @@ fn action(fields: &mut Fields) -> Result<Action, HttpError> {
     let name = fields.text("action")?.unwrap_or_default();
     let verb = Verb::ALL.into_iter().find(|verb| verb.as_str() == name);
     let verb = verb.ok_or_else(|| {
-        let names: Vec<&str> = Verb::ALL.iter().map(|verb| verb.as_str()).collect();
+        let verbs = Verb::ALL.into_iter().filter(|verb| *verb != Verb::Recover);
+        let names: Vec<&str> = verbs.map(Verb::as_str).collect();
         HttpError::malformed(
             format!(
                 "`action` is \"{}\", which does not exist.",
@@ -168,6 +169,12 @@ fn action(fields: &mut Fields) -> Result<Action, HttpError> {
         Verb::Compact => Action::Compact,
         Verb::Disarm => Action::Disarm,
         Verb::AcceptCluster => Action::AcceptCluster,
+        Verb::Recover => {
+            return Err(HttpError::malformed(
+                "A recovery is a plan, not a single change.",
+                "Send the goal `recover` to /clusters/{name}/plans.",
+            ));
+        }
     };
     match ["member", "address"].into_iter().find(|it| fields.has(it)) {
         None => Ok(action),

@@ -15,6 +15,8 @@ mod openapi;
 mod page;
 mod plans;
 mod problems;
+mod recovery;
+mod restore_tests;
 mod snapshots;
 
 use axum::{
@@ -22,7 +24,7 @@ use axum::{
     http::StatusCode,
     middleware::{from_fn, from_fn_with_state},
     response::{IntoResponse, Response},
-    routing::{get, post},
+    routing::{get, post, put},
 };
 use quorate_control::ControlError;
 
@@ -54,6 +56,7 @@ fn authenticated_routes() -> Vec<Route> {
         Route::post("/clusters/{name}/preview", post(changes::preview)),
         Route::post("/clusters/{name}/changes", post(changes::submit)),
         Route::post("/clusters/{name}/plans", post(plans::submit)),
+        Route::get("/clusters/{name}/recovery", get(recovery::options)),
         Route::get("/problems", get(problems::list)),
         Route::get("/changes", get(changes::list)),
         Route::get("/changes/{id}", get(changes::one)),
@@ -77,10 +80,16 @@ fn authenticated_routes() -> Vec<Route> {
         Route::get("/snapshots", get(snapshots::list)),
         Route::get("/snapshots/{id}", get(snapshots::one)),
         Route::get("/snapshots/{id}/content", get(snapshots::content)),
+        Route::put("/snapshots/{id}/content", put(recovery::upload)),
         Route::get("/held-snapshots", get(snapshots::held)),
         Route::post(
             "/clusters/{name}/snapshots/release",
             post(snapshots::release),
+        ),
+        Route::get("/clusters/{name}/restore-tests", get(restore_tests::list)),
+        Route::post(
+            "/clusters/{name}/restore-tests",
+            post(restore_tests::report),
         ),
         Route::get("/schedules", get(snapshots::schedules)),
         Route::post("/schedules/{name}/run", post(snapshots::run)),

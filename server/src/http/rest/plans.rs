@@ -17,7 +17,15 @@ use super::{
 };
 use crate::http::{guards::problems::HttpError, state::Console};
 
-const GOAL_FIELDS: &[&str] = &["member", "with", "voters", "zone", "version"];
+const GOAL_FIELDS: &[&str] = &[
+    "member",
+    "with",
+    "voters",
+    "zone",
+    "version",
+    "from",
+    "from_snapshot",
+];
 const OTHER_FIELDS: &[&str] = &[
     "goal", "group", "revision", "digest", "reason", "ticket", "dry_run",
 ];
@@ -93,11 +101,12 @@ fn goal(fields: &mut Fields) -> Result<Goal, HttpError> {
             version: fields.text("version")?,
         },
         "defragment" => Goal::Defragment,
+        "recover" => recover(fields)?,
         other => {
             let other = page::short(other);
             return Err(HttpError::malformed(
                 format!("`goal` is \"{other}\", which does not exist."),
-                "Known goals are: replace, resize, evacuate, restart, defragment.",
+                "Known goals are: replace, resize, evacuate, restart, defragment, recover.",
             ));
         }
     };
@@ -108,6 +117,21 @@ fn goal(fields: &mut Fields) -> Result<Goal, HttpError> {
             "Remove this field.",
         )),
     }
+}
+
+fn recover(fields: &mut Fields) -> Result<Goal, HttpError> {
+    let (from, from_snapshot) = (fields.text("from")?, fields.text("from_snapshot")?);
+    if from.is_some() && from_snapshot.is_some() {
+        return Err(HttpError::malformed(
+            "A recovery has only one source.",
+            "Remove `from` or `from_snapshot`.",
+        ));
+    }
+    Ok(Goal::Recover {
+        from,
+        from_snapshot,
+        with: fields.texts("with")?.unwrap_or_default(),
+    })
 }
 
 pub async fn one(

@@ -98,6 +98,7 @@ impl Console {
                 thresholds: Thresholds::default(),
                 read_only: false,
                 ca_file: None,
+                config_file: None,
                 hosts: HostCommands::default(),
             },
             driver,

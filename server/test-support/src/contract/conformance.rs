@@ -1,6 +1,7 @@
 //! Conformance checks for agents of any Raft library. They only read and send changes that the agent
 //! must refuse, so they are safe against any running agent.
 
+mod download;
 mod view;
 
 use std::time::{Duration, Instant};
@@ -94,6 +95,7 @@ impl AgentUnderTest {
             self.check_group(&group, &identity).await?;
         }
         self.check_unknown_group().await?;
+        self.check_recovery(&identity).await?;
         // A spare host runs no groups and has nothing to push.
         if runs_some {
             self.check_first_event().await?;

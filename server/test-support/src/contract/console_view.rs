@@ -36,6 +36,7 @@ fn state_of(observation: &Observation) -> ClusterState {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        config_file: None,
         hosts: HostCommands::default(),
     };
     ClusterState {

@@ -68,6 +68,14 @@ impl Cluster {
         }
     }
 
+    /// Raises the alarm that a member raises when its store is full.
+    pub async fn raise_space_alarm(&self, name: &str) {
+        let id = &self.status(name).await.unwrap()["header"]["member_id"];
+        let alarm = json!({ "action": "ACTIVATE", "alarm": "NOSPACE", "memberID": id });
+        let (status, response) = self.call(name, "maintenance/alarm", alarm).await;
+        assert_eq!(status, 200, "{response}");
+    }
+
     /// Restarts a member with another version and its data.
     pub async fn upgrade(&mut self, name: &str, version: Version) {
         let program = version.program();

@@ -70,13 +70,24 @@ const CHUNK: Fields = &[("remaining_bytes", 2, Number), ("blob", 3, Base64)];
 const SNAPSHOT: &str = "maintenance/snapshot";
 
 /// Each method, its path at the gateway, and the fields of its response.
-const METHODS: [(&str, &str, Fields); 9] = [
+const METHODS: [(&str, &str, Fields); 12] = [
     ("Maintenance/Status", "maintenance/status", STATUS),
     ("Maintenance/Snapshot", SNAPSHOT, CHUNK),
     ("Cluster/MemberList", "cluster/member/list", MEMBERS),
     ("Cluster/MemberAdd", "cluster/member/add", ADDED),
     ("Cluster/MemberPromote", "cluster/member/promote", MEMBERS),
     ("Cluster/MemberRemove", "cluster/member/remove", MEMBERS),
+    (
+        "Maintenance/HashKV",
+        "maintenance/hashkv",
+        &[HEADER, ("hash", 2, Number)],
+    ),
+    (
+        "Lease/LeaseGrant",
+        "lease/grant",
+        &[HEADER, ("ID", 2, Number)],
+    ),
+    ("Lease/LeaseRevoke", "lease/revoke", &[HEADER]),
     ("KV/Range", "kv/range", &[HEADER]),
     (
         "Auth/Authenticate",

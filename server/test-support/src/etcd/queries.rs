@@ -1,6 +1,9 @@
 //! Reads and writes on the cluster without the driver.
 
-use std::{sync::Mutex, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
@@ -169,7 +172,7 @@ impl Cluster {
         }
         self.root = Some(Root {
             password: root.to_owned(),
-            token: Mutex::default(),
+            token: Arc::default(),
         });
         assert!(self.sign_in("n1").await);
     }
@@ -204,16 +207,22 @@ impl Cluster {
     }
 }
 
-/// The credentials of the user `root`.
+/// The credentials of the user `root`. Clones share the token.
+#[derive(Clone)]
 pub struct Root {
     password: String,
-    token: Mutex<String>,
+    token: Arc<Mutex<String>>,
 }
 
 impl Root {
     /// The newest token.
     pub fn token(&self) -> String {
         self.token.lock().unwrap().clone()
+    }
+
+    /// Makes the next call sign in again. After a restore, calls with the old token would hang.
+    pub fn sign_out(&self) {
+        "signed-out".clone_into(&mut self.token.lock().unwrap());
     }
 }
 

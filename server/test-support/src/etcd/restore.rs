@@ -71,8 +71,10 @@ impl Cluster {
     }
 }
 
-pub(crate) fn run(command: &mut Command) {
+/// Runs a command that must succeed. Returns its output.
+pub(crate) fn run(command: &mut Command) -> String {
     let output = command.output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{command:?}: {errors}");
+    String::from_utf8(output.stdout).unwrap()
 }

@@ -35,6 +35,7 @@ fn setup(seed: String) -> ClusterSetup {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            config_file: None,
             hosts: HostCommands::default(),
         },
         driver: connect(connection).unwrap(),

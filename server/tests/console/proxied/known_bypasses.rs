@@ -305,6 +305,7 @@ fn member(seed: String) -> ClusterSetup {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            config_file: None,
             hosts: HostCommands::default(),
         },
         driver: quorate_drivers::connect(connection).unwrap(),

@@ -32,6 +32,10 @@ REFUSALS = {
         f"/plans/{{id}}/{verb}": {"invalid", "refused"}
         for verb in ("pause", "resume", "cancel", "confirm", "claim", "approve", "deny")
     },
+    # The content must be that of the snapshot.
+    "/snapshots/{id}/content": {"invalid"},
+    # Results that contradict themselves, and texts with invisible characters.
+    "/clusters/{name}/restore-tests": {"invalid"},
     # An intact log has nothing to acknowledge.
     "/audit/acknowledge": {"invalid"},
     # `size` must be that of a checkpoint.

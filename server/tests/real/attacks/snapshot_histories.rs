@@ -30,7 +30,10 @@ fn run(program: &Program, arguments: &[&str]) -> (String, String) {
 
 /// The manifests in the storage, oldest first. One that is just being deleted is left out.
 fn manifests(program: &Program) -> Vec<Value> {
-    let (list, _) = run(program, &["snapshot", "list", "--json"]);
+    let (list, _) = run(
+        program,
+        &["snapshot", "list", "--json", "--storage", "backups"],
+    );
     let list: Value = serde_json::from_str(&list).unwrap();
     let items = list["items"].as_array().unwrap().iter().rev();
     let valid = items.filter(|item| item["signature"] == "valid");
@@ -55,7 +58,8 @@ async fn wait_until_only(program: &Program, ids: &[String]) {
             let file = program.path(&format!("data/snapshots/kv-{id}.snap"));
             std::fs::exists(file).unwrap()
         };
-        let are_local = files.count() == ids.len() && ids.iter().all(has_file);
+        // Each has a manifest.
+        let are_local = files.count() == 2 * ids.len() && ids.iter().all(has_file);
         let manifests = manifests(program);
         let stored: Vec<&str> = manifests
             .iter()

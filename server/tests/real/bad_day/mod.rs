@@ -10,7 +10,7 @@ use serde_json::Value;
 
 mod check;
 mod check_saved_state;
-mod documented_recovery;
+pub mod documented_recovery;
 mod empty_disk;
 mod etcd_access;
 mod etcd_alarm;

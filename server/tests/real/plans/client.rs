@@ -5,8 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_test_support::console::watching::until;
 use reqwest::RequestBuilder;
-use tokio::task::JoinSet;
+use tokio::{sync::watch, task::JoinSet};
 
 /// Some backends never respond to a write that was lost in a change of leadership.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -22,6 +23,8 @@ type Acknowledged = Arc<Mutex<Vec<Instant>>>;
 /// Stops writing when dropped.
 pub struct Client {
     acknowledged: Acknowledged,
+    /// The number of keys at which it pauses.
+    limit: watch::Sender<usize>,
     _task: JoinSet<()>,
 }
 
@@ -29,9 +32,12 @@ impl Client {
     pub fn start(origins: Vec<String>, writer: Writer) -> Self {
         let acknowledged = Acknowledged::default();
         let mut task = JoinSet::new();
-        task.spawn(keep_writing(origins, writer, Arc::clone(&acknowledged)));
+        let limit = watch::Sender::new(usize::MAX);
+        let (keys, receiver) = (Arc::clone(&acknowledged), limit.subscribe());
+        task.spawn(keep_writing(origins, writer, keys, receiver));
         Self {
             acknowledged,
+            limit,
             _task: task,
         }
     }
@@ -39,6 +45,14 @@ impl Client {
     /// All keys below this number were acknowledged.
     pub fn count(&self) -> usize {
         self.acknowledged.lock().unwrap().len()
+    }
+
+    /// Writes this many more keys, and pauses. Returns the new count.
+    pub async fn write(&self, keys: usize) -> usize {
+        let limit = self.count() + keys;
+        self.limit.send_replace(limit);
+        let has_written = async || (self.count() >= limit).then(|| self.count());
+        until("the cluster accepts writes", 90, has_written).await
     }
 
     /// The number of writes from `start` until now, and the longest time without one.
@@ -52,9 +66,17 @@ impl Client {
     }
 }
 
-async fn keep_writing(origins: Vec<String>, writer: Writer, acknowledged: Acknowledged) {
+async fn keep_writing(
+    origins: Vec<String>,
+    writer: Writer,
+    acknowledged: Acknowledged,
+    mut limit: watch::Receiver<usize>,
+) {
     let (mut number, mut machine) = (0, 0);
     loop {
+        if limit.wait_for(|limit| number < *limit).await.is_err() {
+            return;
+        }
         let request = writer(&origins[machine], number).timeout(WRITE_TIMEOUT);
         let response = request.send().await;
         if response.is_ok_and(|it| it.status().is_success()) {

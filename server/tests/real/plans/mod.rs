@@ -2,10 +2,10 @@
 //! commands of the manual steps as they are printed. A client writes all the time.
 
 mod benchmark;
-mod client;
+pub mod client;
 mod etcd;
-mod machines;
-mod site;
+pub mod machines;
+pub mod site;
 mod upgrades;
 
 use quorate_test_support::{etcd::Version, openbao::Seal, tools};

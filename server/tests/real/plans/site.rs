@@ -20,8 +20,8 @@ use crate::program::Program;
 
 const LONGEST_GAP: Duration = Duration::from_secs(3);
 /// As in docs/notifications.md.
-const NOTIFICATION_DELAY: Duration = Duration::from_secs(5);
-const STEP_SECONDS: u64 = 120;
+pub const NOTIFICATION_DELAY: Duration = Duration::from_secs(5);
+pub const STEP_SECONDS: u64 = 120;
 /// The zone of the first machine. The others have none in common with it.
 pub const FIRST_ZONE: &str = "zone-0";
 
@@ -42,11 +42,11 @@ pub struct Site<M> {
     /// The commands of manual steps that have run.
     pub commands: Vec<String>,
     pub backend: &'static str,
-    program: Program,
+    pub program: Program,
+    pub client: Client,
     http: reqwest::Client,
-    client: Client,
     spares: VecDeque<Machine>,
-    notified: Notified,
+    pub notified: Notified,
     /// The ID of the member that was killed.
     dead: Option<String>,
     /// When the first plan was created. Times have a fixed length, so their texts can be compared.
@@ -74,6 +74,7 @@ fn configuration(setup: &Setup, receiver: &str) -> String {
     let (kind, zones, data_dir) = (setup.kind, zones.join(", "), &setup.data_dir);
     let token = setup.token.as_ref().map(|_| "token_file = \"DIR/token\"");
     let join = setup.join.map(|join| format!("join = {join:?}"));
+    let options = &setup.options;
     let (token, join) = (token.unwrap_or_default(), join.unwrap_or_default());
     format!(
         r#"
@@ -90,6 +91,7 @@ seeds = {seeds:?}
 zones = {{ {zones} }}
 join_allowed = ["http://127.0.0.0/8:*"]
 {token}
+{options}
 
 [clusters.hosts]
 data_dir = {data_dir:?}
@@ -101,22 +103,27 @@ start = "machine start {{name}}"
 }
 
 /// The first step that is not done, and its position.
-fn current(plan: &Value) -> Option<(usize, &Value)> {
+pub fn current(plan: &Value) -> Option<(usize, &Value)> {
     let mut steps = plan["steps"].as_array().unwrap().iter().enumerate();
     steps.find(|(_, step)| step["state"] != "done")
 }
 
 /// What distinguishes the states of a plan in which the administrator may have to act.
-fn progress(plan: &Value) -> Value {
+pub fn progress(plan: &Value) -> Value {
     let step = current(plan).map(|(at, step)| json!([at, step["command"]]));
     json!([plan["state"], step])
 }
 
 impl<M: Machines> Site<M> {
     pub async fn start(machines: M) -> Self {
+        Self::start_with(machines, "").await
+    }
+
+    /// `tables` are added to the configuration.
+    pub async fn start_with(machines: M, tables: &str) -> Self {
         let mut setup = machines.setup();
         let notified = Notified::default();
-        let configuration = configuration(&setup, &receiver(Arc::clone(&notified)).await);
+        let configuration = configuration(&setup, &receiver(Arc::clone(&notified)).await) + tables;
         let token = setup.token.as_deref().unwrap_or_default();
         let program = Program::start(&configuration, &[("token", token)]).await;
         let origins = setup.machines.iter().map(|it| it.origin.clone()).collect();
@@ -183,12 +190,16 @@ impl<M: Machines> Site<M> {
 
     /// Returns the response, which must have this status.
     pub async fn post(&self, path: &str, body: &Value, status: u16) -> Value {
+        let (found, response) = self.try_post(path, body).await;
+        assert_eq!(found, status, "{path} {body}: {response:#}");
+        response
+    }
+
+    pub async fn try_post(&self, path: &str, body: &Value) -> (u16, Value) {
         let url = format!("{}/api/v1{path}", self.program.address);
         let request = self.http.post(url).bearer_auth(&self.program.token);
         let response = request.json(body).send().await.unwrap();
-        let (found, response) = (response.status(), console::json(response).await);
-        assert_eq!(found, status, "{path} {body}: {response:#}");
-        response
+        (response.status().as_u16(), console::json(response).await)
     }
 
     /// Previews a plan and submits it.
@@ -213,28 +224,48 @@ impl<M: Machines> Site<M> {
     async fn follow(&mut self, mut plan: Value) -> Value {
         while plan["state"] == "running" || plan["state"] == "waiting" {
             if plan["state"] == "waiting" {
-                self.act(&plan).await;
+                let (_, step) = current(&plan).unwrap();
+                assert!(step["command"].is_string(), "no command: {step:#}");
+                self.act(&plan).await.unwrap();
             }
             plan = self.next(&plan).await;
         }
         plan
     }
 
-    async fn act(&mut self, plan: &Value) {
-        let (_, step) = current(plan).unwrap();
-        let command = step["command"].as_str();
-        let command = command.unwrap_or_else(|| panic!("no command: {step:#}"));
-        self.hooks.run(command).await;
-        self.commands.push(command.to_owned());
-        // The text of a step may have a second command, which a person would run too.
-        if let Some(second) = step["detail"].as_str().unwrap().split('`').nth(1) {
-            self.hooks.run(second).await;
+    /// Runs the commands of a step. Returns them with their output, also as the error.
+    pub async fn run_step(&mut self, step: &Value) -> Result<String, String> {
+        // The text of a join has a second command, which a person would run too.
+        let second = step["detail"].as_str().unwrap().split('`').nth(1);
+        let second = second.filter(|_| step["task"]["task"] == "join");
+        let mut transcript = String::new();
+        for command in step["command"].as_str().into_iter().chain(second) {
+            self.commands.push(command.to_owned());
+            match self.hooks.try_run(command).await {
+                Ok(output) => transcript += &format!("$ {command}\n{output}\n"),
+                Err(output) => return Err(format!("$ {command}\n{output}\n")),
+            }
         }
+        Ok(transcript)
+    }
+
+    /// Carries out the current step, and confirms it if it needs that.
+    pub async fn act(&mut self, plan: &Value) -> Result<String, String> {
+        let (_, step) = current(plan).unwrap();
+        let transcript = self.run_step(step).await?;
         // Quorate must find the proof of a restart itself.
         if step["needs_confirmation"] == true && step["task"]["task"] != "restart" {
-            let path = format!("/plans/{}/confirm", plan["id"].as_str().unwrap());
-            self.post(&path, &json!({}), 200).await;
+            let (status, response) = self.confirm(plan).await;
+            if status != 200 {
+                return Err(format!("{transcript}not confirmed: {response:#}"));
+            }
         }
+        Ok(transcript)
+    }
+
+    pub async fn confirm(&self, plan: &Value) -> (u16, Value) {
+        let path = format!("/plans/{}/confirm", plan["id"].as_str().unwrap());
+        self.try_post(&path, &json!({})).await
     }
 
     /// Carries out a plan that must succeed, and returns it.

@@ -2,6 +2,7 @@
 //! server, and restored with the backend's own tools.
 
 mod killed;
+mod needs_namespaces;
 
 use std::{path::Path, process::Command, sync::Arc};
 
@@ -42,6 +43,7 @@ async fn scheduled_snapshot(
         keep: Some(KeepRule::default()),
         encrypt_to: vec![new_identity(&identity)],
         alert_after_ms: None,
+        restore_test_within_ms: None,
     };
     let console = Console::start_with(kind, driver, |settings| {
         settings.storage = vec![storage.settings()];

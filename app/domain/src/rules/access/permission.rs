@@ -20,12 +20,12 @@ pub const fn roles_with(permission: Permission) -> &'static [AccessRole] {
             | Verb::Compact
             | Verb::Disarm,
         ) => &[AccessRole::Operator, AccessRole::Admin],
-        Permission::Maintain => &[
+        Permission::Maintain | Permission::ReportRestoreTest => &[
             AccessRole::Maintainer,
             AccessRole::Operator,
             AccessRole::Admin,
         ],
-        Permission::Act(Verb::Demote | Verb::Remove | Verb::AcceptCluster)
+        Permission::Act(Verb::Demote | Verb::Remove | Verb::AcceptCluster | Verb::Recover)
         | Permission::ForceMaintenance
         | Permission::DownloadSnapshot
         | Permission::ReleaseSnapshots
@@ -121,6 +121,7 @@ mod tests {
             (Act(Verb::Demote), [false, false, true, false, false]),
             (Act(Verb::Remove), [false, false, true, false, false]),
             (Act(Verb::AcceptCluster), [false, false, true, false, false]),
+            (Act(Verb::Recover), [false, false, true, false, false]),
             (ForceMaintenance, [false, false, true, false, false]),
             (DownloadSnapshot, [false, false, true, false, false]),
             (Administer, [false, false, true, false, false]),

@@ -4,7 +4,7 @@
 use super::advice;
 use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::text::{self, Absent};
-use crate::types::{Answer, GuideSection, NextStep};
+use crate::types::{Answer, NextStep};
 
 /// The voters that keep the cluster from its majority. Without a leader, one that runs is not to blame.
 fn missing<'s, 'a>(status: &'s ClusterStatus<'a>) -> impl Iterator<Item = &'s MemberStatus<'a>> {
@@ -58,10 +58,7 @@ pub(super) fn repair(status: &ClusterStatus<'_>) -> Vec<NextStep> {
         steps.push(NextStep::manual(text::leave_running(&names(&running))));
     }
     if to_start > 0 || steps.is_empty() {
-        steps.push(NextStep::guided(
-            text::recover_if_gone(),
-            GuideSection::QuorumIsLost,
-        ));
+        steps.push(text::recover_if_gone());
     }
     steps
 }

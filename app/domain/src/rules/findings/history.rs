@@ -43,8 +43,12 @@ pub(super) fn history_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findi
         let statement = text::data_went_back(rollback);
         found.push(critical(FindingCode::DataWentBack, statement));
     }
-    let with_data = running_former_voters(status, Some(true));
-    let sealed = running_former_voters(status, None);
+    let mut with_data = running_former_voters(status, Some(true));
+    let mut sealed = running_former_voters(status, None);
+    // These have no seal: they only listen, because they wait for a quorum of their old cluster.
+    if status.memory.history.former_cluster_id().is_some() {
+        with_data.append(&mut sealed);
+    }
     if !with_data.is_empty() || !sealed.is_empty() {
         let is_repeated = |it: &Finding| {
             let is_about = |former: &&Member| it.member.as_ref() == Some(&former.id);

@@ -146,6 +146,7 @@ fn mute(work: &OpenWork, found: &mut [Finding], now: Timestamp) {
     };
     for finding in found {
         let is_explained = match (&finding.member, finding.code) {
+            (_, code) if plan.is_some_and(|it| it.is_recovery) && comes_with_recovery(code) => true,
             // It takes a person to prevent these, or they are no result of a stop.
             (_, FindingCode::RemovalScheduled | FindingCode::RemovedAutomatically) => false,
             (Some(_), _) if concerns_data(finding) => false,
@@ -172,6 +173,22 @@ fn mute(work: &OpenWork, found: &mut [Finding], now: Timestamp) {
             finding.silence();
         }
     }
+}
+
+/// The outage itself is real, and so is a former voter that returns.
+const fn comes_with_recovery(code: FindingCode) -> bool {
+    matches!(
+        code,
+        FindingCode::ClusterReplaced
+            | FindingCode::DataWentBack
+            | FindingCode::TwoClusters
+            | FindingCode::MemberMisread
+            | FindingCode::MemberNotStarted
+            | FindingCode::MemberDenied
+            | FindingCode::CredentialEnded
+            | FindingCode::RemovedStillRunning
+            | FindingCode::RoleChangePending
+    )
 }
 
 fn concerns_data(finding: &Finding) -> bool {

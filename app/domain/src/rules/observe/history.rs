@@ -4,7 +4,7 @@
 use crate::rules::observe::{leader::active_report, quorum::majority};
 use crate::types::{
     ForcedRecovery, History, Leader, LeadingNode, LogPosition, Member, MemberId, Membership, Note,
-    Observation, Rollback, SelfReport, Split,
+    Observation, Rollback, SelfReport, Split, Timestamp,
 };
 
 /// A new leader may report old figures for this long, in milliseconds.
@@ -20,7 +20,7 @@ impl History {
     pub fn accepted(self, has_new_id: bool) -> Self {
         let mut next = Self::default();
         if !has_new_id {
-            next.abandoned = self.abandoned;
+            (next.abandoned, next.earlier_ids) = (self.abandoned, self.earlier_ids);
             match self.recovery {
                 Some(recovery) if recovery.is_reversed => {
                     next.abandoned
@@ -30,6 +30,31 @@ impl History {
             }
         }
         next
+    }
+
+    /// The history after a recovery, which has left out the `retired` members and has resulted in the
+    /// cluster `id`. Repeating it changes nothing.
+    #[must_use]
+    pub fn recovered(self, id: Option<String>, retired: &[Member], now: Timestamp) -> Self {
+        let replaced_id = self
+            .cluster_id
+            .filter(|it| id.as_ref().is_some_and(|id| id != it));
+        let mut earlier_ids = self.earlier_ids;
+        earlier_ids.extend(replaced_id.clone());
+        let voters = retired.iter().filter(|it| it.role.votes());
+        let recovery = ForcedRecovery {
+            at: now,
+            former_voters: voters.cloned().collect(),
+            cluster_id: replaced_id.or(self.recovery.and_then(|it| it.cluster_id)),
+            is_reversed: false,
+        };
+        Self {
+            cluster_id: id,
+            recovery: Some(recovery).filter(|it| !it.former_voters.is_empty()),
+            accepted_at: Some(now),
+            earlier_ids,
+            ..Self::default()
+        }
     }
 
     /// `is_continuous`: the previous poll is recent and had an agreed leader, so Raft itself has made
@@ -159,6 +184,7 @@ impl History {
             self.recovery = Some(ForcedRecovery {
                 at: observation.taken_at,
                 former_voters: former,
+                cluster_id: None,
                 is_reversed: false,
             });
         }

@@ -53,7 +53,8 @@ pub const fn affects(action: &Action) -> bool {
         | Action::CheckIntegrity
         | Action::Compact
         | Action::Disarm
-        | Action::AcceptCluster => false,
+        | Action::AcceptCluster
+        | Action::Recover { .. } => false,
     }
 }
 

@@ -3,7 +3,7 @@
 
 use crate::rules::preflight;
 use crate::text;
-use crate::types::{Action, ClusterView, Revision, capability};
+use crate::types::{Action, ClusterView, RecoveryOperation, Revision, capability};
 
 pub use crate::text::command::with_reason;
 pub use crate::types::{
@@ -78,7 +78,11 @@ fn timeout_ms(view: &ClusterView, action: &Action) -> u64 {
         Action::Transfer { .. } => 15_000,
         Action::Defragment { .. } | Action::CheckIntegrity | Action::Compact => 600_000,
         // Enough for 10 GB at 4 MB/s.
-        Action::Snapshot => 3_600_000,
+        Action::Snapshot
+        | Action::Recover {
+            operation: RecoveryOperation::Save { .. } | RecoveryOperation::Restore { .. },
+        } => 3_600_000,
+        Action::Recover { .. } => 60_000,
     }
 }
 

@@ -5,10 +5,14 @@ use std::collections::BTreeMap;
 
 use sha2::{Digest, Sha256};
 
-use crate::rules::{observe::groups::Fleet, preflight};
+use crate::rules::{
+    observe::{groups::Fleet, quorum::majority},
+    preflight,
+};
 use crate::text;
 use crate::types::{
-    Check, ClusterView, Level, MemberId, Picture, PictureMember, ReasonCode, Registration, Verb,
+    Check, ClusterView, Level, MemberId, MemberState, Picture, PictureMember, Quorum, ReasonCode,
+    Recovery, RecoveryStep, Registration, Verb,
 };
 
 pub use crate::types::{
@@ -20,6 +24,7 @@ mod draft;
 mod executor;
 mod membership;
 mod progress;
+pub mod recovery;
 mod rolling;
 mod way_out;
 
@@ -49,12 +54,14 @@ pub fn leaving_hosts(
     let leaves = |id: &&MemberId| match goal {
         Goal::Replace { member, .. } => id.as_str() == member,
         Goal::Evacuate { zone, .. } => registration.zones.get(id.as_str()) == Some(zone),
-        Goal::Resize { .. } | Goal::Restart { .. } | Goal::Defragment => false,
+        Goal::Resize { .. } | Goal::Restart { .. } | Goal::Defragment | Goal::Recover { .. } => {
+            false
+        }
     };
     hosts.filter(leaves).cloned().collect()
 }
 
-/// The steps that reach `goal`, as a preview.
+/// The steps that reach `goal`, as a preview. A recovery has a planner of its own: [`recovery::plan`].
 ///
 /// # Errors
 /// The refusals of the first step that would not be safe, or why the goal does not fit.
@@ -98,7 +105,9 @@ fn plan_program<'a>(
             Ok(vec![draft])
         }
         Goal::Restart { .. } => Err(invalid(text::versions_unknown())),
-        Goal::Resize { .. } | Goal::Defragment => Err(invalid(text::goal_needs_group())),
+        Goal::Resize { .. } | Goal::Defragment | Goal::Recover { .. } => {
+            Err(invalid(text::goal_needs_group()))
+        }
         _ if leaving.is_empty() => Err(invalid(text::no_such_host())),
         Goal::Replace { .. } | Goal::Evacuate { .. } => {
             let plan_group = |view: &'a ClusterView| {
@@ -146,16 +155,76 @@ fn assemble(goal: &Goal, view: &ClusterView, drafts: Vec<Draft<'_>>) -> Result<P
             }
         }
     }
-    let tasks = steps
-        .iter()
-        .map(|it| (&it.task, &it.group, &it.member, &it.member_id));
-    // Who leads now decides only whether a step is listed: leadership is moved whenever it has to be.
-    let tasks: Vec<_> = tasks
-        .filter(|(task, ..)| **task != Task::MoveLeadership)
-        .collect();
-    let bound = (&view.name, goal, &membership, tasks, lowest_tolerance);
-    let digest = Sha256::digest(serde_json::to_vec(&bound).unwrap_or_default());
     Ok(Plan {
+        notes: text::plan_notes(goal, &steps),
+        digest: digest(view, goal, &steps, &(&membership, lowest_tolerance)),
+        checks,
+        before,
+        after,
+        lowest_tolerance,
+        membership,
+        ..proposed(goal, view, steps)
+    })
+}
+
+fn assemble_recovery(
+    goal: &Goal,
+    view: &ClusterView,
+    steps: Vec<PlanStep>,
+    recovery: Recovery,
+) -> Plan {
+    let voters = recovery.members.iter().filter(|it| it.role.votes());
+    let voters: Vec<MemberId> = voters.map(|it| it.id.clone()).collect();
+    let count = u32::try_from(voters.len()).unwrap_or(u32::MAX);
+    let members = recovery.members.iter().map(|it| PictureMember {
+        id: it.id.clone(),
+        name: it.name.clone(),
+        role: it.role,
+        state: MemberState::InStep,
+        zone: it.zone.clone(),
+        changed: true,
+        in_maintenance: false,
+    });
+    let after = Picture {
+        quorum: Quorum {
+            voters: count,
+            answering: count,
+            participating: count,
+            majority: majority(count),
+            tolerates: Some(i64::from(count) - i64::from(majority(count))),
+            configs: vec![voters],
+        },
+        members: members.collect(),
+        leader: None,
+    };
+    Plan {
+        digest: digest(view, goal, &steps, &recovery.members),
+        after,
+        recovery: Some(Box::new(recovery)),
+        ..proposed(goal, view, steps)
+    }
+}
+
+/// `result`: what else an approval is given for.
+fn digest(
+    view: &ClusterView,
+    goal: &Goal,
+    steps: &[PlanStep],
+    result: &impl serde::Serialize,
+) -> String {
+    // Who leads now decides only whether a step is listed: leadership is moved whenever it has to be.
+    let steps = steps.iter().filter(|it| it.task != Task::MoveLeadership);
+    let tasks: Vec<_> = steps
+        .map(|it| (&it.task, &it.group, &it.member, &it.member_id))
+        .collect();
+    let bound = serde_json::to_vec(&(&view.name, goal, tasks, result)).unwrap_or_default();
+    let digest = Sha256::digest(bound);
+    digest.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// A preview that changes nothing yet.
+fn proposed(goal: &Goal, view: &ClusterView, steps: Vec<PlanStep>) -> Plan {
+    Plan {
         id: String::new(),
         cluster: view.name.clone(),
         group: view.group.clone(),
@@ -165,14 +234,14 @@ fn assemble(goal: &Goal, view: &ClusterView, drafts: Vec<Draft<'_>>) -> Result<P
         waiting_for: None,
         outcome: None,
         next_steps: Vec::new(),
-        notes: text::plan_notes(goal, &steps),
+        notes: Vec::new(),
         steps,
-        digest: digest.iter().map(|byte| format!("{byte:02x}")).collect(),
-        checks,
-        before,
-        after,
-        lowest_tolerance,
-        membership,
+        digest: String::new(),
+        checks: Vec::new(),
+        before: picture(view, view),
+        after: picture(view, view),
+        lowest_tolerance: 0,
+        membership: BTreeMap::new(),
         command: text::plan_command(goal, &view.name, view.group.as_deref()),
         requested_by: None,
         reason: String::new(),
@@ -181,7 +250,8 @@ fn assemble(goal: &Goal, view: &ClusterView, drafts: Vec<Draft<'_>>) -> Result<P
         ended_at: None,
         needs_approval: None,
         approvals: None,
-    })
+        recovery: None,
+    }
 }
 
 /// The changes that a plan may make. It needs the permission, the approvals and the step-up of each.
@@ -196,6 +266,15 @@ pub fn verbs(plan: &Plan) -> Vec<Verb> {
             Task::MoveLeadership | Task::Reserve => &[Verb::Transfer],
             Task::Remove => &[Verb::Transfer, Verb::Remove],
             Task::Defragment => &[Verb::Transfer, Verb::Defragment],
+            Task::Recover {
+                step: RecoveryStep::KeepRole,
+                ..
+            } => &[Verb::Promote, Verb::Demote],
+            Task::Recover {
+                step: RecoveryStep::Disarm,
+                ..
+            } => &[Verb::Disarm],
+            Task::Recover { .. } => &[Verb::Recover],
             Task::StartNode { .. }
             | Task::StartMember { .. }
             | Task::AwaitSync { .. }

@@ -4,7 +4,7 @@
 use super::{Checks, ReasonCode};
 use crate::rules::observe::leader::CLAIM_HOLDS_MS;
 use crate::text;
-use crate::types::{Action, Finding, Hazard, LeaderStatus, capability};
+use crate::types::{Action, Finding, Hazard, LeaderStatus, RecoveryOperation, capability};
 
 impl Checks<'_> {
     /// Refusals that do not depend on the action. False if there is no data to judge by.
@@ -21,7 +21,10 @@ impl Checks<'_> {
         if are_capabilities_known {
             self.check_capability();
         }
-        self.check_leader();
+        // A program with many groups has no leader; its snapshot fails if a group cannot be read.
+        if self.view.groups.is_none() || *self.action != Action::Snapshot {
+            self.check_leader();
+        }
         if !are_capabilities_known {
             let text = text::capabilities_unknown(self.view.backend());
             self.refuse(ReasonCode::NotPolledYet, text);
@@ -48,6 +51,26 @@ impl Checks<'_> {
         }
         if view.running_change.is_some() {
             self.refuse(ReasonCode::ChangeRunning, text::change_running(view.kind));
+        }
+    }
+
+    /// Its plan has judged the nodes. Only what goes to the leader needs one.
+    pub(super) fn recover(&mut self, operation: &RecoveryOperation) {
+        if self.view.read_only {
+            self.refuse(ReasonCode::ReadOnly, text::read_only());
+        }
+        if self.action.is_exclusive() && self.view.running_change.is_some() {
+            self.refuse(
+                ReasonCode::ChangeRunning,
+                text::change_running(self.view.kind),
+            );
+        }
+        if matches!(
+            operation,
+            RecoveryOperation::Restore { .. } | RecoveryOperation::Verify
+        ) {
+            self.check_leader();
+            self.check_findings();
         }
     }
 

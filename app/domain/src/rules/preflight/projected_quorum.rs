@@ -94,7 +94,8 @@ fn configs(view: &ClusterView, action: &Action) -> Vec<Vec<MemberId>> {
         | Action::CheckIntegrity
         | Action::Compact
         | Action::Disarm
-        | Action::AcceptCluster => now.clone(),
+        | Action::AcceptCluster
+        | Action::Recover { .. } => now.clone(),
     }
 }
 

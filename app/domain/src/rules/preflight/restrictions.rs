@@ -25,13 +25,35 @@ enum Involved {
 const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: bool) -> Level {
     use Verb::{
         AcceptCluster, AddLearner, CheckIntegrity, Compact, Defragment, Demote, Disarm, Promote,
-        Remove, Snapshot, Transfer,
+        Recover, Remove, Snapshot, Transfer,
     };
     // The levels if the member is involved, is a candidate, is unknown, and is not involved.
     const ALWAYS: [Level; 4] = [Allow; 4];
     const NEVER: [Level; 4] = [Refuse; 4];
     const WARNED: [Level; 4] = [Warn; 4];
     let [yes, as_candidate, unknown, no] = match (hazard, verb) {
+        // A restore is the way out of wrong data, but it must reach the only cluster of this name.
+        (
+            Hazard::NoLeader
+            | Hazard::OtherHistory
+            | Hazard::SeveralHistories
+            | Hazard::SeveralNames,
+            Recover,
+        ) => NEVER,
+        (
+            Hazard::Unavailable
+            | Hazard::OtherMembership
+            | Hazard::DamagedData
+            | Hazard::UnusableAddress
+            | Hazard::PoorLeader
+            | Hazard::OldVoter
+            | Hazard::Unhealthy
+            | Hazard::Unexplained
+            | Hazard::MissingEvidence
+            | Hazard::LostWrites,
+            Recover,
+        ) => ALWAYS,
+
         // Accepting sends nothing. It must not hide a second side that takes writes.
         (Hazard::SeveralHistories, AcceptCluster) => NEVER,
         (Hazard::OtherHistory | Hazard::LostWrites | Hazard::OldVoter, AcceptCluster) => WARNED,

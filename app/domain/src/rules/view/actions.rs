@@ -75,7 +75,7 @@ fn transfer_away(view: &ClusterView) -> ActionVerdict {
     verdict_of(view, &preflight::transfer_away(view))
 }
 
-fn verdict_of(view: &ClusterView, action: &Action) -> ActionVerdict {
+pub(crate) fn verdict_of(view: &ClusterView, action: &Action) -> ActionVerdict {
     let checks = preflight::check(view, action);
     let against = || checks.iter().filter(|check| check.level > Level::Allow);
     ActionVerdict {

@@ -1,9 +1,11 @@
 //! Texts and commands for etcd: start a new member's process, and delete the data of a removed one.
 
-use crate::text::command::quoted;
+use crate::text::{RecoveryFacts, Script, command::quoted};
 use crate::types::{
     Action, ClusterView, ETCD_CLIENT_PORT, Member, MemberId, MemberView, NextStep, PeerAddress,
 };
+
+mod recovery;
 
 pub(super) struct Etcd;
 
@@ -46,6 +48,26 @@ impl super::BackendTexts for Etcd {
             explanation: "Keep the other options of the members, such as their certificates, and their other addresses in --listen-client-urls.".to_owned(),
             name,
         })
+    }
+
+    fn new_machines<'a>(
+        &self,
+        with: &'a [String],
+        former: &[Member],
+    ) -> Result<Vec<Member>, &'a str> {
+        recovery::new_machines(with, former)
+    }
+
+    fn can_bump_revision(&self, version: Option<&str>) -> bool {
+        recovery::can_bump_revision(version)
+    }
+
+    fn rewrite(&self, script: &mut Script<'_>) -> (String, String) {
+        recovery::restore(script)
+    }
+
+    fn recovery_notes(&self, facts: &RecoveryFacts<'_>) -> Vec<String> {
+        vec![recovery::clients_note(facts)]
     }
 
     fn start_step(&self, members: &[&Member], address: &str) -> Option<NextStep> {

@@ -1,9 +1,12 @@
 //! Texts and commands for OpenBao and Vault.
 
 use super::Endpoint;
+use crate::text::Script;
 use crate::text::changes::{removed, start_before_adding};
 use crate::text::command::quoted;
-use crate::types::{Action, ClusterView};
+use crate::types::{Action, ClusterView, Member, RecoveryStep};
+
+mod recovery;
 
 pub(super) struct Openbao {
     pub program: &'static str,
@@ -74,6 +77,25 @@ impl super::BackendTexts for Openbao {
         Some(format!(
             "{program} write {options} sys/quotas/rate-limit/quorate path=sys/ rate=50"
         ))
+    }
+
+    fn new_machines<'a>(
+        &self,
+        with: &'a [String],
+        _former: &[Member],
+    ) -> Result<Vec<Member>, &'a str> {
+        with.iter().map(|it| recovery::new_machine(it)).collect()
+    }
+
+    fn rewrite(&self, script: &mut Script<'_>) -> (String, String) {
+        match script.facts.snapshot {
+            Some(_) => self.load_snapshot(script),
+            None => recovery::write_peers(script),
+        }
+    }
+
+    fn recovery_command(&self, step: RecoveryStep, script: &Script<'_>) -> Option<String> {
+        self.command_without_server(step, script)
     }
 
     fn trailing_logs_command(&self, leader: Endpoint<'_>) -> Option<String> {

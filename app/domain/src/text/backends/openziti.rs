@@ -31,6 +31,10 @@ impl super::BackendTexts for Openziti {
         }
     }
 
+    fn without_recovery_plan(&self, _view: &ClusterView) -> String {
+        "OpenZiti keeps its snapshots on the controllers, so Quorate has no recovery plan for it. While it has a leader, `ziti agent cluster restore-from-db` restores a copy of the database; every controller then exits and must be started again. Without a quorum, version 2.1 has `ziti ops cluster recover`, and 2.0 has nothing. See docs/recovery.md.".to_owned()
+    }
+
     fn unhealthy_warning(&self, report: &str) -> String {
         report.to_owned()
     }

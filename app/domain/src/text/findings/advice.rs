@@ -106,12 +106,6 @@ pub fn leave_running(names: &[&str]) -> String {
 }
 
 #[must_use]
-pub fn recover_if_gone() -> String {
-    "Only if the missing voters are gone for good, follow \"Quorum is lost\" in docs/recovery.md."
-        .to_owned()
-}
-
-#[must_use]
 pub fn check_disk(name: &str) -> String {
     format!(
         "Check the disk space and the log of {name}, and that it can send data to the other members."

@@ -105,7 +105,7 @@ pub fn recovery_reversed(recovered: &[&str], at: Timestamp) -> Statement {
     let has = if recovered.len() == 1 { "has" } else { "have" };
     Statement::new(
         format!(
-            "The cluster has split: former voters have taken over. Only {} {has} the writes that followed the forced recovery at {}.",
+            "The cluster has split: former voters have taken over. Only {} {has} the writes that followed the forced recovery at {}, and the new leader may overwrite them at any moment. Snapshots since then also have them.",
             listed(recovered),
             at.in_words()
         ),

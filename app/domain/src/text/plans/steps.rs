@@ -87,6 +87,7 @@ pub(crate) fn step_text(
             format!("Wait until {name} has replicated for 10 s"),
             format!("At most {at_most}."),
         ),
+        Task::Recover { .. } => (step.text.clone(), step.detail.clone()),
     };
     let is_incomplete =
         step_command(step, view, registration).is_some_and(|it| it.contains(MISSING));
@@ -122,6 +123,37 @@ fn removal_detail(step: &PlanStep, view: &ClusterView) -> String {
 /// The start of a placeholder. It is a syntax error in a shell, so a script with one does nothing.
 const MISSING: &str = "<clusters.hosts.";
 
+/// Fills in the templates of `[clusters.hosts]` for one member.
+pub(crate) struct HostTemplates<'a> {
+    pub name: &'a str,
+    pub host: &'a str,
+}
+
+impl HostTemplates<'_> {
+    /// `None` without a template, or if a value would need quotes: the cluster reports it, and the
+    /// template may have quotes of its own.
+    pub(crate) fn fill(&self, template: Option<&str>, options: &str) -> Option<String> {
+        let template = template?;
+        let is_plain = |placeholder: &str, value: &str| {
+            !template.contains(placeholder) || (quoted(value) == value && !value.starts_with('-'))
+        };
+        (is_plain("{name}", self.name) && is_plain("{host}", self.host)).then(|| {
+            let filled = template
+                .replace("{name}", self.name)
+                .replace("{host}", self.host);
+            filled.replace("{options}", options)
+        })
+    }
+
+    /// One command that can be part of a list.
+    pub(crate) fn grouped(command: String) -> String {
+        match command.contains(['\n', ';', '&', '|', '#']) {
+            true => format!("(\n{command}\n)"),
+            false => command,
+        }
+    }
+}
+
 /// The script of a manual step, for the members that `view` has.
 pub(crate) fn step_command(
     step: &PlanStep,
@@ -129,23 +161,10 @@ pub(crate) fn step_command(
     registration: &Registration,
 ) -> Option<String> {
     let (hosts, texts) = (&registration.hosts, of_backend(view.kind));
+    let host = step.host.as_deref().unwrap_or_default();
     let fill = |key: &str, template: &Option<String>, name: &str, options: &str| {
-        let host = step.host.as_deref().unwrap_or_default();
-        // The cluster reports these, and the template may have quotes of its own around them.
-        let is_plain = |placeholder: &str, value: &str| {
-            !template.as_ref().is_some_and(|it| it.contains(placeholder))
-                || (quoted(value) == value && !value.starts_with('-'))
-        };
-        match template
-            .as_ref()
-            .filter(|_| is_plain("{name}", name) && is_plain("{host}", host))
-        {
-            Some(template) => template
-                .replace("{name}", name)
-                .replace("{host}", host)
-                .replace("{options}", options),
-            None => format!("{MISSING}{key}>"),
-        }
+        let filled = HostTemplates { name, host }.fill(template.as_deref(), options);
+        filled.unwrap_or_else(|| format!("{MISSING}{key}>"))
     };
     let name = step.member.as_deref().unwrap_or_default();
     Some(match &step.task {
@@ -181,11 +200,11 @@ pub(crate) fn step_command(
                 fill("start", &hosts.start, name, ""),
             );
             // One list: a shell runs none of it if a placeholder is left.
-            let grouped = |it: String| match it.contains(['\n', ';', '&', '|', '#']) {
-                true => format!("(\n{it}\n)"),
-                false => it,
-            };
-            format!("{} && {}", grouped(stop), grouped(start))
+            format!(
+                "{} && {}",
+                HostTemplates::grouped(stop),
+                HostTemplates::grouped(start)
+            )
         }
         Task::Snapshot
         | Task::AddLearner { .. }
@@ -195,7 +214,8 @@ pub(crate) fn step_command(
         | Task::Remove
         | Task::Defragment
         | Task::Reserve
-        | Task::AwaitReturn => return None,
+        | Task::AwaitReturn
+        | Task::Recover { .. } => return None,
     })
 }
 

@@ -172,6 +172,7 @@ const fn verb(verb: Verb) -> &'static str {
         Verb::Compact => "compact",
         Verb::Disarm => "disarm the alarms",
         Verb::AcceptCluster => "accept the cluster",
+        Verb::Recover => "recover",
     }
 }
 

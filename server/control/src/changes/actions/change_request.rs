@@ -8,7 +8,7 @@ use quorate_domain::{
     action::Action,
     audit::{AuthMethod, EntryKind, Outcome},
     change::{self, PreviewBasis},
-    cluster::{ClusterName, Kind},
+    cluster::ClusterName,
     job::{Change, ChangeId, ChangeState, StepRecord, StepState},
     permission::{Permission, allows},
     preflight::{self, Axis, Check, Level, ReasonCode},
@@ -131,20 +131,22 @@ impl ChangeRequest {
             let cluster = found.as_ref().map(|monitor| monitor.name());
             return Err(self.not_allowed(permission, cluster).await);
         }
+        if matches!(self.action, Action::Recover { .. }) && self.mandate.is_none() {
+            let hint = "Start a plan with the goal recover.";
+            return Err(ControlError::invalid("this is a step of a recovery", hint));
+        }
         validate_action(&self.action)?;
         validate_request(&self.request)?;
-        if let (Some(storage), Some(monitor)) = (&self.request.storage, &found) {
-            let kind = monitor.registration.kind;
-            self.changes
-                .snapshots
-                .check_storage(storage, monitor.scope(), kind)?;
-        }
         found.ok_or_else(|| ControlError::not_found("cluster", self.cluster.as_str()))?;
         let (cluster, group) = (self.cluster.as_str(), self.request.group.as_deref());
-        self.changes
-            .monitor
-            .changeable(&self.operator, cluster, group)
-            .await
+        let monitors = &self.changes.monitor;
+        let monitor = monitors
+            .target_of(&self.operator, (cluster, group), &self.action)
+            .await?;
+        if let Some(storage) = &self.request.storage {
+            self.changes.snapshots.check_storage(storage, &monitor)?;
+        }
+        Ok(monitor)
     }
 
     fn key(&self) -> Option<IdempotencyKey> {
@@ -308,10 +310,10 @@ impl ChangeRequest {
     }
 
     /// The storages that receive a copy of the snapshot.
-    fn storage(&self, kind: Kind) -> Vec<String> {
+    fn storage(&self, view: &ClusterView) -> Vec<String> {
         match (&self.action, &self.request.storage) {
-            _ if kind.profile().keeps_snapshots => Vec::new(),
-            (Action::Snapshot, requested) => {
+            _ if view.keeps_snapshots() => Vec::new(),
+            (action, requested) if action.takes_snapshot() => {
                 let cluster = self.changes.monitor.scope(&self.cluster);
                 self.changes
                     .snapshots
@@ -362,7 +364,7 @@ impl ChangeRequest {
             intent_seq: None,
             outcome_seq: None,
             snapshot: None,
-            storage: self.storage(view.kind),
+            storage: self.storage(view),
             approvals: self.mandate.as_ref().and_then(|it| it.approvals.clone()),
         }
     }

@@ -9,6 +9,7 @@ use quorate_domain::{
     cluster::MemberId,
     health::FindingCode,
     job::Change,
+    recovery::RecoveryOperation,
     text::duration,
     view::ClusterView,
 };
@@ -64,12 +65,29 @@ pub(super) async fn run(job: Job, operator: Operator, intent: Intent) -> Option<
         return Some(Ending::unsent("Nothing was sent: a user cancelled it."));
     }
     let timeout = job.changes.confirm_timeout(change.prepared.timeout_ms);
-    let target = job.changes.snapshots.target(&job);
+    let mut target = job.changes.snapshots.target(&job);
     let step = &change.prepared.step;
+    if let Action::Recover {
+        operation: RecoveryOperation::Restore { snapshot },
+    } = &step.action
+    {
+        match job.changes.snapshots.content(&job, snapshot).await {
+            Ok(file) => target.file = file,
+            Err(why) => {
+                return Some(Ending::failed(
+                    format!("Nothing was sent. Cannot read the snapshot: {why}."),
+                    None,
+                ));
+            }
+        }
+    }
     let (monitor, longest) = (&job.monitor, timeout + CALL_GRACE);
     let _claim = monitor.claim_effect(&step.action);
     let applied = match step.action {
-        Action::AcceptCluster => monitor.accept(intent, step, &target, longest).await,
+        Action::AcceptCluster
+        | Action::Recover {
+            operation: RecoveryOperation::Adopt { .. },
+        } => monitor.accept(intent, step, &target, longest).await,
         _ => monitor.client.send(intent, step, &target, longest).await,
     };
     let response = StepResponse::from(applied);
@@ -302,6 +320,7 @@ pub(super) fn describe_result(change: &Change, view: &ClusterView) -> String {
         Expectation::MemberAnswers { member } => {
             format!("{} responds.", view.name_of(member))
         }
+        Expectation::Response => "It is done, and was checked.".to_owned(),
         Expectation::NoAlarm => finding_or(FindingCode::BackendAlarm, "No alarm is raised."),
         Expectation::NotReplaced => {
             let open = view.findings.iter().find(|it| it.awaits_acceptance());

@@ -34,7 +34,8 @@ const fn attributable_ms(expectation: &Expectation) -> u64 {
         Expectation::LeaderMoved { .. }
         | Expectation::Receipt
         | Expectation::MemberAnswers { .. }
-        | Expectation::NotReplaced => 0,
+        | Expectation::NotReplaced
+        | Expectation::Response => 0,
     }
 }
 
@@ -134,7 +135,7 @@ impl Job {
 /// Whether `later` may have produced the result that `earlier` waits for.
 fn supersedes(later: &Change, earlier: &Change) -> bool {
     let is_same_target = match (&later.action, &earlier.action) {
-        (Action::AcceptCluster, _) => true,
+        (Action::AcceptCluster | Action::Recover { .. }, _) => true,
         (Action::AddLearner { address, .. }, Action::AddLearner { address: other, .. })
             if address == other =>
         {

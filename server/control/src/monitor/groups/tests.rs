@@ -15,6 +15,7 @@ use crate::PollIntervals;
 
 fn watch(group: &str) -> Arc<ClusterMonitor> {
     let registration = Registration {
+        config_file: None,
         name: ClusterName::from("many"),
         kind: Kind::Agent,
         tags: Vec::new(),

@@ -44,6 +44,7 @@ pub(super) fn apply_observation(
     } = assess(monitor, observation, now);
     if monitor.group.is_none() {
         cluster_metrics::update(&view);
+        cluster_metrics::update_restore_tests(&view, &monitor.state.read().memory.restore_tests);
     }
     report_changes(service, monitor, &view, membership, has_new_addresses, now);
     groups::record_bulk_events(service, monitor, now);

@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use quorate_audit_log::Intent;
-use quorate_domain::{change::Step, observation::Note};
-use quorate_drivers::{Applied, Exchange, Receipt, SnapshotTarget};
+use quorate_domain::{
+    action::Action, change::Step, observation::Note, recovery::RecoveryOperation,
+};
+use quorate_drivers::{Applied, Receipt, SnapshotTarget};
 use serde_json::json;
 
 use super::ClusterMonitor;
@@ -17,7 +19,7 @@ impl ClusterMonitor {
         notes.any(|note| matches!(note, Note::ClusterReplaced { .. }))
     }
 
-    /// Continues with the cluster as it is now. Only a new cluster ID concerns the driver. The outcome
+    /// Continues with the cluster as it is now. Only a new cluster ID or a recovery concerns the driver. The outcome
     /// in the audit log has the history that ends here.
     pub(crate) async fn accept(
         &self,
@@ -27,21 +29,34 @@ impl ClusterMonitor {
         longest: Duration,
     ) -> Applied {
         let history = self.state.read().memory.history.clone();
-        let has_new_id = self.is_replaced();
-        let applied = match has_new_id {
-            true => self.client.send(intent, step, place, longest).await,
-            false => Applied::Accepted(Receipt {
-                exchange: Exchange {
-                    received: json!({ "former_history": history }),
-                    ..Exchange::default()
-                },
-                ..Receipt::default()
-            }),
+        let retired = match &step.action {
+            Action::Recover {
+                operation: RecoveryOperation::Adopt { retired, .. },
+            } => Some(retired),
+            _ => None,
         };
-        if matches!(applied, Applied::Accepted(_)) {
+        let has_new_id = self.is_replaced();
+        let mut applied = match has_new_id || retired.is_some() {
+            true => self.client.send(intent, step, place, longest).await,
+            false => Applied::Accepted(Receipt::default()),
+        };
+        if let Applied::Accepted(receipt) = &mut applied {
+            let mut received = receipt
+                .exchange
+                .received
+                .as_object()
+                .cloned()
+                .unwrap_or_default();
+            received.insert("former_history".to_owned(), json!(history));
+            receipt.exchange.received = received.into();
             self.groups.evict_all();
+            let id = self.client.cluster_id();
             let memory = &mut self.state.write().memory;
-            memory.history = std::mem::take(&mut memory.history).accepted(has_new_id);
+            memory.history = match retired.zip(memory.polled_at) {
+                // A poll may already have put the new ID into the present one.
+                Some((retired, now)) => history.recovered(id, retired, now),
+                None => std::mem::take(&mut memory.history).accepted(has_new_id),
+            };
             memory.history.accepted_at = memory.polled_at;
         }
         applied

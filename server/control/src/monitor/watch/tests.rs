@@ -13,6 +13,7 @@ use super::*;
 
 fn monitor(driver: Arc<dyn Driver>) -> ClusterMonitor {
     let registration = Registration {
+        config_file: None,
         name: ClusterName::from("listed"),
         kind: Kind::Simulated,
         tags: Vec::new(),

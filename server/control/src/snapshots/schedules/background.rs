@@ -59,6 +59,7 @@ impl Schedules {
             let latest = schedule.timing.previous(now);
             for monitor in self.clusters(schedule) {
                 let cluster = monitor.name();
+                self.save_tests_required(schedule, monitor, now).await?;
                 let Some((is_paused, progress)) = self.progress(schedule, cluster) else {
                     let first = Progress::new(now);
                     self.save_progress(schedule, monitor, first).await?;
@@ -84,6 +85,37 @@ impl Schedules {
             }
         }
         Ok(())
+    }
+
+    /// Remembers since when the schedule requires restore tests, so that a restart does not extend the time for
+    /// the first one.
+    async fn save_tests_required(
+        &self,
+        schedule: &SnapshotSchedule,
+        monitor: &Arc<ClusterMonitor>,
+        now: Timestamp,
+    ) -> Result<()> {
+        let cluster = monitor.name();
+        let saved = self.plan().tests_required_since(schedule, cluster);
+        let has_test = monitor
+            .registration
+            .kind
+            .profile()
+            .best_restore_level
+            .is_some();
+        let is_required = has_test && schedule.restore_test_within_ms.is_some();
+        let since = is_required.then(|| saved.unwrap_or(now).min(now));
+        if since == saved {
+            return Ok(());
+        }
+        self.edit(&schedule.name, |state| {
+            match since {
+                Some(since) => state.tests_required_since.insert(cluster.clone(), since),
+                None => state.tests_required_since.remove(cluster),
+            };
+        })
+        .await?;
+        self.snapshots.update_status(monitor).await
     }
 
     /// `None` if the schedule is new for this cluster.

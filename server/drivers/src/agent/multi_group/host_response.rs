@@ -149,14 +149,15 @@ impl MultiGroup {
         self.state().refused.insert(address_of(url), limit);
     }
 
-    /// Whether `url` is only remembered from before the last restart and nothing has answered there
-    /// since. Its host may have left long ago, so it does not count as missing.
+    /// Whether `url` is only remembered from before the last restart or recovery, and nothing has
+    /// answered there since. Its host may have left long ago, so it does not count as missing.
     fn may_be_gone(&self, agent: &Agent, url: &Url) -> bool {
         let reported = {
             let state = self.state();
             state.host_addresses.contains(url) || state.hosts.contains_key(url)
         };
-        !reported && agent.memory().address_book.is_only_remembered(url)
+        let addresses = &agent.memory().address_book;
+        !reported && (addresses.is_only_remembered(url) || addresses.former().contains(url))
     }
 
     /// Without a known cluster ID, the first response decides which program this is.
@@ -175,7 +176,12 @@ impl MultiGroup {
                 return false;
             }
         }
-        self.state().about = Some(identity);
+        let mut state = self.state();
+        state.recoverable.remove(url);
+        if !identity.recovery_command.is_empty() {
+            state.recoverable.insert(url.clone(), identity.clone());
+        }
+        state.about = Some(identity);
         true
     }
 

@@ -158,6 +158,6 @@ fn reported_addresses_replace_saved_ones() {
 #[test]
 fn another_cluster_inherits_no_saved_addresses() {
     let (mut address_book, _) = after_restart(Preference::Reported);
-    address_book.forget_members();
+    address_book.forget_members(Vec::new());
     assert_eq!(addresses(&address_book), [None, None, None]);
 }

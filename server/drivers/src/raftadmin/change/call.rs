@@ -97,7 +97,8 @@ pub(super) fn plan_call(
         | Action::CheckIntegrity
         | Action::Compact
         | Action::Disarm
-        | Action::AcceptCluster => Err(not_sent(
+        | Action::AcceptCluster
+        | Action::Recover { .. } => Err(not_sent(
             "not-supported",
             "raftadmin does not support this.",
         )),

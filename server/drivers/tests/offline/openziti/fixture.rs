@@ -87,6 +87,7 @@ impl Fixture {
 
 pub fn view_of(observation: Observation) -> ClusterView {
     let registration = Registration {
+        config_file: None,
         name: ClusterName::from("ziti"),
         kind: Kind::Openziti,
         tags: Vec::new(),

@@ -5,9 +5,11 @@ use std::{sync::Arc, time::Duration};
 use quorate_domain::{
     action::{Action, Verb},
     capability,
-    cluster::Role,
+    change::Step,
+    cluster::{Revision, Role},
+    groups::{Class, Fleet},
 };
-use quorate_drivers::{Applied, Driver};
+use quorate_drivers::{Applied, Driver, SnapshotTarget};
 use quorate_test_support::{
     contract::{
         checks::{
@@ -15,11 +17,12 @@ use quorate_test_support::{
             role,
         },
         conformance::AgentUnderTest,
+        groups,
     },
     dragonboat::{Hosts, TOKEN},
 };
 
-use super::{add, driver, id, leader, settled};
+use super::{add, driver, driver_of, id, leader, settled};
 
 /// Dragonboat refuses a transfer shortly after a member started; nothing changes then. On a busy
 /// machine the transfer may cause an election that another member wins. So this retries.
@@ -101,6 +104,30 @@ pub async fn run_every_verb(groups: u32) {
     .await;
     assert_eq!(observation.membership.unwrap().members.len(), 3);
     checks::rejects_unknown_member(&driver, hosts.dir.path()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshot_of_program_has_all_groups() {
+    let hosts = Hosts::start(12);
+    let program = driver_of(vec![hosts.origin("host-1")]);
+    let are_healthy = |fleet: &Fleet| fleet.count(Class::Ok) == 12;
+    groups::observe_until(&program, "all groups are healthy", are_healthy).await;
+    let observation = program.observe(DEADLINE).await;
+    let own = report(&observation, "host-1").says.as_ref().unwrap();
+    assert_eq!(own.recovery_command[1], "recover");
+
+    let step = Step {
+        action: Action::Snapshot,
+        revision: Revision(String::new()),
+        leader: None,
+        address: None,
+    };
+    let target = SnapshotTarget::new(hosts.dir.path().join("all.snap"));
+    let applied = program.apply(&step, &target).await;
+    assert!(matches!(applied, Applied::Accepted(_)), "{applied:?}");
+    let archive = std::fs::read(&target.file).unwrap();
+    let descriptions = archive.windows(10).filter(|it| *it == b"{\"group\":\"");
+    assert_eq!(descriptions.count(), 12);
 }
 
 #[tokio::test(flavor = "multi_thread")]

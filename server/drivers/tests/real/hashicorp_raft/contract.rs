@@ -79,7 +79,8 @@ async fn hashicorp_raft_runs_every_verb_under_load() {
     })
     .await;
     let receipt = apply_until_accepted(&driver, Action::Snapshot, &dir).await;
-    assert!(receipt.snapshot.unwrap().index.is_some());
+    let snapshot = receipt.snapshot.unwrap();
+    assert!(snapshot.index.is_some() && snapshot.file.is_some_and(|it| it.is_file()));
     let remove = Action::Remove {
         member: id(&victim),
     };

@@ -1,12 +1,12 @@
 //! Follows a plan: prints each step once, and runs the caller's command for each restart.
 
-use std::time::Duration;
+use std::{io::IsTerminal as _, time::Duration};
 
 use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
 
-use super::{current, print, print_manual_step, step_text};
+use super::{confirmation::Confirmation, current, print, print_manual_step, step_text};
 use crate::cli::{
     ctl::{
         client::{Client, Failure},
@@ -32,6 +32,9 @@ pub async fn follow(
 ) -> Result<Exit, Failure> {
     let mut printed = Printed::default();
     let mut attended = None;
+    // The command of `--exec` needs the terminal for itself.
+    let can_ask = exec.is_none() && !is_json && std::io::stdin().is_terminal();
+    let mut confirmation = Confirmation::default();
     output::print_error(format!(
         "quorate: following plan {id}; it goes on if you interrupt this command"
     ));
@@ -54,6 +57,12 @@ pub async fn follow(
             } else if let Some(position) = claim_and_restart(client, id, script, is_json).await? {
                 attended = Some(position);
             }
+        }
+        if let Some((position, step)) = manual
+            && step["needs_confirmation"] == true
+            && can_ask
+        {
+            confirmation.offer(client, id, position + 1).await;
         }
         if let Some(exit) = exit_of(&plan) {
             print(&plan, is_json);

@@ -108,7 +108,8 @@ async fn forged_snapshots_are_refused_skipped_and_listed() {
 
     let (key, genuine) = (public_key(&machine), machine.object(&genuine_id, "snap"));
     for (configuration, keys) in [
-        (machine.site.configuration(), vec![]),
+        // The data directory has the genuine files.
+        (machine.site.configuration(), vec!["--storage", "backups"]),
         (recovery_configuration(&machine), vec!["--key", &key]),
     ] {
         for (id, forgery, problem, _) in &forged {

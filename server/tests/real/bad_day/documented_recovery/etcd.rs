@@ -10,7 +10,9 @@ use quorate_test_support::{
 };
 use serde_json::{Value, json};
 
-use super::{ETCD_RESTORE, ETCD_STOPPED_SURVIVOR, ETCD_SURVIVOR, SPLIT, Shell, with_values};
+use super::{
+    ETCD_ALARM, ETCD_RESTORE, ETCD_STOPPED_SURVIVOR, ETCD_SURVIVOR, SPLIT, Shell, with_values,
+};
 
 const NAMES: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -172,6 +174,47 @@ async fn documented_steps_recover_stopped_etcd_survivor() {
     let data = cluster.dir().join(&survivor);
     shell.run(copy, &[("DATA_DIR", data.to_str().unwrap())]);
     restore(&mut cluster, &shell, "survivor.snap", "--skip-hash-check").await;
+    assert_restored(&cluster, &before, &["earlier"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn documented_steps_recover_etcd_learner() {
+    let ([status, _], [copy]) = (ETCD_SURVIVOR.blocks(), ETCD_STOPPED_SURVIVOR.blocks());
+    let (mut cluster, shell) = start().await;
+    let id = cluster.add_learner("n4").await;
+    let before = read_all(&cluster, "n1").await;
+    let is_in_sync = async |it: &Cluster| {
+        let status = it.status("n4").await;
+        status.is_some_and(|status| revision(&status) == revision(&before))
+    };
+    cluster.until("it has the key", 30, is_in_sync).await;
+    for name in NAMES {
+        cluster.node_mut(name).process.kill();
+        fs::remove_dir_all(cluster.dir().join(name)).unwrap();
+    }
+
+    let printed = shell.run(status, &endpoint(&cluster, "n4"));
+    assert!(printed.contains(&id), "{printed}");
+    cluster.node_mut("n4").process.stop().await;
+    let data = cluster.dir().join("n4");
+    shell.run(copy, &[("DATA_DIR", data.to_str().unwrap())]);
+    restore(&mut cluster, &shell, "survivor.snap", "--skip-hash-check").await;
+    assert_restored(&cluster, &before, &["earlier"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn documented_command_clears_restored_etcd_alarm() {
+    let [disarm] = ETCD_ALARM.blocks();
+    let (mut cluster, shell) = start().await;
+    let before = read_all(&cluster, "n1").await;
+    cluster.raise_space_alarm("n1").await;
+    let snapshot = cluster.save_snapshot("n1");
+    restore(&mut cluster, &shell, snapshot.to_str().unwrap(), "").await;
+    read_all(&cluster, "n1").await;
+    let (_, refusal) = cluster.put("n1", "refused", 1).await;
+    assert!(refusal.to_string().contains("space exceeded"), "{refusal}");
+
+    shell.run(disarm, &endpoint(&cluster, "n1"));
     assert_restored(&cluster, &before, &["earlier"]).await;
 }
 

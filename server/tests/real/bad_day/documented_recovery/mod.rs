@@ -15,19 +15,27 @@ use tempfile::TempDir;
 const DOCUMENT: &str = include_str!("../../../../../docs/recovery.md");
 
 /// The heading of a section with `N` blocks of commands.
-struct Section<const N: usize>(&'static str);
+pub struct Section<const N: usize>(&'static str);
 
+// The module `recovery` runs those that need Quorate.
+pub const WITH_QUORATE: Section<1> = Section("Recover with Quorate");
+pub const CHOOSE_SOURCE: Section<1> = Section("Choose the source");
+pub const WITHOUT_SERVER: Section<1> = Section("If Quorate is down too");
+pub const RUNBOOK: Section<1> = Section("Prepare while the cluster is healthy");
 const OPENBAO_SURVIVOR: Section<4> = Section("OpenBao and Vault: recover a survivor");
+const OPENBAO_LEARNER: Section<1> = Section("OpenBao: only learners survive");
 const OPENBAO_JOIN: Section<1> = Section("OpenBao and Vault: add the other nodes");
 const OPENBAO_RUNNING: Section<1> = Section("OpenBao and Vault: the cluster is running");
 const OPENBAO_ALL_LOST: Section<2> = Section("OpenBao and Vault: all machines are lost");
 const ETCD_SURVIVOR: Section<2> = Section("etcd: recover a survivor");
-const ETCD_STOPPED_SURVIVOR: Section<1> = Section("etcd: the survivor does not respond");
+const ETCD_STOPPED_SURVIVOR: Section<1> =
+    Section("etcd: a learner, or a survivor that does not respond");
 const ETCD_RESTORE: Section<3> = Section("etcd: restore all members");
+const ETCD_ALARM: Section<1> = Section("etcd: an alarm has returned");
 const SPLIT: Section<2> = Section("The cluster has split");
 
 impl<const N: usize> Section<N> {
-    fn blocks(&self) -> [&'static str; N] {
+    pub fn blocks(&self) -> [&'static str; N] {
         let heading = self.0;
         let section = DOCUMENT.split_once(&format!("# {heading}\n"));
         let section = section.expect(heading).1.split("\n##").next().unwrap();
@@ -40,13 +48,19 @@ impl<const N: usize> Section<N> {
 #[test]
 fn every_block_belongs_to_a_tested_section() {
     let tested = [
+        WITH_QUORATE.blocks().len(),
+        CHOOSE_SOURCE.blocks().len(),
+        WITHOUT_SERVER.blocks().len(),
+        RUNBOOK.blocks().len(),
         OPENBAO_SURVIVOR.blocks().len(),
+        OPENBAO_LEARNER.blocks().len(),
         OPENBAO_JOIN.blocks().len(),
         OPENBAO_RUNNING.blocks().len(),
         OPENBAO_ALL_LOST.blocks().len(),
         ETCD_SURVIVOR.blocks().len(),
         ETCD_STOPPED_SURVIVOR.blocks().len(),
         ETCD_RESTORE.blocks().len(),
+        ETCD_ALARM.blocks().len(),
         SPLIT.blocks().len(),
     ];
     let blocks = DOCUMENT.matches("```").count() / 2;
@@ -81,7 +95,10 @@ impl Shell {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", script]).current_dir(folder);
         command.env_clear().env("PATH", path).env("HOME", folder);
-        command.envs(variables.iter().copied());
+        for (name, value) in variables {
+            command.env(name, value);
+            command.env(name.replace("BAO_", "VAULT_"), value);
+        }
         command.stdin(Stdio::null()).output().unwrap()
     }
 

@@ -10,7 +10,8 @@ use quorate_test_support::{
 use serde_json::{Value, json};
 
 use super::{
-    OPENBAO_ALL_LOST, OPENBAO_JOIN, OPENBAO_RUNNING, OPENBAO_SURVIVOR, SPLIT, Shell, with_values,
+    OPENBAO_ALL_LOST, OPENBAO_JOIN, OPENBAO_LEARNER, OPENBAO_RUNNING, OPENBAO_SURVIVOR, SPLIT,
+    Shell, with_values,
 };
 
 const IDS: [&str; 3] = ["n1", "n2", "n3"];
@@ -21,6 +22,14 @@ fn shape(seal: Seal) -> Shape {
         learners: 0,
         seal,
         ..Shape::default()
+    }
+}
+
+fn vault() -> Shape {
+    Shape {
+        program: Some(tools::path("vault")),
+        options: "disable_mlock = true\n".to_owned(),
+        ..shape(Seal::Shamir)
     }
 }
 
@@ -36,8 +45,8 @@ async fn start(shape: Shape) -> (Cluster, Shell) {
 }
 
 /// Like `start`, but the secret is `later`, and the shell has a snapshot in which it is `earlier`.
-async fn start_with_snapshot(seal: Seal) -> (Cluster, Shell) {
-    let (cluster, shell) = start(shape(seal)).await;
+async fn start_with_snapshot(shape: Shape) -> (Cluster, Shell) {
+    let (cluster, shell) = start(shape).await;
     let file = shell.0.path().join("vault-eu.snap");
     fs::write(file, cluster.save_snapshot().await).unwrap();
     write(&cluster, "later").await;
@@ -63,7 +72,7 @@ async fn wait_for_value(cluster: &Cluster, id: &str, value: &str) {
 }
 
 /// Exactly these nodes vote, all have this value, and they replicate a new one.
-async fn assert_recovered(cluster: &Cluster, ids: [&str; 3], value: &str) {
+async fn assert_recovered<const N: usize>(cluster: &Cluster, ids: [&str; N], value: &str) {
     let voters = ids.map(|id| (id.to_owned(), true));
     let all_vote = async |it: &Cluster| {
         let mut members = it.members(&leader(it).await).await;
@@ -82,13 +91,9 @@ async fn assert_recovered(cluster: &Cluster, ids: [&str; 3], value: &str) {
 
 /// The variables for the node `id`, with the root token of the original cluster.
 fn as_root<'a>(cluster: &'a Cluster, id: &str) -> Vec<(&'static str, &'a str)> {
-    let [address, token] = match cluster.shape.program {
-        None => ["BAO_ADDR", "BAO_TOKEN"],
-        Some(_) => ["VAULT_ADDR", "VAULT_TOKEN"],
-    };
     vec![
-        (address, cluster.node(id).api.as_str()),
-        (token, cluster.root.as_str()),
+        ("BAO_ADDR", cluster.node(id).api.as_str()),
+        ("BAO_TOKEN", cluster.root.as_str()),
     ]
 }
 
@@ -140,6 +145,14 @@ async fn recover(cluster: &mut Cluster, shell: &Shell, survivor: &str) {
     let row: Vec<&str> = rows[0].split_whitespace().collect();
     assert_eq!(row, [survivor, address.as_str(), "leader", "true"]);
 
+    let was_learner = !IDS.contains(&survivor);
+    if was_learner {
+        let [promote] = OPENBAO_LEARNER.blocks();
+        let mut variables = as_root(cluster, survivor);
+        variables.push(("NODE_ID", survivor));
+        shell.run(promote, &variables);
+    }
+
     for id in IDS.into_iter().filter(|id| *id != survivor) {
         cluster.node(id).lose_disk();
         cluster.node_mut(id).start();
@@ -173,12 +186,25 @@ async fn documented_steps_recover_openbao_survivor() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn documented_steps_recover_vault_survivor() {
-    let vault = Shape {
-        program: Some(tools::path("vault")),
-        options: "disable_mlock = true\n".to_owned(),
+    recover_after_loss_of_quorum(vault()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn documented_steps_recover_openbao_learner() {
+    let with_learner = Shape {
+        learners: 1,
         ..shape(Seal::Shamir)
     };
-    recover_after_loss_of_quorum(vault).await;
+    let (mut cluster, shell) = start(with_learner).await;
+    let written = index(&cluster, &shell, &leader(&cluster).await);
+    let is_in_sync = async |it: &Cluster| index(it, &shell, "n4") >= written;
+    cluster.until("it has the secret", 30, is_in_sync).await;
+    for id in IDS {
+        cluster.node_mut(id).kill();
+    }
+
+    recover(&mut cluster, &shell, "n4").await;
+    assert_recovered(&cluster, ["n1", "n2", "n3", "n4"], "earlier").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -210,11 +236,10 @@ async fn documented_steps_reunite_split_openbao() {
     assert_recovered(&cluster, IDS, "recovered side").await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn documented_restore_runs_only_on_openbao_leader() {
+/// With a Shamir seal, a standby that seals itself stays sealed, so the end of the test shows it.
+async fn restore_into_running_cluster(shape: Shape) {
     let [restore] = OPENBAO_RUNNING.blocks();
-    // A standby that seals itself stays sealed with this seal, so the end of the test shows it.
-    let (cluster, shell) = start_with_snapshot(Seal::Shamir).await;
+    let (cluster, shell) = start_with_snapshot(shape).await;
     let leader = leader(&cluster).await;
     let standby = IDS.into_iter().find(|id| *id != leader).unwrap();
 
@@ -238,6 +263,16 @@ async fn documented_restore_runs_only_on_openbao_leader() {
     assert!(index(&cluster, &shell, &leader) > index_before);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn documented_restore_runs_only_on_openbao_leader() {
+    restore_into_running_cluster(shape(Seal::Shamir)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn documented_restore_runs_only_on_vault_leader() {
+    restore_into_running_cluster(vault()).await;
+}
+
 /// Step 2 of "all machines are lost". Returns the temporary root token.
 async fn initialize(cluster: &Cluster, shell: &Shell, id: &str) -> String {
     let [init, _] = OPENBAO_ALL_LOST.blocks();
@@ -256,9 +291,9 @@ async fn initialize(cluster: &Cluster, shell: &Shell, id: &str) -> String {
     printed["root_token"].as_str().unwrap().to_owned()
 }
 
-async fn restore_after_loss_of_all_machines(seal: Seal) {
+async fn restore_after_loss_of_all_machines(shape: Shape) {
     let [_, restore] = OPENBAO_ALL_LOST.blocks();
-    let (mut cluster, shell) = start_with_snapshot(seal).await;
+    let (mut cluster, shell) = start_with_snapshot(shape).await;
     for node in &mut cluster.nodes {
         node.kill();
     }
@@ -288,10 +323,15 @@ async fn restore_after_loss_of_all_machines(seal: Seal) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn documented_steps_rebuild_openbao_with_shamir_seal() {
-    restore_after_loss_of_all_machines(Seal::Shamir).await;
+    restore_after_loss_of_all_machines(shape(Seal::Shamir)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn documented_steps_rebuild_openbao_with_static_seal() {
-    restore_after_loss_of_all_machines(Seal::Static).await;
+    restore_after_loss_of_all_machines(shape(Seal::Static)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn documented_steps_rebuild_vault() {
+    restore_after_loss_of_all_machines(vault()).await;
 }

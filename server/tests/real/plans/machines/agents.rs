@@ -92,7 +92,9 @@ impl Machines for HashicorpRaft {
     }
 
     async fn start(&mut self, name: &str) {
-        self.nodes.restart(name, self.ports[name]);
+        if !self.nodes.running.contains_key(name) {
+            self.nodes.restart(name, self.ports[name]);
+        }
     }
 }
 
@@ -245,7 +247,9 @@ impl Machines for Dragonboat {
     }
 
     async fn start(&mut self, name: &str) {
-        self.0.restart(name);
+        if !self.0.process(name).runs() {
+            self.0.restart(name);
+        }
         self.0.wait_until_it_responds(name).await;
     }
 }

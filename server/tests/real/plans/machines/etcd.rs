@@ -3,11 +3,16 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use quorate_test_support::{
     console,
-    etcd::{self, Cluster, Shape, Version},
+    etcd::{self, Cluster, Process, Shape, Version},
+    tools, wait,
 };
 use serde_json::json;
+use tokio::net::TcpStream;
 
 use super::{Machine, Machines, Setup, State, Writer, count_missing};
+use crate::truth::{certificates::Certificates, subject::tail};
+
+const PASSWORD: &str = "a password of root";
 
 pub struct Etcd {
     pub cluster: Cluster,
@@ -15,30 +20,90 @@ pub struct Etcd {
     pub installed: Version,
     /// Otherwise the configuration has no `join`, and steps print a command for etcd itself.
     pub has_join_command: bool,
+    /// Present with TLS and authentication. Its folder also has the password.
+    certificates: Option<Certificates>,
 }
 
 impl Etcd {
-    pub async fn new(version: Version) -> Self {
-        let shape = Shape {
-            version,
+    /// Three voters, without TLS and passwords.
+    pub fn shape() -> Shape {
+        Shape {
             has_peer_proxies: false,
             ..Shape::default()
-        };
-        let mut cluster = etcd::start(shape).await;
-        for name in ["n4", "n5", "n6"] {
-            cluster.new_member(name).await;
-        }
-        Self {
-            cluster,
-            installed: version,
-            has_join_command: true,
         }
     }
 
-    async fn wait_until_it_responds(&self, name: &str) {
-        let responds = async |it: &Cluster| it.status(name).await.is_some();
-        self.cluster.until("it responds", 60, responds).await;
+    pub async fn new(version: Version) -> Self {
+        Self::with_shape(Shape {
+            version,
+            ..Self::shape()
+        })
+        .await
     }
+
+    pub async fn with_shape(shape: Shape) -> Self {
+        let mut cluster = etcd::start(shape).await;
+        for _ in 0..3 {
+            let name = format!("n{}", cluster.nodes.len() + 1);
+            cluster.new_member(&name).await;
+        }
+        Self {
+            installed: cluster.shape.version,
+            cluster,
+            has_join_command: true,
+            certificates: None,
+        }
+    }
+
+    /// With TLS for clients, who must sign in with a password.
+    pub async fn secured(shape: Shape) -> Self {
+        let certificates = Certificates::new(&["member"]);
+        let folder = certificates.path();
+        std::fs::write(folder.join("password"), PASSWORD).unwrap();
+        let options = vec![
+            format!("--cert-file={}/member.pem", folder.display()),
+            format!("--key-file={}/member.key", folder.display()),
+            "--bcrypt-cost=4".to_owned(),
+        ];
+        let shape = Shape {
+            scheme: "https",
+            options,
+            ..shape
+        };
+        let mut machines = Self::with_shape(shape).await;
+        let cluster = &mut machines.cluster;
+        cluster.enable_authentication(PASSWORD, "unused").await;
+        machines.certificates = Some(certificates);
+        machines
+    }
+
+    /// `None` for a name that a plan has chosen for a machine that has not run yet.
+    fn process(&mut self, name: &str) -> Option<&mut Process> {
+        let mut nodes = self.cluster.nodes.iter_mut();
+        nodes.find(|it| it.name == name).map(|it| &mut it.process)
+    }
+
+    /// The member that has just started may have been restored.
+    pub fn sign_out(&self) {
+        if let Some(root) = &self.cluster.root {
+            root.sign_out();
+        }
+    }
+
+    async fn wait_until_it_listens(&self, name: &str) {
+        let node = self.cluster.node(name);
+        wait_for_port(&node.client, &node.process).await;
+    }
+}
+
+/// A member that starts without a quorum responds to nothing, so only its port shows that it runs.
+pub(super) async fn wait_for_port(url: &str, process: &Process) {
+    let (_, address) = url.split_once("://").unwrap();
+    let probe = || async move {
+        let is_open = TcpStream::connect(address).await.is_ok();
+        (is_open, tail(&process.log()))
+    };
+    wait::for_value("etcd listens", 60, probe, |(is_open, _)| *is_open).await;
 }
 
 fn key(number: usize) -> String {
@@ -52,6 +117,15 @@ impl Machines for Etcd {
             origin: node.client.clone(),
             address: node.peer.clone(),
         });
+        let options = self.certificates.as_ref().map(|it| {
+            let [authority, password] =
+                ["authority.pem", "password"].map(|name| it.path().join(name));
+            format!("ca_file = {authority:?}\nusername = \"root\"\npassword_file = {password:?}")
+        });
+        let tool = match self.installed {
+            Version::V3_4 => ("etcdctl", self.installed.etcdctl()),
+            _ => ("etcdutl", tools::path("etcdutl")),
+        };
         Setup {
             backend: "etcd",
             kind: "etcd",
@@ -60,15 +134,22 @@ impl Machines for Etcd {
             join: self.has_join_command.then_some("machine join {options}"),
             // The fixture adds the options that the step leaves to the administrator.
             program: Some(("etcd", "exec machine join \"$@\"".to_owned())),
+            tools: vec![tool],
+            options: options.unwrap_or_default(),
             machines: machines.collect(),
         }
     }
 
     fn writer(&self) -> Writer {
-        let http = console::client();
+        let http = console::client_builder().tls_danger_accept_invalid_certs(true);
+        let (http, root) = (http.build().unwrap(), self.cluster.root.clone());
         Box::new(move |origin: &str, number: usize| {
             let body = json!({ "key": key(number), "value": "eA==" });
-            http.post(format!("{origin}/v3/kv/put")).json(&body)
+            let request = http.post(format!("{origin}/v3/kv/put")).json(&body);
+            match &root {
+                Some(root) => request.header("Authorization", root.token()),
+                None => request,
+            }
         })
     }
 
@@ -93,12 +174,15 @@ impl Machines for Etcd {
     }
 
     async fn stop(&mut self, name: &str) {
-        self.cluster.node_mut(name).process.stop().await;
+        if let Some(process) = self.process(name) {
+            process.stop().await;
+        }
     }
 
     async fn start(&mut self, name: &str) {
         self.cluster.upgrade(name, self.installed).await;
-        self.wait_until_it_responds(name).await;
+        self.wait_until_it_listens(name).await;
+        self.sign_out();
     }
 
     async fn join(&mut self, name: &str, options: &str) {
@@ -107,6 +191,7 @@ impl Machines for Etcd {
         self.cluster.rename(name, new_name);
         let command = format!("etcd {options}");
         self.cluster.start_manually(new_name, &command);
-        self.wait_until_it_responds(new_name).await;
+        self.wait_until_it_listens(new_name).await;
+        self.sign_out();
     }
 }

@@ -2,7 +2,12 @@
 //! `machine start NAME` and `machine join OPTIONS` call the test, which owns the processes.
 
 use std::{
-    collections::VecDeque, env, fs, os::unix::fs::PermissionsExt as _, pin::pin, process::Stdio,
+    collections::{BTreeMap, VecDeque},
+    env, fs,
+    os::unix::fs::{PermissionsExt as _, symlink},
+    pin::pin,
+    process::Stdio,
+    time::Duration,
 };
 
 use axum::Router;
@@ -16,6 +21,8 @@ use tokio::{
 
 use super::{Machines, State};
 
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(150);
+
 /// The arguments of `machine`, which exits when the sender is used.
 type Call = (String, oneshot::Sender<()>);
 
@@ -27,6 +34,10 @@ pub struct Hooks<M> {
     pub stopped: Vec<String>,
     /// Those of them that led the cluster at that moment.
     pub stopped_leaders: Vec<String>,
+    /// Otherwise a stop does not wait for a leader, and `stopped_leaders` stays empty.
+    pub expects_leader: bool,
+    /// The variables of the shell.
+    pub environment: BTreeMap<&'static str, String>,
     calls: mpsc::UnboundedReceiver<Call>,
     programs: TempDir,
 }
@@ -44,7 +55,13 @@ impl<M: Machines> Hooks<M> {
         tokio::spawn(async move { axum::serve(listener, router).await });
         let call = format!("exec curl -sS --fail --noproxy '*' --data-raw \"$*\" {url}");
         let programs = tempfile::tempdir().unwrap();
-        let scripts = [Some(("machine", call)), machines.setup().program];
+        let mut setup = machines.setup();
+        let quorate = env!("CARGO_BIN_EXE_quorate");
+        setup.tools.push(("quorate", quorate.into()));
+        for (name, program) in setup.tools {
+            symlink(program, programs.path().join(name)).unwrap();
+        }
+        let scripts = [Some(("machine", call)), setup.program];
         for (name, script) in scripts.into_iter().flatten() {
             let file = programs.path().join(name);
             fs::write(&file, format!("#!/bin/sh\n{script}\n")).unwrap();
@@ -55,6 +72,8 @@ impl<M: Machines> Hooks<M> {
             joining: VecDeque::new(),
             stopped: Vec::new(),
             stopped_leaders: Vec::new(),
+            expects_leader: true,
+            environment: BTreeMap::new(),
             calls,
             programs,
         }
@@ -69,15 +88,29 @@ impl<M: Machines> Hooks<M> {
 
     /// Runs a script that must succeed.
     pub async fn run(&mut self, script: &str) {
+        if let Err(output) = self.try_run(script).await {
+            panic!("{script}: {output}");
+        }
+    }
+
+    /// Runs a script, and returns its output: as an error if it fails.
+    pub async fn try_run(&mut self, script: &str) -> Result<String, String> {
         let folder = self.programs.path();
         let path = format!("{}:{}", folder.display(), env::var("PATH").unwrap());
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", script]).current_dir(folder);
         shell.env_clear().env("PATH", path).env("HOME", folder);
-        let output = self.serve(shell.stdin(Stdio::null()).output()).await;
+        shell.envs(&self.environment).kill_on_drop(true);
+        let run = tokio::time::timeout(COMMAND_TIMEOUT, shell.stdin(Stdio::null()).output());
+        let Ok(output) = self.serve(run).await else {
+            return Err("the command does not end".to_owned());
+        };
         let output = output.unwrap();
-        let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{script}: {errors}");
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        match output.status.success() {
+            true => Ok(text),
+            false => Err(format!("{}\n{text}", output.status)),
+        }
     }
 
     /// Carries out the calls of `machine` until `work` ends.
@@ -100,7 +133,7 @@ impl<M: Machines> Hooks<M> {
     async fn call(&mut self, arguments: &str) {
         match arguments.split_once(' ').unwrap_or((arguments, "")) {
             ("stop", name) => {
-                if self.state().await.leader == name {
+                if self.expects_leader && self.state().await.leader == name {
                     self.stopped_leaders.push(name.to_owned());
                 }
                 self.stopped.push(name.to_owned());

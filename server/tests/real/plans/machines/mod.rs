@@ -3,11 +3,13 @@
 mod agents;
 mod etcd;
 mod hooks;
+mod kubeadm;
 mod openbao;
 
 pub use agents::{Dragonboat, HashicorpRaft, Openraft};
 pub use etcd::Etcd;
 pub use hooks::Hooks;
+pub use kubeadm::Kubeadm;
 pub use openbao::Openbao;
 
 use std::path::PathBuf;
@@ -45,6 +47,10 @@ pub struct Setup {
     pub join: Option<&'static str>,
     /// The name and the script of the backend's own program, as commands call it.
     pub program: Option<(&'static str, String)>,
+    /// Other programs that commands call, by name.
+    pub tools: Vec<(&'static str, PathBuf)>,
+    /// More lines of `[[clusters]]`.
+    pub options: String,
     /// The voters, then the spares.
     pub machines: Vec<Machine>,
 }
@@ -75,7 +81,7 @@ pub trait Machines {
         self.kill(name);
     }
 
-    /// Starts the process, and waits until it responds.
+    /// Starts the process, and waits until it accepts connections.
     async fn start(&mut self, name: &str);
 
     /// Starts a spare with the initial options of a manual step.

@@ -1,10 +1,11 @@
-//! OpenBao and Vault with their default timings.
+//! OpenBao and Vault.
 
 use std::path::{Path, PathBuf};
 
 use quorate_test_support::{
     console,
     openbao::{Cluster, Node, Seal, Shape},
+    tools,
 };
 use serde_json::json;
 
@@ -23,25 +24,48 @@ pub struct Openbao {
 }
 
 impl Openbao {
+    /// With the default timings.
     pub async fn new(command: &'static str, program: PathBuf, seal: Seal) -> Self {
-        let options = match (command, seal) {
+        let shape = Shape {
+            seal,
+            default_timing: true,
+            ..Shape::default()
+        };
+        Self::with_shape(command, program, shape).await
+    }
+
+    /// With fast elections, and a Shamir seal that needs two keys. `command` is `bao` or `vault`.
+    pub async fn for_recovery(command: &'static str, seal: Seal) -> Self {
+        let shape = Shape {
+            seal,
+            threshold: 2,
+            ..Shape::default()
+        };
+        Self::with_shape(command, tools::path(command), shape).await
+    }
+
+    async fn with_shape(command: &'static str, program: PathBuf, shape: Shape) -> Self {
+        let options = match (command, shape.seal) {
             ("vault", _) => "disable_mlock = true\n",
             (_, Seal::Static) => METRICS,
             (_, Seal::Shamir) => "",
         };
         let shape = Shape {
             program: Some(program.clone()),
-            seal,
             learners: 0,
-            default_timing: true,
             options: options.to_owned(),
-            ..Shape::default()
+            ..shape
         };
         let mut cluster = Cluster::start(shape).await;
         let leader = cluster.leader().await.unwrap();
         let store = json!({ "type": "kv" });
         let (status, text) = cluster.put(&leader, "sys/mounts/plans", store).await;
         assert_eq!(status, 204, "{text}");
+        // A node that starts empty joins only when a plan makes it.
+        for node in &mut cluster.nodes {
+            let end = node.storage.find("  retry_join");
+            node.storage.truncate(end.unwrap_or(node.storage.len()));
+        }
         for id in ["n4", "n5"] {
             let spare = Node::new(&program, folder(&cluster), id, &cluster.shape);
             cluster.nodes.push(spare);
@@ -53,19 +77,17 @@ impl Openbao {
         }
     }
 
-    /// The file with the API address of the node that started last.
-    fn address_file(&self) -> PathBuf {
-        folder(&self.cluster).join("address")
-    }
-
-    /// Runs the real program as on the machine of that node, where the node is its default address. Adds the
-    /// unseal key, because the program asks for it only on a terminal.
+    /// Runs the real program. It asks for an unseal key only on a terminal, so this runs such a command once
+    /// for each key. There is no default address: a command must name its node.
     fn script(&self) -> String {
-        let (program, address) = (&self.installed, self.address_file());
-        let key = self.cluster.unseal_key.as_deref().unwrap_or_default();
+        let (program, keys) = (&self.installed, self.cluster.unseal_keys().join(" "));
         format!(
-            "if [ \"$2\" = unseal ]; then set -- \"$@\" {key}; fi\n\
-             VAULT_ADDR=$(cat {address:?}) exec {program:?} \"$@\""
+            "for last; do :; done\n\
+             case \"$2 $last\" in 'unseal unseal' | 'unseal -'*)\n\
+             for key in {keys}; do {program:?} \"$@\" $key || exit; done\n\
+             exit 0\n\
+             esac\n\
+             exec {program:?} \"$@\""
         )
     }
 }
@@ -90,6 +112,7 @@ impl Machines for Openbao {
             join: Some("machine join"),
             program: Some((self.command, self.script())),
             machines: machines.collect(),
+            ..Setup::default()
         }
     }
 
@@ -127,10 +150,11 @@ impl Machines for Openbao {
     }
 
     async fn start(&mut self, name: &str) {
-        std::fs::write(self.address_file(), &self.cluster.node(name).api).unwrap();
         let node = self.cluster.node_mut(name);
-        node.set_program(&self.installed);
-        node.start();
+        if !node.runs() {
+            node.set_program(&self.installed);
+            node.start();
+        }
         let responds = async |it: &Cluster| it.health(name).await.is_some();
         self.cluster.until("it responds", 60, responds).await;
     }

@@ -15,6 +15,7 @@ use crate::types::{Answer, Timestamp};
 mod events;
 mod hosts;
 mod queries;
+mod snapshots;
 mod stops;
 
 pub use events::GroupEvent;

@@ -1,10 +1,10 @@
 //! The summary of a program with many groups: the sentence of its card, its verdict, its findings.
 
 use super::{Class, Fleet, Host};
-use crate::rules::findings::work;
+use crate::rules::{findings::work, view::verdict_of};
 use crate::text;
 use crate::types::{
-    Answer, ClusterView, Finding, FindingCode, LeaderStatus, MemberId, NextStep, Severity,
+    Action, Answer, ClusterView, Finding, FindingCode, LeaderStatus, MemberId, NextStep, Severity,
     Statement, Timestamp, Verb, Verdict,
 };
 
@@ -18,7 +18,7 @@ const MAX_NAMED_GROUPS: usize = 3;
 pub fn with_groups(view: &mut ClusterView, fleet: &Fleet, now: Timestamp) {
     view.groups = Some(fleet.view(now));
     view.leader_sentence = String::new();
-    // Every other change applies to one group.
+    // Changes of members and leaders apply to one group.
     view.actions.retain(|it| it.action == Verb::AcceptCluster);
     if view.finding(FindingCode::ClusterReplaced).is_some() {
         // The last reports of the known hosts would only give advice for the wrong cluster.
@@ -35,8 +35,9 @@ pub fn with_groups(view: &mut ClusterView, fleet: &Fleet, now: Timestamp) {
             view.leader.status = LeaderStatus::None;
         }
     }
+    let has_snapshots = !view.keeps_snapshots();
     view.findings
-        .retain(|finding| is_about_access(finding.code));
+        .retain(|it| is_about_access(it.code) || has_snapshots && is_about_snapshots(it.code));
     if view.verdict == Verdict::Ok && view.findings.iter().any(|it| it.code.affects_verdict()) {
         view.verdict = Verdict::AtRisk;
     }
@@ -46,11 +47,15 @@ pub fn with_groups(view: &mut ClusterView, fleet: &Fleet, now: Timestamp) {
     causes.extend(findings(fleet, view, now));
     causes.append(&mut others);
     view.findings = causes;
+    if has_snapshots {
+        let snapshot = verdict_of(view, &Action::Snapshot);
+        view.actions.push(snapshot);
+    }
 }
 
-/// The worst verdict of any group; unknown only if no host answers or reports a group.
+/// The worst verdict of any group; unknown only if that of every group is, as when only learners respond.
 fn verdict(fleet: &Fleet) -> Verdict {
-    if !fleet.hosts().any(Host::answers) || fleet.total() == 0 {
+    if !fleet.hosts().any(Host::answers) || fleet.count(Class::Unknown) == fleet.total() {
         return Verdict::Unknown;
     }
     let silent = fleet.missing_hosts().next().is_some();
@@ -96,6 +101,18 @@ const fn is_about_access(code: FindingCode) -> bool {
     )
 }
 
+const fn is_about_snapshots(code: FindingCode) -> bool {
+    matches!(
+        code,
+        FindingCode::SnapshotLate
+            | FindingCode::SnapshotFails
+            | FindingCode::SnapshotSmall
+            | FindingCode::SnapshotLost
+            | FindingCode::RestoreTestFailed
+            | FindingCode::RestoreTestOverdue
+    )
+}
+
 /// A problem of the access that explains why hosts do not answer.
 fn is_cause(finding: &Finding) -> bool {
     let code = finding.code;
@@ -131,10 +148,9 @@ fn class_finding(fleet: &Fleet, class: Class, now: Timestamp) -> Option<Finding>
     };
     let number = fleet.count(class);
     let names: Vec<&str> = fleet.some(class).take(MAX_NAMED_GROUPS).collect();
-    let statement = Statement::new(
-        text::groups_finding(class, number, &names),
-        vec![NextStep::manual(text::groups_hint(class))],
-    );
+    let mut steps = vec![NextStep::manual(text::groups_hint(class))];
+    steps.extend(matches!(class, Class::NoQuorum | Class::Unknown).then(text::recover_if_gone));
+    let statement = Statement::new(text::groups_finding(class, number, &names), steps);
     let since = fleet.since(class).unwrap_or(now);
     (number > 0).then(|| Finding::new(code, None, since, severity, statement))
 }

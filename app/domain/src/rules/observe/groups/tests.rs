@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::types::{Answer, Timestamp, Verdict};
+use crate::types::{Answer, LeaderStatus, Level, Timestamp, Verb, Verdict};
 
 mod classes;
 mod events;
@@ -58,6 +58,24 @@ fn changed(name: &str, line: Line) -> News {
         lines: vec![(name.to_owned(), line)],
         ..News::default()
     }
+}
+
+#[test]
+fn program_is_unknown_if_only_learners_respond() {
+    let mut fleet = fleet(3);
+    fleet.hear(
+        "d",
+        "10.0.0.4:1",
+        at(1),
+        all(3, |_| line(Part::Learner, None)),
+    );
+    for host in ["a", "b", "c"] {
+        fleet.miss(host, "1", at(2), Answer::Silent("refused".to_owned()));
+    }
+    fleet.settle(false, at(2));
+    let mut view = crate::test_cluster::TestCluster::voters(3).view();
+    with_groups(&mut view, &fleet, at(2));
+    assert_eq!(view.verdict, Verdict::Unknown);
 }
 
 #[test]
@@ -241,6 +259,21 @@ fn host_name_replaces_its_address() {
     fleet.settle(true, at(2));
     let names: Vec<&str> = fleet.hosts().map(|host| host.id.as_ref()).collect();
     assert_eq!(names, ["a"]);
+}
+
+#[test]
+fn program_with_download_offers_snapshot_without_leader() {
+    let mut view = crate::test_cluster::TestCluster::voters(3).view();
+    view.leader.status = LeaderStatus::None;
+    for capability in &mut view.capabilities {
+        capability.adds_download = true;
+    }
+    with_groups(&mut view, &fleet(2), at(10));
+    let offered = view.actions.iter().map(|it| (it.action, it.verdict));
+    assert_eq!(
+        offered.collect::<Vec<_>>(),
+        [(Verb::Snapshot, Level::Allow)]
+    );
 }
 
 #[test]

@@ -4,7 +4,9 @@
 use super::{Expectation, Picture, PreparedChange};
 use crate::rules::{observe::leader::CLAIM_HOLDS_MS, preflight};
 use crate::text;
-use crate::types::{Action, ClusterView, FindingCode, LeaderStatus, MemberId, MemberView, Role};
+use crate::types::{
+    Action, ClusterView, FindingCode, LeaderStatus, MemberId, MemberView, RecoveryOperation, Role,
+};
 
 pub(super) fn of(view: &ClusterView, action: &Action) -> Expectation {
     let role = |member: &MemberId, role| Expectation::MemberHasRole {
@@ -40,6 +42,11 @@ pub(super) fn of(view: &ClusterView, action: &Action) -> Expectation {
         },
         Action::Disarm => Expectation::NoAlarm,
         Action::AcceptCluster => Expectation::NotReplaced,
+        Action::Recover { operation } => match operation {
+            RecoveryOperation::Save { .. } => Expectation::Receipt,
+            RecoveryOperation::Adopt { .. } => Expectation::NotReplaced,
+            RecoveryOperation::Restore { .. } | RecoveryOperation::Verify => Expectation::Response,
+        },
     }
 }
 
@@ -50,7 +57,10 @@ pub(super) fn of(view: &ClusterView, action: &Action) -> Expectation {
 /// yet, because: …").
 pub fn met(expectation: &Expectation, view: &ClusterView) -> Result<(), String> {
     // A new cluster may still lack a leader, or reject the old credential.
-    if !matches!(expectation, Expectation::Receipt | Expectation::NotReplaced) {
+    if !matches!(
+        expectation,
+        Expectation::Receipt | Expectation::NotReplaced | Expectation::Response
+    ) {
         require_reliable_view(view)?;
     }
     let is_gone = |code| view.finding(code).map_or(Ok(()), |it| Err(it.text.clone()));
@@ -67,7 +77,7 @@ pub fn met(expectation: &Expectation, view: &ClusterView) -> Result<(), String> 
         Expectation::LeaderMoved { from, to } => {
             check_leader_moved(view, from.as_ref(), to.as_ref())
         }
-        Expectation::Receipt => Ok(()),
+        Expectation::Receipt | Expectation::Response => Ok(()),
         Expectation::MemberAnswers { member } => match view.member(member) {
             Some(member) if member.answering => Ok(()),
             Some(member) => Err(text::waits_for_answer(&member.name)),

@@ -28,7 +28,8 @@ pub(super) fn after(view: &ClusterView, action: &Action) -> Picture {
         | Action::CheckIntegrity
         | Action::Compact
         | Action::Disarm
-        | Action::AcceptCluster => {}
+        | Action::AcceptCluster
+        | Action::Recover { .. } => {}
     }
     after
 }

@@ -7,8 +7,8 @@ use crate::rules::planning::{
 use crate::rules::preflight::{self, projected_quorum};
 use crate::text;
 use crate::types::{
-    Action, Check, ClusterView, Level, MemberId, PeerAddress, PlanStep, PlanStepKind,
-    PlanStepState, Quorum, ReasonCode, Registration, Task,
+    Action, Check, ClusterView, Level, MemberId, PeerAddress, PlanStep, PlanStepKind, Quorum,
+    ReasonCode, Registration, Task,
 };
 
 /// How long a change may wait for its checks to pass, in milliseconds.
@@ -60,31 +60,17 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn push(&mut self, task: Task, who: &Who, version: Option<&str>) {
-        let kind = task.kind();
         let is_about_member = task != Task::Snapshot;
+        let timeout_ms = match task.kind() {
+            PlanStepKind::Change => CHANGE_TIMEOUT_MS,
+            _ => self.view.thresholds.manual_step_timeout_ms,
+        };
         let mut step = PlanStep {
-            kind,
-            state: PlanStepState::Pending,
-            task,
-            text: String::new(),
-            detail: String::new(),
             group: self.view.group.clone(),
             member: is_about_member.then(|| who.name.clone()),
             member_id: who.id.clone(),
             host: is_about_member.then(|| PeerAddress::host_of(&who.address).to_owned()),
-            command: None,
-            needs_confirmation: false,
-            claimed: false,
-            timeout_ms: match kind {
-                PlanStepKind::Change => CHANGE_TIMEOUT_MS,
-                _ => self.view.thresholds.manual_step_timeout_ms,
-            },
-            started_at: None,
-            ended_at: None,
-            holds_since: None,
-            attempt: 0,
-            change: None,
-            maintenance: None,
+            ..PlanStep::new(task, timeout_ms)
         };
         (step.text, step.detail) = text::step_text(&step, &self.view, self.registration, version);
         step.command = text::step_command(&step, &self.view, self.registration);

@@ -8,10 +8,11 @@ use crate::rules::planning::maintenance;
 use crate::rules::preflight::{self, projected_quorum};
 use crate::types::{
     Action, ChangeState, Check, ClusterView, Finding, FindingCode, Hazard, Level, Maintenance,
-    MemberId, MemberState, MemberView, Plan, PlanStep, Quorum, ReasonCode, Registration, Role,
-    StopReason, Task, Timestamp, Verb, WaitReason,
+    MemberId, MemberState, MemberView, NodeProbe, Plan, PlanStep, Quorum, ReasonCode, Registration,
+    Role, StopReason, Task, Timestamp, Verb, WaitReason,
 };
 
+mod recovery;
 mod restart;
 
 /// How long a member must be in sync, in milliseconds. etcd accepts the next change only after its
@@ -40,6 +41,10 @@ pub struct Evidence<'a> {
     pub maintenance: Option<&'a Maintenance>,
     /// For [`Task::StartNode`]: the node accepts connections.
     pub is_listening: bool,
+    /// For a recovery: what its members and its retired members report now.
+    pub probes: &'a [NodeProbe],
+    /// For a recovery: a user has uploaded its snapshot.
+    pub has_upload: bool,
 }
 
 /// The change that the step has started in its present attempt.
@@ -49,6 +54,8 @@ pub struct StepChange {
     pub state: ChangeState,
     /// It has ended without a request to the cluster.
     pub is_unsent: bool,
+    /// It waits until a change from outside has settled, and has sent nothing yet.
+    pub is_delayed: bool,
     /// What it waits for, or its outcome.
     pub text: Option<String>,
     /// The ID that the backend gave a new member.
@@ -63,6 +70,9 @@ pub enum Next {
     Again,
     /// The step is done. It has added this member.
     Finish(Option<MemberId>),
+    /// The result of the step at this position no longer holds, for example because a retired member
+    /// runs again.
+    Reopen(usize),
     Pause(StopReason),
     Stop(StopReason),
     Done,
@@ -186,6 +196,9 @@ impl Executor<'_> {
 
     fn decide(&self) -> Next {
         let (view, step) = (self.view, self.step);
+        if let Some(recovery) = &self.plan.recovery {
+            return self.recover(recovery);
+        }
         let is_other_history = |it: &&Finding| {
             let hazard = it.restriction.as_ref().map(|it| it.hazard);
             it.awaits_acceptance() || hazard == Some(Hazard::SeveralHistories)
@@ -258,6 +271,7 @@ impl Executor<'_> {
             }
             Task::Reserve | Task::Restart => self.restart(),
             Task::AwaitReturn => self.await_return(),
+            Task::Recover { .. } => Next::Stop(StopReason::OtherMembers),
         }
     }
 
@@ -276,7 +290,8 @@ impl Executor<'_> {
     fn while_running(&self, change: &StepChange) -> WaitReason {
         match (&change.action, &change.text) {
             (Action::AddLearner { address, .. }, Some(_))
-                if self.view.kind.membership_rules().joins_sealed
+                if !change.is_delayed
+                    && self.view.kind.membership_rules().joins_sealed
                     && self
                         .plan
                         .membership
@@ -381,6 +396,7 @@ impl Executor<'_> {
         let is_planned = during
             .tolerates
             .is_none_or(|it| it >= self.plan.lowest_tolerance);
-        (!is_harmless && !is_planned).then_some(WaitReason::LowTolerance)
+        (!is_harmless && !is_planned && self.plan.recovery.is_none())
+            .then_some(WaitReason::LowTolerance)
     }
 }

@@ -204,7 +204,9 @@ impl<'a> Draft<'a> {
                 }
                 Ok((surplus(view, size(*voters)), joining))
             }
-            Goal::Restart { .. } | Goal::Defragment => Ok((Vec::new(), Vec::new())),
+            Goal::Restart { .. } | Goal::Defragment | Goal::Recover { .. } => {
+                Ok((Vec::new(), Vec::new()))
+            }
         }
     }
 }

@@ -13,15 +13,13 @@ use crate::types::{
 /// Updates `plan` with the result of [`super::next`]. The caller starts the work.
 pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Timestamp) {
     let view = evidence.view;
+    if let Next::Reopen(at) = *next {
+        return reopen(plan, at, now);
+    }
     let at = plan.current().map_or(plan.steps.len(), |(at, _)| at);
     let Some(step) = plan.steps.get_mut(at) else {
-        return end(
-            plan,
-            PlanState::Succeeded,
-            text::plan_succeeded(),
-            None,
-            now,
-        );
+        let outcome = text::plan_succeeded(plan);
+        return end(plan, PlanState::Succeeded, outcome, Some(view), now);
     };
     step.state = PlanStepState::Current;
     // After the clock was set back, the step would wait for too long.
@@ -30,17 +28,24 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
     step.holds_since = is_settling.then(|| step.holds_since.map_or(now, |at| at.min(now)));
     (plan.state, plan.waiting_for) = (PlanState::Running, None);
     match next {
-        Next::Start(_) | Next::Done => {}
+        Next::Start(_) | Next::Done | Next::Reopen(_) => {}
         Next::Wait(reason) => {
-            step.command = match reason {
-                WaitReason::Person => text::step_command(step, view, evidence.registration),
-                WaitReason::Unseal { address } => {
-                    text::unseal_command(address, view, evidence.registration)
-                }
-                _ => None,
-            };
+            let is_for_person = matches!(
+                reason,
+                WaitReason::Person | WaitReason::Unseal { .. } | WaitReason::Credential
+            );
+            // The commands of a recovery are fixed: the members that they name are no longer polled.
+            if plan.recovery.is_none() {
+                step.command = match reason {
+                    WaitReason::Person => text::step_command(step, view, evidence.registration),
+                    WaitReason::Unseal { address } => {
+                        text::unseal_command(address, view, evidence.registration)
+                    }
+                    _ => None,
+                };
+            }
             plan.waiting_for = text::wait_reason(reason, step);
-            if matches!(reason, WaitReason::Person | WaitReason::Unseal { .. }) {
+            if is_for_person {
                 plan.state = PlanState::Waiting;
             }
         }
@@ -60,6 +65,23 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
             end(plan, PlanState::Stopped, outcome, Some(view), now);
         }
     }
+}
+
+/// The steps after it keep their state, so the plan then goes on where it was.
+fn reopen(plan: &mut Plan, at: usize, now: Timestamp) {
+    for step in plan
+        .steps
+        .iter_mut()
+        .filter(|it| it.state == PlanStepState::Current)
+    {
+        step.state = PlanStepState::Pending;
+    }
+    if let Some(step) = plan.steps.get_mut(at) {
+        (step.state, step.started_at, step.ended_at) = (PlanStepState::Current, Some(now), None);
+        step.claimed = false;
+        begin_attempt(step);
+    }
+    (plan.state, plan.waiting_for) = (PlanState::Running, None);
 }
 
 fn begin_attempt(step: &mut PlanStep) {
@@ -169,5 +191,6 @@ pub fn summary(plan: &Plan) -> Option<OpenPlan> {
             .collect(),
         adds_to: before.map(|it| it.keys().cloned().collect()),
         changes_voters: !matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment),
+        is_recovery: plan.recovery.is_some(),
     })
 }

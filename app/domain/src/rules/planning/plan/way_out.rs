@@ -3,14 +3,28 @@
 
 use crate::text;
 use crate::types::{
-    Action, ClusterView, Goal, MemberView, NextStep, Plan, PlanStep, PlanStepState, Task,
+    Action, ClusterView, Goal, Member, MemberView, NextStep, Plan, PlanStep, PlanStepState,
+    SourceKind, Task,
 };
+
+const UUID_LENGTH: usize = 36;
 
 pub(super) fn way_out(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
     let Some((at, current)) = plan.current() else {
-        return Vec::new();
+        return back_to_full_size(plan, view);
     };
     let again = text::plan_again(&plan.goal, &plan.cluster, plan.group.as_deref());
+    if let Some(recovery) = &plan.recovery {
+        let has_healed =
+            recovery.was_lost && !plan.has_begun_to_rewrite() && super::recovery::has_leader(view);
+        let retired: Vec<&str> = recovery.retired.iter().map(|it| it.name.as_str()).collect();
+        let must_stay_off = plan.has_begun_to_rewrite() && !retired.is_empty();
+        let warning = must_stay_off.then(|| text::keep_retired_off(&retired));
+        return warning
+            .into_iter()
+            .chain((!has_healed).then_some(again))
+            .collect();
+    }
     if matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment) {
         let ending = end_own_maintenance(plan, current, view);
         return ending.into_iter().chain([again]).collect();
@@ -41,6 +55,51 @@ pub(super) fn way_out(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
     let learners = remains.learners.iter();
     steps.extend(learners.map(|it| text::go_back_by_removing(view, &it.name, remove(it))));
     steps
+}
+
+/// The plan after a recovery that has left fewer voters than there were.
+fn back_to_full_size(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
+    let Some(recovery) = &plan.recovery else {
+        return Vec::new();
+    };
+    let rules = view.kind.membership_rules();
+    let have = recovery.members.iter().filter(|it| it.role.votes()).count();
+    let were = recovery
+        .sources
+        .iter()
+        .filter(|it| it.kind == SourceKind::Voter)
+        .count();
+    let mut retired: Vec<&Member> = recovery.retired.iter().collect();
+    retired.sort_by_key(|it| it.role);
+    let address = |it: &&Member| match rules.adds_by_api_address {
+        // An ID that the node has generated is lost with its data.
+        true if it.id.as_str().len() == UUID_LENGTH => it.api_address.clone(),
+        true => Some(format!("{}={}", it.id, it.api_address.as_ref()?)),
+        false => Some(it.address.clone()),
+    };
+    let reusable = retired
+        .iter()
+        .filter(|_| !rules.refuses_former_ids)
+        .filter_map(address);
+    let goal = Goal::Resize {
+        voters: u32::try_from(were).unwrap_or(u32::MAX),
+        with: reusable.take(were.saturating_sub(have)).collect(),
+    };
+    let mut groups: Vec<Option<&str>> = plan
+        .steps
+        .iter()
+        .filter_map(|it| it.group.as_deref())
+        .map(Some)
+        .collect();
+    groups.sort_unstable();
+    groups.dedup();
+    if groups.is_empty() && view.groups.is_none() {
+        groups.push(None);
+    }
+    let smaller = groups.into_iter().filter(|_| were > have);
+    smaller
+        .map(|group| text::back_to_full_size(&goal, &plan.cluster, group))
+        .collect()
 }
 
 fn end_own_maintenance(plan: &Plan, current: &PlanStep, view: &ClusterView) -> Option<NextStep> {

@@ -13,6 +13,7 @@ fn integrity_check_needs_only_common_preconditions() {
             supported: true,
             note: None,
             target: true,
+            adds_download: false,
         });
         view
     };
@@ -39,6 +40,7 @@ fn defragmentation_needs_majority_without_the_member() {
             supported: true,
             note: None,
             target: true,
+            adds_download: false,
         });
         view
     };
@@ -84,6 +86,7 @@ fn alarm_is_disarmed_only_when_stores_have_space() {
                 supported: true,
                 note: None,
                 target: true,
+                adds_download: false,
             }));
         view
     };

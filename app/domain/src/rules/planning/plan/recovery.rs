@@ -1,0 +1,326 @@
+//! Plans a recovery: chooses the source and the method, and refuses what would heal or do harm.
+//!
+//! Unlike other plans, it cannot judge its steps by a projected cluster, because there is no cluster. So it
+//! fixes what the result must be, and the executor compares the nodes with that.
+
+use super::{assemble_recovery, invalid, refusal};
+use crate::rules::observe::groups::{Class, Fleet};
+use crate::text;
+use crate::types::{
+    Check, ClusterState, ClusterView, Goal, LeaderStatus, Level, Member, MemberState, MemberView,
+    Plan, ReasonCode, Role, Timestamp, Verb, Verdict, capability,
+};
+
+pub use crate::types::{
+    Mismatch, NodeProbe, NodeState, Recovery, RecoveryMethod, RecoveryOperation, RecoveryOptions,
+    RecoverySource, RecoveryStep, RestorableSnapshot, SourceKind,
+};
+
+mod sources;
+mod steps;
+mod survivors;
+
+pub use sources::options;
+use survivors::Survivor;
+pub use survivors::members;
+
+/// What a recovery is based on.
+#[derive(Clone, Copy, Debug)]
+pub struct Situation<'a> {
+    /// A cluster, one group, or a program with many groups.
+    pub view: &'a ClusterView,
+    /// What `view` was rendered from.
+    pub state: &'a ClusterState,
+    /// Of the program, also if `view` shows one of its groups.
+    pub fleet: Option<&'a Fleet>,
+    /// Newest first.
+    pub snapshots: &'a [RestorableSnapshot],
+    pub credential_created_at: Option<Timestamp>,
+    /// Otherwise the plan is only printed, and a person takes every step.
+    pub has_server: bool,
+    pub now: Timestamp,
+}
+
+#[derive(Clone, Copy)]
+enum Source<'a> {
+    Member(&'a Survivor),
+    Snapshot(&'a RestorableSnapshot),
+}
+
+/// The decisions of one recovery.
+struct Choice<'a> {
+    situation: &'a Situation<'a>,
+    survivors: &'a [Survivor],
+    source: Source<'a>,
+    method: RecoveryMethod,
+    with: &'a [String],
+}
+
+/// Whether the cluster, or every group of the program, takes writes under its known history.
+pub(super) fn has_leader(view: &ClusterView) -> bool {
+    match &view.groups {
+        Some(groups) => {
+            let count = |class| groups.classes.get(&class).copied().unwrap_or(0);
+            view.verdict != Verdict::Unknown && LOST.into_iter().all(|class| count(class) == 0)
+        }
+        None => view.leader.status == LeaderStatus::Agreed && view.quorum.holds(),
+    }
+}
+
+fn unsealing_heals(view: &ClusterView) -> bool {
+    let could_vote =
+        |it: &&MemberView| it.votes() && (it.answering || it.state == MemberState::Sealed);
+    let could_vote = u32::try_from(view.members.iter().filter(could_vote).count());
+    let needed = view.quorum.majority.max(1);
+    view.quorum.answering < needed && could_vote.is_ok_and(|count| count >= needed)
+}
+
+const LOST: [Class; 3] = [Class::NoQuorum, Class::NoLeader, Class::Unknown];
+
+/// The steps of a recovery, as a preview. On a cluster that would heal it is a runbook: its checks
+/// contain a refusal, and it must not be started.
+///
+/// # Errors
+/// Why the source does not exist or does not fit.
+pub fn plan(goal: &Goal, situation: &Situation<'_>) -> Result<Plan, Vec<Check>> {
+    let view = situation.view;
+    let Goal::Recover {
+        from,
+        from_snapshot,
+        with,
+    } = goal
+    else {
+        return Err(invalid(text::nothing_to_do()));
+    };
+    let options = options(situation);
+    if !options.is_supported {
+        return Err(refusal(ReasonCode::NotSupported, options.text));
+    }
+    let survivors = survivors::of(situation);
+    let wanted = (from.as_deref(), from_snapshot.as_deref());
+    let source = choose(situation, &survivors, &options, wanted)?;
+    let restores = view.kind.recovery_rules().restores_by_api && options.has_leader;
+    let choice = Choice {
+        situation,
+        survivors: &survivors,
+        source,
+        method: match source {
+            Source::Member(_) => RecoveryMethod::Survivor,
+            Source::Snapshot(_) if restores => RecoveryMethod::Restore,
+            Source::Snapshot(_) => RecoveryMethod::Rebuild,
+        },
+        with,
+    };
+    let mut checks = choice.checks(&options)?;
+    let recovery = choice.result(options)?;
+    let (steps, notes) = choice.steps(&recovery)?;
+    checks.sort_by_key(|it| std::cmp::Reverse(it.level));
+    // A second attempt must not take `latest` for the snapshot that the first one has saved.
+    let id = Some(recovery.source.clone());
+    let is_member = choice.method == RecoveryMethod::Survivor;
+    let goal = Goal::Recover {
+        from: id.clone().filter(|_| is_member),
+        from_snapshot: id.filter(|_| !is_member),
+        with: with.clone(),
+    };
+    Ok(Plan {
+        checks,
+        notes,
+        ..assemble_recovery(&goal, view, steps, recovery)
+    })
+}
+
+fn choose<'a>(
+    situation: &Situation<'a>,
+    survivors: &'a [Survivor],
+    options: &RecoveryOptions,
+    wanted: (Option<&str>, Option<&str>),
+) -> Result<Source<'a>, Vec<Check>> {
+    let member = |name: &str| {
+        let with = |is_meant: &dyn Fn(&Member) -> bool| -> Vec<&Survivor> {
+            survivors.iter().filter(|it| is_meant(&it.member)).collect()
+        };
+        let by_id = with(&|it| it.id.as_str() == name);
+        match (by_id.as_slice(), with(&|it| it.name == name).as_slice()) {
+            ([one], _) | ([], [one]) => Ok(Source::Member(one)),
+            (_, named) => Err(invalid(text::not_one_member(name, named.len()))),
+        }
+    };
+    let snapshot = |id: &str| {
+        let found = situation.snapshots.iter().find(|it| it.id == id);
+        let found = found.map(Source::Snapshot);
+        found.ok_or_else(|| invalid(text::no_such_snapshot(id)))
+    };
+    let mut available = options.sources.iter().filter(|it| it.is_available);
+    match wanted {
+        (Some(_), Some(_)) => Err(invalid(text::two_sources())),
+        (Some(name), None) => member(name),
+        (None, Some("latest")) => {
+            // Also if its test has failed: that is a warning, and no reason to take an older one unasked.
+            let own = situation.snapshots.iter();
+            let own = own.filter(|it| !sources::is_of_other_cluster(situation, it));
+            let newest = own.max_by_key(|it| it.at).map(Source::Snapshot);
+            newest.ok_or_else(|| invalid(text::no_usable_snapshot()))
+        }
+        (None, Some(id)) => snapshot(id),
+        // A healthy cluster never goes back in time unless a snapshot is named.
+        (None, None) => match available.find(|it| !options.has_leader || it.at.is_none()) {
+            Some(best) if best.kind == SourceKind::Snapshot => snapshot(&best.id),
+            Some(best) => member(&best.id),
+            None => Err(invalid(text::no_source())),
+        },
+    }
+}
+
+impl Choice<'_> {
+    fn source_id(&self) -> &str {
+        match self.source {
+            Source::Member(survivor) => survivor.member.id.as_str(),
+            Source::Snapshot(snapshot) => &snapshot.id,
+        }
+    }
+
+    /// Refusals that depend on the moment are returned with the warnings, so that the runbook exists.
+    fn checks(&self, options: &RecoveryOptions) -> Result<Vec<Check>, Vec<Check>> {
+        let view = self.situation.view;
+        let mut checks = match self.source {
+            Source::Member(survivor) => self.check_survivor(survivor, options)?,
+            Source::Snapshot(snapshot) => self.check_snapshot(snapshot)?,
+        };
+        let mut add = |level, code, text| checks.push(Check::new(level, code, text));
+        // The only member may be unable to lead after it is unsealed, and is its own source.
+        let is_alone = view.members.len() == 1 && self.method == RecoveryMethod::Survivor;
+        if unsealing_heals(view) && !is_alone {
+            add(
+                Level::Refuse,
+                ReasonCode::WouldHeal,
+                text::unsealing_heals(),
+            );
+        }
+        if view.read_only && self.situation.has_server {
+            add(Level::Refuse, ReasonCode::ReadOnly, text::read_only());
+        }
+        match &view.plan {
+            Some(open) if open.is_recovery => add(
+                Level::Refuse,
+                ReasonCode::PlanRunning,
+                text::plan_is_open(&open.title),
+            ),
+            Some(open) => add(
+                Level::Warn,
+                ReasonCode::PlanRunning,
+                text::cancels_plan(&open.title),
+            ),
+            None => {}
+        }
+        let chosen = options.sources.iter().find(|it| it.id == self.source_id());
+        if let Some(chosen) = chosen.filter(|_| !options.has_leader) {
+            let is_better = |it: &&RecoverySource| {
+                it.is_available
+                    && it.loses_entries.is_some()
+                    && it.loses_entries < chosen.loses_entries
+            };
+            if let Some(better) = options.sources.iter().find(is_better) {
+                let text = text::better_source(chosen, better);
+                add(Level::Warn, ReasonCode::LosesWrites, text);
+            }
+            let sealed = self.survivors.iter().filter(|it| it.is_sealed);
+            let sealed: Vec<&str> = sealed.map(|it| it.member.name.as_str()).collect();
+            if !sealed.is_empty() {
+                add(
+                    Level::Warn,
+                    ReasonCode::LosesWrites,
+                    text::sealed_sources(&sealed),
+                );
+            }
+            if let Some(text) = self.may_heal() {
+                add(Level::Warn, ReasonCode::WouldHeal, text);
+            }
+        }
+        Ok(checks)
+    }
+
+    fn may_heal(&self) -> Option<String> {
+        let Situation {
+            view, state, now, ..
+        } = self.situation;
+        let agreed_at = state.memory.leader_agreed_at;
+        let lost_ms = agreed_at.map(|at| now.since(at));
+        let is_recent = |ms: &u64| *ms < view.thresholds.lost_after_ms;
+        match view.groups.is_none() && view.quorum.answering >= view.quorum.majority.max(1) {
+            true => Some(text::majority_runs()),
+            false => lost_ms
+                .filter(|ms| is_recent(ms) && self.situation.has_server && view.groups.is_none())
+                .map(text::lost_recently),
+        }
+    }
+
+    fn check_survivor(
+        &self,
+        survivor: &Survivor,
+        options: &RecoveryOptions,
+    ) -> Result<Vec<Check>, Vec<Check>> {
+        let (view, name) = (self.situation.view, &survivor.member.name);
+        if !self.with.is_empty() {
+            return Err(invalid(text::survivor_needs_no_machine()));
+        }
+        if survivor.member.role == Role::Witness {
+            return Err(invalid(text::witness_has_no_data(name)));
+        }
+        // The only member takes nothing from anybody: this repairs a recovery with a wrong address.
+        let is_alone = view.members.len() == 1;
+        let refuse = |text| Check::new(Level::Refuse, ReasonCode::WouldHeal, text);
+        let mut checks = Vec::new();
+        if options.has_leader && !is_alone {
+            checks.push(refuse(text::has_a_leader()));
+        }
+        if !survivor.is_responding && !survivor.is_sealed {
+            let text = text::silent_source(name);
+            checks.push(Check::new(Level::Warn, ReasonCode::LosesWrites, text));
+        }
+        Ok(checks)
+    }
+
+    fn check_snapshot(&self, snapshot: &RestorableSnapshot) -> Result<Vec<Check>, Vec<Check>> {
+        let situation = self.situation;
+        let (view, origin) = (situation.view, &snapshot.origin);
+        let rules = view.kind.recovery_rules();
+        if sources::is_of_other_cluster(situation, snapshot) {
+            let text = text::snapshot_of_other_cluster(snapshot);
+            return Err(refusal(ReasonCode::OtherCluster, text));
+        }
+        let most_machines = match self.method {
+            RecoveryMethod::Rebuild if rules.rebuilds_all_voters => usize::MAX,
+            RecoveryMethod::Rebuild if rules.restores_by_api => 1,
+            _ => 0,
+        };
+        if self.with.len() > most_machines {
+            return Err(invalid(text::too_many_machines(most_machines)));
+        }
+        let mut checks = Vec::new();
+        let mut add = |level, code, text| checks.push(Check::new(level, code, text));
+        if rules.has_seal {
+            add(Level::Warn, ReasonCode::NeedsKeys, text::needs_keys(origin));
+        }
+        let text = text::goes_back(snapshot.at, situation.now);
+        add(Level::Warn, ReasonCode::LosesWrites, text);
+        let created_at = situation.credential_created_at;
+        if created_at.is_some_and(|at| at > snapshot.at) {
+            add(Level::Warn, ReasonCode::NeedsKeys, text::token_is_newer());
+        }
+        if let Some(test) = snapshot.test.as_ref().filter(|it| !it.passed) {
+            add(
+                Level::Warn,
+                ReasonCode::OpenIssue,
+                text::test_has_failed(&test.text),
+            );
+        }
+        let restore = capability::of(&view.capabilities, Verb::Recover);
+        let restore = restore.filter(|it| !it.supported && situation.has_server);
+        if let Some(restore) = restore.filter(|_| self.method == RecoveryMethod::Restore) {
+            let text = text::not_supported(view.backend(), restore.note.as_deref());
+            add(Level::Refuse, ReasonCode::NotSupported, text);
+        }
+        Ok(checks)
+    }
+}

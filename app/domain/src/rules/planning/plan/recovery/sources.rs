@@ -1,0 +1,160 @@
+//! Ranks the sources of a recovery by what each would lose.
+
+use std::cmp::Reverse;
+
+use super::{Situation, has_leader, survivors, survivors::Survivor};
+use crate::text;
+use crate::types::{
+    FindingCode, RecoveryOptions, RecoverySource, RestorableSnapshot, RestoreFailure, Role,
+    SourceKind,
+};
+
+/// What can be done for the cluster, and from which sources.
+#[must_use]
+pub fn options(situation: &Situation<'_>) -> RecoveryOptions {
+    let (view, history) = (situation.view, &situation.state.memory.history);
+    let survivors = survivors::of(situation);
+    let rules = view.kind.recovery_rules();
+    let has_command = survivors.iter().any(|it| !it.command.is_empty());
+    let is_supported = rules.has_plan && (has_command || !rules.needs_published_command);
+    let seen = history.highest.and_then(|it| it.index);
+    let applied = survivors.iter().filter_map(|it| it.applied_index);
+    let present = situation
+        .snapshots
+        .iter()
+        .filter(|it| is_of_present_history(situation, it));
+    let highest = applied
+        .chain(seen)
+        .chain(present.filter_map(|it| it.index))
+        .max();
+
+    let members = survivors
+        .iter()
+        .filter(|it| it.member.role != Role::Witness && !it.is_former);
+    let members = members.map(|it| (of_member(it, highest), it.applied_index));
+    let snapshots = situation.snapshots.iter();
+    let snapshots = snapshots.map(|it| (of_snapshot(situation, it, highest), None));
+    let mut ranked: Vec<_> = members.chain(snapshots).filter(|_| is_supported).collect();
+    // Among equals, a member has applied more than a deposed leader with a longer log.
+    ranked.sort_by_key(|(it, applied)| {
+        let is_unknown = it.loses_entries.is_none() && it.kind == SourceKind::Snapshot;
+        let loss = (is_unknown, it.loses_entries);
+        (
+            !it.is_available,
+            loss,
+            Reverse(*applied),
+            it.kind,
+            Reverse(it.at),
+        )
+    });
+    let is_outage = |code| {
+        use FindingCode::{NoLeader, NoQuorum, NobodyAnswers};
+        matches!(code, NoQuorum | NobodyAnswers | NoLeader)
+    };
+    let outage = view.findings.iter().find(|it| is_outage(it.code));
+    let remedies = outage.iter().flat_map(|it| &it.next_steps);
+    let has_leader = has_leader(view);
+    RecoveryOptions {
+        text: match is_supported {
+            true => text::recovery_situation(view, has_leader),
+            false => text::of_backend(view.kind).without_recovery_plan(view),
+        },
+        is_supported,
+        has_leader,
+        remedies: remedies.filter(|it| it.plan.is_none()).cloned().collect(),
+        sources: ranked.into_iter().map(|(it, _)| it).collect(),
+        basis: text::recovery_basis(highest, history.highest.map(|it| it.at)),
+    }
+}
+
+fn of_member(survivor: &Survivor, highest: Option<u64>) -> RecoverySource {
+    let member = &survivor.member;
+    let index = survivor.index.filter(|_| survivor.is_responding);
+    let loses_entries = highest.zip(index).map(|(all, own)| all.saturating_sub(own));
+    RecoverySource {
+        kind: match member.role {
+            Role::Learner => SourceKind::Learner,
+            Role::Voter | Role::Witness => SourceKind::Voter,
+        },
+        id: member.id.to_string(),
+        name: member.name.clone(),
+        state: text::source_state(member.role, survivor.is_responding, survivor.is_sealed),
+        loss: text::member_loss(loses_entries, survivor.index),
+        is_available: survivor.is_responding,
+        index,
+        loses_entries,
+        at: None,
+    }
+}
+
+fn of_snapshot(
+    situation: &Situation<'_>,
+    snapshot: &RestorableSnapshot,
+    highest: Option<u64>,
+) -> RecoverySource {
+    let is_foreign = is_of_other_cluster(situation, snapshot);
+    let index = snapshot
+        .index
+        .filter(|_| is_of_present_history(situation, snapshot));
+    let loses_entries = highest.zip(index).map(|(all, own)| all.saturating_sub(own));
+    // Other failures may be those of the test, such as a wrong path.
+    let failure = snapshot.test.as_ref().and_then(|it| it.failure);
+    let is_unusable = matches!(
+        failure,
+        Some(RestoreFailure::Damaged | RestoreFailure::OtherCluster)
+    );
+    let last_write = situation.state.memory.history.highest.map(|it| it.at);
+    let loses_ms = last_write.unwrap_or(situation.now).since(snapshot.at);
+    RecoverySource {
+        kind: SourceKind::Snapshot,
+        id: snapshot.id.clone(),
+        name: text::snapshot_name(snapshot.at),
+        state: text::snapshot_state(snapshot, is_foreign),
+        loss: text::snapshot_loss(loses_ms, loses_entries),
+        is_available: !is_foreign && !is_unusable,
+        index: snapshot.index,
+        loses_entries,
+        at: Some(snapshot.at),
+    }
+}
+
+/// Without a known ID, the newest snapshot defines the cluster.
+fn known_id<'a>(situation: &Situation<'a>) -> Option<&'a String> {
+    let newest = situation
+        .snapshots
+        .first()
+        .and_then(|it| it.origin.cluster_id.as_ref());
+    situation
+        .state
+        .memory
+        .history
+        .cluster_id
+        .as_ref()
+        .or(newest)
+}
+
+pub(super) fn is_of_other_cluster(
+    situation: &Situation<'_>,
+    snapshot: &RestorableSnapshot,
+) -> bool {
+    let (origin, kind) = (&snapshot.origin, situation.view.kind);
+    let rules = kind.recovery_rules();
+    // Only the server knows which IDs earlier recoveries have replaced.
+    let may_be_earlier = |id: &String| {
+        situation.state.memory.history.earlier_ids.contains(id)
+            || (rules.gets_new_id && !situation.has_server)
+    };
+    let ids = origin.cluster_id.as_ref().zip(known_id(situation));
+    ids.is_some_and(|(own, known)| own != known && !may_be_earlier(own))
+        || origin.kind.is_some_and(|it| it.recovery_rules() != rules)
+}
+
+/// Indexes of different histories cannot be compared.
+fn is_of_present_history(situation: &Situation<'_>, snapshot: &RestorableSnapshot) -> bool {
+    let changed_at = situation.state.memory.history.changed_at();
+    let newest = situation.snapshots.first().map(|it| &it.origin.history);
+    situation.fleet.is_none()
+        && snapshot.origin.cluster_id.as_ref() == known_id(situation)
+        && newest == Some(&snapshot.origin.history)
+        && changed_at.is_none_or(|at| snapshot.at >= at)
+}

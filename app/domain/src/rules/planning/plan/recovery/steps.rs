@@ -1,0 +1,359 @@
+//! The result that a recovery must arrive at, and the steps to it.
+
+use super::{Choice, LOST, Source, invalid, survivors::Survivor};
+use crate::text::{self, RecoveryFacts};
+use crate::types::{
+    Check, Member, MemberId, PlanStep, Recovery, RecoveryMethod, RecoveryOptions,
+    RecoveryStep as Step, Role, Task,
+};
+
+/// A new etcd history starts this far above the old one, so that no client takes its cache for current.
+const REVISION_BUMP: u64 = 1_000_000_000;
+/// Machines may have to be built first, and a plan that stops halfway helps nobody.
+const STEP_TIMEOUT_MS: u64 = 24 * 3_600_000;
+/// The snapshots among the sources that a plan keeps, in addition to the chosen one.
+const LISTED_SNAPSHOTS: usize = 3;
+
+impl Choice<'_> {
+    pub(super) fn result(&self, options: RecoveryOptions) -> Result<Recovery, Vec<Check>> {
+        let (situation, source) = (self.situation, self.source_id().to_owned());
+        let (rules, history) = (
+            situation.view.kind.recovery_rules(),
+            &situation.state.memory.history,
+        );
+        let members = self.members()?;
+        let is_retired = |it: &&Survivor| {
+            members
+                .iter()
+                .all(|kept| kept.api_address != it.member.api_address)
+                && self.method != RecoveryMethod::Restore
+                && !self.has_other_groups(it)
+        };
+        let retired = self.survivors.iter().filter(is_retired);
+        let (index, revision, cluster_id) = match self.source {
+            Source::Member(it) => (it.applied_index, it.revision, history.cluster_id.clone()),
+            Source::Snapshot(it) => (
+                it.index,
+                (self.survivors.iter().filter_map(|it| it.revision))
+                    .chain(history.highest.and_then(|it| it.revision))
+                    .max()
+                    // Earlier recoveries may have raised it since the snapshot. The time is above those.
+                    .or(u64::try_from(situation.now.unix_ms()).ok()),
+                it.origin.cluster_id.clone(),
+            ),
+        };
+        let mut snapshots = 0;
+        let mut sources = options.sources;
+        sources.retain(|it| {
+            snapshots += usize::from(it.at.is_some());
+            it.at.is_none() || it.id == source || snapshots <= LISTED_SNAPSHOTS
+        });
+        let bumps = text::of_backend(situation.view.kind).can_bump_revision(self.version());
+        Ok(Recovery {
+            method: self.method,
+            sources,
+            source,
+            basis: options.basis,
+            was_lost: !options.has_leader,
+            retired: retired.map(|it| it.member.clone()).collect(),
+            members,
+            cluster_id,
+            lowest_index: index.filter(|_| rules.keeps_index),
+            lowest_revision: bumps.then(|| REVISION_BUMP.saturating_add(revision.unwrap_or(0))),
+        })
+    }
+
+    /// The members afterwards. An empty Raft address is unknown.
+    fn members(&self) -> Result<Vec<Member>, Vec<Check>> {
+        let kind = self.situation.view.kind;
+        let as_voter = |it: &Survivor| Member {
+            role: Role::Voter,
+            ..it.member.clone()
+        };
+        let all = || self.survivors.iter().filter(|it| !it.is_former);
+        let former: Vec<Member> = self.survivors.iter().map(|it| it.member.clone()).collect();
+        let voters = all().filter(|it| it.member.role == Role::Voter);
+        let members: Vec<Member> =
+            match (self.source, self.method) {
+                (Source::Member(survivor), _) => vec![as_voter(survivor)],
+                (_, RecoveryMethod::Restore) => {
+                    let is_member = |it: &Member| self.situation.view.member(&it.id).is_some();
+                    former.iter().filter(|it| is_member(it)).cloned().collect()
+                }
+                _ if !self.with.is_empty() => text::of_backend(kind)
+                    .new_machines(self.with, &former)
+                    .map_err(|entry| invalid(text::not_a_machine(kind, entry)))?,
+                _ if kind.recovery_rules().rebuilds_all_voters => voters.map(as_voter).collect(),
+                // A machine that responds certainly exists.
+                _ => {
+                    let needs_command = kind.recovery_rules().needs_published_command;
+                    let usable = all().filter(|it| !needs_command || !it.command.is_empty());
+                    let best = usable
+                        .min_by_key(|it| (!it.is_responding && !it.is_sealed, it.member.role));
+                    let unknown = |it: &Survivor| Member {
+                        address: String::new(),
+                        ..as_voter(it)
+                    };
+                    best.map(unknown).into_iter().collect()
+                }
+            };
+        // Only the leader takes part in a restore. A load balancer may hide the others.
+        let is_needed = |it: &&Member| {
+            self.method != RecoveryMethod::Restore || self.situation.view.is_led_by(&it.id)
+        };
+        let mut needed = members.iter().filter(is_needed);
+        match needed.find(|it| it.api_address.is_none()) {
+            Some(member) => Err(invalid(text::no_api_address(&member.name))),
+            None if members.is_empty() => Err(invalid(text::no_machine_known())),
+            None => Ok(members),
+        }
+    }
+
+    fn version(&self) -> Option<&str> {
+        let own = match self.source {
+            Source::Member(it) => it.version.as_deref(),
+            Source::Snapshot(it) => it.origin.version.as_deref(),
+        };
+        let snapshots = self.situation.snapshots.iter();
+        let mut saved = snapshots.filter_map(|it| it.origin.version.as_deref());
+        self.situation
+            .view
+            .version
+            .as_deref()
+            .or(own)
+            .or_else(|| saved.next())
+    }
+
+    /// The groups of a program that are recovered.
+    fn groups(&self) -> Vec<String> {
+        let (view, Some(fleet)) = (self.situation.view, self.situation.fleet) else {
+            return Vec::new();
+        };
+        let is_lost = |name: &String| fleet.row(name).is_some_and(|it| LOST.contains(&it.class));
+        let mut groups: Vec<String> = match (&view.group, self.source) {
+            (Some(group), _) => vec![group.clone()],
+            (None, Source::Member(it)) => {
+                let own = fleet.groups_of(&it.member.id).into_iter();
+                own.filter(|it| is_lost(it) || super::has_leader(view))
+                    .collect()
+            }
+            (None, Source::Snapshot(_)) => {
+                let hosts = self.survivors.iter();
+                hosts
+                    .flat_map(|it| fleet.groups_of(&it.member.id))
+                    .collect()
+            }
+        };
+        groups.sort();
+        groups.dedup();
+        groups
+    }
+
+    /// Such a host goes on running. Its replicas of the recovered groups are no majority.
+    fn has_other_groups(&self, host: &Survivor) -> bool {
+        let fleet = self.situation.fleet.filter(|_| host.is_responding);
+        fleet.is_some_and(|fleet| {
+            let (recovered, own) = (self.groups(), fleet.groups_of(&host.member.id));
+            own.iter().any(|it| recovered.binary_search(it).is_err())
+        })
+    }
+
+    /// The steps, and the notes of the plan.
+    pub(super) fn steps(
+        &self,
+        recovery: &Recovery,
+    ) -> Result<(Vec<PlanStep>, Vec<String>), Vec<Check>> {
+        let situation = self.situation;
+        let first = recovery.members.first().map(|it| &it.id);
+        let rewritten = self
+            .survivors
+            .iter()
+            .find(|it| Some(&it.member.id) == first);
+        let (groups, rules) = (self.groups(), situation.view.kind.recovery_rules());
+        let command = rewritten
+            .map(|it| it.command.as_slice())
+            .unwrap_or_default();
+        if rules.needs_published_command && command.is_empty() {
+            return Err(invalid(text::no_published_command()));
+        }
+        if self.method == RecoveryMethod::Survivor && situation.fleet.is_some() && groups.is_empty()
+        {
+            return Err(invalid(text::no_lost_group()));
+        }
+        let snapshot = match self.source {
+            Source::Snapshot(snapshot) => Some(snapshot),
+            Source::Member(_) => None,
+        };
+        let facts = RecoveryFacts {
+            view: situation.view,
+            registration: &situation.state.registration,
+            recovery,
+            snapshot,
+            origin: snapshot
+                .or(situation.snapshots.first())
+                .map(|it| &it.origin),
+            version: self.version(),
+            command,
+            // Without names, the command takes all groups of the snapshot.
+            groups: match (snapshot, &situation.view.group) {
+                (Some(_), None) => &[],
+                _ => &groups,
+            },
+            has_new_machines: !self.with.is_empty(),
+            revision_bump: recovery.lowest_revision.map(|it| match snapshot {
+                Some(_) => it,
+                None => REVISION_BUMP,
+            }),
+            has_server: situation.has_server,
+            now: situation.now,
+        };
+        let mut steps = Steps {
+            facts: &facts,
+            list: Vec::new(),
+        };
+        match self.method {
+            RecoveryMethod::Restore => steps.restore(),
+            _ => steps.rewrite(&self.worth_saving(recovery)),
+        }
+        steps.check_result(&groups, &self.roles_in_doubt(recovery));
+        Ok((steps.list, text::recovery_notes(&facts)))
+    }
+
+    /// Oldest data first, so that the newest snapshot is the best one.
+    fn worth_saving(&self, recovery: &Recovery) -> Vec<&Member> {
+        let view = self.situation.view;
+        let can_serve = view.kind.profile().serves_snapshot_alone && view.group.is_none();
+        let is_worth = |it: &&Survivor| match recovery.was_lost
+            || self.method == RecoveryMethod::Survivor
+        {
+            true => {
+                it.is_responding && (recovery.was_lost || it.member.id.as_str() == recovery.source)
+            }
+            false => view.is_led_by(&it.member.id),
+        };
+        let mut saved: Vec<&Survivor> = self.survivors.iter().filter(is_worth).collect();
+        saved.retain(|it| can_serve && it.member.api_address.is_some());
+        saved.sort_by_key(|it| it.index);
+        saved.into_iter().map(|it| &it.member).collect()
+    }
+
+    /// An autopilot follows the roles in the restored data, not those in the configuration.
+    fn roles_in_doubt<'r>(&self, recovery: &'r Recovery) -> Vec<&'r Member> {
+        let rules = self.situation.view.kind.membership_rules();
+        let was_learner = |id: &MemberId| {
+            let mut all = self.survivors.iter();
+            all.any(|it| it.member.id == *id && it.member.role == Role::Learner)
+        };
+        let is_in_doubt = |it: &&Member| {
+            let is_restored = self.method == RecoveryMethod::Restore && self.situation.has_server;
+            rules.has_autopilot && !rules.joins_as_voter && (is_restored || was_learner(&it.id))
+        };
+        let mut members: Vec<&Member> = recovery.members.iter().filter(is_in_doubt).collect();
+        members.sort_by_key(|it| it.role);
+        members
+    }
+}
+
+struct Steps<'a> {
+    facts: &'a RecoveryFacts<'a>,
+    list: Vec<PlanStep>,
+}
+
+impl Steps<'_> {
+    fn push(&mut self, step: Step, member: Option<&Member>, group: Option<&String>) {
+        let Some(words) = text::recovery_step(step, member, group, self.facts) else {
+            return;
+        };
+        let task = Task::Recover {
+            step,
+            address: member.and_then(|it| it.api_address.clone()),
+        };
+        self.list.push(PlanStep {
+            text: words.text,
+            detail: words.detail,
+            command: words.command,
+            host: words.host,
+            group: group.or(self.facts.view.group.as_ref()).cloned(),
+            member: member.map(|it| it.name.clone()),
+            member_id: member.map(|it| it.id.clone()),
+            needs_confirmation: self.facts.has_server
+                && matches!(step, Step::Fetch | Step::Retire | Step::Load),
+            ..PlanStep::new(task, STEP_TIMEOUT_MS)
+        });
+    }
+
+    fn for_each<'m>(&mut self, step: Step, members: impl IntoIterator<Item = &'m Member>) {
+        for member in members {
+            self.push(step, Some(member), None);
+        }
+    }
+
+    fn snapshot(&mut self, (text, detail): (String, String)) {
+        if self.facts.has_server {
+            self.list.push(PlanStep {
+                text,
+                detail,
+                ..PlanStep::new(Task::Snapshot, STEP_TIMEOUT_MS)
+            });
+        }
+    }
+
+    fn restore(&mut self) {
+        self.snapshot(text::snapshot_of_present());
+        match self.facts.snapshot {
+            _ if !self.facts.has_server => self.push(Step::Fetch, None, None),
+            Some(snapshot) if snapshot.is_encrypted => self.push(Step::Upload, None, None),
+            _ => {}
+        }
+        self.push(Step::Restore, None, None);
+    }
+
+    /// Nothing stops before the data is saved and the snapshot is in place. All members stop before the
+    /// first one starts with new data.
+    fn rewrite(&mut self, saved: &[&Member]) {
+        let (facts, rules) = (self.facts, self.facts.view.kind.recovery_rules());
+        let members = &facts.recovery.members;
+        self.for_each(Step::Save, saved.iter().copied());
+        if facts.snapshot.is_some() {
+            self.push(Step::Fetch, None, None);
+        }
+        self.for_each(Step::Retire, &facts.recovery.retired);
+        if facts.snapshot.is_some() && rules.restores_by_api {
+            for step in [Step::Load, Step::Stop, Step::Start] {
+                self.for_each(step, members);
+            }
+        } else {
+            self.for_each(Step::Stop, members);
+            self.for_each(Step::Rewrite, members);
+        }
+        self.for_each(Step::Unseal, members.iter().filter(|_| rules.has_seal));
+    }
+
+    fn check_result(&mut self, groups: &[String], roles_in_doubt: &[&Member]) {
+        let view = self.facts.view;
+        let mut groups: Vec<Option<&String>> = groups.iter().map(Some).collect();
+        if groups.is_empty() || !self.facts.has_server {
+            groups = vec![None];
+        }
+        for &group in &groups {
+            self.push(Step::AwaitLeader, None, group);
+        }
+        if view.groups.is_some() && groups != [None] {
+            self.push(Step::Adopt, None, None);
+        }
+        for group in groups {
+            self.push(Step::Adopt, None, group);
+            self.for_each(Step::KeepRole, roles_in_doubt.iter().copied());
+            if view.kind.recovery_rules().keeps_alarms {
+                self.push(Step::Disarm, None, group);
+            }
+            if group.is_some() || view.groups.is_none() {
+                self.push(Step::Verify, None, group);
+            }
+        }
+        // Snapshots are of a whole program, whose other groups may still be lost.
+        if view.group.is_none() {
+            self.snapshot(text::snapshot_of_result());
+        }
+    }
+}

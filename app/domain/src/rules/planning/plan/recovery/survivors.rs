@@ -1,0 +1,156 @@
+//! The members of a lost cluster, and what each of them still has.
+
+use super::Situation;
+use crate::types::{ClusterView, HostState, HostView, Member, MemberState, MemberView, Role};
+
+/// A member, whether or not it has survived. In a program with many groups, a host.
+#[derive(Clone, Debug)]
+pub(super) struct Survivor {
+    pub member: Member,
+    pub is_responding: bool,
+    pub is_sealed: bool,
+    /// An earlier recovery has left it out. It must stay off, and is no source unless it is named.
+    pub is_former: bool,
+    /// The last entry that a recovery from it keeps, and the last one that it has applied. If it does not
+    /// respond, as last reported.
+    pub index: Option<u64>,
+    pub applied_index: Option<u64>,
+    pub revision: Option<u64>,
+    pub version: Option<String>,
+    /// Empty if its program publishes none.
+    pub command: Vec<String>,
+}
+
+/// The members, or the hosts of a program with many groups, as a snapshot records them.
+#[must_use]
+pub fn members(view: &ClusterView) -> Vec<Member> {
+    match &view.groups {
+        Some(groups) => groups.hosts.iter().map(|it| of_host(it).member).collect(),
+        None => view.members.iter().map(member_of).collect(),
+    }
+}
+
+fn member_of(member: &MemberView) -> Member {
+    // A member that has moved must not get its former address again.
+    let address = member.participation.running_address.as_ref();
+    Member {
+        id: member.id.clone(),
+        name: member.name.clone(),
+        address: address.unwrap_or(&member.address).clone(),
+        api_address: member.api_address.clone(),
+        zone: member.zone.clone(),
+        role: member.role,
+        wanted_role: None,
+    }
+}
+
+pub(super) fn of(situation: &Situation<'_>) -> Vec<Survivor> {
+    let view = situation.view;
+    let mut survivors: Vec<Survivor> = match &view.groups {
+        Some(groups) => groups.hosts.iter().map(of_host).collect(),
+        None => view
+            .members
+            .iter()
+            .map(|it| of_member(situation, it))
+            .collect(),
+    };
+    // Without a saved state, only the newest snapshot knows the members.
+    let newest = situation.snapshots.first().map(|it| &it.origin.members);
+    if survivors.is_empty() {
+        survivors.extend(newest.into_iter().flatten().cloned().map(silent));
+    }
+    // After a forced recovery, those that it has dropped must still stay off.
+    let forced = situation.state.memory.history.recovery.iter();
+    for former in forced.flat_map(|it| &it.former_voters) {
+        if survivors
+            .iter()
+            .all(|it| it.member.api_address != former.api_address)
+        {
+            survivors.push(Survivor {
+                is_former: true,
+                ..silent(former.clone())
+            });
+        }
+    }
+    for survivor in &mut survivors {
+        survivor.command = command_of(situation, &survivor.member);
+    }
+    survivors
+}
+
+fn silent(member: Member) -> Survivor {
+    Survivor {
+        member,
+        is_responding: false,
+        is_sealed: false,
+        is_former: false,
+        index: None,
+        applied_index: None,
+        revision: None,
+        version: None,
+        command: Vec::new(),
+    }
+}
+
+/// Its Raft address is unknown, and so is not compared afterwards.
+fn of_host(host: &HostView) -> Survivor {
+    let member = Member {
+        id: host.id.clone(),
+        name: host.id.to_string(),
+        address: String::new(),
+        api_address: Some(host.address.clone()),
+        zone: None,
+        role: match host.votes {
+            Some(0) => Role::Learner,
+            _ => Role::Voter,
+        },
+        wanted_role: None,
+    };
+    Survivor {
+        is_responding: host.state == HostState::Answering,
+        ..silent(member)
+    }
+}
+
+fn of_member(situation: &Situation<'_>, member: &MemberView) -> Survivor {
+    let (state, id) = (situation.state, &member.id);
+    let mut nodes = state.observation.iter().flat_map(|it| &it.nodes);
+    let report = nodes
+        .find(|it| it.id == *id)
+        .and_then(|it| it.says.as_ref());
+    let applied = member
+        .applied_index
+        .or(state.memory.last_applied.get(id).copied());
+    let last = member
+        .last_index
+        .or(state.memory.last_index.get(id).copied());
+    Survivor {
+        member: member_of(member),
+        is_responding: member.answering,
+        is_sealed: member.state == MemberState::Sealed,
+        is_former: false,
+        index: match situation.view.kind.recovery_rules().rebuilds_all_voters {
+            true => applied.or(last),
+            false => last.or(applied),
+        },
+        applied_index: applied,
+        revision: report.and_then(|it| it.data_revision),
+        version: member.version.clone(),
+        command: Vec::new(),
+    }
+}
+
+/// The command that it publishes now, or had published when it made a snapshot.
+fn command_of(situation: &Situation<'_>, member: &Member) -> Vec<String> {
+    let nodes = situation.state.observation.iter().flat_map(|it| &it.nodes);
+    let own = nodes.filter(|it| it.id == member.id);
+    let reported = own.filter_map(|it| Some(&it.says.as_ref()?.recovery_command));
+    let origins = situation.snapshots.iter().map(|it| &it.origin);
+    let saved = origins.filter_map(|it| it.recovery_command.as_ref());
+    let saved = saved.filter(|(id, _)| *id == member.id).map(|(_, it)| it);
+    let mut commands = reported.chain(saved);
+    commands
+        .find(|it| !it.is_empty())
+        .cloned()
+        .unwrap_or_default()
+}

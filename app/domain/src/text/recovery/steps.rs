@@ -1,0 +1,290 @@
+//! The text and the command of each step of a recovery, and its notes.
+
+use sha2::{Digest as _, Sha256};
+
+use super::script::{MISSING, Script, host_of};
+use crate::text::{Endpoint, listed, of_backend, quoted};
+use crate::types::{
+    ClusterView, Member, PeerAddress, PlanStepKind, Recovery, RecoveryMethod, RecoveryStep as Step,
+    Registration, RestorableSnapshot, Role, SnapshotOrigin, Timestamp,
+};
+
+/// What the texts of one recovery depend on.
+pub struct RecoveryFacts<'a> {
+    pub(crate) view: &'a ClusterView,
+    pub(crate) registration: &'a Registration,
+    pub(crate) recovery: &'a Recovery,
+    /// `None` if the source is a member.
+    pub(crate) snapshot: Option<&'a RestorableSnapshot>,
+    /// Of that snapshot, or else of the newest one.
+    pub(crate) origin: Option<&'a SnapshotOrigin>,
+    pub(crate) version: Option<&'a str>,
+    /// The published command of the member that is rewritten, and the groups to name in it.
+    pub(crate) command: &'a [String],
+    pub(crate) groups: &'a [String],
+    pub(crate) has_new_machines: bool,
+    pub(crate) revision_bump: Option<u64>,
+    pub(crate) has_server: bool,
+    pub(crate) now: Timestamp,
+}
+
+impl RecoveryFacts<'_> {
+    /// Where the snapshot is on every machine. The name depends on the machines and not on the snapshot:
+    /// the next plan replaces the file, so that a script of an earlier plan fails at its checksum.
+    pub(crate) fn snapshot_file(&self) -> Option<String> {
+        let members = self.recovery.members.iter();
+        let addresses: String = members.filter_map(|it| it.api_address.as_deref()).collect();
+        let digest = Sha256::digest(format!("{}{addresses}", self.view.name));
+        let name: String = digest
+            .iter()
+            .take(6)
+            .map(|it| format!("{it:02x}"))
+            .collect();
+        self.snapshot
+            .map(|_| format!("/var/tmp/quorate-{name}.snap"))
+    }
+
+    fn config_option(&self) -> String {
+        let file = self.registration.config_file.as_deref();
+        file.map(|it| format!(" --config {}", quoted(it)))
+            .unwrap_or_default()
+    }
+}
+
+pub(crate) struct StepWords {
+    pub text: String,
+    pub detail: String,
+    pub command: Option<String>,
+    /// `None` for the machine of Quorate.
+    pub host: Option<String>,
+}
+
+/// `None` if the step does not exist without the server.
+pub(crate) fn recovery_step(
+    step: Step,
+    member: Option<&Member>,
+    group: Option<&String>,
+    facts: &RecoveryFacts<'_>,
+) -> Option<StepWords> {
+    let mut script = Script::new(facts, member);
+    let (mut text, mut detail) = match step.kind() {
+        PlanStepKind::Manual => manual_step(step, &mut script),
+        _ if facts.has_server => own_step(step, &script),
+        _ => step_without_server(step, &mut script)?,
+    };
+    let command = script.finish();
+    if let Some(until) = observed_end(step).filter(|_| facts.has_server) {
+        detail = format!("{detail} Continues by itself when {until}.");
+    }
+    if command.as_ref().is_some_and(|it| it.contains(MISSING)) {
+        detail.push_str(" First replace each REPLACE_WITH_…: the commands that stop and start the service, such as systemctl stop NAME, and the data directory from its configuration. With data_dir, stop and start under [clusters.hosts] in the configuration, Quorate fills them in.");
+    }
+    if let Some(group) = group {
+        text = format!("{text} in {group}");
+    }
+    Some(StepWords {
+        text,
+        detail: detail.trim().to_owned(),
+        command,
+        host: member.map(|it| host_of(it).to_owned()),
+    })
+}
+
+const fn observed_end(step: Step) -> Option<&'static str> {
+    match step {
+        Step::Stop => Some("it accepts no connections"),
+        Step::Rewrite | Step::Start => Some("it runs"),
+        Step::Unseal => Some("it is unsealed"),
+        Step::Upload => Some("Quorate has the file"),
+        _ => None,
+    }
+}
+
+fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
+    let (facts, name, host) = (script.facts, script.name(), script.host());
+    let texts = of_backend(facts.view.kind);
+    let is_loaded = facts.snapshot.is_some() && facts.view.kind.recovery_rules().restores_by_api;
+    match step {
+        Step::Fetch | Step::Upload => fetch(step, script),
+        Step::Retire => {
+            script.stop_if_running().move_data();
+            let danger = match script.member.map(|it| it.role) {
+                Some(Role::Learner) => "With its data, it would serve old values.",
+                _ => "With their data, former voters would form a second cluster.",
+            };
+            (
+                format!("Make sure that {name} stays off"),
+                format!(
+                    "If {host} is gone for good, there is nothing to run. Otherwise run this there, and keep the service from starting until this plan has ended. {danger}"
+                ),
+            )
+        }
+        Step::Stop => {
+            script.stop();
+            let detail = match is_loaded {
+                true => {
+                    "Until it restarts, it keeps the settings of the temporary keys, and no node can join."
+                }
+                false => "",
+            };
+            (format!("Stop {name}"), detail.to_owned())
+        }
+        Step::Start => {
+            script.start_empty();
+            (format!("Start {name} again"), String::new())
+        }
+        Step::Unseal => {
+            let node = Endpoint {
+                address: script.api_address(),
+                ca_file: facts.registration.ca_file.as_deref(),
+            };
+            script.line(texts.unseal_command(node, false).unwrap_or_default());
+            let keys = match facts.origin.map(|it| (it.seal.as_deref(), it.seal_threshold)) {
+                Some((Some("shamir"), Some(1))) => "It asks for the original unseal key.".to_owned(),
+                Some((Some("shamir"), Some(needed))) => format!("Run this {needed} times, each time with another of the original unseal keys."),
+                Some((Some(seal), _)) if seal != "shamir" => format!("Its {seal} seal does that by itself, so there is usually nothing to run."),
+                _ => "With a Shamir seal, repeat this with one original unseal key after the other, until it prints \"Sealed false\".".to_owned(),
+            };
+            (
+                format!("Unseal {name}"),
+                format!("{keys} Quorate never sees the keys."),
+            )
+        }
+        _ => texts.rewrite(script),
+    }
+}
+
+fn fetch(step: Step, script: &mut Script<'_>) -> (String, String) {
+    let facts = script.facts;
+    let id = quoted(facts.snapshot.map_or("", |it| &it.id));
+    let file = quoted(&facts.snapshot_file().unwrap_or_default());
+    let fetched = format!("{file}.{id}");
+    let (identity, detail) = match facts.snapshot.is_some_and(|it| it.is_encrypted) {
+        true => (
+            r#" --identity "${AGE_IDENTITY_FILE:?set it to the file with the private key}""#,
+            "It is encrypted: set AGE_IDENTITY_FILE to the path of its private key first.",
+        ),
+        false => ("", ""),
+    };
+    script.line(format!(
+        "quorate snapshot fetch {id} --cluster {}{}{identity} --out {fetched}",
+        quoted(facts.view.name.as_str()),
+        facts.config_option()
+    ));
+    script.line(format!("mv -f {fetched} {file}"));
+    let detail = detail.to_owned();
+    if step == Step::Upload {
+        script.line(format!("quorate ctl upload-snapshot {id} {file}"));
+        return ("Decrypt the snapshot, and upload it".to_owned(), detail);
+    }
+    let is_rebuilt = facts.recovery.method == RecoveryMethod::Rebuild;
+    let members = facts.recovery.members.iter().filter(|_| is_rebuilt);
+    let mut hosts: Vec<&str> = members.map(host_of).collect();
+    hosts.retain(|&host| !PeerAddress { host, port: None }.is_local());
+    hosts.dedup();
+    for host in &hosts {
+        let host = if host.contains(':') {
+            format!("[{host}]")
+        } else {
+            (*host).to_owned()
+        };
+        script.line(format!("scp {file} {}:{file}", quoted(&host)));
+    }
+    match hosts.as_slice() {
+        [] => ("Fetch the snapshot".to_owned(), detail),
+        hosts => (
+            format!("Fetch the snapshot, and copy it to {}", listed(hosts)),
+            detail,
+        ),
+    }
+}
+
+fn own_step(step: Step, script: &Script<'_>) -> (String, String) {
+    let name = script.name();
+    let (text, detail) = match step {
+        Step::Save => (
+            format!("Save a snapshot of {name}"),
+            "If that fails, the plan goes on, because the data also stays on the machine.",
+        ),
+        Step::Restore => (
+            "Restore the snapshot".to_owned(),
+            "Quorate sends it to the leader, and checks that the data was replaced. The cluster does not respond for some seconds.",
+        ),
+        Step::Adopt => (
+            "Continue with the recovered cluster".to_owned(),
+            "Its former history stays in the audit log, and its earlier snapshots are held.",
+        ),
+        Step::KeepRole => (
+            format!("Keep the role of {name}"),
+            "Only if the restored data gives it another one.",
+        ),
+        Step::Disarm => (
+            "Disarm alarms that came back with the data".to_owned(),
+            "Only if there are any.",
+        ),
+        Step::Verify => (
+            "Check that the cluster accepts a write".to_owned(),
+            "The write leaves no data. The members must agree.",
+        ),
+        _ => (
+            "Wait for a leader".to_owned(),
+            "Quorate compares the members, the cluster ID and the data with the plan.",
+        ),
+    };
+    (text, detail.to_owned())
+}
+
+fn step_without_server(step: Step, script: &mut Script<'_>) -> Option<(String, String)> {
+    let facts = script.facts;
+    if step == Step::AwaitLeader {
+        script.line(format!("quorate check{}", facts.config_option()));
+        let detail = "Put new addresses into the seeds first. Its only problem may be that the lost members do not respond; an election can take some seconds. Then take a snapshot, and add the other members with empty data directories.";
+        return Some(("Check the result".to_owned(), detail.to_owned()));
+    }
+    script.line(of_backend(facts.view.kind).recovery_command(step, script)?);
+    let detail = "It needs an administrator's token in the environment.";
+    Some((own_step(step, script).0, detail.to_owned()))
+}
+
+pub(crate) fn snapshot_of_present() -> (String, String) {
+    let detail =
+        "It is the way back from this restore: the recovery page then lists it as a source.";
+    (
+        "Take a snapshot of the present data".to_owned(),
+        detail.to_owned(),
+    )
+}
+
+pub(crate) fn snapshot_of_result() -> (String, String) {
+    ("Take a new snapshot".to_owned(), String::new())
+}
+
+pub(crate) fn recovery_notes(facts: &RecoveryFacts<'_>) -> Vec<String> {
+    let (recovery, mut notes) = (facts.recovery, Vec::new());
+    if !recovery.retired.is_empty() && facts.has_server {
+        notes.push("If the lost members return before any data is rewritten, the cluster recovers by itself and this plan ends. If one returns later, Quorate warns you: stop it, and move its data aside.".to_owned());
+    }
+    if recovery.method != RecoveryMethod::Restore {
+        notes.push("No command deletes anything. The former data stays next to each data directory, in a folder with before-recovery in its name.".to_owned());
+    }
+    if recovery.method == RecoveryMethod::Restore {
+        notes.push("The policies of that time return too. If Quorate's policy has changed since, write it again afterwards.".to_owned());
+    }
+    notes.extend(of_backend(facts.view.kind).recovery_notes(facts));
+    let is_fetched = recovery.method != RecoveryMethod::Restore
+        || facts.snapshot.is_some_and(|it| it.is_encrypted);
+    let file = facts.snapshot_file().filter(|_| is_fetched);
+    notes.extend(file.map(|it| format!("Afterwards delete {it} on every machine.")));
+    if facts.has_new_machines {
+        notes.push(
+            "Afterwards put the new addresses into the seeds in Quorate's configuration."
+                .to_owned(),
+        );
+    } else if !recovery.retired.is_empty() {
+        notes.push(
+            "Afterwards replace the machines that are gone for good in the seeds in Quorate's configuration."
+                .to_owned(),
+        );
+    }
+    notes
+}

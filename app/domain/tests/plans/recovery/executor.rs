@@ -1,0 +1,344 @@
+//! Runs recoveries with a person who follows the plan, and with the usual mistakes.
+
+use quorate_domain::{
+    action::Action,
+    cluster::Kind,
+    job::ChangeState,
+    plan::{self, Evidence, Goal, Next, Plan, StepChange, StopReason, Task, WaitReason, Work},
+    recovery::{NodeProbe, NodeState, RecoveryOperation, RecoveryStep as Step},
+    timestamp::Timestamp,
+};
+
+use super::{
+    CLUSTER_ID, KINDS, MAJORITY_LOST, NOW, REVISION, Scene, both_goals, goal, has_seal, is_one_of,
+    positions,
+};
+use crate::{
+    cluster::{Node, Process::Running},
+    poll::{self, COMMIT_INDEX},
+};
+
+/// Changes what a recovered node reports.
+type Mistake = fn(&mut NodeProbe);
+
+#[derive(Clone)]
+struct Run {
+    plan: Plan,
+    /// What the polls show until the new cluster is adopted, and afterwards.
+    scene: Scene,
+    recovered: Scene,
+    probes: Vec<NodeProbe>,
+    change: Option<StepChange>,
+    now: Timestamp,
+    mistake: Mistake,
+    has_differing_data: bool,
+    /// The person does nothing.
+    is_idle: bool,
+}
+
+impl Run {
+    fn new(scene: Scene, goal: &Goal) -> Self {
+        let plan = scene.plan(goal);
+        let cluster = &scene.cluster;
+        let planned = plan.recovery.iter().flat_map(|it| &it.members);
+        let planned = planned.map(|it| Node {
+            process: Running,
+            votes: it.role.votes(),
+            ..cluster.nodes[cluster.find(&it.id)].clone()
+        });
+        let probes = cluster.nodes.iter().map(|it| NodeProbe {
+            address: it.address(),
+            state: if it.runs() {
+                NodeState::Running
+            } else {
+                NodeState::Stopped
+            },
+            ..NodeProbe::default()
+        });
+        Self {
+            recovered: Scene::of(cluster.kind, planned.collect()),
+            probes: probes.collect(),
+            plan,
+            scene,
+            change: None,
+            now: NOW,
+            mistake: |_| (),
+            has_differing_data: false,
+            is_idle: false,
+        }
+    }
+
+    /// Every method on every backend.
+    fn all() -> Vec<Self> {
+        let mut runs = Vec::new();
+        for kind in KINDS {
+            let lost = Scene::new(kind, &MAJORITY_LOST, &[Running]);
+            runs.extend(both_goals().map(|it| Self::new(lost.clone(), &it)));
+            runs.push(Self::new(
+                Scene::new(kind, &[Running; 3], &[]),
+                &goal(None, Some("latest")),
+            ));
+        }
+        runs
+    }
+
+    fn position(&self) -> usize {
+        self.plan
+            .current()
+            .map_or(self.plan.steps.len(), |(at, _)| at)
+    }
+
+    fn run_to(&mut self, position: usize) {
+        for _ in 0..100 {
+            if self.position() == position {
+                return;
+            }
+            self.poll();
+        }
+        panic!("stuck: {:?}", self.plan);
+    }
+
+    /// Returns the last decision.
+    fn finish(&mut self) -> Next {
+        for _ in 0..100 {
+            let next = self.poll();
+            if self.plan.state.is_final() {
+                return next;
+            }
+        }
+        panic!("stuck: {:?}", self.plan);
+    }
+
+    fn poll(&mut self) -> Next {
+        self.now = self.now.plus_ms(6_000);
+        let is_adopted = self.position() > positions(&self.plan, &[Step::Adopt])[0];
+        let scene = if is_adopted {
+            &self.recovered
+        } else {
+            &self.scene
+        };
+        let evidence = Evidence {
+            view: &scene.view,
+            registration: &scene.state.registration,
+            fleet: None,
+            change: self.change.as_ref(),
+            maintenance: None,
+            is_listening: false,
+            probes: &self.probes,
+            has_upload: false,
+        };
+        let next = plan::next(&self.plan, &evidence, self.now);
+        plan::advance(&mut self.plan, &next, &evidence, self.now);
+        let is_asked = next == Next::Wait(WaitReason::Person) && !self.is_idle;
+        let step = self.plan.current().map(|(_, it)| it.clone());
+        if is_asked && step.as_ref().is_some_and(|it| it.needs_confirmation) {
+            plan::advance(&mut self.plan, &Next::Finish(None), &evidence, self.now);
+        }
+        match &next {
+            Next::Start(Work::Change(action)) => self.send(action),
+            Next::Again | Next::Finish(_) | Next::Reopen(_) => self.change = None,
+            _ => {}
+        }
+        if let Some(Task::Recover {
+            step,
+            address: Some(address),
+        }) = step.filter(|_| is_asked).map(|it| it.task)
+        {
+            self.carry_out(step, &address);
+        }
+        next
+    }
+
+    fn send(&mut self, action: &Action) {
+        assert!(self.change.is_none(), "{action:?} is sent twice");
+        let mut state = ChangeState::Succeeded;
+        if let Action::Recover { operation } = action {
+            match operation {
+                RecoveryOperation::Restore { .. } => {
+                    self.probes = self
+                        .probes
+                        .iter()
+                        .map(|it| self.recovered_at(&it.address))
+                        .collect();
+                }
+                RecoveryOperation::Verify if self.has_differing_data => state = ChangeState::Failed,
+                _ => {}
+            }
+        }
+        self.change = Some(StepChange {
+            is_delayed: false,
+            action: action.clone(),
+            state,
+            is_unsent: false,
+            text: None,
+            new_member: None,
+        });
+    }
+
+    fn carry_out(&mut self, step: Step, address: &str) {
+        let only = |state| NodeProbe {
+            address: address.to_owned(),
+            state,
+            ..NodeProbe::default()
+        };
+        let probe = match step {
+            Step::Retire | Step::Stop => only(NodeState::Stopped),
+            _ if step != Step::Unseal && has_seal(self.scene.cluster.kind) => {
+                only(NodeState::Sealed)
+            }
+            _ => self.recovered_at(address),
+        };
+        self.probes[self.scene.cluster.at(address)] = probe;
+    }
+
+    fn recovered_at(&self, address: &str) -> NodeProbe {
+        let cluster = &self.recovered.cluster;
+        let is_etcd = cluster.kind == Kind::Etcd;
+        let mut probe = NodeProbe {
+            address: address.to_owned(),
+            state: NodeState::Running,
+            cluster_id: Some(if is_etcd { "recovered" } else { CLUSTER_ID }.to_owned()),
+            id: Some(cluster.nodes[cluster.at(address)].id()),
+            leader: Some(cluster.nodes[0].id()),
+            members: cluster.nodes.iter().map(poll::member).collect(),
+            index: Some(if is_etcd { 7 } else { COMMIT_INDEX + 1 }),
+            revision: is_etcd.then_some(2_000_000_000),
+            unseal: None,
+        };
+        (self.mistake)(&mut probe);
+        probe
+    }
+
+    /// Lets the lost members return, at each step before the first one that replaces data.
+    fn healed_at_each_step(mut self) -> Vec<Self> {
+        let mut whole = self.clone();
+        let nodes = self.scene.cluster.nodes.iter();
+        let nodes = nodes.map(|it| Node {
+            process: Running,
+            ..it.clone()
+        });
+        whole.recovered = Scene::of(self.scene.cluster.kind, nodes.collect());
+        whole.mistake = |it| it.cluster_id = Some(CLUSTER_ID.to_owned());
+        let probes: Vec<_> = self
+            .probes
+            .iter()
+            .map(|it| whole.recovered_at(&it.address))
+            .collect();
+        let rewrite = positions(&self.plan, &[Step::Rewrite, Step::Load])[0];
+        let heal = |position: usize| {
+            self.run_to(position);
+            Self {
+                scene: whole.recovered.clone(),
+                probes: probes.clone(),
+                ..self.clone()
+            }
+        };
+        (0..rewrite).map(heal).collect()
+    }
+}
+
+fn lost_runs() -> impl Iterator<Item = Run> {
+    Run::all()
+        .into_iter()
+        .filter(|it| it.scene.cluster.leader.is_none())
+}
+
+/// The executor has no state of its own, so it continues at any step if the stored plan is complete.
+#[test]
+fn recovery_succeeds_from_the_stored_plan_and_offers_the_former_size() {
+    for mut run in Run::all() {
+        for position in 1..=run.plan.steps.len() {
+            run.run_to(position);
+            let stored = serde_json::to_string(&run.plan).unwrap();
+            assert_eq!(serde_json::from_str::<Plan>(&stored).unwrap(), run.plan);
+        }
+        assert_eq!(run.finish(), Next::Done);
+        let offered = run.plan.next_steps.iter().map(|it| &it.plan);
+        let offered = offered.filter(|it| matches!(it, Some(Goal::Resize { voters: 3, .. })));
+        let is_smaller = run.recovered.cluster.nodes.len() < 3;
+        assert_eq!(offered.count(), usize::from(is_smaller), "{:?}", run.plan);
+    }
+}
+
+#[test]
+fn wrong_result_stops_the_plan_before_it_is_adopted() {
+    for run in Run::all() {
+        let lists_another: Mistake = |it| it.members.push(poll::member(&Node::empty(9)));
+        let mut mistakes = vec![lists_another];
+        match run.scene.cluster.kind {
+            Kind::Etcd => {
+                mistakes.push(|it| it.cluster_id = Some(CLUSTER_ID.to_owned()));
+                mistakes.push(|it| it.revision = Some(REVISION));
+            }
+            Kind::Agent => {}
+            _ => {
+                mistakes.push(|it| it.cluster_id = Some("another".to_owned()));
+                mistakes.push(|it| it.index = Some(1));
+            }
+        }
+        let planned = &run.plan.recovery.as_ref().unwrap().members;
+        // A single node that is built from a snapshot has the address of its own configuration.
+        if planned.len() > 1 || run.plan.goal == goal(Some("n1"), None) {
+            mistakes.push(|it| it.members[0].address = "localhost:2380".to_owned());
+        }
+        if planned.len() > 1 {
+            mistakes.push(|it| it.members.truncate(1));
+            mistakes.push(|it| it.cluster_id = Some(it.address.clone()));
+        }
+        for (number, mistake) in mistakes.into_iter().enumerate() {
+            let mut run = Run {
+                mistake,
+                ..run.clone()
+            };
+            let next = run.finish();
+            let is_found = matches!(next, Next::Stop(StopReason::WrongResult(_)));
+            assert!(is_found, "mistake {number}: {next:?} in {:?}", run.plan);
+            assert!(is_one_of(
+                run.plan.current().unwrap().1,
+                &[Step::AwaitLeader]
+            ));
+            let offered = run.plan.next_steps.last().unwrap();
+            assert_eq!(offered.plan.as_ref(), Some(&run.plan.goal));
+        }
+    }
+}
+
+#[test]
+fn members_with_differing_data_are_no_success() {
+    for mut run in Run::all() {
+        run.has_differing_data = true;
+        assert!(matches!(
+            run.finish(),
+            Next::Stop(StopReason::ChangeFailed(_))
+        ));
+    }
+}
+
+#[test]
+fn retired_member_that_returns_holds_up_every_later_step_until_it_is_off() {
+    for mut run in lost_runs() {
+        let retire = positions(&run.plan, &[Step::Retire])[0];
+        let node = run
+            .scene
+            .cluster
+            .find(run.plan.steps[retire].member_id.as_ref().unwrap());
+        for position in retire + 1..run.plan.steps.len() {
+            run.run_to(position);
+            (run.probes[node].state, run.is_idle) = (NodeState::Running, true);
+            assert_eq!(run.poll(), Next::Reopen(retire), "{:?}", run.plan);
+            assert_eq!(run.poll(), Next::Wait(WaitReason::Person));
+            assert_eq!(run.position(), retire);
+            run.is_idle = false;
+            run.run_to(position);
+        }
+        assert_eq!(run.finish(), Next::Done);
+    }
+}
+
+#[test]
+fn plan_stops_if_the_cluster_heals_before_the_rewrite() {
+    for mut run in lost_runs().flat_map(Run::healed_at_each_step) {
+        assert_eq!(run.poll(), Next::Stop(StopReason::Healed), "{:?}", run.plan);
+        assert_eq!(run.plan.next_steps, [], "no recovery is offered again");
+    }
+}

@@ -1,0 +1,151 @@
+//! The printed commands.
+
+use std::{collections::BTreeSet, process::Command};
+
+use quorate_domain::{
+    cluster::Kind,
+    health::ClusterState,
+    maintenance::HostCommands,
+    plan::{Plan, PlanStepKind},
+    recovery::RecoveryStep as Step,
+};
+
+use super::{KINDS, MAJORITY_LOST, REVISION, Scene, both_goals, goal, positions};
+use crate::cluster::Process::{Running, Stopped};
+
+/// A syntax error in any quotes but the right ones.
+const HOSTILE: &str = "it's ) \"a `b";
+
+fn commands<'a>(plan: &'a Plan, wanted: &[Step]) -> Vec<&'a str> {
+    let steps = positions(plan, wanted)
+        .into_iter()
+        .map(|at| &plan.steps[at]);
+    steps.map(|it| it.command.as_deref().unwrap()).collect()
+}
+
+fn option<'a>(script: &'a str, name: &str) -> &'a str {
+    let mut words = script.split_whitespace().skip_while(|it| *it != name);
+    words
+        .nth(1)
+        .unwrap_or_else(|| panic!("no {name} in {script}"))
+}
+
+fn make_hostile(state: &mut ClusterState) {
+    let path = Some(format!("/srv/{HOSTILE}"));
+    let registration = &mut state.registration;
+    registration.hosts.data_dir.clone_from(&path);
+    registration.ca_file.clone_from(&path);
+    registration.config_file = path;
+    let observation = state.observation.as_mut().unwrap();
+    for member in &mut observation.membership.as_mut().unwrap().members {
+        member.name.push_str(HOSTILE);
+    }
+    for own in observation
+        .nodes
+        .iter_mut()
+        .filter_map(|it| it.says.as_mut())
+    {
+        own.recovery_command.push(HOSTILE.to_owned());
+    }
+}
+
+fn remove_host_commands(state: &mut ClusterState) {
+    state.registration.hosts = HostCommands::default();
+}
+
+#[test]
+fn every_manual_step_has_a_machine_and_a_valid_script_that_deletes_nothing() {
+    let edits: [fn(&mut ClusterState); 3] = [|_| (), make_hostile, remove_host_commands];
+    let mut scripts = BTreeSet::new();
+    for (kind, edit) in KINDS
+        .into_iter()
+        .flat_map(|kind| edits.map(|it| (kind, it)))
+    {
+        let mut scene = Scene::new(kind, &MAJORITY_LOST, &[]).edited(edit);
+        scene
+            .snapshots
+            .iter_mut()
+            .for_each(|it| it.is_encrypted = true);
+        let steps = both_goals()
+            .into_iter()
+            .flat_map(|it| scene.plan(&it).steps);
+        for step in steps.filter(|it| it.kind == PlanStepKind::Manual) {
+            let machine = step.member_id.map(|id| scene.cluster.find(&id) + 1);
+            assert_eq!(step.host, machine.map(|it| format!("10.0.0.{it}")));
+            scripts.insert(step.command.unwrap());
+        }
+    }
+    assert!(scripts.iter().any(|it| it.contains("`b")));
+    for script in &scripts {
+        let mut words = script.split(|it: char| !it.is_alphanumeric());
+        assert!(
+            !words.any(|it| ["rm", "rmdir", "unlink"].contains(&it)),
+            "{script}"
+        );
+        let parsed = Command::new("sh")
+            .args(["-n", "-c", script.as_str()])
+            .status();
+        assert!(parsed.unwrap().success(), "{script}");
+    }
+}
+
+#[test]
+fn running_node_is_stopped_before_its_data_moves_even_without_a_stop_command() {
+    let scene = Scene::new(Kind::Openbao, &MAJORITY_LOST, &[]).edited(remove_host_commands);
+    let plan = scene.plan(&goal(None, Some("latest")));
+    for script in commands(&plan, &[Step::Retire, Step::Load]) {
+        let (before_move, _) = script.split_once("mv ").unwrap();
+        assert!(
+            before_move.contains("REPLACE_WITH_STOP_COMMAND"),
+            "{script}"
+        );
+    }
+}
+
+#[test]
+fn etcd_members_are_restored_with_one_file_token_and_list_and_a_higher_revision() {
+    for voters in [1, 3, 5] {
+        let scene = Scene::new(Kind::Etcd, &vec![Stopped; voters], &[Running]);
+        let plan = scene.plan(&goal(None, Some("old")));
+        let scripts = commands(&plan, &[Step::Rewrite]);
+        let nodes = &scene.cluster.nodes[..voters];
+        let list: Vec<_> = nodes
+            .iter()
+            .map(|it| format!("{}={}", it.id(), it.address()))
+            .collect();
+        let snapshot = scene.snapshots.iter().find(|it| it.id == "old").unwrap();
+        assert_eq!(scripts.len(), voters);
+        for (script, node) in scripts.iter().zip(nodes) {
+            let file = option(script, "restore");
+            assert!(
+                script.contains(&format!("{}  {file}", snapshot.sha256)),
+                "{script}"
+            );
+            assert_eq!(option(script, "--name"), node.id().0);
+            assert_eq!(
+                option(script, "--initial-advertise-peer-urls"),
+                node.address()
+            );
+            assert_eq!(option(script, "--initial-cluster"), list.join(","));
+            for shared in ["restore", "--initial-cluster-token", "--bump-revision"] {
+                assert_eq!(option(script, shared), option(scripts[0], shared));
+            }
+            assert!(option(script, "--bump-revision").parse::<u64>().unwrap() > REVISION);
+            for needed in ["sha256sum -c", "--mark-compacted", "chown -R"] {
+                assert!(script.contains(needed), "{script}");
+            }
+        }
+    }
+}
+
+#[test]
+fn script_of_an_earlier_plan_finds_another_file_at_its_path() {
+    let scene = Scene::new(Kind::Etcd, &[Stopped; 3], &[]);
+    let [old, new] = ["old", "new"].map(|id| scene.plan(&goal(None, Some(id))));
+    let file = option(commands(&old, &[Step::Rewrite])[0], "restore");
+    let fetch = commands(&new, &[Step::Fetch])[0];
+    assert!(
+        fetch.contains(&format!("mv -f {file}.new {file}\n")),
+        "{fetch}"
+    );
+}

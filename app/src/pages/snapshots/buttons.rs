@@ -1,0 +1,128 @@
+//! What users can do with snapshots: take, download and restore them, and recover a cluster.
+
+use leptos::prelude::*;
+use quorate_domain::{
+    action::{Action, Verb},
+    cluster::ClusterName,
+    permission::Permission,
+};
+
+use super::Cluster;
+use crate::{
+    api::snapshots::{SnapshotCheck, SnapshotRow},
+    base::{path, recovery_path, segment},
+    components::{Subject, change_button::change_button},
+    session::use_session,
+    words::{cluster as cluster_words, snapshots as words},
+};
+
+const TAKE: Permission = Permission::Act(Verb::Snapshot);
+const RESTORE: Permission = Permission::Act(Verb::Recover);
+const MENU_ITEM: &str = "menu-item";
+
+/// Leads to the recovery page, which every user may read. With several clusters, it lists them first.
+pub(super) fn recover(clusters: &[Cluster]) -> Option<AnyView> {
+    let page = |cluster: &Cluster| recovery_path(cluster.name.as_str(), &[]);
+    match clusters {
+        [] => None,
+        [only] => Some(link(
+            page(only),
+            "button button-primary",
+            words::RECOVER,
+            None,
+        )),
+        all => {
+            let items = all
+                .iter()
+                .map(|it| link(page(it), MENU_ITEM, it.name.as_str(), None));
+            Some(menu(
+                "menu choose-cluster",
+                words::RECOVER,
+                None,
+                items.collect(),
+            ))
+        }
+    }
+}
+
+/// The button and the menu in the row of a cluster.
+pub(super) fn of_cluster(cluster: &Cluster, newest: Option<&SnapshotRow>) -> AnyView {
+    let (name, tags) = (&cluster.name, &cluster.tags);
+    let take = is_allowed(TAKE, name, tags).then(|| {
+        let label = format!("{}, {name}", words::TAKE_NOW);
+        let subject = Subject::Change(Action::Snapshot);
+        change_button(name, tags, subject, words::TAKE_NOW, label)
+    });
+    let mut items = newest.map_or_else(Vec::new, |it| of_snapshot(it, tags, MENU_ITEM));
+    let page = recovery_path(name.as_str(), &[]);
+    items.push(link(page, MENU_ITEM, words::RECOVER_THIS, None));
+    let label = cluster_words::more_for(name.as_str());
+    let menu = menu("menu", "⋯", Some(label), items);
+    view! { <div class="row-buttons">{take} {menu}</div> }.into_any()
+}
+
+/// The links to download and to restore a snapshot, for users who may do that.
+pub(super) fn of_snapshot(
+    snapshot: &SnapshotRow,
+    tags: &[String],
+    class: &'static str,
+) -> Vec<AnyView> {
+    let (cluster, at) = (&snapshot.cluster, snapshot.at.in_words());
+    let mut links = Vec::new();
+    if snapshot.is_file && is_allowed(Permission::DownloadSnapshot, cluster, tags) {
+        // Without the attribute `download`, with which the browser would save a step-up page as the file.
+        let file = path(&format!("/snapshots/{}/content", segment(&snapshot.id)));
+        let label = words::download_of(cluster.as_str(), &at);
+        links.push(link(file, class, words::DOWNLOAD, Some(label)));
+    }
+    let exists = snapshot.is_file || !snapshot.stored_in.is_empty();
+    if exists && snapshot.check != SnapshotCheck::Foreign && is_allowed(RESTORE, cluster, tags) {
+        let page = recovery_path(cluster.as_str(), &[("from_snapshot", snapshot.id.clone())]);
+        let label = words::restore_of(cluster.as_str(), &at);
+        links.push(link(page, class, words::RESTORE, Some(label)));
+    }
+    links
+}
+
+/// Only the server has these targets.
+fn link(href: String, class: &'static str, text: &str, label: Option<String>) -> AnyView {
+    let text = text.to_owned();
+    view! { <a class=class href=href rel="external" aria-label=label>{text}</a> }.into_any()
+}
+
+fn menu(
+    class: &'static str,
+    text: &'static str,
+    label: Option<String>,
+    items: Vec<AnyView>,
+) -> AnyView {
+    view! {
+        <details class=class name="menu">
+            <summary aria-label=label>{text}</summary>
+            <div class="menu-list">{items}</div>
+        </details>
+    }
+    .into_any()
+}
+
+fn is_allowed(permission: Permission, cluster: &ClusterName, tags: &[String]) -> bool {
+    use_session().is_some_and(|session| session.allows_on(permission, cluster, tags))
+}
+
+/// The roles that users need for the buttons that their rows do not have.
+pub(super) fn missing_roles(clusters: &[Cluster]) -> Option<AnyView> {
+    let buttons = [
+        (words::RESTORE, RESTORE),
+        (words::DOWNLOAD, Permission::DownloadSnapshot),
+        (words::TAKE_NOW, TAKE),
+    ];
+    let missing = buttons.into_iter().filter(|(_, permission)| {
+        let mut clusters = clusters.iter();
+        !clusters.all(|cluster| is_allowed(*permission, &cluster.name, &cluster.tags))
+    });
+    let missing = missing
+        .map(|(text, permission)| cluster_words::disabled(text, &cluster_words::needs(permission)))
+        .collect::<Vec<_>>();
+    let text = missing.join(" · ");
+    (!text.is_empty()).then(|| view! { <p class="panel-body hint">{text}</p> }.into_any())
+}

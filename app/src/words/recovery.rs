@@ -1,0 +1,39 @@
+//! Text for the page of a recovery, and for the forms of its plan that have failed.
+
+use quorate_domain::timestamp::Timestamp;
+
+pub const REMEDIES: &str = "Try this first: it loses nothing";
+pub const NEW_MACHINES: &str = "Addresses of new machines, separated by commas (optional)";
+pub const NEW_MACHINES_HINT: &str =
+    "Without addresses, the machines of the former members are used.";
+pub const PREVIEW: &str = "Run nothing yet: start the plan below, and it asks for each step";
+pub const NO_PLAN: &str = "No plan is possible";
+pub const START_TITLE: &str = "Start";
+pub const START: &str = "Start recovery";
+pub const RESTORE: &str = "Restore";
+pub const START_EFFECT: &str =
+    "Starting cancels other plans and ends all maintenance of this cluster.";
+pub const WHY_ROLE: &str = "Only administrators of this cluster can start a recovery.";
+pub const WRONG_NAME: &str = "The name that you typed is not the name of this cluster.";
+pub const NOT_CONFIRMED: &str = "The step was not confirmed";
+pub const NOT_UPLOADED: &str = "The snapshot was not uploaded";
+pub const NO_FILE: (&str, &str) = (
+    "The request contains no file.",
+    "Choose the decrypted snapshot, then upload it again.",
+);
+
+#[must_use]
+pub fn title(place: &str) -> String {
+    format!("Recovery of {place}")
+}
+
+#[must_use]
+pub fn back_to(place: &str) -> String {
+    format!("Back to {place}")
+}
+
+/// A printed runbook must show its age.
+#[must_use]
+pub fn as_of(at: Timestamp) -> String {
+    format!("Based on the status of {}.", at.in_words())
+}

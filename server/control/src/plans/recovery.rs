@@ -1,0 +1,253 @@
+//! What a recovery needs in addition to other plans: its sources, probes of its nodes, the upload of a
+//! snapshot, and a cluster without other work.
+
+use std::{io, path::Path, time::Duration};
+
+use futures::{Stream, future::join_all};
+use quorate_audit_log::Draft;
+use quorate_domain::{
+    maintenance::MaintenanceEnd,
+    plan::{Goal, Plan, PlanState, Task},
+    preflight::{Check, Level, ReasonCode},
+    recovery::{self, NodeProbe, RecoveryOptions, RecoveryStep, RestorableSnapshot, Situation},
+    timestamp::Timestamp,
+    view::ClusterView,
+};
+
+use super::{Plans, draft};
+use crate::{
+    Clock, ClusterSetup, ControlError, Operator, Result,
+    monitor::{ClusterMonitor, diagnosis::watch_without_server},
+};
+
+const PROBE_WITHIN: Duration = Duration::from_secs(2);
+
+/// Polls the cluster of `setup` for some seconds, and plans its recovery for a person who has no server.
+/// Reads the saved state in `data_dir` if there is one. Changes nothing.
+pub async fn recovery_without_server(
+    (setup, data_dir): (&ClusterSetup, &Path),
+    group: Option<&str>,
+    goal: &Goal,
+    snapshots: &[RestorableSnapshot],
+) -> (RecoveryOptions, Result<Plan, Vec<Check>>) {
+    let members = snapshots.first().map(|it| it.origin.members.as_slice());
+    let (program, of_group) =
+        watch_without_server((setup, data_dir), group, members.unwrap_or_default()).await;
+    let (monitor, now) = (of_group.as_ref().unwrap_or(&program), Clock::new().now());
+    let view = monitor.view(now);
+    in_situation((&program, monitor), (&view, now), snapshots, |situation| {
+        let situation = Situation {
+            has_server: false,
+            ..*situation
+        };
+        let plan = match group.filter(|_| of_group.is_none()) {
+            Some(_) => {
+                let text = "This cluster has no groups. Leave out --group.".to_owned();
+                Err(vec![Check::new(
+                    Level::Refuse,
+                    ReasonCode::InvalidGoal,
+                    text,
+                )])
+            }
+            None => recovery::plan(goal, &situation),
+        };
+        (recovery::options(&situation), plan)
+    })
+}
+
+fn in_situation<T>(
+    (program, monitor): (&ClusterMonitor, &ClusterMonitor),
+    (view, now): (&ClusterView, Timestamp),
+    snapshots: &[RestorableSnapshot],
+    decide: impl FnOnce(&Situation<'_>) -> T,
+) -> T {
+    let state = monitor.state.read().clone();
+    program.with_fleet(|fleet| {
+        decide(&Situation {
+            view,
+            state: &state,
+            fleet,
+            snapshots,
+            credential_created_at: monitor.client.credential_created_at(),
+            has_server: true,
+            now,
+        })
+    })
+}
+
+/// What the nodes of a recovery report now; empty for other plans.
+pub(super) async fn probes(plan: &Plan, monitor: &ClusterMonitor) -> Vec<NodeProbe> {
+    let nodes = plan
+        .recovery
+        .iter()
+        .flat_map(|it| it.members.iter().chain(&it.retired));
+    let addresses = nodes.filter_map(|it| it.api_address.as_deref());
+    join_all(addresses.map(|it| monitor.client.probe(it, PROBE_WITHIN))).await
+}
+
+impl Plans {
+    /// The sources of a recovery, best first, based on a fresh poll.
+    ///
+    /// # Errors
+    /// `NotFound` also for clusters `operator` may not see; `Store`.
+    pub async fn recovery_options(
+        &self,
+        operator: &Operator,
+        cluster: &str,
+        group: Option<&str>,
+    ) -> Result<RecoveryOptions> {
+        let monitor = self.monitor_of(operator, cluster, group).await?;
+        let view = self.monitor.view_for_change(&monitor).await;
+        self.with_situation(&monitor, &view, recovery::options)
+            .await
+    }
+
+    async fn with_situation<T>(
+        &self,
+        monitor: &ClusterMonitor,
+        view: &ClusterView,
+        decide: impl FnOnce(&Situation<'_>) -> T,
+    ) -> Result<T> {
+        let snapshots = self.snapshots.restorable(monitor.name()).await?;
+        let program = self
+            .monitor
+            .clusters
+            .get(monitor.name())
+            .map_or(monitor, |it| it);
+        Ok(in_situation(
+            (program, monitor),
+            (view, self.core.now()),
+            &snapshots,
+            decide,
+        ))
+    }
+
+    pub(super) async fn propose_recovery(
+        &self,
+        monitor: &ClusterMonitor,
+        view: &ClusterView,
+        goal: &Goal,
+    ) -> Result<Plan> {
+        let planned = self.with_situation(monitor, view, |it| recovery::plan(goal, it));
+        let plan = planned
+            .await?
+            .map_err(|checks| ControlError::Refused { checks })?;
+        // Quorate sends its credential to these addresses.
+        let is_known = |address: &str| view.members.iter().any(|it| it.is_at(address));
+        for entry in goal.with() {
+            let address = entry
+                .split_once('=')
+                .map_or(entry.as_str(), |(_, address)| address);
+            if !is_known(address) {
+                monitor.may_join_at(address)?;
+            }
+        }
+        Ok(plan)
+    }
+
+    /// Cancels the other plans of the cluster and ends its maintenance, which would wait for ever.
+    pub(super) async fn clear_for_recovery(
+        &self,
+        recovery: &Plan,
+        operator: &Operator,
+    ) -> Result<()> {
+        let others: Vec<_> = self.open.lock().values().cloned().collect();
+        for run in others {
+            let other = run.plan();
+            if other.recovery.is_none() && super::overlaps(&other, recovery) {
+                let requester = run.requester.lock().await;
+                let entry = draft(
+                    Some(operator),
+                    "plan_cancelled",
+                    &other,
+                    "cancelled for a recovery.",
+                );
+                let ending = (
+                    PlanState::Cancelled,
+                    "A recovery has cancelled it.".to_owned(),
+                );
+                if self.is_open(&other.id) {
+                    self.end(&run, &requester, ending, Some(entry)).await?;
+                }
+            }
+        }
+        let by_force = MaintenanceEnd {
+            confirm: false,
+            force: true,
+        };
+        // That of a host also protects other clusters, and that of a program its other groups.
+        let open = self
+            .maintenance
+            .open(operator)
+            .into_iter()
+            .filter(|_| recovery.group.is_none());
+        for it in open.filter(|it| {
+            it.members
+                .iter()
+                .all(|member| member.cluster == recovery.cluster)
+        }) {
+            self.maintenance
+                .release(Some(operator), &it.id, by_force)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Receives the decrypted content of the snapshot that a plan waits for.
+    ///
+    /// # Errors
+    /// `NotFound`, `NotAllowed`, `WrongState` unless a plan waits for it, `Invalid` for other content,
+    /// `AuditUnavailable`, `Store`.
+    pub async fn upload_snapshot<B: AsRef<[u8]>>(
+        &self,
+        operator: &Operator,
+        id: &str,
+        content: impl Stream<Item = io::Result<B>> + Send + Unpin,
+    ) -> Result<()> {
+        let found = self.snapshots.snapshot_table.by_id(id).await?;
+        let found = found.filter(|it| self.monitor.sees(operator, &it.cluster));
+        let snapshot = found.ok_or_else(|| ControlError::not_found("snapshot", id))?;
+        self.require_recover(operator, &snapshot.cluster).await?;
+        let waits = |plan: &Plan| {
+            let task = plan.current().map(|(_, step)| &step.task);
+            matches!(
+                task,
+                Some(Task::Recover {
+                    step: RecoveryStep::Upload,
+                    ..
+                })
+            ) && plan.state.is_active()
+                && plan.recovery.as_ref().is_some_and(|it| it.source == id)
+        };
+        let plan = self
+            .open(operator)
+            .into_iter()
+            .find(waits)
+            .ok_or(ControlError::WrongState {
+                what: "no plan waits for this snapshot".to_owned(),
+                hint: "Start the recovery from it first, and upload it when the plan asks for it.",
+            })?;
+        let entry = Draft {
+            seen: serde_json::json!({"snapshot": id, "sha256": snapshot.sha256}),
+            ..draft(
+                Some(operator),
+                "snapshot_uploaded",
+                &plan,
+                "an upload of the decrypted snapshot begins.",
+            )
+        };
+        self.core.log.append(entry).await?;
+        let received = self.snapshots.receive_upload(&snapshot, content).await;
+        // The plan may have ended meanwhile.
+        self.remove_staged();
+        received
+    }
+
+    pub(super) fn remove_staged(&self) {
+        let open: Vec<Plan> = self.open.lock().values().map(|it| it.plan()).collect();
+        let sources = open
+            .into_iter()
+            .filter_map(|it| Some((it.cluster, it.recovery?.source)));
+        self.snapshots.remove_staged(&sources.collect::<Vec<_>>());
+    }
+}

@@ -1,0 +1,173 @@
+//! The snapshots that a recovery can use, and their content for a restore through the API. Content that
+//! was uploaded or downloaded for that is in plain text, and stays only while its plan is open.
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+use futures::{Stream, StreamExt as _};
+use quorate_audit_log::signing_keys;
+use quorate_domain::{cluster::ClusterName, recovery::RestorableSnapshot};
+use quorate_object_storage::SnapshotName;
+use tokio::io::AsyncWriteExt as _;
+
+use super::{DIRECTORY, digest};
+use crate::{ControlError, CopyState, Result, Snapshot, Snapshots, base::new_id};
+
+const STAGED: &str = "restore";
+
+impl Snapshots {
+    /// Newest first.
+    pub(crate) async fn restorable(
+        &self,
+        cluster: &ClusterName,
+    ) -> Result<Vec<RestorableSnapshot>> {
+        let snapshots = self.snapshot_table.of_cluster(cluster).await?;
+        let restorable = |it: Snapshot| {
+            Some(RestorableSnapshot {
+                is_encrypted: it.encrypted.is_some() || it.copies.iter().any(|copy| copy.encrypted),
+                sha256: it.sha256?,
+                origin: it.origin?,
+                test: it.restore_test,
+                id: it.id,
+                at: it.at,
+                index: it.index,
+            })
+        };
+        let existing = snapshots.into_iter().filter(Snapshot::exists);
+        Ok(existing.filter_map(restorable).collect())
+    }
+
+    fn staged_file(&self, cluster: &ClusterName, id: &str) -> PathBuf {
+        self.file_named(cluster, id).with_extension(STAGED)
+    }
+
+    pub(crate) fn has_upload(&self, cluster: &ClusterName, id: &str) -> bool {
+        self.staged_file(cluster, id).is_file()
+    }
+
+    /// Deletes the staged content of all snapshots but these.
+    pub(crate) fn remove_staged(&self, needed: &[(ClusterName, String)]) {
+        let needed: Vec<PathBuf> = needed
+            .iter()
+            .map(|(cluster, id)| self.staged_file(cluster, id))
+            .collect();
+        let files = std::fs::read_dir(self.core.data_dir.join(DIRECTORY));
+        for file in files.into_iter().flatten().flatten().map(|it| it.path()) {
+            if file.extension().is_some_and(|it| it == STAGED)
+                && !needed.contains(&file)
+                && let Err(error) = std::fs::remove_file(&file)
+            {
+                tracing::warn!(%error, file = %file.display(), "cannot remove the content of a restore");
+            }
+        }
+    }
+
+    /// Keeps `content` only if it is exactly that of the snapshot.
+    pub(crate) async fn receive_upload<B: AsRef<[u8]>>(
+        &self,
+        snapshot: &Snapshot,
+        mut content: impl Stream<Item = io::Result<B>> + Unpin,
+    ) -> Result<()> {
+        let staged = self.staged_file(&snapshot.cluster, &snapshot.id);
+        let part = PartFile(staged.with_extension(format!("{}.part", new_id())));
+        let failed = || ControlError::file(&part.0);
+        let mut options = tokio::fs::OpenOptions::new();
+        let created = options
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(&part.0);
+        let mut file = created.await.map_err(failed())?;
+        let mut left = snapshot.bytes.unwrap_or(0);
+        while let Some(chunk) = content.next().await {
+            let chunk = chunk.map_err(|_| {
+                ControlError::invalid("the upload was interrupted", "Upload the file again.")
+            })?;
+            let size = u64::try_from(chunk.as_ref().len()).unwrap_or(u64::MAX);
+            left = left.checked_sub(size).ok_or_else(other_content)?;
+            file.write_all(chunk.as_ref()).await.map_err(failed())?;
+        }
+        file.flush().await.map_err(failed())?;
+        file.sync_all().await.map_err(failed())?;
+        if digest(part.0.clone()).await.ok() != snapshot.content() {
+            return Err(other_content());
+        }
+        tokio::fs::rename(&part.0, &staged).await.map_err(failed())
+    }
+
+    /// A file with the verified content, or why there is none.
+    pub(super) async fn verified_content(
+        &self,
+        cluster: &ClusterName,
+        id: &str,
+    ) -> Result<PathBuf, String> {
+        let found = self
+            .snapshot_table
+            .by_id(id)
+            .await
+            .map_err(|error| error.to_string())?;
+        let snapshot = found.filter(|it| it.cluster == *cluster && !it.foreign);
+        let snapshot = snapshot.ok_or("the snapshot no longer exists")?;
+        let staged = self.staged_file(cluster, id);
+        for file in snapshot.file.iter().chain([&staged]) {
+            if digest(file.clone())
+                .await
+                .ok()
+                .is_some_and(|it| Some(it) == snapshot.content())
+            {
+                return Ok(file.clone());
+            }
+        }
+        let mut why =
+            "its file is missing or damaged, and no storage has a readable copy".to_owned();
+        for copy in snapshot
+            .copies
+            .iter()
+            .filter(|it| it.state == CopyState::Stored && !it.encrypted)
+        {
+            match self.download(&snapshot, &copy.storage, &staged).await {
+                Ok(()) => return Ok(staged),
+                Err(error) => why = format!("the storage {}: {error}", copy.storage),
+            }
+        }
+        Err(why)
+    }
+
+    async fn download(&self, snapshot: &Snapshot, storage: &str, out: &Path) -> Result<(), String> {
+        let mut storages = self
+            .plan
+            .storages_for(self.monitor.scope(&snapshot.cluster));
+        let settings = storages
+            .find(|it| it.name == storage)
+            .ok_or("it is no longer configured")?;
+        let manifest = snapshot.manifest().ok_or("the snapshot has no manifest")?;
+        let keys = signing_keys::trusted(&self.core.log).await;
+        let keys = keys.map_err(|error| error.to_string())?;
+        let fetch = async {
+            let storage = settings.connect()?;
+            let stored = storage
+                .snapshot(&SnapshotName::of(&manifest), &keys)
+                .await?;
+            storage.fetch_snapshot(&stored, None, out).await
+        };
+        fetch.await.map_err(|error| error.to_string())
+    }
+}
+
+fn other_content() -> ControlError {
+    ControlError::invalid(
+        "this file is not the content of the snapshot",
+        "Upload the decrypted file that `quorate snapshot fetch --identity` writes.",
+    )
+}
+
+/// Deleted also when the caller goes away.
+struct PartFile(PathBuf);
+
+impl Drop for PartFile {
+    fn drop(&mut self) {
+        let _may_be_renamed = std::fs::remove_file(&self.0);
+    }
+}

@@ -1,0 +1,268 @@
+//! Restores a snapshot into the running cluster.
+//!
+//! OpenBao responds with 204 before it has applied anything. A standby responds so too, restores nothing
+//! and seals itself. So only the active node gets the snapshot, and only the loss of an entry that is
+//! newer than the snapshot proves the restore.
+
+use std::{
+    collections::BTreeMap,
+    path::Path,
+    time::{Duration, Instant},
+};
+
+use quorate_domain::change::Step;
+use reqwest::Method;
+use serde_json::{Value, json};
+use url::Url;
+
+use super::{
+    Openbao,
+    answers::{SysLeader, errors, raft_address},
+    change::{SNAPSHOT, interpret_reply},
+    probe::{TOKEN, api_url, without_forwarding},
+    recovery::MARKER,
+    replies::{node_id, read_data, read_json},
+};
+use crate::{
+    Applied, Exchange, Receipt,
+    common::{
+        outcome::{interpret_error, leader_unknown, not_sent, refused, reply_record},
+        polling::leader_of,
+    },
+    http::{HttpError, Reply, address_of},
+};
+
+/// Each has a new connection, which a load balancer would send to another node.
+const LEADER_CHECKS: usize = 3;
+/// The slowest upload and restore that Quorate waits for.
+const BYTES_PER_SECOND: u64 = 1024 * 1024;
+const NEXT_READ: Duration = Duration::from_millis(250);
+
+/// The settings of autopilot that `set-config` has an option for.
+const SETTINGS: [&str; 6] = [
+    "cleanup_dead_servers",
+    "dead_server_last_contact_threshold",
+    "last_contact_threshold",
+    "max_trailing_logs",
+    "min_quorum",
+    "server_stabilization_time",
+];
+
+/// Values by the name of their option.
+type Settings = BTreeMap<String, String>;
+
+impl Openbao {
+    pub(super) async fn restore(&self, step: &Step, file: &Path) -> Result<Applied, Applied> {
+        let unreadable = |why: std::io::Error| {
+            let text = format!("The snapshot cannot be read: {why}. Nothing was sent.");
+            not_sent("file-not-read", text)
+        };
+        let content = tokio::fs::File::open(file).await.map_err(unreadable)?;
+        let bytes = content.metadata().await.map_err(unreadable)?.len();
+        let wait = self.cluster.change_timeout * 2 + Duration::from_secs(bytes / BYTES_PER_SECOND);
+        let leader = self.active_node(step).await?;
+        let before = self.read_settings(&leader).await;
+        let marker = api_url(&leader, MARKER);
+        let value = self.set_marker(&marker).await;
+        let value = value
+            .map_err(|text| not_sent("marker-not-written", format!("{text} Nothing was sent.")))?;
+        let exchange = match self.upload(step, content, bytes, wait).await {
+            Ok(exchange) => exchange,
+            Err(failed) => {
+                // A marker that stays does no harm.
+                let _ = self.delete_marker(&marker).await;
+                return Err(failed);
+            }
+        };
+        if let Err(state) = self.wait_until_gone(&marker, &value, wait).await {
+            let text = format!(
+                "The snapshot was sent, but nothing proves a restore after {} s: {state}. Read the log of the node at {}.",
+                wait.as_secs(),
+                address_of(&leader)
+            );
+            return Ok(Applied::Unknown { exchange, text });
+        }
+        let after = self.read_settings(&leader).await;
+        let program = match self.is_vault(&self.cluster.state()) {
+            true => "vault",
+            false => "bao",
+        };
+        Ok(Applied::Accepted(Receipt {
+            exchange,
+            note: before.and_then(|it| settings_note(&it, after.as_ref(), program, &leader)),
+            ..Receipt::default()
+        }))
+    }
+
+    /// The own address of the step's leader, after the node there has confirmed that it is active.
+    async fn active_node(&self, step: &Step) -> Result<Url, Applied> {
+        let (id, url) = leader_of(self, step).await.ok_or_else(leader_unknown)?;
+        let address = {
+            let state = self.cluster.state();
+            let member = state.membership.as_ref().and_then(|it| it.member(&id));
+            let member = member.filter(|_| !state.address_book.is_shared(&url));
+            member.map(|it| it.address.clone())
+        };
+        let refusal = |why: String| {
+            let text = format!(
+                "The node at {} {why}. Only the active node may get a snapshot, at its own address and not through a load balancer. Nothing was sent.",
+                address_of(&url)
+            );
+            not_sent("not-leader", text)
+        };
+        let address = address.ok_or_else(|| refusal("may be any member".to_owned()))?;
+        for _ in 0..LEADER_CHECKS {
+            let call = self
+                .client
+                .change(Method::GET, &api_url(&url, "sys/leader"));
+            let reply = call.within(self.cluster.status_timeout * 2).send().await;
+            let status = reply.and_then(|it| Ok((node_id(&it), read_json::<SysLeader>(&it)?)));
+            let (own_id, status) =
+                status.map_err(|why| refusal(format!("does not report its status ({why})")))?;
+            // A listener may hide the address.
+            let own_address = raft_address(&status.leader_cluster_address);
+            let is_member = own_id.is_none_or(|it| it == id)
+                && (own_address.is_empty() || own_address == address);
+            if !(status.is_self && is_member) {
+                return Err(refusal(format!("is not {id}, or not active")));
+            }
+        }
+        Ok(url)
+    }
+
+    /// Sends the snapshot, never with force. Fails unless the node may have begun to restore it.
+    async fn upload(
+        &self,
+        step: &Step,
+        content: tokio::fs::File,
+        bytes: u64,
+        wait: Duration,
+    ) -> Result<Exchange, Applied> {
+        // Leadership may have moved during the calls since the first check.
+        let url = api_url(&self.active_node(step).await?, SNAPSHOT);
+        let sent = json!({ "method": "POST", "url": url.as_str(), "bytes": bytes });
+        let call = self.client.change(Method::POST, &url).file(content, bytes);
+        let call = without_forwarding(call).secret_header(TOKEN, self.token.as_ref());
+        match call.within(wait).send().await {
+            Ok(reply) => interpret_upload(sent, &reply),
+            // The marker still shows the result.
+            Err(why) if why.was_sent() => {
+                let received = json!({ "problem": why.to_string() });
+                Ok(Exchange { sent, received })
+            }
+            Err(why) => Err(interpret_error(sent, &why)),
+        }
+    }
+
+    /// Returns the marker as it is read back. One that cannot be read would count as gone.
+    async fn set_marker(&self, marker: &Url) -> Result<Value, String> {
+        self.write_marker(marker).await?;
+        let value = self.read_marker(marker).await.and_then(|it| read_data(&it));
+        value.map_err(|why| format!("Quorate's token cannot read its cubbyhole: {why}."))
+    }
+
+    async fn read_marker(&self, marker: &Url) -> Result<Reply, HttpError> {
+        let call = self.client.get(marker);
+        let call = call.secret_header(TOKEN, self.token.as_ref());
+        call.within(self.cluster.status_timeout * 2).send().await
+    }
+
+    /// Fails with what the last read has shown. Reads hang or fail while the node restores.
+    async fn wait_until_gone(
+        &self,
+        marker: &Url,
+        value: &Value,
+        wait: Duration,
+    ) -> Result<(), String> {
+        let until = Instant::now() + wait;
+        loop {
+            let state = match self.read_marker(marker).await {
+                Ok(reply) if is_gone(&reply, value) => return Ok(()),
+                Ok(reply) => match reply.problem() {
+                    Some(why) => why.to_string(),
+                    None => "an entry that is newer than the snapshot still exists".to_owned(),
+                },
+                Err(why) => why.to_string(),
+            };
+            if Instant::now() >= until {
+                return Err(state);
+            }
+            tokio::time::sleep(NEXT_READ).await;
+        }
+    }
+
+    /// `None` if the token cannot read them.
+    async fn read_settings(&self, leader: &Url) -> Option<Settings> {
+        let node = self.node(leader, self.cluster.status_timeout * 2);
+        let reported = node.get_data("sys/storage/raft/autopilot/configuration");
+        let reported: BTreeMap<String, Value> = reported.await.ok()?;
+        let setting = |name: &&str| {
+            let value = reported.get(*name)?.to_string().replace('"', "");
+            // It becomes part of a command.
+            let is_plain = value.chars().all(|it| it.is_alphanumeric() || it == '.');
+            (is_plain && value.len() <= 32).then(|| (name.replace('_', "-"), value))
+        };
+        Some(SETTINGS.iter().filter_map(setting).collect())
+    }
+}
+
+fn interpret_upload(sent: Value, reply: &Reply) -> Result<Exchange, Applied> {
+    let received = reply_record(reply);
+    let exchange = Exchange { sent, received };
+    if matches!(reply.status, 401 | 403) {
+        let text = format!("Quorate's token lacks `update` on {SNAPSHOT}. Nothing was restored.");
+        return Err(refused(exchange, "denied", text));
+    }
+    // OpenBao's own message advises force, which would seal every node.
+    if errors(&reply.body).is_some_and(|text| text.contains("could not verify hash file")) {
+        let text =
+            "The snapshot was made with other keys than this cluster has. Nothing was restored.";
+        return Err(refused(exchange, "other-keys", text));
+    }
+    match interpret_reply(exchange, reply) {
+        Applied::Accepted(receipt) => Ok(receipt.exchange),
+        other => Err(other),
+    }
+}
+
+fn is_gone(reply: &Reply, value: &Value) -> bool {
+    match reply.status {
+        // The token is newer than the snapshot.
+        403 => true,
+        // With a message, the node has not mounted the cubbyhole yet.
+        404 => errors(&reply.body).is_some_and(|text| text.is_empty()),
+        // The snapshot may contain an earlier marker.
+        _ => read_data::<Value>(reply).is_ok_and(|found| found != *value),
+    }
+}
+
+/// A restore also brings back the settings of autopilot, which may then remove or promote members.
+fn settings_note(
+    before: &Settings,
+    after: Option<&Settings>,
+    program: &str,
+    leader: &Url,
+) -> Option<String> {
+    let (mut changes, mut options) = (Vec::new(), Vec::new());
+    for (name, value) in before {
+        let now = after.and_then(|it| it.get(name));
+        if now != Some(value) {
+            changes.extend(now.map(|now| format!("{name} from {value} to {now}")));
+            options.push(format!("-{name}={value}"));
+        }
+    }
+    let state = match changes.is_empty() {
+        true => "Autopilot has the settings of the snapshot, which Quorate cannot read.".to_owned(),
+        false => format!(
+            "The restore has changed autopilot's {}.",
+            changes.join(", ")
+        ),
+    };
+    (!options.is_empty()).then(|| {
+        format!(
+            "{state} To get the former settings back, run: {program} operator raft autopilot set-config -address={} {}",
+            address_of(leader),
+            options.join(" ")
+        )
+    })
+}

@@ -1,0 +1,63 @@
+//! What a verified snapshot of OpenBao or Vault shows without keys.
+
+use std::{
+    fs::File,
+    io::{self, BufReader, Read},
+    path::Path,
+};
+
+use flate2::read::GzDecoder;
+use prost::Message;
+
+#[derive(Default)]
+pub(super) struct Contents {
+    pub entries: u64,
+    /// A static seal uses a key only if it is configured with this ID.
+    pub key_id: String,
+}
+
+/// `BlobInfo` of go-kms-wrapping.
+#[derive(Message)]
+struct Sealed {
+    #[prost(message, optional, tag = "5")]
+    key: Option<SealedWith>,
+}
+
+#[derive(Message)]
+struct SealedWith {
+    #[prost(string, tag = "3")]
+    id: String,
+}
+
+/// Blocks the thread.
+pub(super) fn read(file: &Path) -> io::Result<Contents> {
+    let mut contents = Contents::default();
+    let mut archive = tar::Archive::new(GzDecoder::new(File::open(file)?));
+    for part in archive.entries()? {
+        let mut part = part?;
+        if part.path()?.ends_with("state.bin") {
+            contents.entries = count_entries(BufReader::new(part))?;
+        } else if part.path()?.ends_with("SHA256SUMS.sealed") {
+            let mut bytes = Vec::new();
+            part.read_to_end(&mut bytes)?;
+            let key = Sealed::decode(bytes.as_slice()).ok().and_then(|it| it.key);
+            contents.key_id = key.map(|key| key.id).unwrap_or_default();
+        }
+    }
+    Ok(contents)
+}
+
+/// Each entry follows its length, which is a varint.
+fn count_entries(mut state: impl Read) -> io::Result<u64> {
+    let (mut entries, mut length, mut shift, mut byte) = (0, 0_u64, 0_u32, [0_u8]);
+    while state.read(&mut byte)? == 1 {
+        let [byte] = byte;
+        length |= u64::from(byte & 0x7f).checked_shl(shift).unwrap_or(0);
+        shift = shift.saturating_add(7);
+        if byte < 0x80 {
+            io::copy(&mut (&mut state).take(length), &mut io::sink())?;
+            (entries, length, shift) = (entries + 1, 0, 0);
+        }
+    }
+    Ok(entries)
+}

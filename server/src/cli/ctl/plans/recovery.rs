@@ -1,0 +1,111 @@
+//! `quorate ctl recover` and `quorate ctl upload-snapshot`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use quorate_domain::plan::Goal;
+use reqwest::{
+    Method,
+    header::{CONTENT_LENGTH, CONTENT_TYPE},
+};
+
+use super::{preview, runbook, submit};
+use crate::cli::{
+    ctl::{
+        change::{self, ChangeArgs},
+        client::{self, Client, Failure},
+    },
+    exit::Exit,
+    output,
+};
+
+// Shared with `quorate recover`. No doc comment, because clap would show it as the help of both.
+#[derive(Debug, Args)]
+pub struct RecoveryArgs {
+    /// Name of the cluster
+    pub cluster: String,
+    /// Name or ID of the surviving member. Default: the best source
+    #[arg(long, value_name = "MEMBER", conflicts_with = "from_snapshot")]
+    from: Option<String>,
+    /// ID of a snapshot, or `latest`
+    #[arg(long, value_name = "ID|latest")]
+    from_snapshot: Option<String>,
+    /// Address of a new machine for the snapshot; repeatable. Default: those of the former members
+    #[arg(long, value_name = "ADDRESS", num_args = 1..)]
+    with: Vec<String>,
+}
+
+impl RecoveryArgs {
+    pub fn goal(&self) -> Goal {
+        Goal::Recover {
+            from: self.from.clone(),
+            from_snapshot: self.from_snapshot.clone(),
+            with: self.with.clone(),
+        }
+    }
+
+    pub async fn execute(self, client: &Client, args: &ChangeArgs) -> Result<Exit, Failure> {
+        let (cluster, goal) = (self.cluster.as_str(), self.goal());
+        if !args.json && self.from.is_none() && self.from_snapshot.is_none() {
+            let query = Vec::from_iter(args.group.clone().map(|group| ("group", group)));
+            let options = client
+                .get(&["clusters", cluster, "recovery"], &query)
+                .await?;
+            runbook::print_options(&options);
+        }
+        let preview = preview(client, cluster, &goal, args).await?;
+        match (args.json, args.dry_run) {
+            (true, true) => output::json(&preview),
+            (true, false) => {}
+            (false, _) => runbook::print_plan(&preview),
+        }
+        // The preview for a healthy cluster contains a refusal, and is its runbook.
+        if args.dry_run {
+            return Ok(Exit::Done);
+        }
+        if change::is_refused(&preview) {
+            output::print_error(
+                "quorate: refused by a check; nothing was changed. With --dry-run, this command prints the runbook and succeeds",
+            );
+            return Ok(Exit::Refused);
+        }
+        let question = format!("A recovery can lose data. To start it, type {cluster}:");
+        if !args.yes && change::ask(&question)? != cluster {
+            output::print_error("quorate: that is not the cluster's name; nothing was changed");
+            return Ok(Exit::Failed);
+        }
+        submit(client, &goal, &preview, args, None).await
+    }
+}
+
+#[derive(Debug, Args)]
+pub struct UploadArgs {
+    /// ID of the snapshot
+    id: String,
+    /// The decrypted snapshot, from `quorate snapshot fetch`
+    file: PathBuf,
+}
+
+impl UploadArgs {
+    pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
+        let unreadable = |error: std::io::Error| {
+            let text = format!("cannot read {}: {error}", self.file.display());
+            Failure::Ended(Exit::Failed, text)
+        };
+        let file = tokio::fs::File::open(&self.file)
+            .await
+            .map_err(unreadable)?;
+        let metadata = file.metadata().await.map_err(unreadable)?;
+        // No timeout: a large file takes long, and the server ends an upload that stalls.
+        let mut call = client
+            .call(Method::PUT, &["snapshots", &self.id, "content"], &[])
+            .header(CONTENT_TYPE, "application/octet-stream");
+        // A pipe has no length.
+        if metadata.is_file() {
+            call = call.header(CONTENT_LENGTH, metadata.len());
+        }
+        client::send(call.body(file)).await?;
+        output::print(format!("Uploaded snapshot {}.", self.id));
+        Ok(Exit::Done)
+    }
+}

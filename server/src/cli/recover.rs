@@ -1,0 +1,85 @@
+//! `quorate recover`: prints the steps of a recovery for a person whose server is lost too. Needs only
+//! the configuration, and changes nothing.
+
+use anyhow::Context as _;
+use clap::Args;
+use quorate_control::recovery_without_server;
+use serde_json::json;
+
+use super::{
+    ctl::{RecoveryArgs, runbook},
+    exit::Exit,
+    output, privileges, serve,
+    snapshot::source::{SourceArgs, restorable},
+};
+use crate::configuration::Configuration;
+
+#[derive(Debug, Args)]
+pub struct Recover {
+    #[command(flatten)]
+    recovery: RecoveryArgs,
+    /// Raft group, in a program with many groups
+    #[arg(long)]
+    group: Option<String>,
+    /// Print the plan as JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    source: SourceArgs,
+}
+
+impl Recover {
+    pub fn run(self) -> Exit {
+        let mut configuration = match Configuration::read(&self.source.config) {
+            Ok(configuration) => configuration,
+            Err(error) => return output::misconfigured(&error),
+        };
+        // The secrets of other clusters may be lost.
+        let name = self.recovery.cluster.as_str();
+        configuration.clusters.retain(|it| it.name() == name);
+        let data_dir = configuration.data_dir.clone();
+        let work = self.print(configuration);
+        match data_dir.exists() {
+            true => privileges::run_as_owner(&data_dir, privileges::Root::Kept, work),
+            false => super::wait_for(work),
+        }
+    }
+
+    async fn print(&self, configuration: Configuration) -> anyhow::Result<Exit> {
+        let name = &self.recovery.cluster;
+        let setup = serve::setups(&configuration)?.pop().with_context(|| {
+            format!(
+                "{} has no cluster named {name}",
+                self.source.config.display()
+            )
+        })?;
+        let snapshots = restorable(&self.source, name)
+            .await
+            .unwrap_or_else(|error| {
+                output::print_error(format!("warning: snapshots are left out: {error:#}"));
+                Vec::new()
+            });
+        output::print_error(format!("quorate: polling {name} for some seconds"));
+        let (options, plan) = recovery_without_server(
+            (&setup, &configuration.data_dir),
+            self.group.as_deref(),
+            &self.recovery.goal(),
+            &snapshots,
+        )
+        .await;
+        if !self.json {
+            runbook::print_options(&json!(options));
+        }
+        match plan {
+            Ok(plan) if self.json => output::json(&plan),
+            Ok(plan) => runbook::print_plan(&json!(plan)),
+            Err(checks) => {
+                for check in checks {
+                    output::print_error(output::plain(&format!("quorate: {}", check.text)));
+                }
+                return Ok(Exit::Refused);
+            }
+        }
+        Ok(Exit::Done)
+    }
+}

@@ -1,0 +1,334 @@
+//! Recoveries through REST and the command line. The simulated cluster has no recovery, so it reports
+//! that it is OpenBao; the tests of `real` run the steps.
+
+use std::{fs, path::PathBuf, sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use quorate::configuration::Configuration;
+use quorate_domain::{
+    change::Step,
+    cluster::{Kind, MemberId},
+    observation::Observation,
+    permission::AccessRole,
+    recovery::NodeProbe,
+};
+use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
+use quorate_simulated::Cluster;
+use quorate_test_support::{
+    console::{Running, json as body_of, until},
+    object_storage::new_identity,
+};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+
+use crate::ctl::{Ctl, exits_with};
+
+const RECOVER: &str = "recover sim --from n3 --reason x";
+
+struct AsOpenbao {
+    simulated: Arc<dyn Driver>,
+    /// Receives the first snapshot before it is encrypted.
+    plain_file: PathBuf,
+}
+
+#[async_trait]
+impl Driver for AsOpenbao {
+    fn kind(&self) -> Kind {
+        Kind::Openbao
+    }
+
+    async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
+        let mut observation = self.simulated.poll(depth, deadline).await;
+        observation.kind = self.kind();
+        observation
+    }
+
+    async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
+        let applied = self.simulated.apply(step, target).await;
+        if !self.plain_file.exists() {
+            fs::copy(&target.file, &self.plain_file).unwrap();
+        }
+        applied
+    }
+
+    async fn confirm_replication(
+        &self,
+        members: &[MemberId],
+        deadline: Duration,
+    ) -> Option<Vec<MemberId>> {
+        self.simulated.confirm_replication(members, deadline).await
+    }
+
+    async fn diagnose(&self) -> Vec<Diagnosis> {
+        self.simulated.diagnose().await
+    }
+
+    async fn probe(&self, api_address: &str, _deadline: Duration) -> NodeProbe {
+        NodeProbe {
+            address: api_address.to_owned(),
+            ..NodeProbe::default()
+        }
+    }
+}
+
+/// A server whose snapshots are encrypted, and stored in a folder.
+struct Server {
+    console: Running,
+    admin: Ctl,
+    folder: TempDir,
+}
+
+impl Server {
+    async fn start() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir(folder.path().join("backups")).unwrap();
+        let recipient = new_identity(&folder.path().join("identity"));
+        // Nothing listens at the seed, and the data directory does not exist: that site is lost.
+        let text = format!(
+            "[server]\ndata_dir = \"DIR/lost\"\n\
+             [[clusters]]\nname = \"sim\"\nkind = \"openbao\"\nseeds = [\"http://127.0.0.1:1\"]\n\
+             [[storage]]\nname = \"backups\"\nurl = \"file://DIR/backups\"\n\
+             [[snapshots.schedules]]\nname = \"yearly\"\nclusters = [\"sim\"]\ncron = \"0 0 1 1 *\"\n\
+             storage = [\"backups\"]\nencrypt_to = [{recipient:?}]\n"
+        );
+        let file = folder.path().join("quorate.toml");
+        fs::write(&file, text.replace("DIR", folder.path().to_str().unwrap())).unwrap();
+        let configuration = Configuration::read(&file).unwrap();
+        let cluster = Cluster::healthy(3, 1);
+        // A snapshot has one byte for each entry, so it exceeds the limit of other requests.
+        cluster.write(2 * quorate_limits::REQUEST_BODY.most);
+        let data = tempfile::tempdir().unwrap();
+        let console = Running::on((data, cluster), |settings| {
+            let setup = &mut settings.clusters[0];
+            setup.registration = configuration.clusters[0].registration.clone();
+            setup.driver = Arc::new(AsOpenbao {
+                simulated: Arc::clone(&setup.driver),
+                plain_file: folder.path().join("plain"),
+            });
+            settings.storage = configuration.storage;
+            settings.schedules = configuration.schedules;
+        })
+        .await;
+        Self {
+            admin: Ctl::new(&console, AccessRole::Admin).await,
+            console,
+            folder,
+        }
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.folder.path().join(name).display().to_string()
+    }
+
+    async fn get(&self, path: &str) -> Value {
+        let request = self.console.get(&format!("/api/v1{path}"));
+        body_of(request.bearer_auth(&self.admin.token).send().await.unwrap()).await
+    }
+
+    async fn newest_plan(&self) -> Value {
+        self.get("/plans").await["items"][0].clone()
+    }
+
+    async fn lose_all_members(&self) {
+        for member in ["n4", "n3", "n2", "n1"] {
+            self.console.cluster.kill(member);
+        }
+        until("no source is available", async || {
+            let options = self.get("/clusters/sim/recovery").await;
+            let mut sources = options["sources"].as_array().unwrap().iter();
+            options["has_leader"] == false && sources.all(|it| it["is_available"] == false)
+        })
+        .await;
+    }
+
+    /// Returns the ID of the snapshot once it is in the storage.
+    async fn take_snapshot(&self) -> String {
+        let take = "snapshot sim --reason x --yes --wait";
+        let change = self.admin.json(take).await;
+        let id = change["id"].as_str().unwrap();
+        until("the snapshot is stored", async || {
+            self.get(&format!("/snapshots/{id}")).await["copies"][0]["state"] == "stored"
+        })
+        .await;
+        id.to_owned()
+    }
+}
+
+/// Fails unless `printed` has each step, with its command in lines that can be pasted.
+fn assert_is_runbook(printed: &str, plan: &Value) {
+    let steps = plan["steps"].as_array().unwrap();
+    assert!(steps.iter().any(|it| it["command"].is_string()), "{plan}");
+    // Names of copies contain the time.
+    let without_digits = |text: &str| text.replace(|it: char| it.is_ascii_digit(), "");
+    for step in steps {
+        let text = step["text"].as_str().unwrap();
+        assert!(printed.contains(text), "{text}: {printed}");
+        if let Some(command) = step["command"].as_str() {
+            let lines = without_digits(&format!(":\n\n{}\n", command.trim_end()));
+            assert!(
+                without_digits(printed).contains(&lines),
+                "{command}: {printed}"
+            );
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn healthy_cluster_gets_runbook_but_no_recovery() {
+    let server = Server::start().await;
+    let admin = &server.admin;
+    let preview = admin.json("recover sim --dry-run").await;
+    let printed = admin.expect(0, "recover sim --dry-run").await;
+    assert_is_runbook(&printed, &preview);
+    for part in ["--from n4", "not now"] {
+        assert!(printed.contains(part), "{part}: {printed}");
+    }
+    for (code, line) in [
+        (3, "recover sim --reason x --yes"),
+        (3, "recover sim --from n9 --dry-run"),
+        (3, "recover sim --from-snapshot latest --dry-run"),
+        (2, "recover sim --from n3 --from-snapshot latest --dry-run"),
+        (1, "recover nowhere --dry-run"),
+    ] {
+        admin.expect(code, line).await;
+    }
+    assert_eq!(server.newest_plan().await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rejects_malformed_recoveries() {
+    let console = Running::start().await;
+    let token = console.token(AccessRole::Admin).await;
+    let change = json!({ "action": "recover", "operation": "verify" });
+    let two_sources = json!({ "goal": "recover", "from": "n3", "from_snapshot": "latest" });
+    let other_goal = json!({ "goal": "restart", "from": "n3" });
+    for (route, body, title) in [
+        ("preview", &change, "not a single change"),
+        ("changes", &change, "not a single change"),
+        ("plans", &two_sources, "only one source"),
+        ("plans", &other_goal, "takes no `from`"),
+    ] {
+        let request = console.call("POST", &format!("/api/v1/clusters/sim/{route}"));
+        let response = request.bearer_auth(&token).json(body).send().await.unwrap();
+        assert_eq!(response.status(), 400, "{route} {body}");
+        let problem = body_of(response).await;
+        assert!(
+            problem["title"].as_str().unwrap().contains(title),
+            "{problem}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn recovery_needs_administrator_and_cluster_name() {
+    let server = Server::start().await;
+    server.lose_all_members().await;
+    let operator = Ctl::new(&server.console, AccessRole::Operator).await;
+    operator.expect(7, &format!("{RECOVER} --yes")).await;
+    server.admin.expect(2, RECOVER).await;
+    let mut terminal = server.admin.spawn_in_terminal(RECOVER);
+    let mut keyboard = terminal.stdin.take().unwrap();
+    keyboard.write_all(b"yes\n").await.unwrap();
+    let printed = exits_with(1, terminal).await;
+    assert!(printed.contains("not the cluster's name"), "{printed}");
+    assert_eq!(server.newest_plan().await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn terminal_starts_recovery_and_confirms_one_step() {
+    let server = Server::start().await;
+    server.lose_all_members().await;
+    let mut terminal = server.admin.spawn_in_terminal(&format!("{RECOVER} --wait"));
+    let mut keyboard = terminal.stdin.take().unwrap();
+    let mut screen = BufReader::new(terminal.stdout.take().unwrap()).lines();
+    // The first `yes` comes before any question about a step, and must not count.
+    for (typed, step) in [("sim\nyes\n", 1), ("yes\n", 2)] {
+        keyboard.write_all(typed.as_bytes()).await.unwrap();
+        let question = format!("carry out step {step} ");
+        while !screen
+            .next_line()
+            .await
+            .unwrap()
+            .unwrap()
+            .contains(&question)
+        {}
+        let plan = server.newest_plan().await;
+        assert_eq!(plan["steps"][step - 1]["state"], "current", "{plan}");
+    }
+    let plan = server.newest_plan().await;
+    let id = plan["id"].as_str().unwrap();
+    let shown = server.admin.expect(0, &format!("plan show {id}")).await;
+    assert!(shown.contains("n3 (chosen)"), "{shown}");
+    server.admin.expect(0, &format!("plan cancel {id}")).await;
+    exits_with(1, terminal).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn upload_accepts_only_the_awaited_snapshot() {
+    let server = Server::start().await;
+    let (admin, id) = (&server.admin, server.take_snapshot().await);
+    let upload = |file: &str| format!("upload-snapshot {id} {}", server.path(file));
+    let refusal = admin.expect(1, &upload("plain")).await;
+    assert!(refusal.contains("wrong-state"), "{refusal}");
+
+    let recover = "recover sim --from-snapshot latest --reason x --yes";
+    admin.expect(0, recover).await;
+    let upload_state = async || {
+        let plan = server.newest_plan().await;
+        let mut steps = plan["steps"].as_array().unwrap().iter();
+        steps.find(|it| it["task"]["step"] == "upload").unwrap()["state"].clone()
+    };
+    until("the upload is due", async || {
+        upload_state().await == "current"
+    })
+    .await;
+    let operator = Ctl::new(&server.console, AccessRole::Operator).await;
+    operator.expect(7, &upload("plain")).await;
+    let plain = fs::read(server.path("plain")).unwrap();
+    assert!(plain.len() > quorate_limits::REQUEST_BODY.most_usize());
+    for length in [plain.len() - 1, plain.len(), 3 * plain.len()] {
+        fs::write(server.path("other"), vec![b'x'; length]).unwrap();
+        admin.expect(2, &upload("other")).await;
+    }
+    admin.expect(0, &upload("plain")).await;
+    until("the plan goes on", async || upload_state().await == "done").await;
+}
+
+mod full {
+    use super::*;
+
+    async fn quorate(arguments: &[&str]) -> String {
+        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let output = command.args(arguments).output().await.unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn recover_needs_only_configuration_and_one_storage() {
+        let server = Server::start().await;
+        let id = server.take_snapshot().await;
+        let data = server.console.data.path().join("data");
+        let key = quorate(&["audit", "key", "list", "--data", data.to_str().unwrap()]).await;
+        let file = server.path("quorate.toml");
+        let lost = server.path("lost");
+        let text = format!(
+            "{}[[storage]]\nname = \"lost\"\nurl = \"file://{lost}/backups\"\n\
+             [[clusters]]\nname = \"other\"\nkind = \"openbao\"\nseeds = [\"http://127.0.0.1:2\"]\n\
+             token_file = \"{lost}/token\"\n",
+            fs::read_to_string(&file).unwrap()
+        );
+        fs::write(&file, text).unwrap();
+
+        let recover = ["recover", "sim", "--config", &file, "--key", key.trim()];
+        let as_json = [&recover[..], &["--json"]].concat();
+        let (printed, plan) = tokio::join!(quorate(&recover), quorate(&as_json));
+        let plan: Value = serde_json::from_str(&plan).unwrap();
+        assert_eq!(plan["from_snapshot"], id.as_str());
+        assert_is_runbook(&printed, &plan);
+        let fetch = format!("quorate snapshot fetch {id} --cluster sim --config {file}");
+        assert!(printed.contains(&fetch), "{printed}");
+        assert!(!fs::exists(lost).unwrap());
+    }
+}

@@ -1,0 +1,151 @@
+//! Mistakes and complications in a recovery from a surviving member.
+
+use quorate_test_support::{
+    etcd::{Cluster, Shape},
+    wait,
+};
+use serde_json::{Value, json};
+
+use super::start;
+use crate::{
+    plans::machines::{Etcd, Machines as _},
+    recovery::follow::{Administrator, name_of, recovery},
+};
+
+const VOTERS: [&str; 3] = ["n1", "n2", "n3"];
+
+fn others(name: &str) -> Vec<&'static str> {
+    VOTERS.into_iter().filter(|it| *it != name).collect()
+}
+
+fn source<'a>(options: &'a Value, name: &str) -> &'a Value {
+    let mut sources = options["sources"].as_array().unwrap().iter();
+    sources.find(|it| it["name"] == name).expect(name)
+}
+
+/// Starts retired members with the data that the plan has moved aside.
+async fn bring_back(admin: &mut Administrator<Etcd>, names: &[&str]) {
+    for name in names {
+        let data = admin.etcd().dir().join(name).display().to_string();
+        let script = format!("mv {data}.before-recovery.*/member {data} && machine start {name}");
+        admin.site.hooks.run(&script).await;
+    }
+    let have_leader = async |it: &Cluster| {
+        let status = it.status(names[0]).await;
+        status.is_some_and(|status| status["leader"].is_string())
+    };
+    let cluster = admin.etcd();
+    cluster.until("they elect a leader", 60, have_leader).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restarted_survivor_is_used_only_by_name() {
+    let mut admin = start(Etcd::shape()).await;
+    let survivor = admin.lose_majority().await;
+    admin.machines().stop(&survivor).await;
+    admin.machines().start(&survivor).await;
+    let options = || admin.site.get("/clusters/real/recovery");
+    let is_silent = |it: &Value| source(it, &survivor)["is_available"] == false;
+    wait::for_value("it does not respond", 60, options, is_silent).await;
+    assert_eq!(admin.etcd().status(&survivor).await, None);
+
+    let problem = admin.refusal(recovery(json!({}))).await;
+    assert!(problem.to_string().contains("--from"), "{problem:#}");
+    admin.recover(json!({ "from": survivor })).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn r02_returning_voters_block_success_and_are_critical_afterwards() {
+    let mut admin = start(Etcd::shape()).await;
+    let lost = others(&admin.lose_majority().await);
+    admin.submit(recovery(json!({}))).await;
+    let (_, script) = admin.take_over_rewrite().await;
+    bring_back(&mut admin, &lost).await;
+    admin.site.hooks.run(&script).await;
+
+    admin.follow_to("retire").await;
+    let (status, response) = admin.site.confirm(&admin.plan).await;
+    assert_eq!(status, 409, "{response:#}");
+    admin.assert_stays().await;
+    admin.follow_to_end("succeeded").await;
+    admin.check_recovered().await;
+
+    bring_back(&mut admin, &lost).await;
+    let reports_them = |view: &Value| {
+        let mut findings = view["findings"].as_array().unwrap().iter();
+        findings.any(|it| {
+            it["severity"] == "critical"
+                && (it["code"] == "former-voter-running" || it["code"] == "cluster-split")
+        })
+    };
+    let view = || admin.site.get("/clusters/real");
+    wait::for_value("a critical finding", 90, view, reports_them).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn r03_learner_in_sync_ranks_above_voter_with_lag() {
+    let shape = Shape {
+        learner: true,
+        ..Shape::default()
+    };
+    let mut admin = start(shape).await;
+    let stale = admin.etcd().follower().await;
+    admin.etcd().partition(&stale);
+    admin.kept = admin.write().await;
+    admin.write().await;
+    for name in others(&stale) {
+        admin.machines().kill(name);
+    }
+    admin.wait_for_loss().await;
+
+    let read = || admin.site.get("/clusters/real/recovery");
+    let has_noticed = |it: &Value| {
+        let is_gone = |name: &&str| source(it, name)["is_available"] == false;
+        others(&stale).iter().all(is_gone) && source(it, &stale)["is_available"] == true
+    };
+    let options = wait::for_value("only two respond", 60, read, has_noticed).await;
+    assert_eq!(options["sources"][0]["name"], "n4", "{options:#}");
+    let lost_entries = source(&options, &stale)["loses_entries"].as_u64();
+    assert!(lost_entries >= Some(6), "{options:#}");
+    let preview = admin.preview(recovery(json!({ "from": stale }))).await;
+    let warnings = preview["checks"].to_string();
+    assert!(warnings.contains("another one has: n4"), "{warnings}");
+
+    admin.recover(json!({})).await;
+    assert_eq!(admin.site.state().await.voters, ["n4"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn r17_force_new_cluster_stops_the_plan() {
+    let mut admin = start(Etcd::shape()).await;
+    admin.lose_majority().await;
+    admin.submit(recovery(json!({}))).await;
+    let (survivor, _) = admin.take_over_rewrite().await;
+    assert!(!admin.plan.to_string().contains("force-new-cluster"));
+
+    let cluster = admin.etcd();
+    cluster.shape.options = vec!["--force-new-cluster".to_owned()];
+    cluster.restart(&survivor);
+    cluster.shape.options.clear();
+    admin.stop_and_repeat("former cluster ID").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn r18_restored_alarm_is_disarmed() {
+    let mut admin = start(Etcd::shape()).await;
+    admin.kept = admin.site.client.count();
+    let cluster = admin.etcd();
+    let survivor = cluster.follower().await;
+    // The member that raises it has applied it when it responds.
+    cluster.raise_space_alarm(&survivor).await;
+    assert_ne!(cluster.put(&survivor, "refused", 1).await.0, 200);
+    for name in others(&survivor) {
+        admin.machines().kill(name);
+    }
+    admin.wait_for_loss().await;
+
+    admin.recover(json!({})).await;
+    let mut steps = admin.plan["steps"].as_array().unwrap().iter();
+    let disarm = steps.find(|step| name_of(step) == "disarm").unwrap();
+    assert!(disarm["change"].is_string(), "{disarm:#}");
+}
