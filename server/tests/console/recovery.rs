@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use crate::step_up::{audit_entries_of, change_body, location, remove, rules, step_up_page};
 
-const PASSWORD: &str = "kelp violin tundra";
+pub const PASSWORD: &str = "kelp violin tundra";
 const NEW: &str = "lantern orchid gravel";
 const HOUR_MS: u64 = 3_600_000;
 
@@ -37,14 +37,14 @@ async fn console() -> Running {
 }
 
 /// A signed-in browser.
-struct Browser<'a> {
+pub struct Browser<'a> {
     console: &'a Running,
     cookie: String,
 }
 
 impl<'a> Browser<'a> {
     /// An account with a password, created on Quorate's machine.
-    async fn with_account(console: &'a Running, name: &str, role: AccessRole) -> Self {
+    pub async fn with_account(console: &'a Running, name: &str, role: AccessRole) -> Self {
         let secret = console.account(name, role).await;
         let browser = Self::by_link(console, &secret).await;
         assert_eq!(browser.set_password(PASSWORD).await, "/access?password=set");
@@ -66,7 +66,7 @@ impl<'a> Browser<'a> {
         call.header("cookie", &self.cookie).send().await.unwrap()
     }
 
-    async fn post_form(&self, path: &str, fields: &[(&str, &str)]) -> Response {
+    pub async fn post_form(&self, path: &str, fields: &[(&str, &str)]) -> Response {
         let form = self.console.post(path).form(fields);
         form.header("cookie", &self.cookie).send().await.unwrap()
     }

@@ -6,11 +6,14 @@ use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use quorate::configuration::Configuration;
 use quorate_domain::{
+    action::Verb,
+    approval::Rule,
     change::Step,
     cluster::{Kind, MemberId},
     observation::Observation,
     permission::AccessRole,
     recovery::NodeProbe,
+    selector::ClusterSelector,
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
 use quorate_simulated::Cluster;
@@ -22,7 +25,11 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 
-use crate::ctl::{Ctl, exits_with};
+use crate::{
+    ctl::{Ctl, exits_with},
+    recovery::{Browser, PASSWORD},
+    step_up::{location, rules},
+};
 
 const RECOVER: &str = "recover sim --from n3 --reason x";
 
@@ -81,6 +88,10 @@ struct Server {
 
 impl Server {
     async fn start() -> Self {
+        Self::with_approvals(Vec::new()).await
+    }
+
+    async fn with_approvals(rules: Vec<Rule>) -> Self {
         let folder = tempfile::tempdir().unwrap();
         fs::create_dir(folder.path().join("backups")).unwrap();
         let recipient = new_identity(&folder.path().join("identity"));
@@ -106,6 +117,7 @@ impl Server {
                 simulated: Arc::clone(&setup.driver),
                 plain_file: folder.path().join("plain"),
             });
+            settings.approvals.rules = rules;
             settings.storage = configuration.storage;
             settings.schedules = configuration.schedules;
         })
@@ -233,6 +245,48 @@ async fn recovery_needs_administrator_and_cluster_name() {
     let printed = exits_with(1, terminal).await;
     assert!(printed.contains("not the cluster's name"), "{printed}");
     assert_eq!(server.newest_plan().await, Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn recovery_waits_for_step_up_and_approval() {
+    let rule = Rule {
+        selector: ClusterSelector::all(),
+        actions: vec![Verb::Recover],
+        approvals: 1,
+        expires_after_ms: 3_600_000,
+        execute_within_ms: 3_600_000,
+    };
+    let server = Server::with_approvals(vec![rule]).await;
+    let console = &server.console;
+    console.control.step_up.set_rules(rules(Verb::Recover));
+    let browser = Browser::with_account(console, "admin-1", AccessRole::Admin).await;
+    server.lose_all_members().await;
+    let preview = server.admin.json("recover sim --from n3 --dry-run").await;
+    let digest = preview["digest"].as_str().unwrap();
+    let form = [
+        ("digest", digest),
+        ("reason", "x"),
+        ("ticket", ""),
+        ("confirmation", "sim"),
+    ];
+    let asked = browser
+        .post_form("/clusters/sim/recovery?from=n3", &form)
+        .await;
+    assert_eq!(server.newest_plan().await, Value::Null);
+
+    let answer = [("method", "password"), ("password", PASSWORD)];
+    let confirmed = browser.post_form(&location(&asked), &answer).await;
+    let plan = server.newest_plan().await;
+    assert_eq!(plan["state"], "awaiting_approval", "{plan}");
+    let id = plan["id"].as_str().unwrap();
+    assert_eq!(location(&confirmed), format!("/plans/{id}"));
+
+    let approver = Ctl::new(console, AccessRole::Approver).await;
+    approver
+        .expect(0, &format!("plan approve {id} --reason x"))
+        .await;
+    let has_begun = async || server.newest_plan().await["state"] == "waiting";
+    until("the plan waits for the first command", has_begun).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -28,6 +28,14 @@ impl<M: Machines> Administrator<M> {
             }
         }
         self.wait_for_loss().await;
+        // Otherwise the steps could change between the preview and the start.
+        let is_alone = |options: &Value| {
+            let sources = options["sources"].as_array().unwrap().iter();
+            let mut others = sources.filter(|it| it["at"].is_null() && it["name"] != survivor);
+            others.all(|it| it["is_available"] == false)
+        };
+        let options = || self.site.get("/clusters/real/recovery");
+        quorate_test_support::wait::for_value("only one responds", 60, options, is_alone).await;
     }
 
     /// Stores a snapshot, and writes more keys. Returns the ID of the snapshot.

@@ -67,7 +67,8 @@ async fn recover_despite_kills(admin: &mut Administrator<Openbao>, options: Valu
 async fn recovery_from_a_survivor_continues_after_each_kill() {
     let mut admin = start(Seal::Shamir, Backups::Plain).await;
     admin.lose_majority().await;
-    let steps = ["retire", "stop", "rewrite", "unseal", "await_leader"];
+    // The other steps may end between two reads.
+    let steps = ["retire", "stop", "rewrite", "unseal"];
     recover_despite_kills(&mut admin, json!({}), &steps).await;
 }
 

@@ -112,7 +112,7 @@ async fn unstarted_second_voter_gets_possible_steps() {
     let expected = Expected {
         verdict: "no_quorum",
         code: "no-quorum",
-        words: &["not started|never started|never run", "docs/recovery.md"],
+        words: &["not started|never started|never run", "recover the cluster"],
         wrong_words: &["remove it", "has no data"],
     };
     explanation(&console, expected).await;
