@@ -37,7 +37,7 @@ pub fn join(folder: &Path) -> anyhow::Result<String> {
     Ok(sheet)
 }
 
-/// Removes comments, indentation and empty lines, but not in strings. More would save less than a
+/// Removes comments, indentation and line breaks, but not in strings. More would save less than a
 /// kilobyte after compression.
 fn minify(text: &str) -> String {
     let mut bare = String::with_capacity(text.len());
@@ -63,7 +63,8 @@ fn minify(text: &str) -> String {
     let mut lines = String::with_capacity(bare.len());
     for line in bare.lines().map(str::trim).filter(|line| !line.is_empty()) {
         lines.push_str(line);
-        lines.push('\n');
+        // A space compresses better than a line break.
+        lines.push(' ');
     }
     lines
 }
@@ -76,18 +77,18 @@ mod tests {
     fn removes_comments_and_indentation() {
         assert_eq!(
             minify("/* a */\n.x {\n  /* b\n c */ color: red;\n}\n"),
-            ".x {\ncolor: red;\n}\n"
+            ".x { color: red; } "
         );
     }
 
     #[test]
     fn keeps_quoted_text() {
-        let text = ".x::before { content: \"/* no \\\" comment */\"; }\n";
+        let text = ".x::before { content: \"/* no \\\" comment */\"; } ";
         assert_eq!(minify(text), text);
     }
 
     #[test]
     fn tolerates_unclosed_comment() {
-        assert_eq!(minify(".x {}\n/* open"), ".x {}\n");
+        assert_eq!(minify(".x {}\n/* open"), ".x {} ");
     }
 }
