@@ -208,6 +208,14 @@ components:
           $ref: "#/components/schemas/Index"
         readiness: {$ref: "#/components/schemas/Readiness"}
         activity: {type: array, items: {$ref: "#/components/schemas/Activity"}}
+        requests: {$ref: "#/components/schemas/Requests"}
+    Requests:
+      description: Client requests that this process has served since it started
+      type: object
+      required: [total, reads]
+      properties:
+        total: {type: integer, format: uint64, description: Includes the reads}
+        reads: {type: integer, format: uint64}
     Readiness:
       type: object
       required: [phase, detail, target_index, since_ms]
@@ -222,7 +230,7 @@ components:
       required: [member, state, source, last_active_ms]
       properties:
         member: {type: string}
-        state: {enum: [answers, silent, receiving-snapshot, unknown]}
+        state: {enum: [answers, silent, receiving-snapshot, unknown], description: A leader reports silent if it has lost contact}
         source: {type: string, description: What the last sign of life was}
         last_active_ms: {$ref: "#/components/schemas/Age"}
     Mark:

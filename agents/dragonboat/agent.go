@@ -113,6 +113,7 @@ type Agent struct {
 
 	attached atomic.Pointer[attachment]
 	shards   shards
+	contacts contacts
 	// pollMutex lets one full poll run at a time.
 	pollMutex sync.Mutex
 }
@@ -150,6 +151,7 @@ func New(program Program, options Options) (*Agent, error) {
 		table: protocol.NewGroupTable(), hosts: newDirectory(options.Records, options.Hosts), records: records,
 	}
 	a.shards.replicas = map[uint64]*replicaState{}
+	a.contacts.byRaft = map[string]*hostContact{}
 	options.Server.ExtraCalls = append(options.Server.ExtraCalls, a.peerRoutes()...)
 	if a.server, err = protocol.NewServer(a, a.table, options.Server); err != nil {
 		return nil, err
@@ -222,7 +224,7 @@ func (a *Agent) Run(ctx context.Context) {
 		return
 	}
 	var parts sync.WaitGroup
-	for _, part := range []func(context.Context){attached.starter.Run, a.watch, a.runMembershipReads} {
+	for _, part := range []func(context.Context){attached.starter.Run, a.watch, a.runMembershipReads, a.runContactChecks} {
 		parts.Go(func() { a.restartOnPanic(ctx, part) })
 	}
 	parts.Wait()

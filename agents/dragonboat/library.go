@@ -2,8 +2,11 @@ package agent
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"io"
 	"math"
+	"net"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -48,6 +51,8 @@ type library interface {
 	Membership(ctx context.Context, shard uint64) (*role.Membership, error)
 	// Term returns the term of an entry.
 	Term(shard, index uint64) (uint64, bool)
+	// Ping checks that the process at a Raft address runs; errors.ErrUnsupported if that is unknown.
+	Ping(ctx context.Context, address string) error
 
 	AddNonVoting(ctx context.Context, shard, replica uint64, target string, revision uint64) error
 	Promote(ctx context.Context, shard, replica uint64, target string, revision uint64) error
@@ -135,6 +140,37 @@ func (n nodeHost) Term(shard, index uint64) (uint64, bool) {
 	}
 	term, err := reader.Term(index)
 	return term, err == nil && term != 0
+}
+
+// Ping sends the two zero bytes that end a connection of Dragonboat's TCP transport, and waits for
+// their acknowledgement. A connection alone proves nothing: the kernel accepts it for a frozen process.
+func (n nodeHost) Ping(ctx context.Context, address string) error {
+	config := n.NodeHostConfig()
+	if config.Expert.TransportFactory != nil || config.Expert.NodeRegistryFactory != nil || config.DefaultNodeRegistryEnabled {
+		return errors.ErrUnsupported
+	}
+	secure, err := config.GetClientTLSConfig(address)
+	if err != nil {
+		return errors.ErrUnsupported
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	if secure != nil {
+		conn = tls.Client(conn, secure)
+	}
+	defer func() { _ = conn.Close() }()
+	deadline, _ := ctx.Deadline()
+	_ = conn.SetDeadline(deadline)
+	// Dragonboat leaks a goroutine if a connection ends before that goroutine has started.
+	sleep(ctx, 50*time.Millisecond)
+	var end [2]byte
+	if _, err := conn.Write(end[:]); err != nil {
+		return err
+	}
+	_, err = io.ReadFull(conn, end[:])
+	return err
 }
 
 func (n nodeHost) AddNonVoting(ctx context.Context, shard, replica uint64, target string, revision uint64) error {

@@ -134,6 +134,9 @@ func (a *Agent) view(attached *attachment, state replicaState, readable bool) pr
 		view.QuorumEvidenceMS = protocol.Pointer(uint64(time.Since(state.readAt).Milliseconds()))
 		view.ClaimsLeadership = view.Fault == nil
 	}
+	if view.State == protocol.Leader {
+		view.Activity = a.activity(view.Membership.Members)
+	}
 	return view
 }
 

@@ -120,6 +120,7 @@ func (a *Agent) handleEvent(ev event) {
 	case peerConnected:
 		a.table.Notify(protocol.Notice{Kind: "connection-established", Member: a.hosts.byAddress(ev.address).Name})
 	case peerDisconnected:
+		a.contacts.update(ev.address, func(contact *hostContact) { contact.hasFailedConnection = true })
 		a.table.Notify(protocol.Notice{Kind: "connection-failed", Member: a.hosts.byAddress(ev.address).Name})
 	}
 }

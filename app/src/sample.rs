@@ -17,7 +17,7 @@ use quorate_domain::{
     timestamp::Timestamp,
     view::{
         ActionVerdict, ClusterSummary, ClusterView, LagSource, Leader, LeaderStatus, MemberState,
-        MemberView,
+        MemberView, Zone,
     },
 };
 
@@ -82,6 +82,9 @@ pub fn member(id: &str, role: Role, state: MemberState, lag: u64) -> MemberView 
         last_contact_ms: Some(90),
         age_ms: Some(if answering { 412 } else { 41_000 }),
         answering,
+        is_lost: !answering,
+        requests_per_second: None,
+        reads_per_second: None,
         store_full: false,
         store: None,
         participation: Participation {
@@ -150,6 +153,14 @@ pub fn view() -> ClusterView {
     ]
     .map(id)
     .to_vec();
+    let zone = |member: &MemberView| Zone {
+        name: member.zone.clone().unwrap(),
+        voters: member.votes().into(),
+        learners: (!member.votes()).into(),
+        survives_loss: !member.claims_leadership,
+        survives_loss_after_promotions: !member.claims_leadership,
+    };
+    let zones = members.iter().map(zone).collect();
     ClusterView {
         name: ClusterName::from("vault-eu"),
         kind: Kind::Openbao,
@@ -216,12 +227,15 @@ pub fn view() -> ClusterView {
         running_change: None,
         maintenance: Vec::new(),
         plan: None,
+        policy: None,
         removes_after_ms: None,
         group: None,
         groups: None,
         thresholds: Thresholds::default(),
         read_only: false,
-        critical_zones: vec!["eu1-a".to_owned()],
+        zones,
+        zone_round_trips: Vec::new(),
+        round_trip_text: None,
         last_snapshot_at: Some(now().minus_ms(7_200_000)),
         snapshots: SnapshotStatus {
             sizes: vec![412_300_000],

@@ -67,6 +67,15 @@ join_allowed = [${JSON.stringify(this.spare.peer)}]`;
     this.run("new-member", ["/bin/sh", "-c", `exec "$0" ${rest} "$@"`, tool(PROGRAM), ...kept]);
   }
 
+  /** Adds the learner `n4` at the spare addresses through etcd's own API, and starts it. */
+  async addLearner(): Promise<void> {
+    // etcd refuses new members in its first seconds.
+    await until("a new learner", () => call(this.seed, "cluster/member/add", { peerURLs: [this.spare.peer], isLearner: true }), { timeout: 60_000 });
+    const peers = [...this.addresses].map(([name, { peer }]) => `${name}=${peer}`);
+    const all = [...peers, `n4=${this.spare.peer}`].join(",");
+    this.run("n4", [tool(PROGRAM), ...initialArguments("n4", this.spare, all, "existing")]);
+  }
+
   /** Kills a member's process. */
   async kill(name: string): Promise<void> {
     signal(this.running.get(name)!.pid, "SIGKILL");
@@ -140,12 +149,12 @@ join_allowed = [${JSON.stringify(this.spare.peer)}]`;
   }
 }
 
-function initialArguments(name: string, { client, peer }: NodeAddresses, all: string): string[] {
+function initialArguments(name: string, { client, peer }: NodeAddresses, all: string, state = "new"): string[] {
   return [
     ...["--name", name, "--data-dir", name, ...TIMEOUTS],
     ...["--listen-client-urls", client, "--advertise-client-urls", client],
     ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
-    ...["--initial-cluster", all, "--initial-cluster-state", "new", "--initial-cluster-token", "journey"],
+    ...["--initial-cluster", all, "--initial-cluster-state", state, "--initial-cluster-token", "journey"],
   ];
 }
 

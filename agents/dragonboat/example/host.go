@@ -92,6 +92,7 @@ func comma(r rune) bool { return r == ',' }
 type host struct {
 	settings *settings
 	counters counters
+	requests protocol.RequestCounter
 	nodeHost *dragonboat.NodeHost
 }
 
@@ -259,6 +260,7 @@ func serve(ctx context.Context, settings *settings, listener net.Listener) error
 	if options.Server.RecoveryCommand, err = settings.recoveryCommand(); err != nil {
 		return err
 	}
+	options.Server.Requests = &program.requests
 	a, err := agent.New(program, options)
 	if err != nil {
 		return err

@@ -140,6 +140,7 @@ func (h *host) write(ctx context.Context, q query) (any, error) {
 		if _, err := h.nodeHost.SyncPropose(ctx, session, entry); err != nil {
 			return nil, err
 		}
+		h.requests.CountWrite()
 	}
 	return "ok", nil
 }

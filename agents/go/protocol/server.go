@@ -61,6 +61,8 @@ type Options struct {
 	// RecoveryCommand is the program and its arguments that make this node the only voter while it is
 	// stopped; PROTOCOL.md has the contract. Every reader sees it, so it must contain no secret.
 	RecoveryCommand []string
+	// Requests counts the client requests that the host serves. Without it, the node reports no traffic.
+	Requests *RequestCounter
 	// ExtraCalls are additional calls, which agents of the same library use among themselves.
 	ExtraCalls []Call
 }
@@ -260,6 +262,7 @@ func (s *Server) view(group string) (*GroupView, *Refusal) {
 		return nil, UnknownGroup()
 	}
 	neverNull(&result.view)
+	result.view.Requests = s.options.Requests.requests()
 	return &result.view, nil
 }
 

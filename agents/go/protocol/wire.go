@@ -121,6 +121,8 @@ type GroupView struct {
 	Readiness *Readiness `json:"readiness,omitempty"`
 	// Activity is the last sign of life of every other member, with its source.
 	Activity []Activity `json:"activity,omitempty"`
+	// Requests are those of the server's options; the server fills them in.
+	Requests *Requests `json:"requests,omitempty"`
 }
 
 // Membership is the configuration as this node knows it.

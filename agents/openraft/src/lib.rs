@@ -21,6 +21,7 @@ mod host;
 mod joint;
 mod node;
 mod refusal;
+mod requests;
 mod rights;
 mod routes;
 mod transfer;
@@ -33,6 +34,7 @@ use openraft::{Raft, RaftTypeConfig, storage::RaftStateMachine};
 
 pub use host::{Host, NewMember};
 pub use refusal::Refusal;
+pub use requests::RequestCounter;
 pub use rights::Rights;
 
 /// The group's name in the protocol: openraft runs one group in one `Raft`.
@@ -59,6 +61,8 @@ pub struct Options {
     pub change_timeout: Duration,
     /// Time limit for a response of the core; after it the core counts as stopped.
     pub health_timeout: Duration,
+    /// The client requests that the host serves. Without it, the node reports no traffic.
+    pub requests: Option<RequestCounter>,
 }
 
 impl Default for Options {
@@ -71,6 +75,7 @@ impl Default for Options {
             retry_timeout: Duration::from_secs(1),
             change_timeout: Duration::from_secs(5),
             health_timeout: Duration::from_millis(500),
+            requests: None,
         }
     }
 }

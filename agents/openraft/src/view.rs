@@ -10,7 +10,7 @@ use openraft::{
 };
 
 use crate::{
-    GROUP, Host, Rights,
+    GROUP, Host, RequestCounter, Rights,
     node::Core,
     wire::{
         Capability, GroupSummary, GroupView, Identity, LeaderHint, LogPosition, Member, Membership,
@@ -81,6 +81,7 @@ where
                 .iter()
                 .map(|id| self.host.member_of(id))
                 .collect(),
+            requests: self.options.requests.as_ref().map(RequestCounter::requests),
             membership,
             member: me,
             fault,

@@ -94,6 +94,17 @@ pub struct GroupView {
     pub fault: Option<String>,
     /// IDs of former members. They must never be reused.
     pub burned: Vec<String>,
+    /// `None` if the host does not count them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requests: Option<Requests>,
+}
+
+/// The client requests that this process has served since it started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Requests {
+    /// Includes the reads.
+    pub total: u64,
+    pub reads: u64,
 }
 
 /// A position in the log.

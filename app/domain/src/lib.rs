@@ -15,7 +15,7 @@ pub use rules::{
     access::{approval, password, permission},
     control_chars, health,
     observe::{groups, identity, lag, leader, outside_change, participation, quorum, readiness},
-    planning::{change, maintenance, plan, plan::recovery},
+    planning::{change, maintenance, plan, plan::recovery, policy},
     preflight, snapshots, view,
 };
 pub use types::{

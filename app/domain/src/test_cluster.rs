@@ -232,6 +232,7 @@ impl TestCluster {
     pub fn registration(&self) -> Registration {
         Registration {
             config_file: None,
+            policy: None,
             name: "vault-eu".into(),
             kind: self.kind,
             tags: vec!["prod".to_owned()],

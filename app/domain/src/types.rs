@@ -25,6 +25,7 @@ pub mod operator;
 mod peer_address;
 mod picture;
 mod plan;
+mod policy;
 pub mod problem;
 mod quorum;
 mod recovery;
@@ -37,13 +38,16 @@ pub mod selector;
 mod snapshot;
 mod state;
 pub mod timestamp;
+mod traffic;
 mod view;
+mod zone;
 
 pub use self::{
     access::*, action::*, actor::*, approval::*, capability::Capability, change::*, check::*,
     cluster::*, event::*, finding::*, group::*, history::*, job::*, leadership::*, maintenance::*,
-    member::*, next_step::*, observation::*, picture::*, plan::*, quorum::*, recovery::*,
-    response::*, restore_test::*, restriction::*, snapshot::*, state::*, timestamp::*, view::*,
+    member::*, next_step::*, observation::*, picture::*, plan::*, policy::*, quorum::*,
+    recovery::*, response::*, restore_test::*, restriction::*, snapshot::*, state::*, timestamp::*,
+    traffic::*, view::*, zone::*,
 };
 pub(crate) use peer_address::{ETCD_CLIENT_PORT, PeerAddress};
 pub(crate) use release::Release;

@@ -28,6 +28,7 @@ pub fn restart(state: PlanState, done: usize, steps: usize) -> Plan {
         command: Some(format!("systemctl restart n{position}")),
         claimed: false,
         needs_confirmation: false,
+        needs_failure: false,
         timeout_ms: 60_000,
         started_at: None,
         ended_at: None,
@@ -63,6 +64,7 @@ pub fn restart(state: PlanState, done: usize, steps: usize) -> Plan {
         needs_approval: None,
         approvals: None,
         recovery: None,
+        is_withdrawn: false,
     }
 }
 

@@ -49,6 +49,10 @@ pub fn event_text(what: &EventKind, name: impl Fn(&MemberId) -> String) -> Event
             of("Resolved:".to_owned(), what, String::new())
         }
         EventKind::MembershipChanged { text } => of(String::new(), text, String::new()),
+        EventKind::Policy { text } => {
+            let (first, rest) = first_sentence(text);
+            about(None, &first, rest)
+        }
         EventKind::Change {
             state,
             text,

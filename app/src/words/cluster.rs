@@ -35,6 +35,12 @@ pub const NOT_POLLED: &str = "Not polled yet.";
 pub const ISSUES: &str = "Issues";
 pub const OPEN_CHANGE: &str = "Open change";
 pub const CHANGE_RUNS: &str = "A change is running.";
+pub const REQUESTS: &str = "Requests/s";
+
+pub const POLICY: &str = "Policy";
+pub const REVIEW_PLAN: &str = "Review plan";
+pub const SHOW_PLAN: &str = "Show plan";
+pub const POLICY_NOT_CHANGED: &str = "The policy was not changed";
 
 // The four figures.
 pub const LEADER: &str = "Leader";
@@ -48,6 +54,7 @@ pub const NO_OTHERS: &str = "no other members";
 pub const NO_SNAPSHOT: &str = "Quorate has not taken one yet";
 pub const ANY_ZONE_MAY_FAIL: &str = "tolerates the loss of any one";
 pub const ZONE_LOSS: &str = "its loss would stop the cluster";
+pub const PROMOTIONS_HELP: &str = "promote learners to tolerate its loss";
 pub const NEEDED: &str = "voters needed for writes";
 
 /// "for 3 d 4 h · term 41"
@@ -128,21 +135,30 @@ pub fn facts(view: &ClusterView) -> String {
         let learners = u64::try_from(learners).unwrap_or_default();
         who = format!("{who}, {}", count(learners, "learner", "learners"));
     }
-    match zone_count(view) {
+    match view.zones.len() {
         0 | 1 => format!("{} · {who}", view.title),
         zones => format!("{} · {who} in {zones} zones", view.title),
     }
 }
 
+/// Below the name of a zone. Empty without a quorum, and for the members without a zone.
 #[must_use]
-pub fn zone_count(view: &ClusterView) -> usize {
-    let mut zones: Vec<&str> = Vec::new();
-    for zone in view.members.iter().filter_map(|m| m.zone.as_deref()) {
-        if !zones.contains(&zone) {
-            zones.push(zone);
-        }
-    }
-    zones.len()
+pub fn zone_loss(view: &ClusterView, name: Option<&str>) -> String {
+    let mut zones = view.zones.iter();
+    let text = match zones.find(|it| Some(it.name.as_str()) == name) {
+        Some(zone) if zone.survives_loss => "Loss tolerated",
+        Some(zone) if zone.survives_loss_after_promotions => "Tolerated after promotions",
+        Some(_) if view.quorum.holds() => "Critical",
+        _ => "",
+    };
+    text.to_owned()
+}
+
+/// Empty if the backend reports none.
+#[must_use]
+pub fn round_trips(view: &ClusterView) -> String {
+    let times = view.round_trip_text.as_ref();
+    times.map_or_else(String::new, |times| format!("Round-trip time: {times}"))
 }
 
 /// "updated 14:02:52 UTC"

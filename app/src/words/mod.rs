@@ -222,6 +222,7 @@ pub const fn means(means: AuthMethod) -> &'static str {
         AuthMethod::BreakGlass => "Emergency access (local socket)",
         AuthMethod::CommandLine => "Command line",
         AuthMethod::Console => "Quorate",
+        AuthMethod::Policy => "Cluster policy",
         AuthMethod::Nobody => "Not identified",
     }
 }

@@ -22,13 +22,14 @@ pub const fn goal(goal: &Goal) -> &'static str {
         Goal::Restart { .. } => "Rolling restart or upgrade",
         Goal::Defragment => "Defragment all",
         Goal::Recover { .. } => "Recover…",
+        Goal::Reshape { .. } => "Policy",
     }
 }
 
 #[must_use]
 pub const fn state(state: PlanState) -> &'static str {
     match state {
-        PlanState::Proposed => "Proposed",
+        PlanState::Proposed => "Waiting for review",
         PlanState::AwaitingApproval => "Waiting for approval",
         PlanState::Running => "Running",
         PlanState::Waiting => "Waiting for a person",
@@ -88,6 +89,9 @@ pub const PLAN_ID: &str = "Plan ID";
 pub const COMMAND: &str = "Command of this step";
 pub const PAUSE: &str = "Pause";
 pub const RESUME: &str = "Resume";
+pub const START_PROPOSED: &str = "Start";
+pub const DISMISS: &str = "Dismiss";
+pub const NOT_STARTED: &str = "The plan was not started";
 pub const CANCEL: &str = "Cancel plan";
 pub const CANCEL_EFFECT: &str =
     "A cancelled plan cannot be resumed. Completed steps are not undone.";
@@ -125,10 +129,11 @@ pub fn sentence(shown: &ShownPlan) -> (String, String) {
     (first, rest)
 }
 
-/// "Step 3 of 5"; "5 steps" once all are done.
+/// "Step 3 of 5"; "5 steps" before its start, and once all are done.
 #[must_use]
 pub fn position(shown: &ShownPlan) -> String {
-    match shown.current() {
+    let has_started = shown.plan.state != PlanState::Proposed;
+    match shown.current().filter(|_| has_started) {
         Some((at, _)) => format!("Step {} of {}", at + 1, shown.step_count),
         None => count(
             u64::try_from(shown.step_count).unwrap_or_default(),

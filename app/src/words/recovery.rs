@@ -6,7 +6,7 @@ pub const REMEDIES: &str = "Try this first: it loses nothing";
 pub const NEW_MACHINES: &str = "Addresses of new machines, separated by commas (optional)";
 pub const NEW_MACHINES_HINT: &str =
     "Without addresses, the machines of the former members are used.";
-pub const PREVIEW: &str = "Run nothing yet: start the plan below, and it asks for each step";
+pub const PREVIEW: &str = "A preview: run no command yet";
 pub const NO_PLAN: &str = "No plan is possible";
 pub const START_TITLE: &str = "Start";
 pub const START: &str = "Start recovery";

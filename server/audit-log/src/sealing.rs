@@ -54,7 +54,7 @@ impl IdentityKeys {
         let actor = PersonId::of(&entry.actor);
         // First, because the text refers to the owner of this account.
         let account = about.map(|name| (name, Personal::of_account(&mut entry, name)));
-        if entry.actor.means != AuthMethod::Console {
+        if !matches!(entry.actor.means, AuthMethod::Console | AuthMethod::Policy) {
             let key = self.key(connection, actor).await?;
             let own = Personal::of_actor(&mut entry, &key);
             parts.push(seal(&key, &own)?);

@@ -38,6 +38,7 @@ impl Words {
             AuthMethod::JwtHeader => self.pick("proxy, signed", "代理（已签名）"),
             AuthMethod::CommandLine => self.pick("command line", "命令行"),
             AuthMethod::Console => self.pick("automatic", "自动"),
+            AuthMethod::Policy => self.pick("policy", "策略"),
             AuthMethod::Nobody => self.pick("not signed in", "未登录"),
             AuthMethod::Oidc => self.pick("OpenID provider", "OpenID 提供方"),
             AuthMethod::BreakGlass => self.pick("break-glass", "紧急访问"),
@@ -87,7 +88,7 @@ fn capitalized(text: &str) -> String {
 }
 
 /// Recorded actions with their labels. Without an English label, the recorded name is readable.
-pub const ACTIONS: [(&str, &str, &str); 80] = [
+pub const ACTIONS: [(&str, &str, &str); 84] = [
     ("add_learner", "", "添加学习成员"),
     ("promote", "", "提升为投票成员"),
     ("demote", "", "降为学习成员"),
@@ -208,4 +209,8 @@ pub const ACTIONS: [(&str, &str, &str); 80] = [
     ("plan_confirmed", "Step of a plan confirmed", "确认计划步骤"),
     ("plan_cancelled", "Plan cancelled", "取消计划"),
     ("plan_ended", "Plan ended", "计划已结束"),
+    ("plan_proposed", "Plan proposed", "提议计划"),
+    ("plan_withdrawn", "Plan withdrawn", "撤回计划"),
+    ("policy_paused", "Policy paused", "暂停策略"),
+    ("policy_resumed", "Policy resumed", "恢复策略"),
 ];

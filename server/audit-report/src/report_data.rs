@@ -31,7 +31,7 @@ const ACCESS: [&str; 9] = [
     "token_",
 ];
 /// The same of other actions of administrators that auditors ask about.
-const ADMINISTRATION: [&str; 10] = [
+const ADMINISTRATION: [&str; 11] = [
     "audit_acknowledged",
     "audit_entries_removed",
     "audit_hold_",
@@ -40,6 +40,7 @@ const ADMINISTRATION: [&str; 10] = [
     "clock_set",
     "maintenance_",
     "plan_",
+    "policy_",
     "restore_test",
     "snapshot_",
 ];

@@ -71,7 +71,12 @@ pub use notify::{
     Notification, NotificationReceiver, Notifications, NotifiedIssue, ReceiverSettings,
 };
 pub use plans::defragmentation::DefragmentSchedule;
-pub use plans::{Plans, maintenance::Maintenances, recovery::recovery_without_server};
+pub use plans::{
+    Plans,
+    maintenance::Maintenances,
+    policies::{ClusterPolicy, Policies},
+    recovery::recovery_without_server,
+};
 pub use quorate_audit_log::{
     clock::Clock,
     copies::{
@@ -112,6 +117,7 @@ pub struct Services {
     pub monitor: Monitor,
     pub notifications: Notifications,
     pub plans: Plans,
+    pub policies: Policies,
     pub schedules: Schedules,
     pub sessions: Sessions,
     pub sign_in: SignIn,

@@ -8,8 +8,8 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     Access, Accounts, AuditAdministration, AuditLog, AuditSink, Changes, Control, ControlError,
-    Core, Database, DefragmentSchedule, Monitor, Notifications, Plans, Result, Schedules, Services,
-    Sessions, Settings, SignIn, Snapshots, StepUp,
+    Core, Database, DefragmentSchedule, Monitor, Notifications, Plans, Policies, Result, Schedules,
+    Services, Sessions, Settings, SignIn, Snapshots, StepUp,
     auth::{
         passwords::Passwords,
         store::{
@@ -92,6 +92,7 @@ impl Control {
         let awaiting_approval = jobs::resume(&control.changes).await?;
         control.maintenance.load().await?;
         control.plans.load().await?;
+        control.policies.load().await?;
         control.start_loops(events);
         for waiting in awaiting_approval {
             approvals::restore(&control.changes, waiting).await?;
@@ -206,6 +207,7 @@ impl Control {
         let plans = Plans::new(&changes, &snapshots, &database);
         let services = Services {
             maintenance: plans.maintenance.clone(),
+            policies: Policies::new(&plans, &database),
             plans,
             audit_administration: AuditAdministration {
                 core: Arc::clone(&core),
@@ -268,6 +270,7 @@ impl Control {
         loops.spawn(approvals::run(self.changes.clone()));
         self.maintenance.continue_loaded();
         self.plans.continue_loaded();
+        self.policies.start();
         loops.spawn(plans::defragmentation::run(
             self.plans.clone(),
             defragmentation,

@@ -10,8 +10,10 @@ use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_domain::{
     audit::{EntryKind, Outcome},
+    cluster::ClusterName,
     permission::{Permission, allows},
     plan::{self, Plan, PlanState},
+    policy::Restraint,
 };
 use serde_json::json;
 
@@ -23,6 +25,7 @@ mod approvals;
 mod commands;
 pub(crate) mod defragmentation;
 pub(crate) mod maintenance;
+pub(crate) mod policies;
 pub(crate) mod recovery;
 mod run;
 pub(crate) mod store;
@@ -40,6 +43,8 @@ pub struct Plans {
     pub(crate) maintenance: Maintenances,
     table: WorkTable,
     open: Arc<Mutex<BTreeMap<String, Arc<PlanRun>>>>,
+    /// Of each cluster with a policy.
+    restraints: Arc<Mutex<BTreeMap<ClusterName, Restraint>>>,
     /// Held from the check that no plan is open until the new one is.
     submitting: Arc<tokio::sync::Mutex<()>>,
 }
@@ -67,6 +72,7 @@ impl Plans {
             maintenance: Maintenances::new(changes, WorkTable::of_maintenance(database.clone())),
             table: WorkTable::of_plans(database.clone()),
             open: Arc::default(),
+            restraints: Arc::default(),
             submitting: Arc::default(),
         }
     }
@@ -86,9 +92,8 @@ impl Plans {
     /// The plans that have not ended, oldest first.
     #[must_use]
     pub fn open(&self, operator: &Operator) -> Vec<Plan> {
-        let plans: Vec<Plan> = self.open.lock().values().map(|it| it.plan()).collect();
         let is_visible = |it: &Plan| self.monitor.sees(operator, &it.cluster);
-        plans.into_iter().filter(is_visible).collect()
+        self.all_open().into_iter().filter(is_visible).collect()
     }
 
     /// Newest first.
@@ -162,7 +167,17 @@ impl Plans {
     }
 
     fn show(&self, run: &PlanRun, plan: Plan) {
-        if let Some(program) = self.monitor.clusters.get(&plan.cluster) {
+        // Before the plan disappears, so that no policy acts in between.
+        self.restrain_policy(&plan);
+        // The cluster may show the plan of a person while a proposal ends.
+        let was_shown = plan::summary(&run.plan()).is_some()
+            || !plan.state.is_final() && plan.state != PlanState::Proposed;
+        if let Some(program) = self
+            .monitor
+            .clusters
+            .get(&plan.cluster)
+            .filter(|_| was_shown)
+        {
             program.set_plan(plan.group.as_deref(), plan::summary(&plan));
         }
         let ended = plan.state.is_final().then(|| plan.id.clone());
@@ -172,6 +187,21 @@ impl Plans {
             self.remove_staged();
         }
         self.core.tick();
+    }
+
+    fn restrain_policy(&self, plan: &Plan) {
+        let monitor = self.monitor.clusters.get(&plan.cluster);
+        if let Some(policy) = monitor.and_then(|it| it.registration.policy.as_ref()) {
+            let mut restraints = self.restraints.lock();
+            restraints
+                .entry(plan.cluster.clone())
+                .or_default()
+                .add(plan, policy);
+        }
+    }
+
+    fn all_open(&self) -> Vec<Plan> {
+        self.open.lock().values().map(|it| it.plan()).collect()
     }
 
     /// Whether the plan with this ID has not ended.

@@ -24,7 +24,7 @@ use crate::{
     changes::{approvals::ApprovalRequest, jobs::StepResponse},
     monitor::watch::{PollSummary, SavedAddresses},
     notify::ReceiverState,
-    plans::store::Requester,
+    plans::{policies::SavedPolicy, store::Requester},
     snapshots::ScheduleState,
 };
 
@@ -61,6 +61,7 @@ const COLUMNS: &[Column] = &[
     column::<ReceiverState>("notification_receivers", "state", DELETE_ROW),
     column::<Snapshot>("snapshots", "document", DELETE_ROW),
     column::<RestoreTest>("restore_tests", "document", DELETE_ROW),
+    column::<SavedPolicy>("policies", "state", DELETE_ROW),
     column::<ScheduleState>("schedules", "state", DELETE_ROW),
 ];
 

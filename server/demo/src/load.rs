@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use quorate_agent_openraft::RequestCounter;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use crate::{
@@ -18,7 +19,7 @@ const PORTION: u64 = 2_000;
 const KEYS: u64 = 1_000;
 
 /// Writes until the node stops.
-pub async fn run(raft: Raft, machine: Machine) {
+pub async fn run(raft: Raft, machine: Machine, requests: RequestCounter) {
     let mut ticks = interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut last, mut owed_us, mut number) = (Instant::now(), 0_u64, 0_u64);
@@ -36,6 +37,7 @@ pub async fn run(raft: Raft, machine: Machine) {
         owed_us %= 1_000_000;
         let writes = (0..count).map(|offset| {
             let at = number.wrapping_add(offset);
+            requests.count_write();
             raft.client_write(Command::Set {
                 key: format!("load-{:03}", at % KEYS),
                 value: at.to_string(),

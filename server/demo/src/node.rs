@@ -9,7 +9,7 @@ use std::{
 };
 
 use openraft::{Config, SnapshotPolicy, async_runtime::watch::WatchReceiver};
-use quorate_agent_openraft::{Agent, Options as AgentOptions};
+use quorate_agent_openraft::{Agent, Options as AgentOptions, RequestCounter};
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle, time::timeout};
 
@@ -158,7 +158,12 @@ impl Node {
             raft: raft.clone(),
             http,
         };
-        let agent = Agent::new(raft.clone(), host, AgentOptions::with_token(token.as_ref()));
+        let requests = RequestCounter::default();
+        let agent_options = AgentOptions {
+            requests: Some(requests.clone()),
+            ..AgentOptions::with_token(token.as_ref())
+        };
+        let agent = Agent::new(raft.clone(), host, agent_options);
         let address = identity.address;
         let state = NodeState {
             identity,
@@ -166,6 +171,7 @@ impl Node {
             machine: machine.clone(),
             faults,
             token,
+            requests: requests.clone(),
         };
         let mut app = routes::router(state);
         if options.agent {
@@ -174,7 +180,7 @@ impl Node {
         let (stop, stopped) = watch::channel(false);
         Ok(Self {
             server: tokio::spawn(serve(listener, app, stopped)),
-            load: tokio::spawn(load::run(raft.clone(), machine)),
+            load: tokio::spawn(load::run(raft.clone(), machine, requests)),
             raft,
             agent,
             address,

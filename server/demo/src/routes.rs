@@ -17,6 +17,7 @@ use openraft::{
     errors::{ClientWriteError, Fatal, ForwardToLeader, LinearizableReadError, RaftError},
     raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest},
 };
+use quorate_agent_openraft::RequestCounter;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -39,6 +40,7 @@ pub struct NodeState {
     pub machine: Machine,
     pub faults: Arc<Faults>,
     pub token: Arc<str>,
+    pub requests: RequestCounter,
 }
 
 pub fn router(node: NodeState) -> Router {
@@ -189,6 +191,7 @@ async fn list(State(node): State<NodeState>, Query(reading): Query<Reading>) -> 
     if let Err(response) = linearize(&node, &reading).await {
         return response;
     }
+    node.requests.count_read();
     to_response(node.machine.all(&reading.prefix))
 }
 
@@ -200,6 +203,7 @@ async fn read(
     if let Err(response) = linearize(&node, &reading).await {
         return response;
     }
+    node.requests.count_read();
     match node.machine.get(&key) {
         Ok(Some(value)) => value.into_response(),
         Ok(None) => StatusCode::NOT_FOUND.into_response(),
@@ -224,7 +228,11 @@ async fn linearize(node: &NodeState, reading: &Reading) -> Result<(), Response> 
 }
 
 async fn write(State(node): State<NodeState>, Path(key): Path<String>, value: String) -> Response {
-    submit(&node, Command::Set { key, value }).await
+    let response = submit(&node, Command::Set { key, value }).await;
+    if response.status().is_success() {
+        node.requests.count_write();
+    }
+    response
 }
 
 /// 200 after a majority has it on disk; 421 with the leader's address; 503 or 504 otherwise.

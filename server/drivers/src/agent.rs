@@ -15,7 +15,9 @@ mod memory;
 mod multi_group;
 mod poll_result;
 mod probe;
+mod progress;
 mod recovery;
+mod traffic;
 
 use std::{
     collections::BTreeMap,
@@ -31,7 +33,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Thresholds},
     groups::Fleet,
-    health::History,
+    health::{History, TrafficReport},
     observation::Observation,
     recovery::{NodeProbe, RecoveryOperation},
 };
@@ -49,6 +51,7 @@ use crate::{
         recovery::{complete_probe, decide, status_wait},
         replacement::{Decision, Replacement},
         replication::storing,
+        traffic::read_all,
     },
     discovery::MemberAddresses,
     http::{Client, may_follow},
@@ -246,6 +249,12 @@ impl Driver for Agent {
             .ok()?;
         let is_member = identity.member == member.as_str();
         identity.instance.filter(|_| is_member)
+    }
+
+    async fn traffic(&self, deadline: Duration) -> Vec<(MemberId, TrafficReport)> {
+        let read =
+            |id: MemberId, url: Url| async move { self.read_traffic(&id, &url, deadline).await };
+        read_all(self.traffic_sources(), read).await
     }
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {

@@ -19,6 +19,7 @@
 //! - `history`: several leaders, and former voters that respond
 //! - `replication`: proof that a leader replicates to members now
 //! - `metrics_page`: the start time of a process, and labels, from its metrics
+//! - `traffic`: reads the metrics of all members
 //! - `wire_text`: safe reading of IDs and lists from responses
 
 pub(crate) mod adaptive_timeout;
@@ -41,4 +42,5 @@ pub(crate) mod recovery;
 pub(crate) mod replacement;
 pub(crate) mod replication;
 pub(crate) mod silent_nodes;
+pub(crate) mod traffic;
 pub(crate) mod wire_text;

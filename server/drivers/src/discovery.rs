@@ -8,11 +8,13 @@ mod catalogue;
 mod error;
 mod member_addresses;
 pub(crate) mod names;
+mod nodes;
 mod seed;
 mod service;
 mod source;
 
 use std::{
+    collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock},
     time::{Duration, Instant},
 };
@@ -23,7 +25,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
     groups::Fleet,
-    health::History,
+    health::{History, TrafficReport},
     observation::{Note, Observation},
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -85,7 +87,10 @@ enum Entry {
 
 /// Wraps a driver whose seeds come from sources. The sources are queried until this is dropped.
 struct DiscoveringDriver {
+    /// That of `shared`, or the driver of one of its groups.
+    driver: Arc<dyn Driver>,
     shared: Arc<Shared>,
+    /// Empty for a group.
     tasks: Vec<AbortHandle>,
 }
 
@@ -108,6 +113,7 @@ struct SourceStates {
 struct SourceState {
     /// From the last good answer.
     addresses: Vec<Url>,
+    zones: BTreeMap<Url, String>,
     error: Option<SourceError>,
     queried: bool,
 }
@@ -117,8 +123,8 @@ impl DiscoveringDriver {
         let state = |entry: &Entry| match entry {
             Entry::Fixed(url) => SourceState {
                 addresses: vec![url.clone()],
-                error: None,
                 queried: true,
+                ..SourceState::default()
             },
             Entry::Source(_) => SourceState::default(),
         };
@@ -128,7 +134,7 @@ impl DiscoveringDriver {
             each,
         };
         let shared = Arc::new(Shared {
-            driver,
+            driver: Arc::clone(&driver),
             states: Mutex::new(states),
             queried: watch::Sender::new(0),
             entries,
@@ -138,7 +144,11 @@ impl DiscoveringDriver {
             .filter(|at| matches!(shared.entries.get(*at), Some(Entry::Source(_))))
             .map(|at| tokio::spawn(follow(Arc::clone(&shared), at)).abort_handle())
             .collect();
-        Self { shared, tasks }
+        Self {
+            driver,
+            shared,
+            tasks,
+        }
     }
 
     /// Waits until every source has been queried once, at most `most`.
@@ -196,6 +206,7 @@ impl Shared {
             match found {
                 Ok(found) => {
                     state.addresses = found.addresses;
+                    state.zones = found.zones;
                     state.error = None;
                 }
                 Err(error) => state.error = Some(error),
@@ -252,7 +263,7 @@ fn merge_addresses(each: &[SourceState]) -> Vec<Url> {
 #[async_trait]
 impl Driver for DiscoveringDriver {
     fn kind(&self) -> Kind {
-        self.shared.driver.kind()
+        self.driver.kind()
     }
 
     async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
@@ -260,13 +271,16 @@ impl Driver for DiscoveringDriver {
         self.first_answers(FIRST_ANSWERS_TIMEOUT.min(deadline / 3))
             .await;
         let left = deadline.saturating_sub(began.elapsed());
-        let mut observation = self.shared.driver.poll(depth, left).await;
-        observation.notes.extend(self.shared.notes());
+        let mut observation = self.driver.poll(depth, left).await;
+        if !self.tasks.is_empty() {
+            observation.notes.extend(self.shared.notes());
+        }
+        self.shared.add_discovered(&mut observation);
         observation
     }
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
-        self.shared.driver.apply(step, target).await
+        self.driver.apply(step, target).await
     }
 
     async fn confirm_replication(
@@ -274,50 +288,55 @@ impl Driver for DiscoveringDriver {
         members: &[MemberId],
         deadline: Duration,
     ) -> Option<Vec<MemberId>> {
-        self.shared
-            .driver
-            .confirm_replication(members, deadline)
-            .await
+        self.driver.confirm_replication(members, deadline).await
     }
 
     async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
-        self.shared.driver.instance(member, deadline).await
+        self.driver.instance(member, deadline).await
+    }
+
+    async fn traffic(&self, deadline: Duration) -> Vec<(MemberId, TrafficReport)> {
+        self.shared.driver.traffic(deadline).await
     }
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
-        self.shared.driver.is_listening(address, deadline).await
+        self.driver.is_listening(address, deadline).await
     }
 
     async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
-        self.shared.driver.probe(api_address, deadline).await
+        self.driver.probe(api_address, deadline).await
     }
 
     fn credential_created_at(&self) -> Option<Timestamp> {
-        self.shared.driver.credential_created_at()
+        self.driver.credential_created_at()
     }
 
     fn cluster_id(&self) -> Option<String> {
-        self.shared.driver.cluster_id()
+        self.driver.cluster_id()
     }
 
     fn recall(&self, history: &History, addresses: &MemberAddresses) {
-        self.shared.driver.recall(history, addresses);
+        self.driver.recall(history, addresses);
     }
 
     fn set_fallback_addresses(&self, addresses: &[Url]) {
-        self.shared.driver.set_fallback_addresses(addresses);
+        self.driver.set_fallback_addresses(addresses);
     }
 
     fn pushes(&self) -> Option<watch::Receiver<u64>> {
-        self.shared.driver.pushes()
+        self.driver.pushes()
     }
 
     fn groups(&self) -> Option<Arc<RwLock<Fleet>>> {
-        self.shared.driver.groups()
+        self.driver.groups()
     }
 
     fn group(&self, group: &str) -> Option<Arc<dyn Driver>> {
-        self.shared.driver.group(group)
+        Some(Arc::new(Self {
+            driver: self.driver.group(group)?,
+            shared: Arc::clone(&self.shared),
+            tasks: Vec::new(),
+        }))
     }
 
     /// Reports the present answer of each source, then checks the addresses.
@@ -333,7 +352,7 @@ impl Driver for DiscoveringDriver {
             self.shared.learn(at, found);
         }
         if !self.shared.states().current.is_empty() {
-            lines.extend(self.shared.driver.diagnose().await);
+            lines.extend(self.driver.diagnose().await);
         }
         lines
     }

@@ -24,7 +24,9 @@ mod requests;
 mod session;
 mod shared_address;
 mod sign_in;
+mod silence;
 mod snapshot;
+mod traffic;
 mod wrong_address;
 
 use std::{
@@ -36,6 +38,7 @@ use async_trait::async_trait;
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
+    health::TrafficReport,
     observation::{Answer, Observation, SelfReport},
     recovery::NodeProbe,
 };
@@ -127,7 +130,7 @@ impl Backend for Etcd {
         wait: Duration,
     ) -> Option<LeaderDetails> {
         match depth {
-            Depth::Pulse => self.read_progress(leader, wait).await,
+            Depth::Pulse => self.renew_progress(leader, wait).await,
             _ => self.renew_evidence(leader, wait).await,
         }
     }
@@ -229,6 +232,10 @@ impl Backend for Etcd {
         let page = self.read_metrics(url, wait).await?;
         let id = metrics_page::label(&page, "etcd_server_id", "server_id")?;
         metrics_page::process_start(&page).filter(|_| id == member.as_str())
+    }
+
+    async fn traffic(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<TrafficReport> {
+        traffic::parse(&self.read_metrics(url, wait).await?, member)
     }
 
     async fn check(&self) -> Vec<Diagnosis> {

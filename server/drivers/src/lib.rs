@@ -15,7 +15,7 @@ use async_trait::async_trait;
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
-    health::History,
+    health::{History, TrafficReport},
     observation::Observation,
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -85,6 +85,12 @@ pub trait Driver: Send + Sync {
     /// does not respond, or reports nothing of the kind. Polls do not call this.
     async fn instance(&self, _member: &MemberId, _deadline: Duration) -> Option<String> {
         None
+    }
+
+    /// What the metrics of each member report now, with `deadline` for each. Leaves out members that
+    /// report none. Polls do not call this.
+    async fn traffic(&self, _deadline: Duration) -> Vec<(MemberId, TrafficReport)> {
+        Vec::new()
     }
 
     /// Whether a TCP connection to `address` succeeds: a URL, `host:port` or `tls:host:port`. Names

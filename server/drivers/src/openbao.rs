@@ -24,6 +24,7 @@ mod replication;
 mod replies;
 mod report;
 mod restore;
+mod traffic;
 mod unexpected;
 
 use std::time::{Duration, Instant};
@@ -32,6 +33,7 @@ use async_trait::async_trait;
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
+    health::TrafficReport,
     observation::{Answer, Observation, SelfReport},
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -271,6 +273,10 @@ impl Backend for Openbao {
 
     async fn process_start(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<String> {
         self.read_process_start(member, url, wait).await
+    }
+
+    async fn traffic(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<TrafficReport> {
+        self.read_traffic(member, url, wait).await
     }
 
     async fn check(&self) -> Vec<Diagnosis> {

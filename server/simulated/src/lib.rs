@@ -13,6 +13,7 @@ mod node;
 mod poll;
 mod raft;
 mod seeds;
+mod traffic;
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -23,6 +24,7 @@ use async_trait::async_trait;
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Role},
+    health::TrafficReport,
     observation::Observation,
     recovery::{NodeProbe, NodeState},
 };
@@ -292,6 +294,9 @@ pub fn connect(connection: &Connection) -> Arc<dyn Driver> {
     let cluster = seeds::cluster(&connection.seeds);
     cluster.status_timeout(connection.status_timeout);
     cluster.write_steadily(20);
+    for (id, _) in cluster.members() {
+        cluster.read_steadily(&id, 40);
+    }
     cluster.driver()
 }
 
@@ -337,6 +342,10 @@ impl Driver for Simulated {
 
     async fn instance(&self, member: &MemberId, _deadline: Duration) -> Option<String> {
         poll::instance(&self.cluster.lock(), member)
+    }
+
+    async fn traffic(&self, _deadline: Duration) -> Vec<(MemberId, TrafficReport)> {
+        traffic::reports(&self.cluster.lock())
     }
 
     async fn is_listening(&self, address: &str, _deadline: Duration) -> bool {

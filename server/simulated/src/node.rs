@@ -29,6 +29,8 @@ pub(super) struct Node {
     pub fault: Option<String>,
     /// Stays this many entries behind the leader.
     pub behind: u64,
+    /// Serves this many reads each second.
+    pub read_rate: u64,
     pub term: u64,
     pub last_index: u64,
     pub applied_index: u64,
@@ -57,6 +59,7 @@ impl Node {
             denied: None,
             fault: None,
             behind: 0,
+            read_rate: 0,
             term: 0,
             last_index: 0,
             applied_index: 0,

@@ -202,6 +202,8 @@ fn with_pending_role(world: &World, mut member: Member) -> Member {
     member
 }
 
+const LOST_AFTER_MS: u64 = 3_000;
+
 fn progress(world: &World, nodes: &[NodeReport]) -> BTreeMap<MemberId, Progress> {
     let leader = nodes.iter().find(|report| {
         report
@@ -224,6 +226,7 @@ fn progress(world: &World, nodes: &[NodeReport]) -> BTreeMap<MemberId, Progress>
                 last_index: Some(node.last_index),
                 last_contact_ms: Some(contact),
                 healthy: Some(reached),
+                is_lost: !reached && contact > LOST_AFTER_MS,
             };
             (id, progress)
         })

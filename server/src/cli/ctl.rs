@@ -7,6 +7,7 @@ mod follow;
 mod maintenance;
 mod member_command;
 mod plans;
+mod policy;
 mod show;
 mod snapshots;
 mod wait;
@@ -117,6 +118,9 @@ enum Command {
     /// Show or control a plan
     #[command(subcommand)]
     Plan(plans::PlanCommand),
+    /// Show, pause or resume the policy of a cluster
+    #[command(subcommand)]
+    Policy(policy::PolicyCommand),
     /// Add a non-voting member
     AddLearner {
         /// Name of the cluster
@@ -294,6 +298,7 @@ async fn execute(client: &Client, command: Command) -> Exit {
         Command::UploadSnapshot(args) => args.execute(client).await,
         Command::Plans { cluster, read } => plans::all(client, cluster, &read).await,
         Command::Plan(command) => command.execute(client).await,
+        Command::Policy(command) => command.execute(client).await,
         Command::Changes { cluster, read } => show::changes(client, cluster, &read).await,
         Command::Audit {
             from,

@@ -202,6 +202,7 @@ fn setup(cluster: &supervisor::Demo) -> anyhow::Result<ClusterSetup> {
             read_only: false,
             ca_file: None,
             config_file: None,
+            policy: None,
             hosts: HostCommands {
                 stop: Some(request_command(cluster, Request::Stop, "{name}")),
                 start: Some(request_command(cluster, Request::Start, "{name}")),

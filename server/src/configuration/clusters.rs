@@ -6,12 +6,13 @@ use quorate_control::{DefragmentSchedule, PollIntervals};
 use quorate_domain::{
     cluster::{ClusterName, Kind},
     health::Registration,
+    policy::Policy,
 };
 use quorate_drivers::{Connection, Login, Lookups, Secret, discovery::Seed};
 use serde::Deserialize;
 
 use super::{
-    Problems, TimeSpan, defragment::DefragmentSection, hosts::HostsSection,
+    Problems, TimeSpan, defragment::DefragmentSection, hosts::HostsSection, policy::PolicySection,
     polling::PollingSection, thresholds::ThresholdsSection,
 };
 
@@ -44,6 +45,7 @@ pub struct ClusterSection {
     thresholds: ThresholdsSection,
     hosts: HostsSection,
     defragment: DefragmentSection,
+    policy: Option<PolicySection>,
 }
 
 /// One cluster as configured. Its secrets are not read yet.
@@ -201,6 +203,7 @@ impl ClusterSection {
             problems.add(path, "username and password_file must be set together");
         }
         let polling = self.polling().intervals(path, polling, problems);
+        let policy = self.policy(path, problems);
         let registration = Registration {
             name: name?,
             kind: kind?,
@@ -210,6 +213,7 @@ impl ClusterSection {
             read_only: self.read_only,
             ca_file: self.ca_file.as_deref().map(absolute_path),
             config_file: None,
+            policy,
             hosts: std::mem::take(&mut self.hosts).commands(kind?, path, problems),
         };
         let defragment = std::mem::take(&mut self.defragment);
@@ -221,6 +225,24 @@ impl ClusterSection {
             access: self,
             resolver,
         })
+    }
+
+    fn policy(&mut self, path: &str, problems: &mut Problems) -> Option<Policy> {
+        let policy = self.policy.take()?.policy(path, problems);
+        if self.read_only {
+            let problem = "cannot be used with read_only = true; remove one of them";
+            problems.add(format_args!("{path}.policy"), problem);
+        }
+        let key = format!("{path}.policy.join_discovered");
+        if policy.join_discovered && !self.seeds.iter().any(|seed| Seed::is_source(seed)) {
+            let problem = "needs a seed that discovers nodes; add one with \"srv:\" or \"consul:\"";
+            problems.add(&key, problem);
+        }
+        if policy.join_discovered && self.join_allowed.is_empty() {
+            let problem = "needs join_allowed; list the addresses that new members may have";
+            problems.add(&key, problem);
+        }
+        Some(policy)
     }
 
     /// The keys of `[polling]` that the cluster has itself.

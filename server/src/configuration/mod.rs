@@ -16,6 +16,7 @@ mod environment;
 mod hosts;
 mod identity;
 mod notify;
+mod policy;
 mod polling;
 mod problems;
 mod schema;

@@ -14,7 +14,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
     groups::Fleet,
-    health::History,
+    health::{History, TrafficReport},
     observation::Observation,
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -139,6 +139,10 @@ impl Driver for ReloadingDriver {
 
     async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
         self.current().instance(member, deadline).await
+    }
+
+    async fn traffic(&self, deadline: Duration) -> Vec<(MemberId, TrafficReport)> {
+        self.current().traffic(deadline).await
     }
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {

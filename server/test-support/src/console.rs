@@ -68,6 +68,7 @@ impl Running {
                 read_only: false,
                 ca_file: None,
                 config_file: None,
+                policy: None,
                 hosts: HostCommands::default(),
             },
             driver: cluster.driver(),

@@ -1,10 +1,13 @@
 //! Expected access for every route, page and server function, and every role.
 
-use quorate_domain::permission::AccessRole;
+use quorate_domain::{permission::AccessRole, policy::PolicyMode};
 use quorate_test_support::console::Running;
 use reqwest::RequestBuilder;
 
-use crate::examples::{self, Example, ExistingIds};
+use crate::{
+    examples::{self, Example, ExistingIds},
+    policies::with_policy,
+};
 
 const TABLE: &str = include_str!("access.txt");
 const ROLES: [Option<AccessRole>; 7] = [
@@ -29,7 +32,7 @@ struct Credentials {
 async fn every_route_matches_access_table_for_every_role() {
     let table = examples::table(TABLE);
     examples::must_cover_every_route(&table);
-    let console = Running::start().await;
+    let console = Running::with(with_policy(PolicyMode::Propose)).await;
     let existing = ExistingIds::make(&console).await;
     let mut wrong = Vec::new();
     for (column, role) in ROLES.into_iter().enumerate() {

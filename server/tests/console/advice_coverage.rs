@@ -63,6 +63,7 @@ fn findings() -> Vec<String> {
         RemovalScheduled, RemovedAutomatically, LocalRaftAddress, CredentialEnded,
         MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, RegisteredTwice, SourceFailed,
         MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused,
+        PolicyActs, PolicyWaits, PolicyConflict,
         SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, AuditRefuses,
         AuditCopyBehind, AuditCopyFails, AuditReportFails, DiskFull, NotificationFails,
         DataDamaged, DataFileReplaced, RestoreTestFailed, RestoreTestOverdue,
@@ -79,6 +80,7 @@ fn driver_notes() -> Vec<String> {
         MissingPermission, CredentialExpires, CredentialEnded, ClientCertificateExpires,
         RemovalScheduled, TwoClusters, ClusterReplaced, Alarm, SourceFailed, InvalidResponse, MaybeNoMember,
         LeftOutside, SeveralLeaders, FormerVoter, BackendError, EvidenceMissing, RemovesSilentMembers,
+        Discovered,
     );
     all.iter().map(|note| format!("note {note}")).collect()
 }

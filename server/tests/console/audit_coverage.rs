@@ -1,9 +1,12 @@
 //! Every route that changes something writes an audit entry; the table gives a reason for all others.
 
-use quorate_domain::{audit::Filter, permission::AccessRole};
+use quorate_domain::{audit::Filter, permission::AccessRole, policy::PolicyMode};
 use quorate_test_support::console::{CLUSTER, Running};
 
-use crate::examples::{self, ExistingIds};
+use crate::{
+    examples::{self, ExistingIds},
+    policies::with_policy,
+};
 
 /// `METHOD path  action` as recorded, or `nothing` for routes that change nothing.
 const TABLE: &str = include_str!("audit.txt");
@@ -23,7 +26,7 @@ async fn actions(console: &Running) -> Vec<String> {
 async fn every_changing_route_writes_an_audit_entry() {
     let table = examples::table(TABLE);
     examples::must_cover_every_route(&table);
-    let console = Running::start().await;
+    let console = Running::with(with_policy(PolicyMode::Propose)).await;
     let existing = ExistingIds::make(&console).await;
     let token = console.token(AccessRole::Admin).await;
     let mut cookie = console.session(AccessRole::Admin).await;

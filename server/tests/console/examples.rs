@@ -221,6 +221,8 @@ pub async fn of(
         ("POST", "/access/passkeys/remove") => return form(path, "id=none"),
         ("POST", "/snapshots/schedules/{name}") => return form(path, "action=pause"),
         ("POST", "/changes/{id}/decision") => return form(path, "decision=approve&digest=ab"),
+        // Without a decision: the routes of REST cover the pause itself.
+        ("POST", "/clusters/{name}/policy") => return form(path, "decision=none"),
         ("POST", "/maintenance/{id}/end") => return form(path, "how=end&cluster=sim"),
         ("POST", "/plans/{id}/decision") => return form(path, "decision=pause&digest=ab&step=0"),
         ("POST", "/plans/{id}/snapshot") => return form(path, "--part--\r\n"),

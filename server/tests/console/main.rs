@@ -43,6 +43,7 @@ mod openapi;
 mod openziti;
 mod password_guessing;
 mod plans;
+mod policies;
 mod printed_commands;
 mod program;
 mod proxied;

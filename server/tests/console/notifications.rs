@@ -22,10 +22,10 @@ use url::Url;
 use crate::program::Site;
 
 /// The paths and bodies of all requests.
-type Received = Arc<Mutex<Vec<(String, Value)>>>;
+pub type Received = Arc<Mutex<Vec<(String, Value)>>>;
 
 /// Starts a stand-in for receivers and returns its URL.
-async fn receiver(received: &Received) -> String {
+pub async fn receiver(received: &Received) -> String {
     async fn accept(
         State(received): State<Received>,
         uri: Uri,
@@ -47,7 +47,7 @@ async fn receiver(received: &Received) -> String {
 }
 
 /// A receiver as configured in `text`.
-fn configured(text: &str) -> quorate::console::notifications::Receiver {
+pub fn configured(text: &str) -> quorate::console::notifications::Receiver {
     let text = format!("[[notify]]\nseverity = \"info\"\n{text}");
     let configuration = Configuration::parse(&text, []).unwrap();
     receivers(&configuration.notify).unwrap().remove(0)

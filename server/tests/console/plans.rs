@@ -14,17 +14,17 @@ use crate::ctl::{Ctl, exits_with, printed_command};
 /// Its first step waits for a person to start n5.
 const REPLACE: &str = "replace sim n3 --with n5=10.0.0.5:7000";
 
-async fn with_admin(console: Running) -> (Running, Ctl) {
+pub async fn with_admin(console: Running) -> (Running, Ctl) {
     let admin = Ctl::new(&console, AccessRole::Admin).await;
     (console, admin)
 }
 
-async fn newest(ctl: &Ctl) -> Value {
+pub async fn newest(ctl: &Ctl) -> Value {
     ctl.json("plans").await["items"][0].clone()
 }
 
 /// Returns the ID of the newest plan once it has this state.
-async fn until_state(ctl: &Ctl, state: &str) -> String {
+pub async fn until_state(ctl: &Ctl, state: &str) -> String {
     until(state, async || newest(ctl).await["state"] == state).await;
     newest(ctl).await["id"].as_str().unwrap().to_owned()
 }

@@ -14,6 +14,7 @@ mod moved_voter;
 mod openbao;
 mod openraft;
 mod plans;
+mod policies;
 mod polling_cost;
 mod program;
 mod raftadmin;

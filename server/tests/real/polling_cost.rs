@@ -54,6 +54,7 @@ fn setup(connection: Connection) -> ClusterSetup {
             read_only: false,
             ca_file: None,
             config_file: None,
+            policy: None,
             hosts: HostCommands::default(),
         },
         driver: connect(connection).unwrap(),
@@ -194,6 +195,6 @@ async fn soak_polls_cost_what_the_documentation_says() {
             );
         }
     }
-    assert!(idle["openbao"].lines <= 10 && viewed["openbao"].lines <= 40);
+    assert!(idle["openbao"].lines <= 10 && viewed["openbao"].lines <= 64);
     watched.console.stop().await;
 }

@@ -75,12 +75,13 @@ type Node struct {
 	// Origin is the address of the agent, Address that of Raft.
 	Origin, Address string
 
-	options Options
-	machine *machine
-	cuts    *cuts.Transport
-	store   *boltdb.BoltStore
-	server  *http.Server
-	load    atomic.Int64
+	options  Options
+	machine  *machine
+	cuts     *cuts.Transport
+	store    *boltdb.BoltStore
+	server   *http.Server
+	load     atomic.Int64
+	requests protocol.RequestCounter
 	// Live counts the keys reported as changed after replay.
 	Live   atomic.Int64
 	ended  chan struct{}
@@ -142,6 +143,7 @@ func (n *Node) start() error {
 			ReadTokens:      []protocol.Token{protocol.NewToken(n.options.ReadToken)},
 			ChangeTokens:    []protocol.Token{protocol.NewToken(n.options.Token)},
 			RecoveryCommand: n.options.RecoveryCommand,
+			Requests:        &n.requests,
 		},
 	})
 	if err != nil {

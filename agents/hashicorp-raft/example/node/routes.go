@@ -137,6 +137,7 @@ func toAgent(leader raft.ServerID, address raft.ServerAddress, request *http.Req
 }
 
 func (n *Node) read(w http.ResponseWriter, request *http.Request) {
+	n.requests.CountRead()
 	value, known := n.Get(request.PathValue("key"))
 	if !known {
 		http.NotFound(w, request)
@@ -155,6 +156,7 @@ func (n *Node) writeValue(w http.ResponseWriter, request *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
+	n.requests.CountWrite()
 	w.WriteHeader(http.StatusNoContent)
 }
 

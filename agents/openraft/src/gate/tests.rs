@@ -57,6 +57,7 @@ fn healthy() -> GroupView {
             .collect(),
         fault: None,
         burned: vec!["n9".to_owned()],
+        requests: None,
     }
 }
 

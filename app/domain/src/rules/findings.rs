@@ -18,6 +18,7 @@ mod complaint;
 mod history;
 mod member;
 mod note;
+pub(crate) mod policy;
 mod restore_test;
 mod snapshot;
 mod warning;
@@ -44,6 +45,7 @@ pub(crate) fn findings(status: &ClusterStatus<'_>) -> Vec<Finding> {
     remove_symptoms_of_lost_quorum(&mut found);
     history::history_findings(status, &mut found);
     work::work_findings(status, &mut found);
+    policy::policy_findings(status, &mut found);
     let nodes = status.observation.nodes.iter();
     let causes: Vec<FindingCode> = nodes.filter_map(|it| access::cause(status, it)).collect();
     let is_symptom = |finding: &Finding| !causes.contains(&finding.code);

@@ -17,7 +17,8 @@ use crate::types::{
 
 pub use crate::types::{
     ClusterState, Finding, FindingCode, ForcedRecovery, History, Memory, OpenWork, Registration,
-    Severity, SnapshotStatus, Trends, Verdict,
+    RequestCounts, RequestReading, Severity, SnapshotStatus, Traffic, TrafficReport, Trends,
+    Verdict,
 };
 
 /// Time between two lag samples, in milliseconds.

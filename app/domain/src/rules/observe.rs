@@ -10,4 +10,6 @@ pub mod participation;
 pub mod quorum;
 pub mod readiness;
 pub(super) mod status;
+pub(super) mod traffic;
 pub(super) mod trends;
+pub(crate) mod zones;

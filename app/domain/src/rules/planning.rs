@@ -3,4 +3,5 @@
 pub mod change;
 pub mod maintenance;
 pub mod plan;
+pub mod policy;
 mod project;

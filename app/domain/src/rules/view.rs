@@ -5,20 +5,21 @@ use crate::rules::{
     findings,
     observe::{
         leader::CLAIM_HOLDS_MS,
-        quorum::of_configs,
         readiness::{self, Evidence},
         status::{ClusterStatus, MemberStatus},
+        traffic::zone_round_trips,
+        zones::zones,
     },
 };
 use crate::text;
 use crate::types::{
-    Answer, ClusterName, ClusterState, Finding, FindingCode, Member, MemberId, Memory, Observation,
+    Answer, ClusterName, ClusterState, Finding, FindingCode, Member, Memory, Observation,
     PictureMember, Quorum, Registration, Timestamp, Unseal, Verdict,
 };
 
 pub use crate::types::{
     ActionVerdict, ClusterSummary, ClusterView, LagSource, Leader, LeaderStatus, MemberState,
-    MemberView,
+    MemberView, PolicyState, PolicyStatus, Zone, ZoneRoundTrip,
 };
 
 mod actions;
@@ -54,7 +55,7 @@ pub fn summary(view: &ClusterView) -> ClusterSummary {
         title: view.title.clone(),
         version: view.version.clone(),
         tags: view.tags.clone(),
-        zones: zones(&view.members),
+        zones: view.zones.iter().map(|it| it.name.clone()).collect(),
         sentence: view.sentence.clone(),
         verdict: view.verdict,
         leader: view.leader.clone(),
@@ -69,27 +70,6 @@ pub fn summary(view: &ClusterView) -> ClusterSummary {
             .collect(),
         lag_history: worst_lag_history(view),
     }
-}
-
-fn zones(members: &[MemberView]) -> Vec<String> {
-    let mut zones: Vec<String> = members.iter().filter_map(|m| m.zone.clone()).collect();
-    zones.sort();
-    zones.dedup();
-    zones
-}
-
-/// The zones without which the other voters are no majority. Empty without a quorum: then no zone
-/// is to blame.
-fn critical_zones(view: &ClusterView) -> Vec<String> {
-    let mut zones = zones(&view.members);
-    zones.retain(|zone| {
-        let stays = |id: &MemberId| {
-            let member = view.member(id);
-            member.is_some_and(|it| it.participation.counts && it.zone.as_ref() != Some(zone))
-        };
-        view.quorum.holds() && !of_configs(&view.quorum.configs, stays).holds()
-    });
-    zones
 }
 
 /// The largest lag of any member at each sample, aligned at the newest.
@@ -147,13 +127,16 @@ fn initial_view(state: &ClusterState) -> ClusterView {
         running_change: state.running_change.clone(),
         maintenance: state.work.maintenance.clone(),
         plan: state.work.plan.clone(),
+        policy: state.work.policy.clone(),
         removes_after_ms: None,
         thresholds: *thresholds,
         read_only: *read_only,
         tolerance_history: state.memory.tolerance_history.clone(),
         last_snapshot_at: state.memory.last_snapshot_at,
         snapshots: state.memory.snapshots.clone(),
-        critical_zones: Vec::new(),
+        zones: Vec::new(),
+        zone_round_trips: Vec::new(),
+        round_trip_text: None,
         group: None,
         groups: None,
     }
@@ -200,7 +183,9 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
         .filter_map(|member| member.lag)
         .max();
     view.findings = found;
-    view.critical_zones = critical_zones(view);
+    view.zones = zones(view);
+    view.zone_round_trips = zone_round_trips(&view.members, status.memory, status.now);
+    view.round_trip_text = text::round_trips(&view.zone_round_trips);
     view.capabilities.clone_from(&observation.capabilities);
 }
 
@@ -246,6 +231,9 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding])
     let says = row.says();
     let memory = status.memory;
     let agreed = status.leader.member.as_ref() == Some(&member.id);
+    let progress = status.observation.progress.get(&member.id);
+    let traffic = memory.recent_traffic(&member.id, status.now);
+    let traffic = traffic.filter(|_| row.answering);
     let readiness = readiness::readiness(Evidence {
         answer: row
             .report
@@ -277,13 +265,13 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding])
             .or_else(|| memory.last_applied.get(&member.id).copied()),
         lag: row.lag.map(|(lag, _)| lag),
         lag_source: row.lag.map(|(_, source)| source),
-        last_contact_ms: status
-            .observation
-            .progress
-            .get(&member.id)
-            .and_then(|progress| progress.last_contact_ms),
+        last_contact_ms: progress.and_then(|it| it.last_contact_ms),
         age_ms: row.age_ms,
         answering: row.answering,
+        is_lost: status.leader.member.is_some()
+            && !agreed
+            && !row.participation.counts
+            && progress.is_some_and(|it| it.is_lost),
         store_full: says
             .and_then(|says| says.store)
             .is_some_and(|store| store.is_full()),
@@ -303,6 +291,8 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding])
             .restarted_at
             .get(&member.id)
             .map(|at| status.now.since(*at)),
+        requests_per_second: traffic.map(|it| it.requests_per_second),
+        reads_per_second: traffic.map(|it| it.reads_per_second),
     }
 }
 
@@ -310,8 +300,13 @@ fn texts_about(member: &Member, found: &[Finding]) -> Vec<String> {
     found
         .iter()
         .filter(|finding| finding.member.as_ref() == Some(&member.id))
-        // It is already shown as `maintenance`, with its details.
-        .filter(|finding| finding.code != FindingCode::InMaintenance)
+        // They are already shown as `maintenance` and `policy`.
+        .filter(|it| {
+            !matches!(
+                it.code,
+                FindingCode::InMaintenance | FindingCode::PolicyActs
+            )
+        })
         .map(|finding| finding.text.clone())
         .collect()
 }

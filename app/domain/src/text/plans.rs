@@ -25,6 +25,7 @@ pub(crate) fn plan_title(goal: &Goal, view: &ClusterView) -> String {
         } => format!("Upgrade to {version}"),
         Goal::Defragment => "Defragment all voters".to_owned(),
         Goal::Recover { .. } => format!("Recover {}", view.name),
+        Goal::Reshape { shape } => super::policy_title(shape, view),
     };
     match &view.group {
         Some(group) => format!("{title} in {group}"),
@@ -46,6 +47,8 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
         Goal::Restart {
             version: Some(version),
         } => vec!["restart", cluster, "--version", version],
+        // It is that of the proposal, once that has an ID.
+        Goal::Reshape { .. } => return String::new(),
         Goal::Defragment => vec!["defragment", cluster, "--all"],
         Goal::Recover {
             from,
@@ -228,6 +231,7 @@ pub(crate) fn wait_reason(reason: &WaitReason, step: &PlanStep) -> Option<String
             "{not_now}Another member has a problem: the cluster would tolerate fewer failures than the preview showed."
         ),
         WaitReason::NotInSync => format!("{name} is not in sync yet."),
+        WaitReason::FailureUnconfirmed => super::failure_unconfirmed(name),
         WaitReason::Settling => return None,
     })
 }
@@ -264,6 +268,11 @@ pub fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
             "The requester or an approver no longer has the permission for this plan.".to_owned()
         }
         StopReason::ClusterGone => "The cluster is no longer configured.".to_owned(),
+        StopReason::MemberReturned => format!("{name} takes part again, so it stays as it is."),
+        StopReason::LeaderElsewhere => {
+            "The cluster chooses its leader itself, and has chosen one in another zone each time."
+                .to_owned()
+        }
         StopReason::Healed => super::has_healed(),
         StopReason::WrongResult(mismatch) => super::mismatch(mismatch),
     }

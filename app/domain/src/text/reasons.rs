@@ -68,6 +68,8 @@ pub const fn reason(code: ReasonCode) -> &'static str {
         ReasonCode::NoTolerance => "no failure tolerated",
         ReasonCode::EvenVoters => "even number of voters",
         ReasonCode::LastVoterOfZone => "last voter of its zone",
+        ReasonCode::ZoneBecomesCritical => "a zone becomes critical",
+        ReasonCode::SurvivesZoneLoss => "survives the loss of more zones",
         ReasonCode::NoSpare => "no learner left",
         ReasonCode::LagGrowing => "lag is growing",
         ReasonCode::TargetChosenByBackend => "the backend chooses the next leader",

@@ -32,6 +32,8 @@ pub enum AuthMethod {
     CommandLine,
     /// Quorate itself.
     Console,
+    /// The policy of a cluster.
+    Policy,
     /// Nobody was authenticated (a failed sign-in).
     Nobody,
 }
@@ -43,7 +45,7 @@ impl AuthMethod {
         match self {
             Self::Token => Origin::Token,
             Self::CommandLine => Origin::CommandLine,
-            Self::Console => Origin::Console,
+            Self::Console | Self::Policy => Origin::Console,
             Self::Nobody => Origin::Nobody,
             _ => Origin::Person,
         }

@@ -31,6 +31,14 @@ pub struct MembershipRules {
     pub upgrades_by_minor_version: bool,
 }
 
+impl MembershipRules {
+    /// Quorate can make an empty, running node a learner, and needs only its API address for that.
+    #[must_use]
+    pub const fn adds_running_nodes(self) -> bool {
+        self.adds_by_api_address && !self.joins_as_voter
+    }
+}
+
 /// What the reports of a backend prove, and how Quorate works with it.
 #[derive(Clone, Copy, Debug)]
 pub struct BackendProfile {
@@ -40,6 +48,8 @@ pub struct BackendProfile {
     /// The reported contact is the leader's call to the member. A member's call to the leader works
     /// from any address and proves nothing.
     pub is_contact_evidence: bool,
+    /// A leader reports which members it has lost.
+    pub reports_failures: bool,
     /// The longest election with default settings.
     pub election_ms: u64,
     /// A member's own index includes entries whose acknowledgement never reached the leader.
@@ -57,6 +67,8 @@ pub struct BackendProfile {
     pub has_defragmentation: bool,
     /// kubeadm runs it as a static pod.
     pub is_part_of_kubeadm: bool,
+    /// It writes each request for its metrics to its audit log.
+    pub logs_metrics_requests: bool,
     /// It runs inside Quorate: it needs no seeds, and the lag of its members is a setting.
     pub is_simulated: bool,
     /// The most that a restore test can prove; `None` if there is no such test.
@@ -154,6 +166,7 @@ impl Kind {
         let usual = BackendProfile {
             contact_lost_ms: Some(2_000),
             is_contact_evidence: true,
+            reports_failures: !matches!(self, Self::Raftadmin),
             election_ms: 5_000,
             needs_index_from_leader: false,
             ignores_lost_leader_as_learner: false,
@@ -163,6 +176,7 @@ impl Kind {
             is_named_by_program: false,
             has_defragmentation: false,
             is_part_of_kubeadm: false,
+            logs_metrics_requests: false,
             is_simulated: false,
             best_restore_level: None,
         };
@@ -177,6 +191,7 @@ impl Kind {
                 contact_lost_ms: Some(10_000),
                 is_contact_evidence: false,
                 election_ms: 13_000,
+                logs_metrics_requests: true,
                 best_restore_level: Some(RestoreLevel::Decrypts),
                 ..usual
             },

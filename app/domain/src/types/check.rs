@@ -97,6 +97,8 @@ pub enum ReasonCode {
     NoTolerance,
     EvenVoters,
     LastVoterOfZone,
+    /// The cluster would no longer survive the loss of a zone.
+    ZoneBecomesCritical,
     NoSpare,
     LagGrowing,
     TargetChosenByBackend,
@@ -121,6 +123,8 @@ pub enum ReasonCode {
     NoOtherChange,
     Level,
     MajorityHolds,
+    /// The cluster would survive the loss of a zone that it does not survive now.
+    SurvivesZoneLoss,
 }
 
 /// The result of one rule, with its sentence.

@@ -1,6 +1,10 @@
 //! The activity of a cluster: elections, findings, changes and snapshots on one timeline.
 
-use serde::{Deserialize, Serialize};
+use serde::{
+    Deserialize, Deserializer, Serialize,
+    de::{DeserializeOwned, Error as _},
+};
+use serde_json::Value;
 
 use crate::types::{
     ChangeId, ChangeState, ClusterName, FindingCode, MemberId, Severity, Term, Timestamp,
@@ -27,12 +31,14 @@ pub enum EventKind {
         member: MemberId,
     },
     FindingRaised {
+        #[serde(deserialize_with = "from_name")]
         code: FindingCode,
         member: Option<MemberId>,
         severity: Severity,
         text: String,
     },
     FindingCleared {
+        #[serde(deserialize_with = "from_name")]
         code: FindingCode,
         member: Option<MemberId>,
         text: String,
@@ -40,15 +46,27 @@ pub enum EventKind {
     MembershipChanged {
         text: String,
     },
+    /// A decision of the cluster's policy, or its pause.
+    Policy {
+        text: String,
+    },
     Change {
         /// On the wire, `id` is the ID of the event itself.
         #[serde(rename = "change")]
         id: ChangeId,
+        #[serde(deserialize_with = "from_name")]
         state: ChangeState,
         text: String,
         actor: String,
         ticket: Option<String>,
     },
+}
+
+/// Reads a large enum through a `Value`. Directly inside a tagged enum, serde would add a second copy
+/// of its names, matched byte by byte, to the browser's program.
+fn from_name<'de, D: Deserializer<'de>, T: DeserializeOwned>(from: D) -> Result<T, D::Error> {
+    let name = Value::String(String::deserialize(from)?);
+    T::deserialize(&name).map_err(D::Error::custom)
 }
 
 #[cfg(test)]

@@ -97,6 +97,9 @@ pub enum FindingCode {
     InMaintenance,
     MaintenanceOverdue,
     PlanPaused,
+    PolicyActs,
+    PolicyWaits,
+    PolicyConflict,
     SnapshotLate,
     SnapshotFails,
     SnapshotSmall,
@@ -173,6 +176,9 @@ impl FindingCode {
             Self::InMaintenance => "in-maintenance",
             Self::MaintenanceOverdue => "maintenance-overdue",
             Self::PlanPaused => "plan-paused",
+            Self::PolicyActs => "policy-acts",
+            Self::PolicyWaits => "policy-waits",
+            Self::PolicyConflict => "policy-conflict",
             Self::SnapshotLate => "snapshot-late",
             Self::SnapshotFails => "snapshot-fails",
             Self::SnapshotSmall => "snapshot-small",
@@ -213,6 +219,9 @@ impl FindingCode {
                 | Self::EvenVoters
                 | Self::InMaintenance
                 | Self::PlanPaused
+                | Self::PolicyActs
+                | Self::PolicyWaits
+                | Self::PolicyConflict
                 | Self::SnapshotLate
                 | Self::SnapshotFails
                 | Self::SnapshotSmall

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{Capability, Kind, MemberId, Membership, Revision, Term, Timestamp};
+use crate::types::{
+    Capability, DiscoveredNode, Kind, MemberId, Membership, Revision, Term, Timestamp,
+};
 
 pub use crate::types::{LeadingNode, ResponseDetails, ResponseStatus, Unseal, UnsealProgress};
 
@@ -233,6 +235,9 @@ pub struct Progress {
     pub last_contact_ms: Option<u64>,
     /// The backend's own health report, if it has one.
     pub healthy: Option<bool>,
+    /// The leader itself reports that it has lost contact with the member. False if that is unknown.
+    #[serde(default)]
+    pub is_lost: bool,
 }
 
 /// A fact from the driver that may become a finding.
@@ -316,6 +321,8 @@ pub enum Note {
         /// The number of addresses from its last valid answer that stay in use.
         kept: u64,
     },
+    /// What DNS or a catalogue among the seeds lists now, members included.
+    Discovered { nodes: Vec<DiscoveredNode> },
     /// An answer had the wrong shape or size.
     InvalidResponse { address: String, why: String },
     /// Listed as a learner, but possibly only connected and not a member.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::{
     Actor, Approvals, ChangeId, Check, ClusterName, MemberId, Mismatch, Needed, NextStep, Picture,
-    Recovery, RecoveryStep, Role, Timestamp,
+    Recovery, RecoveryStep, Reshape, Role, Timestamp,
 };
 
 /// What a plan achieves. Each entry of `with` is a learner by name or ID, the address of a new
@@ -47,6 +47,13 @@ pub enum Goal {
         #[serde(default)]
         with: Vec<String>,
     },
+    /// Only a policy has this goal.
+    Reshape {
+        /// The browser does not read it, which keeps its program small.
+        #[cfg_attr(target_arch = "wasm32", serde(skip))]
+        #[cfg_attr(not(target_arch = "wasm32"), serde(flatten))]
+        shape: Reshape,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,7 +71,7 @@ pub struct PlanRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PlanState {
-    /// A preview. Nothing is saved.
+    /// A preview; or, with an ID, the plan of a policy that a person may start.
     Proposed,
     AwaitingApproval,
     Running,
@@ -134,6 +141,9 @@ pub struct Plan {
     pub approvals: Option<Approvals>,
     #[serde(default)]
     pub recovery: Option<Box<Recovery>>,
+    /// Its policy has cancelled it, because it was no longer needed.
+    #[serde(default)]
+    pub is_withdrawn: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -175,6 +185,9 @@ pub struct PlanStep {
     pub needs_confirmation: bool,
     /// A client runs the command of this step, so no other may. Resuming the plan frees it.
     pub claimed: bool,
+    /// It runs only while the leader reports that it has lost the member.
+    #[serde(default)]
+    pub needs_failure: bool,
     /// The plan stops if the step takes longer, in milliseconds.
     pub timeout_ms: u64,
     pub started_at: Option<Timestamp>,
@@ -212,6 +225,11 @@ pub enum Task {
         as_voter: bool,
     },
     Promote,
+    Demote,
+    /// Done when a member of one of these zones leads.
+    LeadIn {
+        zones: Vec<String>,
+    },
     /// Done at once if the member does not lead.
     MoveLeadership,
     /// Moves leadership first if the member leads, like `Defragment`.
@@ -271,7 +289,7 @@ impl Goal {
             | Self::Resize { with, .. }
             | Self::Evacuate { with, .. }
             | Self::Recover { with, .. } => with,
-            Self::Restart { .. } | Self::Defragment => &[],
+            Self::Restart { .. } | Self::Defragment | Self::Reshape { .. } => &[],
         }
     }
 }
@@ -301,6 +319,7 @@ impl PlanStep {
             command: None,
             needs_confirmation: false,
             claimed: false,
+            needs_failure: false,
             timeout_ms,
             started_at: None,
             ended_at: None,
@@ -319,6 +338,8 @@ impl Task {
             Self::Snapshot
             | Self::AddLearner { .. }
             | Self::Promote
+            | Self::Demote
+            | Self::LeadIn { .. }
             | Self::MoveLeadership
             | Self::Remove
             | Self::Defragment => PlanStepKind::Change,
@@ -349,6 +370,8 @@ pub enum WaitReason {
     /// The cluster would tolerate fewer failures than the preview showed.
     LowTolerance,
     NotInSync,
+    /// The leader does not report the member as failed now.
+    FailureUnconfirmed,
     /// A person must give Quorate a credential that the restored cluster accepts.
     Credential,
     /// Its condition holds, but not for long enough.
@@ -375,6 +398,10 @@ pub enum StopReason {
     /// The requester or an approver has lost the permission.
     PermissionLost,
     ClusterGone,
+    /// The failed member takes part again.
+    MemberReturned,
+    /// The backend has chosen leaders in other zones only.
+    LeaderElsewhere,
     /// The cluster has a leader again, and the recovery has rewritten nothing.
     Healed,
     WrongResult(Mismatch),

@@ -128,6 +128,9 @@ impl FindingCode {
             | Self::CertificateExpires
             | Self::SourceFailed
             | Self::PlanPaused
+            | Self::PolicyActs
+            | Self::PolicyWaits
+            | Self::PolicyConflict
             | Self::SnapshotLate
             | Self::SnapshotFails
             | Self::SnapshotSmall

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    ChangeId, ClusterName, History, HostCommands, Kind, MemberId, Observation, OpenPlan,
-    Reservation, RestoreTestStatus, SnapshotStatus, Term, Thresholds, Timestamp,
+    ChangeId, ClusterName, History, HostCommands, Kind, MemberId, Observation, OpenPlan, Policy,
+    PolicyAction, PolicyStatus, Reservation, RestoreTestStatus, SnapshotStatus, Term, Thresholds,
+    Timestamp, Traffic, TrafficReport,
 };
 
 /// Everything known about one cluster: the input of every rule.
@@ -20,11 +21,14 @@ pub struct ClusterState {
     pub running_change: Option<ChangeId>,
 }
 
-/// The maintenance and the plan of a cluster.
+/// The maintenance, the plan and the policy of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenWork {
     pub maintenance: Vec<Reservation>,
     pub plan: Option<OpenPlan>,
+    pub policy: Option<PolicyStatus>,
+    /// The newest, one for each member.
+    pub policy_actions: Vec<PolicyAction>,
 }
 
 /// The configuration of a cluster.
@@ -33,12 +37,14 @@ pub struct Registration {
     pub name: ClusterName,
     pub kind: Kind,
     pub tags: Vec<String>,
+    /// Read it with [`Registration::zone_of`]: keys may be patterns.
     pub zones: BTreeMap<String, String>,
     pub thresholds: Thresholds,
     pub read_only: bool,
     /// The path of the private certificate authority, which printed commands need.
     pub ca_file: Option<String>,
     pub hosts: HostCommands,
+    pub policy: Option<Policy>,
     /// The absolute path of Quorate's configuration, unless commands find it by default.
     pub config_file: Option<String>,
 }
@@ -95,6 +101,10 @@ pub struct Memory {
     pub away_at: BTreeMap<MemberId, Timestamp>,
     /// Whether this Quorate may also change the cluster under another name.
     pub has_other_name: bool,
+    /// Only while a viewer or a policy needs it.
+    pub traffic: BTreeMap<MemberId, Traffic>,
+    /// The newest metrics of each member, and when they were requested.
+    pub traffic_reports: BTreeMap<MemberId, (Timestamp, TrafficReport)>,
     pub trends: Trends,
     pub history: History,
 }

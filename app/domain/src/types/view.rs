@@ -4,9 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::{
     Capability, ChangeId, ClusterName, Finding, FindingCode, GroupsView, Kind, LagSource, Leader,
-    LeaderStatus, Level, MemberId, MemberState, OpenPlan, Participation, PictureMember, Quorum,
-    Readiness, Reads, ReasonCode, Reservation, ResponseStatus, Revision, Role, SnapshotStatus,
-    StoreSize, Term, Thresholds, Timestamp, Verb, Verdict, capability,
+    LeaderStatus, Level, MemberId, MemberState, OpenPlan, Participation, PictureMember,
+    PolicyStatus, Quorum, Readiness, Reads, ReasonCode, Reservation, ResponseStatus, Revision,
+    Role, SnapshotStatus, StoreSize, Term, Thresholds, Timestamp, Verb, Verdict, Zone,
+    ZoneRoundTrip, capability,
 };
 
 /// Whether an action on a member (or on the cluster) is allowed, and if not, why.
@@ -44,6 +45,9 @@ pub struct MemberView {
     /// Age of its own last answer; `None` if it never answered.
     pub age_ms: Option<u64>,
     pub answering: bool,
+    /// The agreed leader itself reports that it has lost contact with this member.
+    #[cfg_attr(target_arch = "wasm32", serde(skip))]
+    pub is_lost: bool,
     /// Its store has reached its quota, or the next requests exceed it.
     pub store_full: bool,
     pub store: Option<StoreSize>,
@@ -63,6 +67,11 @@ pub struct MemberView {
     pub lag_history: Vec<u64>,
     /// Time since the last observed (re)start of the process.
     pub restarted_ms: Option<u64>,
+    /// Client requests that it serves itself, without Quorate's own; `None` if unknown.
+    pub requests_per_second: Option<u64>,
+    /// The reads among them.
+    #[cfg_attr(target_arch = "wasm32", serde(skip))]
+    pub reads_per_second: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -93,14 +102,22 @@ pub struct ClusterView {
     /// One entry for each member in maintenance.
     pub maintenance: Vec<Reservation>,
     pub plan: Option<OpenPlan>,
+    /// `None` without `[clusters.policy]`.
+    pub policy: Option<PolicyStatus>,
     /// The backend removes a member by itself that stays away this long, in milliseconds.
     pub removes_after_ms: Option<u64>,
     pub thresholds: Thresholds,
     pub read_only: bool,
     /// (moment, failures tolerated) for the last 24 h, oldest first.
     pub tolerance_history: Vec<(Timestamp, i64)>,
-    /// Zones whose loss would stop the cluster.
-    pub critical_zones: Vec<String>,
+    /// The zones of its members, by name.
+    pub zones: Vec<Zone>,
+    /// Between zones, where the backend reports them.
+    #[serde(default)]
+    #[cfg_attr(target_arch = "wasm32", serde(skip))]
+    pub zone_round_trips: Vec<ZoneRoundTrip>,
+    /// The same in words; `None` without any.
+    pub round_trip_text: Option<String>,
     /// When Quorate last took a snapshot.
     pub last_snapshot_at: Option<Timestamp>,
     pub snapshots: SnapshotStatus,

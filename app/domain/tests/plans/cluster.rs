@@ -203,6 +203,15 @@ impl Cluster {
                 require(!node.votes, "already a voter")?;
                 node.votes = true;
             }
+            Action::Demote { member } => {
+                require(
+                    !matches!(self.kind, Kind::Vault | Kind::Etcd),
+                    "nothing demotes",
+                )?;
+                let node = self.member(member)?;
+                require(node.votes, "already a learner")?;
+                node.votes = false;
+            }
             Action::Remove { member } => {
                 let exits = self.kind == Kind::Etcd;
                 let node = self.member(member)?;

@@ -16,6 +16,7 @@ mod reservation;
 mod run;
 mod sabotage;
 mod search;
+mod year;
 
 macro_rules! check_backends {
     ($($name:ident: $kind:ident),*) => {$(

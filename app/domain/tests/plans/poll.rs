@@ -34,7 +34,7 @@ pub fn observe(cluster: &Cluster, now: Timestamp) -> Observation {
         let progress = Progress {
             last_index: Some(last_index(node)),
             last_contact_ms: Some(0),
-            healthy: None,
+            ..Progress::default()
         };
         (node.id(), progress)
     });
@@ -136,6 +136,7 @@ fn capabilities(cluster: &Cluster) -> Vec<Capability> {
         action,
         supported: match action {
             Verb::AddLearner | Verb::Promote => cluster.kind != Kind::Vault,
+            Verb::Demote => !matches!(cluster.kind, Kind::Vault | Kind::Etcd),
             Verb::Defragment => cluster.kind == Kind::Etcd,
             _ => matches!(action, Verb::Remove | Verb::Transfer | Verb::Snapshot),
         },

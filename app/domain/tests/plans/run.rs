@@ -142,6 +142,7 @@ impl Run {
                 .filter_map(Reserved::reservation)
                 .collect(),
             plan: plan::summary(&self.plan),
+            ..OpenWork::default()
         };
         remember(&mut self.state, &self.cluster, self.now);
         let view = view::render(&self.state, self.now);
@@ -320,6 +321,7 @@ pub fn initial_state(cluster: &Cluster) -> ClusterState {
     ClusterState {
         registration: Registration {
             config_file: None,
+            policy: None,
             name: "model".into(),
             kind: cluster.kind,
             tags: Vec::new(),

@@ -220,8 +220,8 @@ fn goal(kind: &Goal, main: &str, with: &str) -> Option<Goal> {
         Goal::Evacuate { .. } => Goal::Evacuate { zone: main?, with },
         Goal::Restart { .. } => Goal::Restart { version: main },
         Goal::Defragment => Goal::Defragment,
-        // It has a page of its own.
-        Goal::Recover { .. } => return None,
+        // A recovery has a page of its own, and only a policy reshapes.
+        Goal::Recover { .. } | Goal::Reshape { .. } => return None,
     })
 }
 
@@ -264,7 +264,7 @@ fn main_field(view: &ClusterView, goal: &Goal, value: RwSignal<String>) -> AnyVi
             view! { <TextField id=id label=words::VERSION value=value hint=hint is_name=true/> }
                 .into_any()
         }
-        Goal::Defragment | Goal::Recover { .. } => ().into_any(),
+        Goal::Defragment | Goal::Recover { .. } | Goal::Reshape { .. } => ().into_any(),
     }
 }
 
@@ -273,7 +273,9 @@ fn with_field(view: &ClusterView, goal: &Goal, value: RwSignal<String>) -> AnyVi
     let label = match goal {
         Goal::Replace { .. } => words::WITH_ONE,
         Goal::Resize { .. } | Goal::Evacuate { .. } => words::WITH_MANY,
-        Goal::Restart { .. } | Goal::Defragment | Goal::Recover { .. } => return ().into_any(),
+        Goal::Restart { .. } | Goal::Defragment | Goal::Recover { .. } | Goal::Reshape { .. } => {
+            return ().into_any();
+        }
     };
     let (address_hint, example) = text::of_backend(view.kind).address_hint();
     let mut hints = vec![address_hint.to_owned()];

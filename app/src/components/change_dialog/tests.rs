@@ -30,7 +30,7 @@ fn view() -> ClusterView {
         "members": [], "findings": [], "capabilities": [], "actions": [], "worst_lag": 0,
         "running_change": null, "maintenance": [],
         "thresholds": {"lag_warn": 1000, "lag_promote": 100, "silent_after_ms": 5000},
-        "read_only": false, "tolerance_history": [], "critical_zones": [],
+        "read_only": false, "tolerance_history": [], "zones": [],
         "snapshots": quorate_domain::health::SnapshotStatus::default(),
     }))
     .unwrap()

@@ -119,7 +119,9 @@ const fn tone(what: &EventKind) -> Tone {
         EventKind::FindingRaised { severity, .. } => Tone::of_severity(*severity),
         EventKind::FindingCleared { .. } => Tone::Ok,
         EventKind::LeaderLost { .. } => Tone::Warn,
-        EventKind::LeaderAgreed { .. } | EventKind::MembershipChanged { .. } => Tone::Plain,
+        EventKind::LeaderAgreed { .. }
+        | EventKind::MembershipChanged { .. }
+        | EventKind::Policy { .. } => Tone::Plain,
         EventKind::Change { state, .. } => Tone::of_change(*state),
     }
 }

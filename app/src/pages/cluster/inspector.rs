@@ -116,6 +116,10 @@ fn facts(view: &ClusterView, member: &MemberView) -> Vec<(&'static str, String)>
         (words::APPLIED, figure(member.applied_index)),
         // As in the table: the last known lag of a member that does not respond is out of date.
         (words::LAG, figure(member.lag.filter(|_| member.answering))),
+        (
+            words::REQUESTS,
+            member.requests_per_second.map(figures::number),
+        ),
         (words::NAMES_LEADER, Some(named)),
         (
             words::LAST_CONTACT,

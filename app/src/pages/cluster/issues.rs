@@ -38,8 +38,8 @@ pub fn Issues(cluster: LiveCluster) -> impl IntoView {
 /// Begins the key of the issue that is shown in full.
 const URGENT: char = '!';
 
-/// The findings that no banner of a plan or a maintenance replaces. Critical ones stay, unless a
-/// running recovery repairs or causes them.
+/// The findings that no banner of a plan, a maintenance or a policy replaces. Critical ones stay,
+/// unless a running recovery repairs or causes them.
 fn shown(view: &ClusterView) -> impl Iterator<Item = &Finding> {
     let plan = view.plan.as_ref().filter(|plan| plan.state.is_active());
     let is_recovering = plan.is_some_and(|plan| plan.is_recovery);
@@ -53,7 +53,10 @@ fn shown(view: &ClusterView) -> impl Iterator<Item = &Finding> {
         let is_repaired = member.is_some_and(|(plan, id)| plan.leaving.contains(id));
         let has_banner = matches!(
             finding.code,
-            FindingCode::InMaintenance | FindingCode::PlanPaused
+            FindingCode::InMaintenance
+                | FindingCode::PlanPaused
+                | FindingCode::PolicyActs
+                | FindingCode::PolicyWaits
         );
         finding.severity == Severity::Critical || !(is_repaired || has_banner)
     })

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use quorate_domain::{
     timestamp::Timestamp,
-    view::{ClusterView, LeaderStatus},
+    view::{ClusterView, LeaderStatus, Zone},
 };
 
 use super::live_cluster::LiveCluster;
@@ -104,11 +104,18 @@ fn snapshot(view: &ClusterView, now: Timestamp) -> Figure {
 
 /// `None` if no zone is known.
 fn zones(view: &ClusterView) -> Option<Figure> {
-    let count = words::zone_count(view);
-    let (value, note, tone) = match view.critical_zones.as_slice() {
+    let count = view.zones.len();
+    let critical = view.zones.iter().filter(|it| !it.survives_loss);
+    let critical: Vec<String> = critical.map(|it| it.name.clone()).collect();
+    let can_promote = |it: &Zone| it.survives_loss_after_promotions;
+    let (value, note, tone) = match critical.as_slice() {
         _ if count == 0 => return None,
-        [] if view.quorum.holds() => (count.to_string(), words::ANY_ZONE_MAY_FAIL, Tone::Plain),
-        [] => (count.to_string(), "", Tone::Plain),
+        // Then no zone is to blame.
+        _ if !view.quorum.holds() => (count.to_string(), "", Tone::Plain),
+        [] => (count.to_string(), words::ANY_ZONE_MAY_FAIL, Tone::Plain),
+        zones if view.zones.iter().all(can_promote) => {
+            (words::critical(zones), words::PROMOTIONS_HELP, Tone::Warn)
+        }
         zones => (words::critical(zones), words::ZONE_LOSS, Tone::Warn),
     };
     Some(figure(words::ZONES, value, note.to_owned(), tone))

@@ -30,6 +30,7 @@ pub fn Members(cluster: LiveCluster, chosen: Memo<Option<String>>) -> impl IntoV
         memo(move || cluster.read(|view| view.members.iter().any(has)))
     };
     let (zoned, versioned) = (known(|m| m.zone.is_some()), known(|m| m.version.is_some()));
+    let measured = known(|m| m.requests_per_second.is_some());
     let none = memo(move || ids.with(Vec::is_empty));
     view! {
         <section class="panel members-panel" aria-label=words::MEMBERS>
@@ -37,6 +38,7 @@ pub fn Members(cluster: LiveCluster, chosen: Memo<Option<String>>) -> impl IntoV
                 class="members"
                 class:members-unzoned=move || !zoned.get()
                 class:members-unversioned=move || !versioned.get()
+                class:members-unmeasured=move || !measured.get()
             >
                 <caption class="unseen">{words::MEMBERS}</caption>
                 <thead>
@@ -46,6 +48,7 @@ pub fn Members(cluster: LiveCluster, chosen: Memo<Option<String>>) -> impl IntoV
                         <th scope="col">{words::STATE}</th>
                         <th scope="col" class="members-zone">{words::ZONE}</th>
                         <th scope="col" class="num">{words::LAG}</th>
+                        <th scope="col" class="num members-requests">{words::REQUESTS}</th>
                         <th scope="col">{words::LAST_SEEN}</th>
                         <th scope="col" class="members-version">{words::VERSION}</th>
                         <th scope="col" class="needs-script"><span class="unseen">{words::ACTIONS}</span></th>
@@ -66,8 +69,13 @@ pub fn Members(cluster: LiveCluster, chosen: Memo<Option<String>>) -> impl IntoV
 
 /// Voters before learners, each sorted by name, so that a new leader moves no row.
 pub(super) fn sorted_member_ids(view: &ClusterView) -> Vec<MemberId> {
-    let mut ranked: Vec<&MemberView> = view.members.iter().collect();
-    ranked.sort_by_key(|member| (!member.role.votes(), natural_key(&member.name)));
+    let rank = |member: &MemberView| (!member.role.votes(), natural_key(&member.name));
+    // `sort_by_key` would add kilobytes to the first page, for a handful of members.
+    let mut ranked: Vec<&MemberView> = Vec::new();
+    for member in &view.members {
+        let place = ranked.partition_point(|other| rank(other) <= rank(member));
+        ranked.insert(place, member);
+    }
     ranked.into_iter().map(|member| member.id.clone()).collect()
 }
 
@@ -92,6 +100,10 @@ fn row(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> AnyV
         _ if view.is_led_by(&member.id) => "–".to_owned(),
         Some(lag) if member.answering => figures::number(lag),
         _ => words::UNKNOWN.to_owned(),
+    });
+    let requests = text(|_, member| match member.requests_per_second {
+        Some(requests) => figures::number(requests),
+        None => "–".to_owned(),
     });
     let tags = memo(move || {
         member.with_view(|view, m| {
@@ -120,6 +132,7 @@ fn row(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> AnyV
             <td class="members-state">{reactive_view(move || tags.get().map(|(_, _, state, in_maintenance)| view! { <StateTag state in_maintenance/> }))}</td>
             <td class="members-zone">{move || zone.get()}</td>
             <td class="num" data-label=words::LAG>{move || lag.get()}</td>
+            <td class="num members-requests" data-label=words::REQUESTS>{move || requests.get()}</td>
             <td class="members-seen" data-label=words::LAST_SEEN>{move || answered.get()}</td>
             <td class="members-version" data-label=words::VERSION>{move || version.get()}</td>
             <td class="members-act needs-script">{actions(cluster, member, id)}</td>

@@ -56,7 +56,7 @@ fn goals(view: &ClusterView) -> Vec<Goal> {
             with: Vec::new(),
         });
     }
-    if has_groups || words::zone_count(view) > 1 {
+    if has_groups || view.zones.len() > 1 {
         goals.push(Goal::Evacuate {
             zone: String::new(),
             with: Vec::new(),

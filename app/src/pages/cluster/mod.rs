@@ -26,6 +26,7 @@ pub mod live_cluster;
 pub mod maintenance;
 mod members;
 mod menu;
+mod policy;
 mod running;
 mod snapshots;
 mod tolerance;
@@ -97,6 +98,7 @@ fn ClusterOverview(cluster: LiveCluster) -> impl IntoView {
     let has_maintenance = memo(move || state.with(|state| !state.maintenance.is_empty()));
     view! {
         <head::Head cluster/>
+        {policy::policy(cluster)}
         <running::Running cluster/>
         <issues::Issues cluster/>
         {reactive_view(move || has_maintenance.get().then(|| {

@@ -17,6 +17,8 @@ use super::{
 };
 use crate::{live::Live, live::PageState, reactive::memo, rendered, sample, session::UserSession};
 
+mod policy;
+
 const HOSTILE: &str = "<img src=x onerror=alert(1)>\"'&";
 
 fn part(
@@ -86,9 +88,7 @@ fn figures_show_leader_lag_snapshot_and_critical_zone() {
 #[test]
 fn figures_explain_unknown_values() {
     let mut view = sample::view();
-    view.members
-        .iter_mut()
-        .for_each(|member| member.zone = None);
+    view.zones.clear();
     view.last_snapshot_at = None;
     view.leader.status = LeaderStatus::Unknown;
     view.leader_sentence = "Leader unknown. Too few voters respond.".to_owned();
@@ -107,7 +107,7 @@ fn member_table_has_header_and_one_row_per_member() {
     let html = table(sample::view(), AccessRole::Admin);
     assert!(html.contains("<tbody>") && html.contains("<thead>"));
     assert_eq!(html.matches("scope=\"row\"").count(), 7);
-    assert_eq!(html.matches("scope=\"col\"").count(), 8);
+    assert_eq!(html.matches("scope=\"col\"").count(), 9);
     assert!(html.contains("52,114"));
     assert!(html.contains("41 s ago"));
 }

@@ -186,14 +186,24 @@ fn by_zone(
     chosen: Memo<Option<String>>,
 ) -> AnyView {
     let columns = arrangement.zones().into_iter().map(|(zone, members)| {
+        let name = zone.clone();
+        let loss = memo(move || cluster.read(|view| words::zone_loss(view, name.as_deref())));
         view! {
             <section class="topo-zone">
                 <h3 class="topo-zone-name">{zone.unwrap_or_else(|| words::NO_ZONE.to_owned())}</h3>
+                <p class="topo-zone-loss">{move || loss.get()}</p>
                 <ul>{cards_of(cluster, members, chosen)}</ul>
             </section>
         }
     });
-    scrollable(view! { <div class="topo-zones">{columns.collect_view()}</div> }.into_any())
+    let round_trips = memo(move || cluster.read(words::round_trips));
+    scrollable(
+        view! {
+            <div class="topo-zones">{columns.collect_view()}</div>
+            <p class="topo-round-trips">{move || round_trips.get()}</p>
+        }
+        .into_any(),
+    )
 }
 
 fn scrollable(graph: AnyView) -> AnyView {

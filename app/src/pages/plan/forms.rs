@@ -16,13 +16,13 @@ use crate::{
     words::{approval::TITLE, fleet, plans as words},
 };
 
-/// Pause or resume, and cancel. Once the plan has ended, work goes on at its cluster.
+/// Start, pause or resume, and cancel. Once the plan has ended, work goes on at its cluster.
 pub fn controls(shown: &ShownPlan) -> Option<AnyView> {
     let first = match shown.plan.state {
         PlanState::Running | PlanState::Waiting => Some(button("pause", words::PAUSE)),
         PlanState::Paused => Some(button("resume", words::RESUME)),
         PlanState::AwaitingApproval => None,
-        PlanState::Proposed => return None,
+        PlanState::Proposed => Some(start_button()),
         PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled => {
             let href = cluster_path(shown.plan.cluster.as_str());
             return Some(view! { <a class="button" href=href>{fleet::OPEN}</a> }.into_any());
@@ -31,8 +31,12 @@ pub fn controls(shown: &ShownPlan) -> Option<AnyView> {
     if !shown.can_control {
         return Some(view! { <p class="why act-why">{words::WHY_ROLE}</p> }.into_any());
     }
-    let confirm = button("cancel", words::CANCEL);
-    let cancel = ask_first(words::CANCEL, words::CANCEL_EFFECT, confirm);
+    let cancel = if shown.plan.state == PlanState::Proposed {
+        button("cancel", words::DISMISS)
+    } else {
+        let confirm = button("cancel", words::CANCEL);
+        ask_first(words::CANCEL, words::CANCEL_EFFECT, confirm)
+    };
     let buttons = view! { {first} {cancel} };
     Some(form(shown, "head-actions", buttons.into_any()))
 }
@@ -84,6 +88,13 @@ pub fn approval(shown: &ShownPlan) -> Option<AnyView> {
     });
     let given = facts(approvals, is_waiting);
     Some(view! { <Panel id="approval" title=TITLE>{given} {decide}</Panel> }.into_any())
+}
+
+fn start_button() -> AnyView {
+    view! {
+        <button class="button button-primary" type="submit" name="decision" value="start">{words::START_PROPOSED}</button>
+    }
+    .into_any()
 }
 
 fn button(value: &'static str, label: &'static str) -> AnyView {

@@ -5,7 +5,7 @@ use quorate_domain::{
     plan::{Goal, Plan, PlanState},
 };
 
-use super::details;
+use super::{details, forms};
 use crate::{
     live::ShownPlan,
     rendered::{
@@ -93,4 +93,15 @@ fn plan_survives_the_live_document() {
     let shown = ShownPlan::new(restart(PlanState::Running, 1, 3), true);
     let json = serde_json::to_value(&shown).unwrap_or_default();
     assert_eq!(crate::live::parsed::<ShownPlan>(&[json]), [shown]);
+}
+
+#[test]
+fn proposed_plan_can_be_started_or_dismissed() {
+    let controls = |can_control: bool| {
+        let shown = ShownPlan::new(restart(PlanState::Proposed, 0, 3), can_control);
+        html(|| leptos::prelude::IntoAny::into_any(forms::controls(&shown)))
+    };
+    let texts = ["value=\"start\"", "Dismiss", "value=\"ab12\""];
+    assert_contains(&controls(true), &texts);
+    assert!(!controls(false).contains("<form"));
 }

@@ -46,6 +46,7 @@ fn settings(directory: &Path, clusters: &[Cluster]) -> Settings {
         .map(|(number, cluster)| ClusterSetup {
             registration: Registration {
                 config_file: None,
+                policy: None,
                 name: format!("cluster-{number}").into(),
                 kind: Kind::Simulated,
                 tags: Vec::new(),

@@ -66,6 +66,7 @@ impl Access {
             AuthMethod::BreakGlass
             | AuthMethod::CommandLine
             | AuthMethod::Console
+            | AuthMethod::Policy
             | AuthMethod::Nobody => KnownGrants::Unknown,
             _ => self.known_grants(&operator.key()).await?,
         };

@@ -127,8 +127,11 @@ impl StepUp {
         }
         match operator.actor.means {
             // A user who can write to the data directory does not need this. For emergency access, the
-            // link that was created there is the proof.
-            AuthMethod::CommandLine | AuthMethod::Console | AuthMethod::BreakGlass => {
+            // link that was created there is the proof. A policy has no session that could be stolen.
+            AuthMethod::CommandLine
+            | AuthMethod::Console
+            | AuthMethod::BreakGlass
+            | AuthMethod::Policy => {
                 return Ok(None);
             }
             AuthMethod::Token if rules.tokens => return Ok(None),

@@ -167,6 +167,11 @@ pub(super) const MIGRATIONS: &[&str] = &[
          state TEXT NOT NULL
      ) STRICT, WITHOUT ROWID;
 
+     CREATE TABLE policies (
+         name TEXT PRIMARY KEY,
+         state TEXT NOT NULL
+     ) STRICT, WITHOUT ROWID;
+
      CREATE TABLE schedules (
          name TEXT PRIMARY KEY,
          state TEXT NOT NULL

@@ -6,8 +6,13 @@ use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 use futures::FutureExt as _;
 use quorate_audit_log::Intent;
 use quorate_domain::{
-    change::Step, cluster::MemberId, groups::Fleet, health::History, observation::Observation,
-    recovery::NodeProbe, timestamp::Timestamp,
+    change::Step,
+    cluster::MemberId,
+    groups::Fleet,
+    health::{History, TrafficReport},
+    observation::Observation,
+    recovery::NodeProbe,
+    timestamp::Timestamp,
 };
 use quorate_drivers::{
     Applied, Depth, Driver, Exchange, SnapshotTarget, discovery::MemberAddresses,
@@ -99,6 +104,12 @@ impl ClusterClient {
         tokio::time::timeout(deadline + CONFIRM_GRACE, reading)
             .await
             .ok()?
+    }
+
+    /// Empty if the driver panicked, which must not end the polls.
+    pub(crate) async fn traffic(&self, deadline: Duration) -> Vec<(MemberId, TrafficReport)> {
+        let reading = AssertUnwindSafe(self.driver.traffic(deadline)).catch_unwind();
+        reading.await.unwrap_or_default()
     }
 
     pub(crate) async fn is_listening(&self, address: &str, deadline: Duration) -> bool {

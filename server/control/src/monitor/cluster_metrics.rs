@@ -1,11 +1,22 @@
-//! Metrics about the state of clusters, for alert rules and dashboards. Each cluster has a fixed
+//! Metrics about the state of clusters, for alert rules and dashboards. Each cluster has a bounded
 //! number of them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Mutex, PoisonError},
+};
 
 use quorate_domain::{
     health::{Finding, FindingCode, Severity, Verdict},
     snapshots::{RestoreLevel, RestoreTestStatus},
-    view::{ClusterView, MemberState},
+    view::{ClusterView, MemberState, PolicyState},
 };
+
+/// A series cannot be removed, and a backend can report ever new zones.
+const MOST_ZONE_SERIES: usize = 16;
+
+/// The zones that have a series, by cluster. Global, like the metrics themselves.
+static ZONE_SERIES: Mutex<BTreeMap<String, BTreeSet<String>>> = Mutex::new(BTreeMap::new());
 
 /// Updates the metrics of a cluster.
 pub(crate) fn update(view: &ClusterView) {
@@ -52,6 +63,35 @@ pub(crate) fn update(view: &ClusterView) {
             "quorate_cluster_members", "cluster" => name.to_owned(), "state" => state_name
         )
         .set(number(members.count()));
+    }
+    gauge("quorate_cluster_zones", number(view.zones.len()));
+    let critical = view.zones.iter().filter(|it| !it.survives_loss);
+    gauge("quorate_cluster_zones_critical", number(critical.count()));
+    update_zones(view);
+    if let Some(policy) = &view.policy {
+        for (state, state_name) in PolicyState::NAMES {
+            metrics::gauge!(
+                "quorate_cluster_policy", "cluster" => name.to_owned(), "state" => state_name
+            )
+            .set(number((policy.state == state).into()));
+        }
+    }
+}
+
+fn update_zones(view: &ClusterView) {
+    let mut series = ZONE_SERIES.lock().unwrap_or_else(PoisonError::into_inner);
+    let names = series.entry(view.name.to_string()).or_default();
+    for zone in &view.zones {
+        if names.len() < MOST_ZONE_SERIES {
+            names.insert(zone.name.clone());
+        }
+    }
+    for name in names.iter() {
+        let zone = view.zones.iter().find(|it| it.name == *name);
+        metrics::gauge!(
+            "quorate_zone_survives_loss", "cluster" => view.name.to_string(), "zone" => name.clone()
+        )
+        .set(zone.map_or(f64::NAN, |it| number(it.survives_loss.into())));
     }
 }
 

@@ -412,6 +412,9 @@ impl ClusterMonitor {
         if let Some(fleet) = self.client.groups() {
             let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
             quorate_domain::groups::with_groups(&mut view, &fleet, now);
+            if let Some(policy) = &self.registration.policy {
+                quorate_domain::policy::add_conflict_of_program(&mut view, policy);
+            }
         }
         view
     }

@@ -40,6 +40,7 @@ mod polling;
 mod row;
 mod saved_state;
 mod schedule;
+mod traffic;
 mod views;
 
 pub(crate) use known_addresses::SavedAddresses;
@@ -171,7 +172,10 @@ impl ClusterMonitor {
 
     /// The monitor of one group of a program: has the program's registration and its own driver.
     pub(crate) fn of_group(program: &Self, group: &str, client: ClusterClient) -> Self {
-        let (registration, rules) = (program.registration.clone(), program.join_allowed.clone());
+        let (mut registration, rules) =
+            (program.registration.clone(), program.join_allowed.clone());
+        // The policy and its issues are those of the program.
+        registration.policy = None;
         let (intervals, known) = (program.intervals(), SavedClusterState::default());
         let mut monitor = Self::new(registration, client, rules, intervals, known);
         monitor.group = Some(group.to_owned());

@@ -4,7 +4,12 @@
 use std::sync::PoisonError;
 
 use quorate_domain::{
-    groups::Fleet, health::OpenWork, maintenance::Reservation, plan::OpenPlan, view::ClusterView,
+    groups::Fleet,
+    health::OpenWork,
+    maintenance::Reservation,
+    plan::OpenPlan,
+    policy::{PolicyAction, PolicyStatus},
+    view::ClusterView,
 };
 
 use super::ClusterMonitor;
@@ -24,6 +29,22 @@ impl ClusterMonitor {
             (Some(group), None) => drop(self.groups.plans.lock().remove(group)),
         }
         self.share_work();
+    }
+
+    pub(crate) fn set_policy(&self, status: PolicyStatus) {
+        let earlier = self.state.write().work.policy.replace(status.clone());
+        if earlier != Some(status) {
+            self.share_work();
+        }
+    }
+
+    pub(crate) fn add_policy_action(&self, action: PolicyAction) {
+        /// More than can happen while one is shown.
+        const KEPT: usize = 8;
+        let actions = &mut self.state.write().work.policy_actions;
+        actions.retain(|it| it.member != action.member);
+        actions.insert(0, action);
+        actions.truncate(KEPT);
     }
 
     /// Whether a recovery of it, or of one of its groups, is open.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_audit_log::Draft;
 use quorate_domain::{
     job::ChangeState,
-    plan::{self, Next, Plan, PlanState, Task},
+    plan::{self, Next, Plan, PlanRequest, PlanState, Task},
     recovery::RecoveryStep,
 };
 
@@ -47,11 +47,11 @@ impl Plans {
         self.command(Command::Cancel, operator, id, decision).await
     }
 
-    /// Confirms that the current manual step was carried out. With `step`, its number from 1, a late
+    /// Starts a proposal, or confirms that the current manual step was carried out. With `step`, its number from 1, a late
     /// confirmation cannot count for the restart of the next member.
     ///
     /// # Errors
-    /// As [`Plans::pause`].
+    /// As [`Plans::pause`]; for a proposal, as [`Plans::submit`].
     pub async fn confirm(
         &self,
         operator: &Operator,
@@ -82,6 +82,19 @@ impl Plans {
         let plan = self.get(operator, id).await?;
         self.require_permissions(operator, &plan).await?;
         let reason = request::optional_reason(&decision.reason)?;
+        if plan.state == PlanState::Proposed
+            && matches!(command, Command::Confirm(None | Some(1)) | Command::Resume)
+        {
+            let request = PlanRequest {
+                goal: plan.goal,
+                group: None,
+                revision: None,
+                digest: Some(plan.digest),
+                reason: reason.unwrap_or(plan.reason),
+                ticket: None,
+            };
+            return self.submit(operator, plan.cluster.as_str(), &request).await;
+        }
         let (plans, operator) = (self.clone(), operator.clone());
         detached("changing a plan", async move {
             let done = plans.carry_out(command, &operator, &plan, reason).await;
@@ -226,7 +239,8 @@ fn position(plan: &Plan) -> usize {
 
 pub(super) fn wrong_state(plan: &Plan) -> ControlError {
     let state = match plan.state {
-        PlanState::Proposed | PlanState::AwaitingApproval => "is waiting for approval",
+        PlanState::Proposed => "is only proposed",
+        PlanState::AwaitingApproval => "is waiting for approval",
         PlanState::Running | PlanState::Waiting => "is running",
         PlanState::Paused => "is paused",
         PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled => "has ended",

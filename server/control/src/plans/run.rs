@@ -6,12 +6,13 @@ use std::{sync::Arc, time::Duration};
 use quorate_audit_log::Draft;
 use quorate_domain::{
     action::{Action, Verb},
+    audit::AuthMethod,
     change::Expectation,
     cluster::MemberId,
     job::{Change, StepState},
     maintenance::{Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
     plan::{
-        self, Evidence, Next, PartOf, Plan, PlanState, PlanStep, PlanStepKind, StepChange,
+        self, Evidence, Goal, Next, PartOf, Plan, PlanState, PlanStep, PlanStepKind, StepChange,
         StopReason, Task, WaitReason, Work,
     },
     recovery::NodeProbe,
@@ -211,6 +212,9 @@ impl Plans {
 
     async fn is_still_permitted(&self, plan: &Plan, operator: &Operator) -> Result<bool> {
         let (access, scope) = (&self.changes.access, self.monitor.scope(&plan.cluster));
+        if operator.actor.means == AuthMethod::Policy && !self.is_automatic(&plan.cluster) {
+            return Ok(false);
+        }
         for permission in permissions(plan) {
             if !access
                 .has_permission(operator, permission, Some(scope))
@@ -288,7 +292,12 @@ impl Plans {
         by: Option<Draft>,
     ) -> Result<Plan> {
         let mut plan = run.plan();
-        let has_begun = plan.state != PlanState::AwaitingApproval;
+        plan.is_withdrawn = by
+            .as_ref()
+            .is_some_and(|it| it.action == super::policies::WITHDRAWN);
+        // A policy waits after its plan, even if no step has run.
+        let has_way_on =
+            plan.state != PlanState::AwaitingApproval || matches!(plan.goal, Goal::Reshape { .. });
         let facts = self.read_facts(&mut plan).await?;
         if let Some(id) = plan.current().and_then(|(_, step)| step.change.as_ref()) {
             let change = self.changes.find(id).await?;
@@ -303,7 +312,7 @@ impl Plans {
                 self.changes.cancel_wait(id).await?;
             }
         }
-        let view = facts.as_ref().filter(|_| has_begun).map(|it| &it.view);
+        let view = facts.as_ref().filter(|_| has_way_on).map(|it| &it.view);
         plan::end(&mut plan, state, outcome.clone(), view, self.core.now());
         let entry = by.unwrap_or_else(|| draft(None, "plan_ended", &plan, &outcome));
         self.update(run, plan.clone(), requester, Some(entry))

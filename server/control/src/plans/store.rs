@@ -136,6 +136,19 @@ impl WorkTable {
         Ok(rows.into_iter().map(row).collect())
     }
 
+    /// Newest first.
+    pub(super) async fn newest<T: DeserializeOwned + Send + Unpin + 'static>(
+        &self,
+        cluster: &ClusterName,
+        limit: u32,
+    ) -> Result<Vec<T>> {
+        let page = self
+            .list
+            .page(&self.database, std::slice::from_ref(cluster), None, limit);
+        let page: Page<(Json<T>,)> = page.await?;
+        Ok(page.map(|(Json(document),)| document).items)
+    }
+
     pub(super) async fn page<T: DeserializeOwned + Send + Unpin + 'static>(
         &self,
         monitor: &Monitor,

@@ -7,6 +7,7 @@ use futures::{StreamExt as _, stream};
 use quorate_domain::{
     action::Verb,
     approval::{ApprovalRequirement, Approvals, Needed},
+    audit::AuthMethod,
     cluster::ClusterName,
     control_chars::is_control_or_bidi,
     permission::Permission,
@@ -17,7 +18,7 @@ use quorate_domain::{
 };
 use serde_json::json;
 
-use super::{Plans, draft, permissions, store::Requester};
+use super::{PlanRun, Plans, commands::wrong_state, draft, permissions, store::Requester};
 use crate::{
     ControlError, Operator, Result,
     auth::step_up::{ProofId, ProtectedAction, add_evidence},
@@ -31,7 +32,7 @@ pub(super) const REFUSAL: &str = "plan";
 /// More new members than any Raft cluster has.
 const MAX_NEW_MEMBERS: usize = 32;
 /// Each group of a plan is polled for its preview, and has about five steps.
-const MAX_GROUPS: usize = 1_000;
+pub(super) const MAX_GROUPS: usize = 1_000;
 
 impl Plans {
     /// All steps that reach `goal`, based on a fresh poll. Changes nothing.
@@ -47,6 +48,12 @@ impl Plans {
     ) -> Result<Plan> {
         let monitor = self.monitor_of(operator, cluster, group).await?;
         validate_goal(goal)?;
+        if matches!(goal, Goal::Reshape { .. }) {
+            return Err(ControlError::invalid(
+                "only a policy has this goal",
+                "Read the plan that it proposes.",
+            ));
+        }
         let view = self.monitor.view_for_change(&monitor).await;
         let mut plan = self.propose(&monitor, view, goal).await?;
         if let Some(demand) = self.approval_demand(&monitor, &plan) {
@@ -152,7 +159,19 @@ impl Plans {
         if let Err(error) = self.require_no_other_plan(&plan) {
             return Err(self.refused(&operator, &cluster, error).await);
         }
+        let proposal = self.proposal_for(&plan, &operator)?;
+        // Its task must not withdraw it in the meantime.
+        let mut proposer = match &proposal {
+            Some(run) => Some(run.requester.lock().await),
+            None => None,
+        };
         self.begin(&monitor, &mut plan, &operator, request);
+        if let Some(proposed) = proposal.as_ref().map(|it| it.plan()) {
+            if proposed.state != PlanState::Proposed {
+                return Err(wrong_state(&proposed));
+            }
+            (plan.id, plan.command) = (proposed.id, proposed.command);
+        }
         let what = format!("requested, with {} steps.", plan.steps.len());
         let mut draft = draft(Some(&operator), "plan_requested", &plan, &what);
         (draft.reason, draft.seen) = (Some(plan.reason.clone()), seen);
@@ -170,9 +189,35 @@ impl Plans {
         self.table
             .record_and_save(&self.core, Some(draft), row, (&plan, &requester))
             .await?;
-        let run = self.add(plan.clone(), requester);
-        self.core.loops.spawn(self.clone().run(run));
+        match proposal.as_ref().zip(proposer.as_deref_mut()) {
+            Some((run, proposer)) => {
+                *proposer = requester;
+                self.show(run, plan.clone());
+            }
+            None => self.spawn(plan.clone(), requester),
+        }
         Ok(plan)
+    }
+
+    pub(super) fn spawn(&self, plan: Plan, requester: Requester) {
+        let run = self.add(plan, requester);
+        self.core.loops.spawn(self.clone().run(run));
+    }
+
+    /// The proposal that a person starts with `plan`. Only a policy may have its goal otherwise.
+    fn proposal_for(&self, plan: &Plan, operator: &Operator) -> Result<Option<Arc<PlanRun>>> {
+        if !matches!(plan.goal, Goal::Reshape { .. }) || operator.actor.means == AuthMethod::Policy
+        {
+            return Ok(None);
+        }
+        let mut open = self.all_open().into_iter();
+        match open.find(|it| it.state == PlanState::Proposed && it.digest == plan.digest) {
+            Some(proposal) => self.running(&proposal).map(Some),
+            None => Err(ControlError::WrongState {
+                what: "the policy does not propose this plan".to_owned(),
+                hint: "Nothing was done. Read the cluster again to see what its policy wants.",
+            }),
+        }
     }
 
     fn begin(
@@ -243,6 +288,9 @@ impl Plans {
             let of_hosts = hosts.iter().filter_map(|host| Some(fleet?.groups_of(host)));
             of_hosts.flatten().collect::<Vec<_>>()
         });
+        if let (Goal::Reshape { shape }, Some(_)) = (goal, &view.groups) {
+            names.extend(shape.changes.keys().cloned());
+        }
         let mut seen = std::collections::BTreeSet::new();
         names.retain(|name| seen.insert(name.clone()));
         if names.len() > MAX_GROUPS {
@@ -254,15 +302,7 @@ impl Plans {
                 "Make a plan for each group.",
             ));
         }
-        let read = |group: String| async move {
-            let monitor = self.monitor.monitor_of(monitor.name(), Some(&group))?;
-            Some(self.monitor.view_for_change(&monitor).await)
-        };
-        let groups: Vec<_> = stream::iter(names).map(read).buffered(8).collect().await;
-        let groups: Option<Vec<ClusterView>> = groups.into_iter().collect();
-        let groups = groups.ok_or(ControlError::Internal {
-            doing: "reading the groups of a host",
-        })?;
+        let groups = self.views_of_groups(monitor, names).await?;
         let planned = monitor.with_fleet(|fleet| {
             let subject = Subject {
                 view: &view,
@@ -281,9 +321,28 @@ impl Plans {
         Ok(plan)
     }
 
+    pub(super) async fn views_of_groups(
+        &self,
+        program: &ClusterMonitor,
+        names: Vec<String>,
+    ) -> Result<Vec<ClusterView>> {
+        let read = |group: String| async move {
+            let monitor = self.monitor.monitor_of(program.name(), Some(&group))?;
+            Some(self.monitor.view_for_change(&monitor).await)
+        };
+        let groups: Vec<_> = stream::iter(names).map(read).buffered(8).collect().await;
+        let groups: Option<Vec<ClusterView>> = groups.into_iter().collect();
+        groups.ok_or(ControlError::Internal {
+            doing: "reading the groups of a program",
+        })
+    }
+
     fn require_no_other_plan(&self, plan: &Plan) -> Result<()> {
-        let open: Vec<Plan> = self.open.lock().values().map(|it| it.plan()).collect();
-        let Some(other) = open.iter().find(|it| super::overlaps(it, plan)) else {
+        let mut open = self
+            .all_open()
+            .into_iter()
+            .filter(|it| it.state != PlanState::Proposed);
+        let Some(other) = open.find(|it| super::overlaps(it, plan)) else {
             return Ok(());
         };
         let check = Check::new(
@@ -363,7 +422,7 @@ fn validate_goal(goal: &Goal) -> Result<()> {
             from_snapshot,
             ..
         } => from.as_ref().or(from_snapshot.as_ref()),
-        Goal::Resize { .. } | Goal::Defragment => None,
+        Goal::Resize { .. } | Goal::Defragment | Goal::Reshape { .. } => None,
     };
     name.map_or(Ok(()), |name| request::validate_name(name))?;
     if goal.with().len() > MAX_NEW_MEMBERS {

@@ -7,7 +7,7 @@ use quorate_domain::{
     action::Verb,
     capability::Capability,
     cluster::{Member, MemberId, Membership, Revision, Role, Term},
-    observation::{Progress, SelfReport},
+    observation::SelfReport,
 };
 use serde::{Deserialize, Deserializer};
 
@@ -115,6 +115,8 @@ pub(super) struct View {
     pub membership: Configuration,
     #[serde(default, deserialize_with = "bounded_map")]
     pub progress: BTreeMap<String, FollowerProgress>,
+    #[serde(default, deserialize_with = "bounded_list")]
+    pub activity: Vec<Activity>,
     #[serde(default, deserialize_with = "optional_sentence")]
     pub fault: Option<String>,
 }
@@ -146,6 +148,16 @@ pub(super) struct MemberLine {
 pub(super) struct FollowerProgress {
     pub matched_index: Option<u64>,
     pub last_contact_ms: Option<u64>,
+}
+
+/// The last sign of life of another member.
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Activity {
+    #[serde(deserialize_with = "identifier")]
+    pub member: String,
+    #[serde(deserialize_with = "identifier")]
+    pub state: String,
+    pub last_active_ms: Option<u64>,
 }
 
 impl Configuration {
@@ -288,18 +300,6 @@ impl View {
             revision: Revision(self.membership.revision.clone()),
             members: simple.members,
         })
-    }
-
-    pub fn progress(&self) -> BTreeMap<MemberId, Progress> {
-        let progress = |follower: &FollowerProgress| Progress {
-            last_index: follower.matched_index,
-            last_contact_ms: follower.last_contact_ms,
-            healthy: None,
-        };
-        let follower = self.progress.iter();
-        follower
-            .map(|(id, follower)| (MemberId(id.clone()), progress(follower)))
-            .collect()
     }
 }
 

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
-    health::History,
+    health::{History, TrafficReport},
     observation::{Note, Observation, SelfReport},
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -28,6 +28,7 @@ use super::{
     recent::Recent,
     recovery::{self, complete_probe, status_wait},
     replacement::Decision,
+    traffic,
 };
 use crate::{
     Applied, Depth, Diagnosis, Driver, SnapshotTarget, discovery::MemberAddresses,
@@ -132,6 +133,16 @@ pub(crate) trait Backend: Sized + Send + Sync {
         _url: &Url,
         _wait: Duration,
     ) -> Option<String> {
+        None
+    }
+
+    /// What the metrics of `member` at `url` report, for [`Driver::traffic`].
+    async fn traffic(
+        &self,
+        _member: &MemberId,
+        _url: &Url,
+        _wait: Duration,
+    ) -> Option<TrafficReport> {
         None
     }
 
@@ -306,6 +317,13 @@ impl<B: Backend> Driver for PolledDriver<B> {
             starts.insert(member.clone(), start);
         }
         starts.get(member).cloned()
+    }
+
+    async fn traffic(&self, deadline: Duration) -> Vec<(MemberId, TrafficReport)> {
+        let members = self.backend.cluster().state().answering_members();
+        let read =
+            |id: MemberId, url: Url| async move { self.backend.traffic(&id, &url, deadline).await };
+        traffic::read_all(members, read).await
     }
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {

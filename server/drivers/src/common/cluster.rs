@@ -116,6 +116,15 @@ impl<M> ClusterState<M> {
         members.iter().filter_map(with_url).collect()
     }
 
+    /// The members whose API address answered the last poll.
+    pub(crate) fn answering_members(&self) -> Vec<(MemberId, Url)> {
+        let members = self.membership.iter().flat_map(|it| &it.members);
+        members
+            .filter_map(|it| Some((it.id.clone(), self.address_book.url_of(it)?)))
+            .filter(|(_, url)| self.answered.contains(url))
+            .collect()
+    }
+
     /// The leader that `step` was decided on, else the last one, and its API address.
     pub(crate) fn leader_of(&self, step: &Step) -> Option<(MemberId, Url)> {
         let id = step.leader.as_ref().or(self.leader.as_ref())?;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::{address, error::SourceError, seed::Catalogue, source::SourceAnswer};
 use crate::{
     Secret,
-    common::wire_text::{identifier, optional_identifier},
+    common::wire_text::{identifier, is_safe_identifier, optional_identifier},
     http::{Client, HttpError, Reply, may_refer_to},
 };
 
@@ -23,6 +23,7 @@ const QUERY_EVERY: Duration = Duration::from_secs(15);
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a blocking query waits for a change. Consul adds up to a sixteenth.
 pub(super) const BLOCKING_WAIT: Duration = Duration::from_secs(30);
+const MAX_ZONE_BYTES: usize = 64;
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -35,6 +36,33 @@ struct Instance {
     service_address: Option<String>,
     #[serde(default)]
     service_port: u16,
+    service_meta: Option<Placement>,
+    node_meta: Option<Placement>,
+    service_locality: Option<Placement>,
+    locality: Option<Placement>,
+}
+
+/// Metadata, or a locality.
+#[derive(Debug, Deserialize)]
+struct Placement {
+    zone: Option<String>,
+    #[serde(rename = "Zone")]
+    capitalized_zone: Option<String>,
+}
+
+impl Instance {
+    /// An invalid zone is ignored, so that it does not hide the addresses.
+    fn zone(&self) -> Option<&String> {
+        let places = [
+            &self.service_meta,
+            &self.node_meta,
+            &self.service_locality,
+            &self.locality,
+        ];
+        let places = places.into_iter().flatten();
+        let mut zones = places.filter_map(|it| it.zone.as_ref().or(it.capitalized_zone.as_ref()));
+        zones.find(|zone| (1..=MAX_ZONE_BYTES).contains(&zone.len()) && is_safe_identifier(zone))
+    }
 }
 
 /// The present instances. With `since`, waits until they change, at most [`BLOCKING_WAIT`].
@@ -100,7 +128,13 @@ fn found(catalogue: &Catalogue, reply: &Reply) -> Result<SourceAnswer, SourceErr
         return Err(SourceError::NoPort);
     }
     let index = reply.header(INDEX).and_then(|text| text.parse().ok());
+    let zones = instances.iter().filter_map(|instance| {
+        let url = instance_url(instance).filter(|url| addresses.contains(url))?;
+        Some((url, instance.zone()?.clone()))
+    });
+    let zones = zones.collect();
     Ok(SourceAnswer {
+        zones,
         index: index.filter(|index| *index > 0),
         ..SourceAnswer::new(addresses, QUERY_EVERY)
     })
@@ -113,5 +147,31 @@ fn from_http_error(why: HttpError) -> SourceError {
             SourceError::NotConsul(why)
         }
         why => SourceError::Consul(why),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn takes_the_first_valid_zone() {
+        for (text, expected) in [
+            (
+                r#"{"ServiceMeta":{"zone":"a"},"NodeMeta":{"zone":"b"}}"#,
+                "a",
+            ),
+            (
+                r#"{"ServiceMeta":{"zone":""},"NodeMeta":{"zone":"b"}}"#,
+                "b",
+            ),
+            (r#"{"NodeMeta":null,"ServiceLocality":{"Zone":"c"}}"#, "c"),
+            (r#"{"NodeMeta":{"zone":"a\u001bb"}}"#, "none"),
+        ] {
+            let instance: Instance = serde_json::from_str(text).unwrap();
+            assert_eq!(instance.zone().map_or("none", String::as_str), expected);
+        }
     }
 }

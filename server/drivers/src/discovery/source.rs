@@ -1,6 +1,6 @@
 //! A source of seed addresses, and how often to query it.
 
-use std::{fmt, net::SocketAddr, time::Duration};
+use std::{collections::BTreeMap, fmt, net::SocketAddr, time::Duration};
 
 use tokio::time::timeout;
 use url::Url;
@@ -31,6 +31,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug)]
 pub(super) struct SourceAnswer {
     pub addresses: Vec<Url>,
+    pub zones: BTreeMap<Url, String>,
     /// How long it is valid, within limits.
     pub valid_for: Duration,
     /// The index to wait for the next change from, if the source supports that.
@@ -42,6 +43,7 @@ impl SourceAnswer {
         let valid_for = valid_for.clamp(MIN_VALIDITY, MAX_VALIDITY);
         Self {
             addresses,
+            zones: BTreeMap::new(),
             valid_for,
             index: None,
         }

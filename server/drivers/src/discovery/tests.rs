@@ -49,6 +49,11 @@ fn answer(addresses: &[&str]) -> Result<SourceAnswer, SourceError> {
     Ok(SourceAnswer::new(addresses, Duration::ZERO))
 }
 
+fn discovered(shared: &Shared) -> Vec<String> {
+    let nodes = shared.discovered_nodes().into_iter();
+    nodes.map(|node| node.address).collect()
+}
+
 #[test]
 fn failing_source_keeps_its_last_answer() {
     let reported = Arc::new(SeedRecorder::default());
@@ -84,10 +89,13 @@ fn failing_source_keeps_its_last_answer() {
     assert_eq!(kept(&shared), (0, true));
     shared.learn(1, answer(&["https://b:1", "https://a:1"]));
     assert!(shared.notes().is_empty());
+    assert_eq!(discovered(&shared), ["https://a:1", "https://b:1"]);
     shared.learn(1, Err(SourceError::NoName));
     assert_eq!(kept(&shared), (2, true));
+    assert!(discovered(&shared).is_empty());
     shared.learn(1, answer(&["https://b:1", "https://a:1"]));
     shared.learn(1, answer(&["https://c:1"]));
+    assert_eq!(discovered(&shared), ["https://c:1"]);
     let expected: Vec<Vec<String>> = [
         ["https://a:1", "https://b:1"],
         ["https://a:1", "https://c:1"],

@@ -19,14 +19,14 @@ pub(super) type ReceivedBytes = BTreeMap<MemberId, String>;
 
 const METRIC: &str = "etcd_network_peer_received_bytes_total";
 /// The metrics page is long, so polls read it no more often than this.
-const READ_EVERY: Duration = Duration::from_secs(2);
+pub(super) const READ_EVERY: Duration = Duration::from_secs(2);
 /// A healthy member answers every heartbeat: by default every 100 ms, with some settings every few
 /// seconds. A shorter silence proves nothing.
-const MAX_SILENCE: Duration = Duration::from_secs(5);
+pub(super) const MAX_SILENCE: Duration = Duration::from_secs(5);
 const RETRY_EVERY: Duration = Duration::from_millis(100);
 /// How long a reading is valid. Readings further apart do not show when data arrived: Quorate
 /// polled rarely, or the page could not be read.
-const VALID_FOR: Duration = Duration::from_secs(7);
+pub(super) const VALID_FOR: Duration = Duration::from_secs(7);
 
 /// The readings from earlier polls of one leader.
 #[derive(Default)]

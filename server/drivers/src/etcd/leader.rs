@@ -17,6 +17,7 @@ use super::{
     probe::NodeResponse,
     quota::Quotas,
     shared_address::take_shared,
+    silence::SilentMembers,
 };
 use crate::{
     common::{address_book::host_of, backend::State, node::membership_source},
@@ -44,6 +45,12 @@ impl LeaderDetails {
             ..Self::default()
         }
     }
+
+    /// The member that reported this data, if it leads.
+    fn leader(&self) -> Option<MemberId> {
+        let status = self.status.as_ref().filter(|status| status.is_leader())?;
+        Some(member_id(status.header.member_id))
+    }
 }
 
 /// What only this driver remembers between polls.
@@ -53,6 +60,7 @@ pub(crate) struct Memory {
     pub(super) all_voters_answer: bool,
     /// When the leader last received data from learners.
     pub(super) contact: LearnerContact,
+    pub(super) silent: SilentMembers,
     pub(super) quotas: Quotas,
     /// Addresses that several members advertise.
     pub(super) shared: BTreeSet<Url>,
@@ -119,6 +127,26 @@ impl Etcd {
         Some(details)
     }
 
+    /// The leader's data in the cheapest poll.
+    pub(super) async fn renew_progress(&self, url: &Url, wait: Duration) -> Option<LeaderDetails> {
+        let now = Instant::now();
+        let is_due = self.cluster.state().memory.silent.is_reading_due(now);
+        let received = async {
+            match is_due {
+                true => self.read_received_bytes(url, wait).await,
+                false => None,
+            }
+        };
+        let (details, received) = tokio::join!(self.read_progress(url, wait), received);
+        let details = details?;
+        if let (Some(leader), Some(received)) = (details.leader(), received) {
+            let mut state = self.cluster.state();
+            let silent = &mut state.memory.silent;
+            silent.learn(&leader, &received, Instant::now());
+        }
+        Some(details)
+    }
+
     /// The leader's status, and the last index that each member has acknowledged; empty if it is not
     /// the leader or does not report them.
     pub(super) async fn read_progress(&self, url: &Url, wait: Duration) -> Option<LeaderDetails> {
@@ -142,11 +170,12 @@ impl Etcd {
         Some(details)
     }
 
-    /// Only learners need this check: a voter that is cut off reports that it has no leader.
+    /// Voters that follow do not need this check: one that is cut off reports that it has no leader.
     async fn read_received_bytes_if_due(&self, url: &Url, wait: Duration) -> Option<ReceivedBytes> {
         let due = {
             let mut state = self.cluster.state();
-            let any = !learners(state.membership.as_ref()).is_empty();
+            let any = !learners(state.membership.as_ref()).is_empty()
+                || !state.memory.silent.watched.is_empty();
             any && state.memory.contact.start_reading_if_due(Instant::now())
         };
         if due {
@@ -216,18 +245,40 @@ pub(super) fn learn(
     state.memory.all_voters_answer =
         membership.is_some_and(|membership| is_every_voter_answering(own, membership));
     if let Some(details) = details {
+        state.memory.silent.watched = members_to_watch(own, details, membership);
         learn_contact(&mut state.memory, details, membership);
     }
 }
 
-/// Records how much data the leader has received from each learner.
+/// The members for which only the leader's metrics show whether it has contact.
+fn members_to_watch(
+    own: &[&NodeResponse],
+    details: &LeaderDetails,
+    membership: Option<&Membership>,
+) -> BTreeSet<MemberId> {
+    let Some(leader) = details.leader() else {
+        return BTreeSet::new();
+    };
+    let statuses = own.iter().filter_map(|node| node.reported.status.as_ref());
+    let following: BTreeSet<MemberId> = statuses
+        .filter(|status| !status.is_learner && member_id(status.leader) == leader)
+        .map(|status| member_id(status.header.member_id))
+        .collect();
+    let members = membership.iter().flat_map(|it| &it.members);
+    members
+        .filter(|member| member.role == Role::Learner || !following.contains(&member.id))
+        .filter(|member| member.id != leader)
+        .map(|member| member.id.clone())
+        .collect()
+}
+
+/// Records how much data the leader has received from the members.
 fn learn_contact(memory: &mut Memory, details: &LeaderDetails, membership: Option<&Membership>) {
-    let leader = details.status.as_ref().filter(|status| status.is_leader());
-    if let (Some(received), Some(leader)) = (&details.received, leader) {
+    if let (Some(received), Some(leader)) = (&details.received, details.leader()) {
+        memory.silent.learn(&leader, received, Instant::now());
         let learners = learners(membership);
         let mut received = received.clone();
         received.retain(|id, _| learners.contains(id));
-        let leader = member_id(leader.header.member_id);
         memory.contact.learn(&leader, received, Instant::now());
     }
 }

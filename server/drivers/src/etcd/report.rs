@@ -161,13 +161,17 @@ fn progress(poll: &Poll<'_, Etcd>, started: &BTreeSet<MemberId>) -> BTreeMap<Mem
     let learners = learners(poll.membership);
     let mut contact = contact.ages(poll.leader_id(), Instant::now());
     contact.retain(|id, _| learners.contains(id));
-    let reported: BTreeSet<&MemberId> = matched.keys().chain(contact.keys()).collect();
-    let rows = reported.into_iter().filter(|id| started.contains(*id));
+    let (silent, now) = (&poll.state.memory.silent, Instant::now());
+    let is_lost = |id: &MemberId| silent.is_lost(id, poll.leader_id(), now);
+    let rows = started
+        .iter()
+        .filter(|id| matched.contains_key(*id) || contact.contains_key(*id) || is_lost(id));
     rows.map(|id| {
         let progress = Progress {
             last_index: matched.get(id).copied(),
             last_contact_ms: contact.get(id).copied(),
-            ..Progress::default()
+            healthy: None,
+            is_lost: is_lost(id),
         };
         (id.clone(), progress)
     })

@@ -21,7 +21,7 @@ const OWN_GAUGE: &str = "raft_storage.stats.applied_index";
 
 /// `sys/metrics`
 #[derive(Deserialize)]
-struct Metrics {
+pub(super) struct Metrics {
     #[serde(rename = "Gauges", default)]
     gauges: Vec<Gauge>,
 }
@@ -64,7 +64,7 @@ impl Openbao {
     }
 }
 
-fn own_id(metrics: Metrics) -> Option<MemberId> {
+pub(super) fn own_id(metrics: Metrics) -> Option<MemberId> {
     let mut gauges = metrics.gauges.into_iter();
     let own = gauges.find(|gauge| gauge.name.ends_with(OWN_GAUGE))?;
     own.labels.peer_id.map(MemberId)

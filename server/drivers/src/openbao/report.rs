@@ -191,18 +191,25 @@ fn progress(poll: &Poll<'_, Openbao>) -> BTreeMap<MemberId, Progress> {
     };
     let is_settled = is_leader_settled(poll);
     let age = poll.details.map_or(Duration::ZERO, LeaderDetails::age);
-    let of = |server: &AutopilotServer| Progress {
-        // 0 until the member has answered the present leader.
-        last_index: (server.last_index > 0).then_some(server.last_index),
-        // Counted from the election until the member has called the new leader.
-        last_contact_ms: evidence::contact_ms(server, age)
-            .filter(|_| server.last_index > 0 || is_settled),
-        healthy: Some(server.healthy),
-    };
+    let of = |server| member_progress(server, age, is_settled);
     let servers = state.servers.iter();
     servers
         .map(|(id, server)| (MemberId::from(id.as_str()), of(server)))
         .collect()
+}
+
+/// `age`: of autopilot's data.
+fn member_progress(server: &AutopilotServer, age: Duration, is_settled: bool) -> Progress {
+    // Counted from the election until the member has called the new leader.
+    let last_contact_ms =
+        evidence::contact_ms(server, age).filter(|_| server.last_index > 0 || is_settled);
+    Progress {
+        // 0 until the member has answered the present leader.
+        last_index: (server.last_index > 0).then_some(server.last_index),
+        last_contact_ms,
+        healthy: Some(server.healthy),
+        is_lost: last_contact_ms.is_some_and(|it| it > evidence::CONTACT_HOLDS_MS),
+    }
 }
 
 /// Reports the nodes that autopilot considers unhealthy. Its data is seconds old, so under load it
@@ -269,6 +276,27 @@ mod tests {
         assert!(!is_only_trailing(&state, &server("11s", 4, 100)));
         assert!(!is_only_trailing(&state, &server("2s", 3, 100)));
         assert!(!is_only_trailing(&state, &server("2s", 4, 5_000)));
+    }
+
+    #[test]
+    fn member_is_lost_only_by_reported_silence() {
+        for (contact, last_index, age, expected) in [
+            ("11s", 7, 0, true),
+            ("11s", 7, 50, true),
+            // The new leader has never heard from it.
+            ("11s", 0, 0, true),
+            // Only the cached report is old.
+            ("4s", 7, 50, false),
+            ("", 7, 0, false),
+        ] {
+            let server = AutopilotServer {
+                last_contact: contact.to_owned(),
+                last_index,
+                ..AutopilotServer::default()
+            };
+            let progress = member_progress(&server, Duration::from_secs(age), true);
+            assert_eq!(progress.is_lost, expected, "{contact} after {age} s");
+        }
     }
 
     #[test]

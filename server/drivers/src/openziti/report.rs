@@ -75,6 +75,7 @@ pub(super) fn self_report(
 pub(super) fn progress(poll: &Poll<'_, Openziti>) -> BTreeMap<MemberId, Progress> {
     let of = |row: &Row| Progress {
         healthy: Some(row.connected),
+        is_lost: !row.connected && !row.leader,
         ..Progress::default()
     };
     let rows = poll.leader.iter().flat_map(|leader| &leader.reported.rows);

@@ -5,7 +5,7 @@ mod advice;
 mod catalogue;
 
 use catalogue::{Behavior, Consul};
-use quorate_domain::observation::Observation;
+use quorate_domain::observation::{Note, Observation};
 use quorate_drivers::{Lookups, connect, discovery::MemberAddresses};
 use quorate_test_support::{
     consul::calls::{self, CALLS, TokenKind, UNKNOWN, shape},
@@ -119,7 +119,9 @@ async fn consul_gets_no_member_credentials() {
         answering(observation) == all
     })
     .await;
-    assert!(observation.notes.is_empty(), "{:?}", observation.notes);
+    let notes = observation.notes.as_slice();
+    let lists_both = matches!(notes, [Note::Discovered { nodes }] if nodes.len() == 2);
+    assert!(lists_both, "{notes:?}");
     let received_headers = consul.received_headers();
     let token = received_headers[0].get("x-consul-token").unwrap();
     assert_eq!(token, catalogue::TOKEN);

@@ -49,6 +49,7 @@ pub fn mutations(body: &Value) -> Vec<(String, Value)> {
 pub fn lasting_view(observation: &Observation) -> ClusterView {
     let registration = Registration {
         config_file: None,
+        policy: None,
         name: ClusterName::from("mutated"),
         kind: observation.kind,
         tags: Vec::new(),

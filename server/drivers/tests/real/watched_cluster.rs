@@ -35,6 +35,7 @@ impl WatchedCluster {
     pub fn with_thresholds(driver: Arc<dyn Driver>, thresholds: Thresholds) -> Self {
         let registration = Registration {
             config_file: None,
+            policy: None,
             name: ClusterName::from("real"),
             kind: driver.kind(),
             tags: Vec::new(),

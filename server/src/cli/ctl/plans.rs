@@ -3,6 +3,7 @@
 
 mod confirmation;
 mod progress;
+mod proposal;
 pub mod recovery;
 pub mod runbook;
 
@@ -195,7 +196,7 @@ pub enum PlanCommand {
     },
     /// Start no further step
     Pause(PlanDecision),
-    /// Continue a paused plan
+    /// Continue a paused plan, or start a proposed one
     Resume {
         #[command(flatten)]
         decision: PlanDecision,
@@ -203,9 +204,9 @@ pub enum PlanCommand {
         #[arg(long, value_name = "COMMAND")]
         exec: Option<String>,
     },
-    /// End a plan; completed steps are not undone
+    /// End a plan, or dismiss a proposed one; completed steps are not undone
     Cancel(PlanDecision),
-    /// Confirm that the current manual step is done
+    /// Start a plan that a policy proposes, or confirm that the current manual step is done
     Confirm {
         #[command(flatten)]
         decision: PlanDecision,
@@ -233,9 +234,9 @@ pub struct PlanDecision {
     /// Follow the plan until it has ended, is paused or needs an approval
     #[arg(long)]
     wait: bool,
-    /// Has no effect: this command never asks for confirmation
-    #[arg(long = "yes")]
-    _yes: bool,
+    /// Do not ask before a proposed plan starts; nothing else asks for confirmation
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     read: ReadArgs,
 }
@@ -262,9 +263,15 @@ impl PlanCommand {
             Self::Deny(decision) => ("deny", decision, None),
         };
         let (id, is_json) = (decision.id.as_str(), decision.read.json);
-        // `--exec` also takes over a plan that runs: after its approval, or after a lost terminal.
-        if exec.is_some() && client.get(&["plans", id], &[]).await?["state"] != "paused" {
-            return progress::follow(client, id, exec.as_deref(), is_json).await;
+        if matches!(verb, "confirm" | "resume") {
+            let plan = client.get(&["plans", id], &[]).await?;
+            if plan["state"] == "proposed" && body["step"].is_null() {
+                return proposal::start(client, &plan, &decision).await;
+            }
+            // `--exec` also takes over a plan that runs: after its approval, or after a lost terminal.
+            if exec.is_some() && plan["state"] != "paused" {
+                return progress::follow(client, id, exec.as_deref(), is_json).await;
+            }
         }
         (body["reason"], body["digest"]) = (json!(decision.reason), json!(decision.digest));
         let plan = client.post(&["plans", id, verb], &body, None).await?;
@@ -284,7 +291,10 @@ pub async fn all(
 ) -> Result<Exit, Failure> {
     let query = show::query([("cluster", cluster)], "100");
     let page = client.get(&["plans"], &query).await?;
-    Ok(show::print(read, &page, show::requests))
+    Ok(show::print(read, &page, |page| {
+        show::requests(page);
+        list(page, "/items").iter().for_each(proposal::print_start);
+    }))
 }
 
 fn step_text(step: &Value) -> String {
@@ -312,6 +322,7 @@ fn print(plan: &Value, is_json: bool) {
     }
     output::print(line);
     show::next_steps(plan);
+    proposal::print_start(plan);
 }
 
 fn print_details(plan: &Value) {

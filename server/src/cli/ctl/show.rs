@@ -60,6 +60,7 @@ fn lines(view: &Value) {
         output::print(text(view, "/leader_sentence"));
         members(view);
     }
+    zones(view);
     open_work(view);
     for finding in list(view, "/findings") {
         let (severity, sentence) = (text(finding, "/severity"), text(finding, "/text"));
@@ -68,8 +69,44 @@ fn lines(view: &Value) {
     }
 }
 
-/// Prints the maintenance and the open plan of a cluster.
+fn zones(view: &Value) {
+    let zones = list(view, "/zones");
+    if !zones.is_empty() {
+        let heading = [
+            "zone",
+            "voters",
+            "learners",
+            "cluster survives its loss",
+            "after promotions",
+        ];
+        let fields = [
+            "/name",
+            "/voters",
+            "/learners",
+            "/survives_loss",
+            "/survives_loss_after_promotions",
+        ];
+        let row = |zone| fields.map(|field| yes_or_no(zone, field)).to_vec();
+        table(heading, zones.iter().map(row).collect());
+    }
+    if view["round_trip_text"].is_string() {
+        output::print(text(view, "/round_trip_text"));
+    }
+}
+
+fn yes_or_no(value: &Value, pointer: &str) -> String {
+    match value.pointer(pointer).and_then(Value::as_bool) {
+        Some(true) => "yes".to_owned(),
+        Some(false) => "no".to_owned(),
+        None => text(value, pointer),
+    }
+}
+
+/// Prints the policy, the maintenance and the open plan of a cluster.
 fn open_work(view: &Value) {
+    if view["policy"].is_object() {
+        output::print(text(view, "/policy/sentence"));
+    }
     for reservation in list(view, "/maintenance") {
         let name = member_name(view, &reservation["member"]);
         let [id, until, by, reason] =
@@ -114,7 +151,7 @@ pub fn script(script: &str) {
 
 fn members(view: &Value) {
     let heading = [
-        "member", "role", "state", "lag", "term", "applied", "address", "id",
+        "member", "role", "state", "lag", "term", "applied", "req/s", "address", "id",
     ];
     let fields = [
         "/name",
@@ -123,6 +160,7 @@ fn members(view: &Value) {
         "/lag",
         "/term",
         "/applied_index",
+        "/requests_per_second",
         "/address",
         "/id",
     ];
@@ -140,9 +178,16 @@ fn members(view: &Value) {
     }
     rows.sort();
     rows.insert(0, heading.map(str::to_owned).to_vec());
-    if !has_ids {
-        rows.iter_mut()
-            .for_each(|row| row.truncate(heading.len() - 1));
+    let has_traffic = members
+        .iter()
+        .any(|it| it["requests_per_second"].is_number());
+    for row in &mut rows {
+        let mut columns = heading.into_iter();
+        row.retain(|_| match columns.next() {
+            Some("id") => has_ids,
+            Some("req/s") => has_traffic,
+            _ => true,
+        });
     }
     output::table(&rows);
 }

@@ -7,6 +7,7 @@ use parking_lot::{Mutex, RwLock};
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
+    health::TrafficReport,
     observation::Observation,
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -82,6 +83,10 @@ impl Driver for GroupDriver {
 
     async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
         self.driver().instance(member, deadline).await
+    }
+
+    async fn traffic(&self, deadline: Duration) -> Vec<(MemberId, TrafficReport)> {
+        self.driver().traffic(deadline).await
     }
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {

@@ -5,5 +5,6 @@ pub mod approval;
 pub mod erasure;
 pub mod maintenance;
 pub mod plan;
+pub mod policy;
 pub mod recovery;
 pub mod schedule;

@@ -7,7 +7,11 @@ use axum::{
     http::HeaderMap,
     response::Response,
 };
-use quorate_app::{base::segment, session::Visitor, words::recovery::NOT_CONFIRMED};
+use quorate_app::{
+    base::segment,
+    session::Visitor,
+    words::{plans::NOT_STARTED, recovery::NOT_CONFIRMED},
+};
 use quorate_control::{ControlError, Decision};
 use serde::Deserialize;
 
@@ -37,6 +41,8 @@ enum DecisionKind {
     Resume,
     Cancel,
     Confirm,
+    /// Confirms the proposal of a policy.
+    Start,
     Approve,
     Deny,
 }
@@ -62,7 +68,7 @@ pub async fn by_form(
         DecisionKind::Pause => plans.pause(&operator, &id, &decision).await,
         DecisionKind::Resume => plans.resume(&operator, &id, &decision).await,
         DecisionKind::Cancel => plans.cancel(&operator, &id, &decision).await,
-        DecisionKind::Confirm => {
+        DecisionKind::Confirm | DecisionKind::Start => {
             plans
                 .confirm(&operator, &id, Some(form.step), &decision)
                 .await
@@ -70,13 +76,17 @@ pub async fn by_form(
         DecisionKind::Approve => plans.approve(&operator, &id, &decision).await,
         DecisionKind::Deny => plans.deny(&operator, &id, &decision).await,
     };
-    Ok(match decided {
-        Ok(_) => see_other(&console, &page),
-        Err(error @ (ControlError::WrongState { .. } | ControlError::Refused { .. }))
-            if form.decision == DecisionKind::Confirm =>
-        {
-            failure(&console, &headers, NOT_CONFIRMED, error, &page)
-        }
-        Err(error) => action_failed(&console, &page, &error),
+    let title = match form.decision {
+        DecisionKind::Confirm => Some(NOT_CONFIRMED),
+        DecisionKind::Start => Some(NOT_STARTED),
+        _ => None,
+    };
+    Ok(match (decided, title) {
+        (Ok(_), _) => see_other(&console, &page),
+        (
+            Err(error @ (ControlError::WrongState { .. } | ControlError::Refused { .. })),
+            Some(title),
+        ) => failure(&console, &headers, title, error, &page),
+        (Err(error), _) => action_failed(&console, &page, &error),
     })
 }

@@ -14,6 +14,7 @@ mod maintenance;
 mod openapi;
 mod page;
 mod plans;
+mod policies;
 mod problems;
 mod recovery;
 mod restore_tests;
@@ -39,6 +40,7 @@ use crate::http::{
     state::Console,
 };
 use plans::PlanCommand;
+use policies::PolicyControl::{Pause, Resume};
 
 /// All authenticated routes below `/api/v1`.
 fn authenticated_routes() -> Vec<Route> {
@@ -46,6 +48,8 @@ fn authenticated_routes() -> Vec<Route> {
     let set_paused =
         |is_paused| post(snapshots::set_paused).layer(Extension(snapshots::Paused(is_paused)));
     let plan = |command: PlanCommand| post(plans::decide).layer(Extension(command));
+    let all_policies = |command| post(policies::control_all).layer(Extension(command));
+    let policy = |command| post(policies::control_one).layer(Extension(command));
     vec![
         Route::get("/clusters", get(clusters::list)),
         Route::get("/clusters/{name}", get(clusters::view)),
@@ -77,6 +81,12 @@ fn authenticated_routes() -> Vec<Route> {
         Route::post("/plans/{id}/claim", plan(PlanCommand::Claim)),
         Route::post("/plans/{id}/approve", plan(PlanCommand::Approve)),
         Route::post("/plans/{id}/deny", plan(PlanCommand::Deny)),
+        Route::get("/policies", get(policies::list)),
+        Route::post("/policies/pause", all_policies(Pause)),
+        Route::post("/policies/resume", all_policies(Resume)),
+        Route::get("/clusters/{name}/policy", get(policies::one)),
+        Route::post("/clusters/{name}/policy/pause", policy(Pause)),
+        Route::post("/clusters/{name}/policy/resume", policy(Resume)),
         Route::get("/snapshots", get(snapshots::list)),
         Route::get("/snapshots/{id}", get(snapshots::one)),
         Route::get("/snapshots/{id}/content", get(snapshots::content)),

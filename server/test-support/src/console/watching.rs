@@ -99,6 +99,7 @@ impl Console {
                 read_only: false,
                 ca_file: None,
                 config_file: None,
+                policy: None,
                 hosts: HostCommands::default(),
             },
             driver,

@@ -37,6 +37,7 @@ fn state_of(observation: &Observation) -> ClusterState {
         read_only: false,
         ca_file: None,
         config_file: None,
+        policy: None,
         hosts: HostCommands::default(),
     };
     ClusterState {

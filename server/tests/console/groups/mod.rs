@@ -36,6 +36,7 @@ fn setup(seed: String) -> ClusterSetup {
             read_only: false,
             ca_file: None,
             config_file: None,
+            policy: None,
             hosts: HostCommands::default(),
         },
         driver: connect(connection).unwrap(),

@@ -306,6 +306,7 @@ fn member(seed: String) -> ClusterSetup {
             read_only: false,
             ca_file: None,
             config_file: None,
+            policy: None,
             hosts: HostCommands::default(),
         },
         driver: quorate_drivers::connect(connection).unwrap(),

@@ -150,6 +150,8 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
         ),
         // Only a maintenance warns of it.
         Note::RemovesSilentMembers { .. } => return,
+        // Only a policy reads it.
+        Note::Discovered { .. } => return,
         // `access` merges them.
         Note::InvalidResponse { .. } => return,
         Note::MaybeNoMember { member } => {

@@ -75,6 +75,7 @@ pub(crate) fn add_to_program(
     let work = OpenWork {
         maintenance: view.maintenance.clone(),
         plan: view.plan.clone(),
+        ..OpenWork::default()
     };
     let in_time = work.maintenance.iter().filter(|it| it.until > Some(now));
     let mut hosts: Vec<&MemberId> = in_time.map(|it| &it.member).collect();

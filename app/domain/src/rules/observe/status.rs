@@ -182,13 +182,11 @@ impl<'a> ClusterStatus<'a> {
     }
 
     pub(crate) fn zone(&self, member: &'a Member) -> Option<&'a str> {
-        let zones = &self.registration.zones;
-        member
-            .zone
-            .as_ref()
-            .or_else(|| zones.get(member.id.as_str()))
-            .or_else(|| zones.get(&member.name))
-            .map(String::as_str)
+        let names = [member.id.as_str(), member.name.as_str()];
+        let address = member.address.as_str();
+        let addresses = [address, member.api_address.as_deref().unwrap_or(address)];
+        let reported = member.zone.as_deref();
+        reported.or_else(|| self.registration.zone_of(&names, &addresses))
     }
 
     fn quorum_of(&self, membership: &Membership) -> Quorum {

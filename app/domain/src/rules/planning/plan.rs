@@ -11,8 +11,8 @@ use crate::rules::{
 };
 use crate::text;
 use crate::types::{
-    Check, ClusterView, Level, MemberId, MemberState, Picture, PictureMember, Quorum, ReasonCode,
-    Recovery, RecoveryStep, Registration, Verb,
+    Check, ClusterView, HostView, Level, MemberId, MemberState, Picture, PictureMember, Quorum,
+    ReasonCode, Recovery, RecoveryStep, Registration, Verb,
 };
 
 pub use crate::types::{
@@ -25,6 +25,7 @@ mod executor;
 mod membership;
 mod progress;
 pub mod recovery;
+mod reshape;
 mod rolling;
 mod way_out;
 
@@ -50,15 +51,20 @@ pub fn leaving_hosts(
     view: &ClusterView,
     registration: &Registration,
 ) -> Vec<MemberId> {
-    let hosts = view.groups.iter().flat_map(|it| &it.hosts).map(|it| &it.id);
-    let leaves = |id: &&MemberId| match goal {
-        Goal::Replace { member, .. } => id.as_str() == member,
-        Goal::Evacuate { zone, .. } => registration.zones.get(id.as_str()) == Some(zone),
-        Goal::Resize { .. } | Goal::Restart { .. } | Goal::Defragment | Goal::Recover { .. } => {
-            false
+    let hosts = view.groups.iter().flat_map(|it| &it.hosts);
+    let leaves = |host: &&HostView| match goal {
+        Goal::Replace { member, .. } => host.id.as_str() == member,
+        Goal::Evacuate { zone, .. } => {
+            let own = registration.zone_of(&[host.id.as_str()], &[host.address.as_str()]);
+            own == Some(zone.as_str())
         }
+        Goal::Resize { .. }
+        | Goal::Restart { .. }
+        | Goal::Defragment
+        | Goal::Recover { .. }
+        | Goal::Reshape { .. } => false,
     };
-    hosts.filter(leaves).cloned().collect()
+    hosts.filter(leaves).map(|it| it.id.clone()).collect()
 }
 
 /// The steps that reach `goal`, as a preview. A recovery has a planner of its own: [`recovery::plan`].
@@ -84,6 +90,7 @@ pub fn plan(goal: &Goal, subject: &Subject<'_>) -> Result<Plan, Vec<Check>> {
             match goal {
                 Goal::Restart { version } => draft.restart(version.as_deref())?,
                 Goal::Defragment => draft.defragment()?,
+                Goal::Reshape { shape } => draft.reshape(shape)?,
                 _ => draft.change_members(goal)?,
             }
             vec![draft]
@@ -108,8 +115,10 @@ fn plan_program<'a>(
         Goal::Resize { .. } | Goal::Defragment | Goal::Recover { .. } => {
             Err(invalid(text::goal_needs_group()))
         }
-        _ if leaving.is_empty() => Err(invalid(text::no_such_host())),
-        Goal::Replace { .. } | Goal::Evacuate { .. } => {
+        Goal::Replace { .. } | Goal::Evacuate { .. } if leaving.is_empty() => {
+            Err(invalid(text::no_such_host()))
+        }
+        Goal::Replace { .. } | Goal::Evacuate { .. } | Goal::Reshape { .. } => {
             let plan_group = |view: &'a ClusterView| {
                 let mut draft = Draft::new(view, subject.registration);
                 let in_group = |checks: Vec<Check>| {
@@ -119,10 +128,20 @@ fn plan_program<'a>(
                     };
                     checks.into_iter().map(name).collect::<Vec<_>>()
                 };
-                draft.change_members(goal).map_err(in_group)?;
+                let planned = match goal {
+                    Goal::Reshape { shape } => draft.reshape(shape),
+                    _ => draft.change_members(goal),
+                };
+                planned.map_err(in_group)?;
                 Ok(draft)
             };
-            subject.groups.iter().map(plan_group).collect()
+            let mut drafts = subject
+                .groups
+                .iter()
+                .map(plan_group)
+                .collect::<Result<Vec<_>, Vec<Check>>>()?;
+            drafts.retain(|it| !it.steps.is_empty());
+            Ok(drafts)
         }
     }
 }
@@ -251,6 +270,7 @@ fn proposed(goal: &Goal, view: &ClusterView, steps: Vec<PlanStep>) -> Plan {
         needs_approval: None,
         approvals: None,
         recovery: None,
+        is_withdrawn: false,
     }
 }
 
@@ -263,7 +283,8 @@ pub fn verbs(plan: &Plan) -> Vec<Verb> {
             Task::AddLearner { .. } => &[Verb::AddLearner],
             Task::Join { .. } => &[Verb::AddLearner, Verb::Promote],
             Task::Promote => &[Verb::Promote],
-            Task::MoveLeadership | Task::Reserve => &[Verb::Transfer],
+            Task::Demote => &[Verb::Transfer, Verb::Demote],
+            Task::MoveLeadership | Task::LeadIn { .. } | Task::Reserve => &[Verb::Transfer],
             Task::Remove => &[Verb::Transfer, Verb::Remove],
             Task::Defragment => &[Verb::Transfer, Verb::Defragment],
             Task::Recover {

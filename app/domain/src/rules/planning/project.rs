@@ -12,6 +12,7 @@ pub(super) enum Edit<'a> {
         address: &'a str,
     },
     Promote(&'a MemberId),
+    Demote(&'a MemberId),
     Remove(&'a MemberId),
     Lead(&'a MemberId),
     /// The member is in sync, with this version if there is one.
@@ -34,12 +35,15 @@ pub(super) fn project(view: &mut ClusterView, edit: &Edit<'_>) {
                 role: Role::Learner,
                 wanted_role: None,
                 maintenance: None,
+                requests_per_second: None,
+                reads_per_second: None,
                 ..leader
             };
             set_in_sync(&mut member);
             view.members.push(member);
         }
         Edit::Promote(id) => member_of(view, id).for_each(|it| it.role = Role::Voter),
+        Edit::Demote(id) => member_of(view, id).for_each(|it| it.role = Role::Learner),
         Edit::Remove(id) => {
             view.members.retain(|it| it.id != *id);
             view.findings.retain(|it| !is_only_about(it, id));

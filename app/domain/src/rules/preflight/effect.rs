@@ -1,7 +1,7 @@
 //! The effect of a voter change on the majority.
 
 use super::{Checks, Level, ReasonCode, pending_demotion, required_voters, why_not_replicating};
-use crate::rules::preflight::projected_quorum;
+use crate::rules::{observe::zones, preflight::projected_quorum};
 use crate::text;
 use crate::types::{Action, MemberId};
 
@@ -33,7 +33,24 @@ impl Checks<'_> {
         if after.voters.is_multiple_of(2) {
             self.warn(ReasonCode::EvenVoters, text::even_number());
         }
+        self.check_zones(&after.configs);
         self.list_non_replicating(Level::Warn);
+    }
+
+    fn check_zones(&mut self, after: &[Vec<MemberId>]) {
+        let view = self.view;
+        let was = zones::survived(view, &view.quorum.configs);
+        let is = zones::survived(view, after);
+        let lost: Vec<&str> = was.iter().copied().filter(|it| !is.contains(it)).collect();
+        if !lost.is_empty() {
+            let text = text::zones_become_critical(&lost);
+            self.warn(ReasonCode::ZoneBecomesCritical, text);
+        }
+        let gained: Vec<&str> = is.iter().copied().filter(|it| !was.contains(it)).collect();
+        if !gained.is_empty() {
+            let text = text::survives_zone_loss(&gained);
+            self.allow(ReasonCode::SurvivesZoneLoss, text);
+        }
     }
 
     /// Refuses if too few voters are proven to take part, or if the next leader is not.

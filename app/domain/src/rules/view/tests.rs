@@ -372,16 +372,3 @@ fn invalid_response_is_one_finding() {
         .filter(|finding| finding.code == FindingCode::MemberMisread);
     assert_eq!(misread.count(), 1);
 }
-
-#[test]
-fn zone_is_critical_if_the_others_are_no_majority() {
-    let zoned = |zones: [&str; 3]| {
-        let cluster = TestCluster::voters(3).zone("n1", zones[0]);
-        let cluster = cluster.zone("n2", zones[1]).zone("n3", zones[2]);
-        cluster.view().critical_zones
-    };
-    assert_eq!(zoned(["a", "b", "c"]), Vec::<String>::new());
-    assert_eq!(zoned(["a", "b", "a"]), ["a"]);
-    let degraded = TestCluster::voters(3).zone("n1", "a").silent("n3");
-    assert_eq!(degraded.view().critical_zones, ["a"]);
-}

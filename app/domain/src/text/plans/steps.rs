@@ -1,6 +1,6 @@
 //! The text and the command of each step of a plan.
 
-use crate::text::{Endpoint, command::quoted, duration, of_backend};
+use crate::text::{Endpoint, alternatives, command::quoted, duration, of_backend};
 use crate::types::{ClusterView, PlanStep, Registration, Task};
 
 const EMPTY: &str = "Its data directory must be empty: move old data aside first.";
@@ -54,6 +54,14 @@ pub(crate) fn step_text(
             )
         }
         Task::Promote => (format!("Promote {name} to voter"), String::new()),
+        Task::Demote => (
+            format!("Demote {name} to learner"),
+            removal_detail(step, view),
+        ),
+        Task::LeadIn { zones } => (
+            format!("Move leadership to {}", alternatives(zones)),
+            String::new(),
+        ),
         Task::MoveLeadership => (
             format!("Move leadership away from {name}"),
             "Only if it still leads.".to_owned(),
@@ -210,6 +218,8 @@ pub(crate) fn step_command(
         | Task::AddLearner { .. }
         | Task::AwaitSync { .. }
         | Task::Promote
+        | Task::Demote
+        | Task::LeadIn { .. }
         | Task::MoveLeadership
         | Task::Remove
         | Task::Defragment

@@ -16,6 +16,7 @@ use crate::PollIntervals;
 fn watch(group: &str) -> Arc<ClusterMonitor> {
     let registration = Registration {
         config_file: None,
+        policy: None,
         name: ClusterName::from("many"),
         kind: Kind::Agent,
         tags: Vec::new(),

@@ -136,6 +136,7 @@ const fn is_problem(note: &Note) -> bool {
             | Note::Alarm { .. }
             | Note::EvidenceMissing { .. }
             | Note::RemovesSilentMembers { .. }
+            | Note::Discovered { .. }
             | Note::SourceFailed { .. }
     )
 }

@@ -52,6 +52,9 @@ impl FindingSummary {
 
 impl PollSummary {
     pub(crate) fn of(view: &ClusterView, memory: &Memory) -> Self {
+        // A policy reports its decisions as events itself.
+        let is_news =
+            |it: &&Finding| !matches!(it.code, FindingCode::PolicyActs | FindingCode::PolicyWaits);
         Self {
             verdict: Some(view.verdict),
             leader: view
@@ -59,7 +62,12 @@ impl PollSummary {
                 .member
                 .clone()
                 .map(|member| (member, view.leader.term)),
-            findings: view.findings.iter().map(FindingSummary::of).collect(),
+            findings: view
+                .findings
+                .iter()
+                .filter(is_news)
+                .map(FindingSummary::of)
+                .collect(),
             trends: memory.trends.clone(),
             history: memory.history.clone(),
         }

@@ -16,7 +16,7 @@ use super::{
     ClusterMonitor, Demand, POLL_TIMEOUT,
     assessment::{apply_observation, assess},
     poll_slots::PollSlot,
-    saved_state,
+    saved_state, traffic,
 };
 use crate::Monitor;
 
@@ -45,6 +45,7 @@ pub(crate) async fn run_until(
     let polling = async {
         tokio::select! {
             () = poll_loop(service, monitor) => {}
+            () = traffic::read_while_needed(service, monitor) => {}
             () = unwanted => {}
         }
         monitor.save_history();

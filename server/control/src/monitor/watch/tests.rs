@@ -14,6 +14,7 @@ use super::*;
 fn monitor(driver: Arc<dyn Driver>) -> ClusterMonitor {
     let registration = Registration {
         config_file: None,
+        policy: None,
         name: ClusterName::from("listed"),
         kind: Kind::Simulated,
         tags: Vec::new(),

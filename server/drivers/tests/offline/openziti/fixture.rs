@@ -88,6 +88,7 @@ impl Fixture {
 pub fn view_of(observation: Observation) -> ClusterView {
     let registration = Registration {
         config_file: None,
+        policy: None,
         name: ClusterName::from("ziti"),
         kind: Kind::Openziti,
         tags: Vec::new(),

@@ -23,7 +23,7 @@ const LONGEST_OUTAGE: Duration = Duration::from_secs(3_600);
 
 const CLAIMED: &str = "If its command no longer runs, pause the plan, and resume it with --exec.";
 
-/// Returns when the plan has ended, is paused or needs an approval.
+/// Returns when the plan has ended, is paused, or needs a person to start or to approve it.
 pub async fn follow(
     client: &Client,
     id: &str,
@@ -83,7 +83,7 @@ fn exit_of(plan: &Value) -> Option<Exit> {
     match plan["state"].as_str() {
         Some("running" | "waiting") => None,
         Some("succeeded") => Some(Exit::Done),
-        Some("awaiting_approval") => Some(Exit::WaitsForApproval),
+        Some("proposed" | "awaiting_approval") => Some(Exit::WaitsForApproval),
         _ => Some(Exit::Failed),
     }
 }

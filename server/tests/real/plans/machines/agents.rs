@@ -40,16 +40,23 @@ async fn lost_keys(origin: &str, count: usize) -> usize {
 }
 
 pub struct HashicorpRaft {
-    nodes: Nodes,
+    pub nodes: Nodes,
     /// The Raft ports. An agent listens on the next one.
     ports: BTreeMap<String, u16>,
 }
 
 impl HashicorpRaft {
     pub async fn new() -> Self {
+        Self::with_spares(&["d", "e"]).await
+    }
+
+    /// The names must sort after those of the voters a, b and c.
+    pub async fn with_spares(names: &[&str]) -> Self {
         let nodes = hashicorp_raft::three_voters(None).await;
         let mut ports = nodes.ports();
-        ports.extend(["d", "e"].map(|id| (id.to_owned(), ports::reserve_consecutive(2))));
+        for name in names {
+            ports.insert((*name).to_owned(), ports::reserve_consecutive(2));
+        }
         Self { nodes, ports }
     }
 

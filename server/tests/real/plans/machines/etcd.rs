@@ -185,6 +185,10 @@ impl Machines for Etcd {
         self.sign_out();
     }
 
+    async fn start_former_member(&mut self, name: &str) {
+        self.cluster.restart(name);
+    }
+
     async fn join(&mut self, name: &str, options: &str) {
         let mut words = options.split(' ').skip_while(|word| *word != "--name");
         let new_name = words.nth(1).expect(options);

@@ -84,6 +84,11 @@ pub trait Machines {
     /// Starts the process, and waits until it accepts connections.
     async fn start(&mut self, name: &str);
 
+    /// Starts a member that the cluster may have removed. Its process may end at once.
+    async fn start_former_member(&mut self, name: &str) {
+        self.start(name).await;
+    }
+
     /// Starts a spare with the initial options of a manual step.
     async fn join(&mut self, name: &str, _options: &str) {
         self.start(name).await;

@@ -44,7 +44,7 @@ impl Openbao {
         Self::with_shape(command, tools::path(command), shape).await
     }
 
-    async fn with_shape(command: &'static str, program: PathBuf, shape: Shape) -> Self {
+    pub async fn with_shape(command: &'static str, program: PathBuf, shape: Shape) -> Self {
         let options = match (command, shape.seal) {
             ("vault", _) => "disable_mlock = true\n",
             (_, Seal::Static) => METRICS,

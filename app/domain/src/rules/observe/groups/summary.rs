@@ -98,6 +98,9 @@ const fn is_about_access(code: FindingCode) -> bool {
             | FindingCode::RegisteredTwice
             | FindingCode::SourceFailed
             | FindingCode::PlanPaused
+            | FindingCode::PolicyActs
+            | FindingCode::PolicyWaits
+            | FindingCode::PolicyConflict
     )
 }
 

@@ -71,7 +71,7 @@ fn candidates<'a>(view: &'a ClusterView, registration: &'a Registration) -> Vec<
         id: &it.id,
         name: it.id.as_str(),
         addresses: vec![&it.address],
-        zone: registration.zones.get(it.id.as_str()).map(String::as_str),
+        zone: registration.zone_of(&[it.id.as_str()], &[it.address.as_str()]),
         presence: match it.state {
             HostState::Unreachable => Presence::Stopped,
             _ => Presence::Running,

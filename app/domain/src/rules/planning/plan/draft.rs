@@ -60,7 +60,7 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn push(&mut self, task: Task, who: &Who, version: Option<&str>) {
-        let is_about_member = task != Task::Snapshot;
+        let is_about_member = !matches!(task, Task::Snapshot | Task::LeadIn { .. });
         let timeout_ms = match task.kind() {
             PlanStepKind::Change => CHANGE_TIMEOUT_MS,
             _ => self.view.thresholds.manual_step_timeout_ms,
@@ -98,6 +98,7 @@ impl<'a> Draft<'a> {
                     | ReasonCode::EvenVoters
                     | ReasonCode::NoSpare
                     | ReasonCode::LastVoterOfZone
+                    | ReasonCode::ZoneBecomesCritical
                     | ReasonCode::LagGrowing
                     | ReasonCode::TargetChosenByBackend
             )

@@ -13,6 +13,7 @@ use crate::types::{
 };
 
 mod recovery;
+mod reshape;
 mod restart;
 
 /// How long a member must be in sync, in milliseconds. etcd accepts the next change only after its
@@ -160,6 +161,9 @@ pub fn has_other_members(plan: &Plan, view: &ClusterView) -> bool {
         {
             expected.insert(id.clone(), Role::Voter);
         }
+        (Task::Demote, Some(id)) if actual.get(id) == Some(&Role::Learner) => {
+            expected.insert(id.clone(), Role::Learner);
+        }
         (Task::Remove, Some(id)) if !actual.contains_key(id) => {
             expected.remove(id);
         }
@@ -215,6 +219,9 @@ impl Executor<'_> {
         if has_other_members(self.plan, view) {
             return Next::Stop(StopReason::OtherMembers);
         }
+        if let Some(next) = self.without_failure() {
+            return next;
+        }
         let finish_if = |is_done: bool, otherwise| match is_done {
             true => Next::Finish(None),
             false => Next::Wait(otherwise),
@@ -243,6 +250,11 @@ impl Executor<'_> {
                 let votes = self.member().is_some_and(MemberView::votes);
                 self.change(votes, Action::Promote { member: self.id() })
             }
+            Task::Demote => {
+                let is_learner = self.member().is_some_and(|it| !it.votes());
+                self.change_of_follower(is_learner, Action::Demote { member: self.id() })
+            }
+            Task::LeadIn { zones } => self.lead_in(zones),
             Task::MoveLeadership => match maintenance::transfer(view, &[self.id()]) {
                 Some(transfer) => self.change(false, transfer),
                 None => Next::Finish(None),
@@ -372,7 +384,7 @@ impl Executor<'_> {
                 }
             }
             ChangeState::Succeeded if is_transfer => Next::Stop(StopReason::ChangeFailed(outcome)),
-            ChangeState::Succeeded if action.verb() == Verb::Promote => {
+            ChangeState::Succeeded if matches!(action.verb(), Verb::Promote | Verb::Demote) => {
                 Next::Stop(StopReason::OtherMembers)
             }
             ChangeState::Succeeded => Next::Finish(None),
@@ -386,7 +398,7 @@ impl Executor<'_> {
             return Some(WaitReason::Refused(refusal.text.clone()));
         }
         // A step that takes nothing away may run in a cluster that has become weaker.
-        let removes_working_voter = self.step.task == Task::Remove
+        let removes_working_voter = matches!(self.step.task, Task::Remove | Task::Demote)
             && self
                 .member()
                 .is_some_and(|it| it.votes() && it.is_available());

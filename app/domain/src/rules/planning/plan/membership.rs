@@ -9,7 +9,7 @@ use super::{
     draft::{Draft, Planned, Who},
     invalid, refusal,
 };
-use crate::rules::planning::project::Edit;
+use crate::rules::{observe::zones, planning::project::Edit};
 use crate::text;
 use crate::types::{
     Action, Check, ClusterView, Goal, Level, MemberId, MemberState, MemberView, ReasonCode, Task,
@@ -68,7 +68,7 @@ impl Draft<'_> {
         Ok(())
     }
 
-    fn warn_of_result(&mut self) {
+    pub(super) fn warn_of_result(&mut self) {
         let (before, after) = (&self.origin.quorum, &self.view.quorum);
         let (was, is) = (before.tolerates.unwrap_or(0), after.tolerates.unwrap_or(0));
         let mut warn = |code, text| self.warnings.push(Check::new(Level::Warn, code, text));
@@ -77,6 +77,17 @@ impl Draft<'_> {
         }
         if after.voters.is_multiple_of(2) {
             warn(ReasonCode::EvenVoters, text::even_number());
+        }
+        // A zone that the plan leaves cannot be lost any more.
+        let remaining = zones::zones(&self.view);
+        let mut lost = zones::survived(self.origin, &before.configs);
+        lost.retain(|name| {
+            let mut critical = remaining.iter().filter(|it| !it.survives_loss);
+            critical.any(|it| it.name == *name)
+        });
+        if !lost.is_empty() {
+            let text = text::zones_become_critical(&lost);
+            warn(ReasonCode::ZoneBecomesCritical, text);
         }
     }
 
@@ -116,7 +127,11 @@ impl Draft<'_> {
     }
 
     /// Returns the member, and the ID that stands for it in the draft.
-    fn add(&mut self, address: String, id: Option<MemberId>) -> Planned<(Who, MemberId)> {
+    pub(super) fn add(
+        &mut self,
+        address: String,
+        id: Option<MemberId>,
+    ) -> Planned<(Who, MemberId)> {
         let rules = self.view.kind.membership_rules();
         let action = Action::AddLearner {
             address: address.clone(),
@@ -163,6 +178,11 @@ impl Draft<'_> {
             id: &id,
             address: &who.address,
         });
+        if let Some(added) = self.view.members.iter_mut().find(|it| it.id == id) {
+            let (names, addresses) = ([id.as_str()], [who.address.as_str()]);
+            let zone = self.registration.zone_of(&names, &addresses);
+            added.zone = zone.map(str::to_owned);
+        }
         Ok((who, id))
     }
 }
@@ -204,9 +224,10 @@ impl<'a> Draft<'a> {
                 }
                 Ok((surplus(view, size(*voters)), joining))
             }
-            Goal::Restart { .. } | Goal::Defragment | Goal::Recover { .. } => {
-                Ok((Vec::new(), Vec::new()))
-            }
+            Goal::Restart { .. }
+            | Goal::Defragment
+            | Goal::Recover { .. }
+            | Goal::Reshape { .. } => Ok((Vec::new(), Vec::new())),
         }
     }
 }

@@ -97,6 +97,7 @@ fn record_effect(plan: &mut Plan, step: &PlanStep, joined: Option<&MemberId>, vi
             | Task::Join { .. }
             | Task::AwaitSync { .. }
             | Task::Promote
+            | Task::Demote
             | Task::Remove
     );
     if changes_members {
@@ -143,16 +144,20 @@ pub fn end(
     (plan.outcome, plan.ended_at) = (Some(outcome), Some(now));
 }
 
-/// What the rules and the page of the plan's cluster need. `None` once it has ended.
+/// What the rules and the page of the plan's cluster need. `None` once it has ended, and for a
+/// proposal, which is in nobody's way.
 #[must_use]
 pub fn summary(plan: &Plan) -> Option<OpenPlan> {
-    if plan.state.is_final() {
+    if plan.state.is_final() || plan.state == PlanState::Proposed {
         return None;
     }
     let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
     let current = plan.current();
     let step = current.map(|(_, step)| step);
-    let leaving = plan.steps.iter().filter(|it| it.task == Task::Remove);
+    let leaving = plan
+        .steps
+        .iter()
+        .filter(|it| matches!(it.task, Task::Remove | Task::Demote));
     let mut leaving: Vec<MemberId> = leaving.filter_map(|it| it.member_id.clone()).collect();
     leaving.sort();
     leaving.dedup();
@@ -165,7 +170,7 @@ pub fn summary(plan: &Plan) -> Option<OpenPlan> {
                 | Task::Promote
                 | Task::MoveLeadership
                 | Task::Defragment
-        )
+        ) || step.task == Task::Demote && !step.needs_failure
     };
     let is_adding = |step: &&PlanStep| {
         matches!(

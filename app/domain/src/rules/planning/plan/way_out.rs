@@ -13,6 +13,15 @@ pub(super) fn way_out(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
     let Some((at, current)) = plan.current() else {
         return back_to_full_size(plan, view);
     };
+    if matches!(plan.goal, Goal::Reshape { .. }) {
+        let may_join = matches!(current.task, Task::AddLearner { .. })
+            && current.started_at.is_some()
+            && view.kind.membership_rules().joins_sealed;
+        let abandon =
+            may_join.then(|| text::abandon_join(current.member.as_deref().unwrap_or_default()));
+        let resume = (!plan.is_withdrawn).then(|| text::resume_policy(&plan.cluster));
+        return abandon.into_iter().chain(resume).collect();
+    }
     let again = text::plan_again(&plan.goal, &plan.cluster, plan.group.as_deref());
     if let Some(recovery) = &plan.recovery {
         let has_healed =

@@ -35,10 +35,14 @@ impl Fleet {
 
     /// The first groups of a class, as examples.
     pub fn some(&self, class: Class) -> impl Iterator<Item = &str> {
-        let groups = self.order.values().filter_map(|name| self.groups.get(name));
-        let rows = groups.filter_map(|group| group.row.as_ref());
-        let of = rows.filter(move |row| row.class == class);
+        let of = self.rows().filter(move |row| row.class == class);
         of.map(|row| row.group.as_str())
+    }
+
+    /// All groups in natural order.
+    pub fn rows(&self) -> impl Iterator<Item = &GroupRow> {
+        let groups = self.order.values().filter_map(|name| self.groups.get(name));
+        groups.filter_map(|group| group.row.as_ref())
     }
 
     #[must_use]

@@ -1,0 +1,122 @@
+//! What a policy does, what it needs from a person, and which of its keys cannot work.
+
+use super::finding;
+use crate::rules::observe::status::ClusterStatus;
+use crate::text;
+use crate::types::{
+    ClusterView, Finding, FindingCode, Policy, PolicyState, Severity, Statement, Verb, capability,
+};
+
+/// How long an action stays a finding, in milliseconds: long enough for every receiver.
+const ACTION_SHOWN_MS: u64 = 60_000;
+
+pub(super) fn policy_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+    let (Some(policy), work) = (&status.registration.policy, status.work) else {
+        return;
+    };
+    for action in &work.policy_actions {
+        if status.now.since(action.at) < ACTION_SHOWN_MS {
+            let (member, statement) = (
+                action.member.clone(),
+                Statement::new(&action.text, Vec::new()),
+            );
+            found.push(Finding::new(
+                FindingCode::PolicyActs,
+                member,
+                action.at,
+                Severity::Info,
+                statement,
+            ));
+        }
+    }
+    let mut warn =
+        |code, statement| found.push(finding(status, code, None, Severity::Warning, statement));
+    let own = work.policy.as_ref();
+    if let Some(own) =
+        own.filter(|it| matches!(it.state, PolicyState::Blocked | PolicyState::Proposed))
+    {
+        let statement = text::policy_waits(own, &status.registration.name, work.plan.is_none());
+        warn(FindingCode::PolicyWaits, statement);
+    }
+    let problems = conflicts(policy, status);
+    if !problems.is_empty() && !status.members.is_empty() {
+        warn(
+            FindingCode::PolicyConflict,
+            text::policy_conflict(&problems),
+        );
+    }
+}
+
+fn conflicts(policy: &Policy, status: &ClusterStatus<'_>) -> Vec<String> {
+    let observation = status.observation;
+    let (kind, backend) = (observation.kind, text::backend(observation));
+    let lacks =
+        |verb| capability::of(&observation.capabilities, verb).is_some_and(|it| !it.supported);
+    let rules = kind.membership_rules();
+    let zones: Vec<&str> = status
+        .members
+        .iter()
+        .filter_map(|it| status.zone(it.member))
+        .collect();
+    let has_leader_zone = policy
+        .leader_zones
+        .iter()
+        .any(|it| zones.contains(&it.as_str()));
+    let removes_after_ms = observation.removes_after_ms();
+    let ignored = [
+        (
+            policy.unload_voters && lacks(Verb::Demote),
+            "unload_voters",
+            text::CANNOT_DEMOTE,
+        ),
+        (
+            policy.join_discovered && !rules.adds_running_nodes(),
+            "join_discovered",
+            text::CANNOT_JOIN,
+        ),
+        (
+            policy.remove_after_ms.is_some() && removes_after_ms.is_some(),
+            "remove_after",
+            text::AUTOPILOT_REMOVES,
+        ),
+        (policy.spread && zones.is_empty(), "spread", text::NO_ZONES),
+        (
+            !policy.leader_zones.is_empty() && !has_leader_zone,
+            "leader_zones",
+            text::OTHER_ZONES,
+        ),
+    ];
+    let ignored = ignored.into_iter().filter(|(applies, ..)| *applies);
+    let mut problems: Vec<String> = ignored
+        .map(|(_, key, why)| text::keys_without_effect(&[key], why))
+        .collect();
+    let earlier = removes_after_ms.filter(|it| *it <= policy.replace_after_ms);
+    problems.extend(earlier.map(text::autopilot_removes_first));
+    problems.extend(rules.joins_as_voter.then(|| text::no_learners(&backend)));
+    problems.extend((!kind.profile().reports_failures).then(|| text::no_failure_reports(&backend)));
+    problems
+}
+
+/// Adds the finding about keys that a program with many groups ignores.
+pub fn add_conflict_of_program(view: &mut ClusterView, policy: &Policy) {
+    let keys = [
+        (policy.spread, "spread"),
+        (policy.join_discovered, "join_discovered"),
+        (!policy.leader_zones.is_empty(), "leader_zones"),
+        (policy.unload_voters, "unload_voters"),
+        (policy.remove_after_ms.is_some(), "remove_after"),
+    ];
+    let keys: Vec<&str> = keys
+        .into_iter()
+        .filter_map(|(is_set, key)| is_set.then_some(key))
+        .collect();
+    if let Some(since) = view.observed_at.filter(|_| !keys.is_empty()) {
+        let statement =
+            text::policy_conflict(&[text::keys_without_effect(&keys, text::MANY_GROUPS)]);
+        let (code, severity) = (FindingCode::PolicyConflict, Severity::Warning);
+        view.findings
+            .push(Finding::new(code, None, since, severity, statement));
+        view.findings
+            .sort_by_key(|it| std::cmp::Reverse(it.severity));
+    }
+}

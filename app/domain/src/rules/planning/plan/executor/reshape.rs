@@ -1,0 +1,42 @@
+//! The steps that only the plans of policies have.
+
+use super::{Executor, Next};
+use crate::rules::planning::plan::reshape::transfer_into;
+use crate::types::{ChangeState, StopReason, Task, WaitReason};
+
+/// How often a backend that chooses the next leader may choose one in another zone.
+const MAX_STEP_DOWNS: u32 = 3;
+/// How long such a leader stays before the next attempt, in milliseconds.
+const LEADS_MS: u64 = 15_000;
+
+impl Executor<'_> {
+    /// An approval may come long after the decision, so the failure is checked again before the change.
+    pub(super) fn without_failure(&self) -> Option<Next> {
+        let is_due = self.step.needs_failure && self.evidence.change.is_none();
+        let member = self.member().filter(|it| is_due && !it.is_lost)?;
+        if self.step.task == Task::Demote && !member.votes() {
+            return None;
+        }
+        Some(match member.takes_part() {
+            true => Next::Stop(StopReason::MemberReturned),
+            false => Next::Wait(WaitReason::FailureUnconfirmed),
+        })
+    }
+
+    pub(super) fn lead_in(&self, zones: &[String]) -> Next {
+        let Some(transfer) = transfer_into(self.view, zones) else {
+            return Next::Finish(None);
+        };
+        let Some(change) = self.evidence.change else {
+            return self.change(false, transfer);
+        };
+        match (self.step.attempt + 1 < MAX_STEP_DOWNS, change.state) {
+            (true, _) if self.has_held(LEADS_MS) => Next::Again,
+            (true, _) => Next::Wait(WaitReason::Settling),
+            (false, ChangeState::Succeeded) => Next::Stop(StopReason::LeaderElsewhere),
+            (false, _) => Next::Stop(StopReason::ChangeFailed(
+                change.text.clone().unwrap_or_default(),
+            )),
+        }
+    }
+}

@@ -1,0 +1,320 @@
+//! A policy as a pure function: from the state of a cluster, what has been observed over time, and
+//! earlier plans, to one goal for the planner or the reason why there is none.
+
+use crate::rules::{
+    observe::groups::Fleet,
+    planning::plan::{self, Subject},
+    preflight,
+};
+use crate::text;
+use crate::types::{
+    ClusterView, FindingCode, Goal, Hazard, Plan, PlanState, Registration, Timestamp,
+};
+
+pub use crate::types::{
+    Delay, DiscoveredNode, Hold, Policy, PolicyAction, PolicyMode, PolicyPause, PolicyState,
+    PolicyStatus, Purpose, Reshape, ShapeChange,
+};
+
+mod needs;
+mod restraint;
+mod voters;
+mod watch;
+
+pub use crate::rules::findings::policy::add_conflict_of_program;
+use needs::{Need, Needs};
+pub use restraint::{PastPlan, REMEMBERED_MS, Restraint};
+pub use watch::Watch;
+
+/// How many clusters policies repair at the same time. More failures than that have a common cause.
+pub const MAX_REPAIRS: usize = 3;
+
+/// All that a decision is based on.
+#[derive(Clone, Copy, Debug)]
+pub struct Situation<'a> {
+    pub policy: &'a Policy,
+    pub registration: &'a Registration,
+    /// The cluster, or the program with many groups.
+    pub cluster: &'a ClusterView,
+    pub fleet: Option<&'a Fleet>,
+    /// The cluster again, or some of its [`groups_to_examine`].
+    pub views: &'a [ClusterView],
+    pub watch: &'a Watch,
+    pub restraint: &'a Restraint,
+    pub new_nodes: &'a [NewNode],
+    /// The open plan with the goal [`Goal::Reshape`].
+    pub own_plan: Option<&'a Plan>,
+    /// The number of other clusters with a plan that [`is_repairing`].
+    pub other_repairs: usize,
+}
+
+/// A discovered node that runs, and belongs to no cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewNode {
+    pub address: String,
+    /// By `join_allowed`.
+    pub is_allowed: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Decision {
+    pub status: PolicyStatus,
+    pub order: Option<Order>,
+    /// It comes with every election and every change, so it is not worth an event.
+    pub is_routine: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Order {
+    /// Start or propose this preview, which has its reason.
+    Submit(Box<Plan>),
+    /// Cancel this plan.
+    Withdraw(Box<Plan>),
+}
+
+#[must_use]
+pub fn decide(situation: &Situation<'_>, now: Timestamp) -> Decision {
+    let Some((plan, shape)) = situation.own_plan.and_then(|it| Some((it, shape_of(it)?))) else {
+        return match hold(situation) {
+            Some(hold) => held(&hold),
+            None => choose(situation, now),
+        };
+    };
+    // Its own plan is no reason to hold back.
+    let without_work = |view: &ClusterView| ClusterView {
+        plan: view.plan.clone().filter(|it| it.id != plan.id),
+        running_change: view
+            .running_change
+            .clone()
+            .filter(|_| !plan.state.is_active()),
+        ..view.clone()
+    };
+    let views: Vec<ClusterView> = situation.views.iter().map(without_work).collect();
+    let situation = Situation {
+        cluster: &without_work(situation.cluster),
+        views: &views,
+        ..*situation
+    };
+    let state = match plan.state {
+        PlanState::Proposed | PlanState::AwaitingApproval => PolicyState::Proposed,
+        PlanState::Paused => PolicyState::Waiting,
+        _ => PolicyState::Acting,
+    };
+    let aim = text::policy_aim(shape, situation.cluster);
+    let mut decision = match hold(&situation) {
+        Some(paused @ Hold::Paused(_)) => held(&paused),
+        _ => Decision::new(state, text::policy_plan(&aim, plan.state)),
+    };
+    decision.status.plan = Some(plan.id.clone());
+    decision.order =
+        is_obsolete(&situation, plan, shape, now).then(|| Order::Withdraw(Box::new(plan.clone())));
+    decision
+}
+
+/// The groups of a program that may need a repair, and have the members for one.
+#[must_use]
+pub fn groups_to_examine(policy: &Policy, fleet: &Fleet, limit: usize) -> Vec<String> {
+    let needs_repair = |row: &&crate::types::GroupRow| {
+        let voters = row.voters.unwrap_or(0);
+        let wanted = policy.voters.unwrap_or(voters);
+        let has_learner = row.learners.is_some_and(|it| it > 0);
+        row.leader.is_some()
+            && row.answering < voters.max(wanted)
+            && (has_learner || voters > wanted)
+    };
+    let rows = fleet.rows().filter(needs_repair).take(limit);
+    rows.map(|it| it.group.clone()).collect()
+}
+
+/// Whether the plan counts towards [`MAX_REPAIRS`]. An approval may start it at any moment.
+#[must_use]
+pub fn is_repairing(plan: &Plan) -> bool {
+    let is_started = plan.state.is_active() || plan.state == PlanState::AwaitingApproval;
+    is_started && shape_of(plan).is_some_and(|it| it.purpose.is_repair())
+}
+
+#[must_use]
+pub const fn shape_of(plan: &Plan) -> Option<&Reshape> {
+    match &plan.goal {
+        Goal::Reshape { shape } => Some(shape),
+        _ => None,
+    }
+}
+
+impl Decision {
+    /// The decision after the request for `plan` was refused for this reason.
+    #[must_use]
+    pub fn refused(plan: &Plan, why: &str) -> Self {
+        Self::new(PolicyState::Blocked, text::policy_refused(&plan.title, why))
+    }
+
+    const fn new(state: PolicyState, sentence: String) -> Self {
+        Self {
+            status: PolicyStatus {
+                state,
+                sentence,
+                until: None,
+                plan: None,
+                can_resume: false,
+            },
+            order: None,
+            is_routine: false,
+        }
+    }
+}
+
+fn hold(situation: &Situation<'_>) -> Option<Hold> {
+    let (cluster, views) = (situation.cluster, situation.views);
+    let all = || std::iter::once(cluster).chain(views);
+    let is_in_doubt = all().flat_map(|it| &it.findings).any(|finding| {
+        let mut hazard = finding.restriction.iter().map(|it| it.hazard);
+        finding.code == FindingCode::TwoClusters
+            || hazard.any(|it| it.concerns_data() || it == Hazard::SeveralNames)
+    });
+    let is_unknown = match situation.fleet {
+        Some(fleet) => !fleet.rows().any(|it| it.leader.is_some()),
+        None => !preflight::check_state(cluster).is_empty(),
+    };
+    let is_changing = |view: &ClusterView| {
+        view.running_change.is_some() || view.members.iter().any(|it| it.wanted_role.is_some())
+    };
+    if let Some(pause) = &situation.restraint.pause {
+        Some(Hold::Paused(pause.clone()))
+    } else if cluster.read_only {
+        Some(Hold::ReadOnly)
+    } else if let Some(plan) = &cluster.plan {
+        Some(Hold::OtherPlan(plan.title.clone()))
+    } else if !cluster.maintenance.is_empty() {
+        Some(Hold::Maintenance)
+    } else if is_in_doubt {
+        Some(Hold::DoubtfulData)
+    } else if is_unknown {
+        Some(Hold::UnknownState)
+    } else {
+        all().any(is_changing).then_some(Hold::ChangeRunning)
+    }
+}
+
+fn held(hold: &Hold) -> Decision {
+    let state = match hold {
+        Hold::Paused(_) => PolicyState::Paused,
+        _ => PolicyState::Waiting,
+    };
+    let mut decision = Decision::new(state, text::policy_hold(hold));
+    decision.status.can_resume = matches!(hold, Hold::Paused(it) if !it.is_for_all);
+    decision.is_routine = matches!(hold, Hold::UnknownState | Hold::ChangeRunning);
+    decision
+}
+
+/// The first need that can be met now; otherwise, why the most urgent one cannot.
+fn choose(situation: &Situation<'_>, now: Timestamp) -> Decision {
+    let mut waiting = None;
+    for need in Needs::new(situation, None, now).all() {
+        let aim = text::policy_aim(&need.shape, situation.cluster);
+        match prepare(situation, &need, now) {
+            Ok(plan) => {
+                let sentence = text::policy_plan(&aim, PlanState::Running);
+                return Decision {
+                    order: Some(Order::Submit(Box::new(plan))),
+                    ..Decision::new(PolicyState::Acting, sentence)
+                };
+            }
+            Err(delay) => waiting = waiting.or_else(|| Some(delayed(&aim, &delay))),
+        }
+    }
+    waiting.unwrap_or_else(|| {
+        let sentence = text::policy_satisfied(situation.policy, situation.cluster);
+        Decision::new(PolicyState::Satisfied, sentence)
+    })
+}
+
+fn prepare(situation: &Situation<'_>, need: &Need, now: Timestamp) -> Result<Plan, Delay> {
+    let (policy, shape) = (situation.policy, &need.shape);
+    let is_limited = shape.purpose.is_repair()
+        && policy.mode == PolicyMode::Automatic
+        && situation.other_repairs >= MAX_REPAIRS;
+    let delay = need.delay.clone();
+    let delay = delay.or_else(|| situation.restraint.delay(policy, shape, now));
+    if let Some(delay) = delay.or(is_limited.then_some(Delay::OtherRepairs)) {
+        return Err(delay);
+    }
+    let subject = Subject {
+        view: situation.cluster,
+        registration: situation.registration,
+        fleet: situation.fleet,
+        groups: situation.views,
+    };
+    let goal = Goal::Reshape {
+        shape: shape.clone(),
+    };
+    match plan::plan(&goal, &subject) {
+        Ok(plan) => Ok(Plan {
+            reason: text::policy_reason(shape, policy, situation.cluster),
+            ..plan
+        }),
+        Err(checks) => {
+            let first = checks.into_iter().next().map(|it| it.text);
+            Err(Delay::Refused(first.unwrap_or_default()))
+        }
+    }
+}
+
+fn delayed(aim: &str, delay: &Delay) -> Decision {
+    let state = match delay {
+        Delay::Unconfirmed(_)
+        | Delay::MayReturn(_)
+        | Delay::Settling(_)
+        | Delay::Moved(_)
+        | Delay::NotAllowed
+        | Delay::OtherRepairs => PolicyState::Waiting,
+        Delay::NoLearner
+        | Delay::CannotDemote
+        | Delay::NoVoterInZone
+        | Delay::Refused(_)
+        | Delay::AfterRepair(_)
+        | Delay::AfterStop(_) => PolicyState::Blocked,
+    };
+    let mut decision = Decision::new(state, text::policy_delay(aim, delay));
+    decision.status.until = delay.until();
+    decision.status.can_resume = matches!(delay, Delay::AfterRepair(_) | Delay::AfterStop(_));
+    decision
+}
+
+/// A plan that has not begun lasts while the policy would make it again. A join that waits for a
+/// person gives way to a repair.
+fn is_obsolete(situation: &Situation<'_>, plan: &Plan, shape: &Reshape, now: Timestamp) -> bool {
+    let has_begun = !matches!(
+        plan.state,
+        PlanState::Proposed | PlanState::AwaitingApproval
+    );
+    if has_begun && (shape.purpose, plan.state) != (Purpose::Join, PlanState::Waiting) {
+        return false;
+    }
+    if let Some(hold) = hold(situation) {
+        return !has_begun && !matches!(hold, Hold::UnknownState | Hold::ChangeRunning);
+    }
+    let is_repair_due = |need: &Need| {
+        need.shape.purpose == Purpose::Replace
+            && shape.purpose != Purpose::Replace
+            && prepare(situation, need, now).is_ok()
+    };
+    // Of a program, only some groups are examined.
+    let is_same = |need: &Need| {
+        let mut changes = need.shape.changes.iter();
+        let lasts = match need.delay {
+            None => changes.all(|(group, it)| shape.changes.get(group) == Some(it)),
+            // A new leader needs some seconds to report the failure again.
+            Some(Delay::Unconfirmed(_)) => true,
+            Some(_) => false,
+        };
+        need.shape.purpose == shape.purpose && lasts
+    };
+    let needs = Needs::new(situation, Some(shape), now).all();
+    let mut views = situation.views.iter();
+    needs.iter().any(is_repair_due)
+        || !has_begun
+            && (!needs.iter().any(is_same) || views.any(|it| plan::has_other_members(plan, it)))
+}
+
+#[cfg(test)]
+mod tests;

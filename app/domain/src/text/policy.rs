@@ -1,0 +1,259 @@
+//! Sentences about policies. The status is one sentence that stays the same while its reason lasts.
+
+use super::{alternatives, command::quoted, duration, listed};
+use crate::types::{
+    ClusterName, ClusterView, Delay, Hold, MemberId, NextStep, PlanState, Policy, PolicyStatus,
+    Purpose, Reshape, Statement, Timestamp,
+};
+
+fn names(members: &[&MemberId], view: &ClusterView) -> String {
+    listed(
+        &members
+            .iter()
+            .map(|id| view.name_of(id))
+            .collect::<Vec<_>>(),
+    )
+}
+
+/// What follows "wants to".
+pub(crate) fn policy_aim(shape: &Reshape, view: &ClusterView) -> String {
+    let (old, new) = (
+        names(&shape.leaving(), view),
+        names(&shape.members(|it| &it.promote), view),
+    );
+    let first = shape.changes.values().next().cloned().unwrap_or_default();
+    let aim = match (shape.purpose, old.is_empty(), new.is_empty()) {
+        (Purpose::Join, ..) => format!("add {} as a learner", listed(&first.join)),
+        (Purpose::Lead, ..) => format!("move leadership to {}", alternatives(&first.leader_zones)),
+        (_, true, true) => "restore the number of voters".to_owned(),
+        (_, true, false) => format!("promote {new}"),
+        (Purpose::Replace, false, false) => format!("replace {old} with {new}"),
+        (Purpose::Replace, false, true) => format!("replace {old}"),
+        (Purpose::Unload, false, false) => format!("give the vote of the busy {old} to {new}"),
+        (_, false, false) => format!("spread the voters by promoting {new} and demoting {old}"),
+        (Purpose::CleanUp, false, true) => format!("remove {old}"),
+        (_, false, true) => format!("demote {old}"),
+    };
+    match shape.changes.len() {
+        0 | 1 => aim,
+        groups => format!("{aim} in {groups} groups"),
+    }
+}
+
+pub(crate) fn policy_title(shape: &Reshape, view: &ClusterView) -> String {
+    let mut title = policy_aim(shape, view);
+    if let Some(first) = title.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    title
+}
+
+/// The reason of the plan, for the audit log.
+pub(crate) fn policy_reason(shape: &Reshape, policy: &Policy, view: &ClusterView) -> String {
+    let old = names(&shape.leaving(), view);
+    let lost = |milliseconds| {
+        format!(
+            "The leader has had no contact with {old} for {}",
+            duration(milliseconds)
+        )
+    };
+    match shape.purpose {
+        Purpose::Replace if old.is_empty() => {
+            "There are fewer voters than the policy wants".to_owned()
+        }
+        Purpose::Replace => lost(policy.replace_after_ms),
+        Purpose::CleanUp => lost(policy.remove_after_ms.unwrap_or_default()),
+        Purpose::Balance if shape.members(|it| &it.promote).is_empty() => {
+            "There are more voters than the policy wants".to_owned()
+        }
+        Purpose::Balance => "The voters can be spread more evenly over the zones".to_owned(),
+        Purpose::Unload => format!("{old} serves most reads"),
+        Purpose::Join => "Discovery has found an empty node".to_owned(),
+        Purpose::Lead => "The leader is outside the preferred zones".to_owned(),
+    }
+}
+
+pub(crate) fn policy_satisfied(policy: &Policy, view: &ClusterView) -> String {
+    let voters = match (policy.voters, &view.groups) {
+        (Some(voters), Some(_)) => format!("{voters} voters in each group"),
+        (Some(voters), None) => format!("{voters} voters"),
+        (None, _) => "all voters working".to_owned(),
+    };
+    let mut wants = vec![voters];
+    if view.groups.is_none() {
+        wants.extend(
+            policy
+                .spread
+                .then(|| "an even spread over the zones".to_owned()),
+        );
+        let zones = Some(&policy.leader_zones).filter(|it| !it.is_empty());
+        wants.extend(zones.map(|it| format!("the leader in {}", alternatives(it))));
+    }
+    format!(
+        "The policy wants {}, and has nothing to do.",
+        listed(&wants)
+    )
+}
+
+pub(crate) fn policy_hold(hold: &Hold) -> String {
+    let during = match hold {
+        Hold::Paused(pause) => {
+            let who = if pause.is_for_all {
+                "The policy is paused, like all others,"
+            } else {
+                "The policy is paused"
+            };
+            let reason = pause
+                .reason
+                .as_ref()
+                .map(|it| format!(": {it}"))
+                .unwrap_or_default();
+            return format!("{who} until somebody resumes it ({}{reason}).", pause.by);
+        }
+        Hold::ReadOnly => "while Quorate is read-only".to_owned(),
+        Hold::Maintenance => "until the maintenance has ended".to_owned(),
+        Hold::OtherPlan(title) => format!("until the plan \"{title}\" has ended"),
+        Hold::DoubtfulData => {
+            "while the identity or the data of the cluster is in doubt".to_owned()
+        }
+        Hold::UnknownState => "until a majority confirms a leader".to_owned(),
+        Hold::ChangeRunning => "until the pending change is made".to_owned(),
+    };
+    format!("The policy does nothing {during}.")
+}
+
+pub(crate) fn policy_delay(aim: &str, delay: &Delay) -> String {
+    let until = delay.until().map(Timestamp::in_words).unwrap_or_default();
+    let why = match delay {
+        Delay::Unconfirmed(name) => {
+            return format!(
+                "The policy leaves {name} as it is, because the leader does not report it as failed."
+            );
+        }
+        Delay::NotAllowed => {
+            return format!(
+                "The policy does not {aim}, because join_allowed does not permit that address."
+            );
+        }
+        Delay::MayReturn(_) => format!("and waits for a return until {until}"),
+        Delay::Settling(_) => format!("and waits until {until} to see that nothing else changes"),
+        Delay::NoLearner => "and waits for enough learners that are in sync".to_owned(),
+        Delay::CannotDemote => {
+            "but this backend cannot demote, and only a person removes a member that works"
+                .to_owned()
+        }
+        Delay::NoVoterInZone => "but no voter is there".to_owned(),
+        Delay::Refused(text) => {
+            return format!("The policy wants to {aim}, but a check refuses that: {text}");
+        }
+        Delay::AfterRepair(_) => format!(
+            "but after the last repair it waits until {until}, or until somebody resumes it"
+        ),
+        Delay::AfterStop(_) => {
+            format!(
+                "but the last plan did not succeed, so it waits until {until}, or until somebody resumes it"
+            )
+        }
+        Delay::Moved(_) => {
+            format!("but has done so three times in an hour, and waits until {until}")
+        }
+        Delay::OtherRepairs => {
+            "and waits because three other clusters are being repaired".to_owned()
+        }
+    };
+    format!("The policy wants to {aim}, {why}.")
+}
+
+pub(crate) fn policy_refused(title: &str, why: &str) -> String {
+    format!("The policy cannot start the plan \"{title}\": {why}")
+}
+
+pub(crate) fn policy_plan(aim: &str, state: PlanState) -> String {
+    match state {
+        PlanState::Proposed => {
+            format!("The policy wants to {aim}, and waits for a person to start its plan.")
+        }
+        PlanState::AwaitingApproval => {
+            format!("The policy wants to {aim}, and waits for the approval of its plan.")
+        }
+        PlanState::Paused => format!(
+            "The policy wants to {aim}, and waits for a person to resume or cancel its plan."
+        ),
+        _ => format!("The policy is carrying out its plan to {aim}."),
+    }
+}
+
+#[must_use]
+pub fn policy_started(title: &str, reason: &str) -> String {
+    format!("The policy has started the plan \"{title}\". {reason}.")
+}
+
+/// `is_proposal`: its plan waits for a start, not for an approval.
+pub(crate) fn policy_waits(
+    status: &PolicyStatus,
+    cluster: &ClusterName,
+    is_proposal: bool,
+) -> Statement {
+    let start = status
+        .plan
+        .as_ref()
+        .filter(|_| is_proposal)
+        .map(|id| NextStep::command("Review the plan, and start it.", start_command(id)));
+    let resume = status.can_resume.then(|| resume_policy(cluster));
+    Statement::new(&status.sentence, start.into_iter().chain(resume).collect())
+}
+
+#[must_use]
+pub fn start_command(plan: &str) -> String {
+    format!("quorate ctl plan confirm {plan}")
+}
+
+pub(crate) fn resume_policy(cluster: &ClusterName) -> NextStep {
+    let command = format!("quorate ctl policy resume {}", quoted(cluster.as_str()));
+    NextStep::command("Check the cluster, then let its policy go on.", command)
+}
+
+pub(crate) fn failure_unconfirmed(name: &str) -> String {
+    format!("The leader does not report {name} as failed.")
+}
+
+pub(crate) fn policy_conflict(problems: &[String]) -> Statement {
+    let step = NextStep::manual(
+        "Change [clusters.policy] in the configuration, or that setting of the cluster.",
+    );
+    Statement::new(
+        format!(
+            "The policy conflicts with its cluster. {}",
+            problems.join(" ")
+        ),
+        vec![step],
+    )
+}
+
+pub(crate) fn keys_without_effect(keys: &[&str], why: &str) -> String {
+    format!("It ignores {}, because {why}.", listed(keys))
+}
+
+pub(crate) fn autopilot_removes_first(after_ms: u64) -> String {
+    format!(
+        "Autopilot's cleanup_dead_servers may remove a failed voter after {} (dead_server_last_contact_threshold), before replace_after has passed.",
+        duration(after_ms)
+    )
+}
+
+pub(crate) fn no_learners(backend: &str) -> String {
+    format!("It cannot replace voters, because {backend} has no learners that Quorate can promote.")
+}
+
+pub(crate) fn no_failure_reports(backend: &str) -> String {
+    format!(
+        "It cannot replace or remove members, because a leader reports no failures through {backend}."
+    )
+}
+
+pub(crate) const MANY_GROUPS: &str = "the program runs many groups";
+pub(crate) const CANNOT_DEMOTE: &str = "this backend cannot demote";
+pub(crate) const CANNOT_JOIN: &str = "this backend cannot add a running node by its address alone";
+pub(crate) const AUTOPILOT_REMOVES: &str = "autopilot's cleanup_dead_servers removes members too";
+pub(crate) const NO_ZONES: &str = "no member has a zone";
+pub(crate) const OTHER_ZONES: &str = "no member is in one of these zones";

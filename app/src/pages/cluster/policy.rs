@@ -1,0 +1,66 @@
+//! What the cluster's policy wants, with a plain form that pauses or resumes it without scripts. The
+//! server checks the permission again.
+
+use leptos::prelude::*;
+use quorate_domain::{
+    action::Verb,
+    permission::Permission,
+    view::{ClusterView, PolicyState},
+};
+
+use super::live_cluster::LiveCluster;
+use crate::{
+    base::{cluster_path, plan_path},
+    components::tags::Tone,
+    reactive::reactive_view,
+    session::{UserSession, use_session},
+    words::{cluster as words, plans},
+};
+
+pub fn policy(cluster: LiveCluster) -> AnyView {
+    let session = use_session();
+    reactive_view(move || cluster.read(|view| line(view, session.as_ref())))
+}
+
+fn line(view: &ClusterView, session: Option<&UserSession>) -> Option<AnyView> {
+    let policy = view.policy.as_ref()?;
+    let mut controls = Vec::new();
+    if let Some(id) = &policy.plan {
+        let label = match policy.state {
+            PolicyState::Proposed => words::REVIEW_PLAN,
+            _ => words::SHOW_PLAN,
+        };
+        controls.push(view! { <a class="button" href=plan_path(id)>{label}</a> }.into_any());
+    }
+    let permission = Permission::Act(Verb::Promote);
+    if session.is_some_and(|it| it.allows_on(permission, &view.name, &view.tags)) {
+        // The wait after a repair has both.
+        if policy.can_resume {
+            controls.push(button("resume", plans::RESUME));
+        }
+        if policy.state != PolicyState::Paused {
+            controls.push(button("pause", plans::PAUSE));
+        }
+    }
+    let tone = match policy.state {
+        PolicyState::Satisfied => Tone::Ok,
+        PolicyState::Waiting | PolicyState::Acting => Tone::Plain,
+        PolicyState::Blocked | PolicyState::Proposed | PolicyState::Paused => Tone::Warn,
+    };
+    let class = format!("tag {}", tone.class());
+    let action = format!("{}/policy", cluster_path(view.name.as_str()));
+    let sentence = policy.sentence.clone();
+    let line = view! {
+        <form class="policy" method="post" action=action aria-label=words::POLICY>
+            <span class=class>{words::POLICY}</span>
+            <p>{sentence}</p>
+            {controls}
+        </form>
+    };
+    Some(line.into_any())
+}
+
+fn button(value: &'static str, label: &'static str) -> AnyView {
+    view! { <button class="button" type="submit" name="decision" value=value>{label}</button> }
+        .into_any()
+}

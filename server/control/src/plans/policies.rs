@@ -1,0 +1,310 @@
+//! Policies: one task for each cluster that has one, and the switches that pause them. The domain crate
+//! decides; a policy's plan is an ordinary plan.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use quorate_audit_log::Draft;
+use quorate_domain::{
+    action::Verb,
+    audit::{Actor, AuthMethod, EntryKind, Outcome, Source},
+    cluster::ClusterName,
+    permission::{AccessRole, Permission},
+    plan::Plan,
+    policy::{self, Policy, PolicyMode, PolicyPause, PolicyStatus},
+};
+use serde::{Deserialize, Serialize};
+
+use super::Plans;
+use crate::{
+    ControlError, Database, Decision, Json, Operator, Result, base::detached,
+    changes::actions::request, monitor::ClusterMonitor,
+};
+
+mod discovery;
+mod task;
+
+/// The action of the audit entry with which a policy cancels its own plan.
+pub(super) const WITHDRAWN: &str = "plan_withdrawn";
+/// The row of the switch for all policies. No cluster has this name.
+const ALL: &str = "*";
+/// How many of a cluster's newest plans are read at a start.
+const PAST_PLANS: u32 = 1_000;
+
+/// The policy of one cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterPolicy {
+    pub cluster: ClusterName,
+    pub settings: Policy,
+    #[serde(flatten)]
+    pub status: PolicyStatus,
+}
+
+/// What people have decided about one policy, or about all.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SavedPolicy {
+    pause: Option<PolicyPause>,
+    /// The plans whose waits they have ended.
+    resumed: Vec<String>,
+}
+
+#[derive(Clone)]
+pub struct Policies {
+    plans: Plans,
+    database: Database,
+    /// Held from the last check of a decision until its plan is open, so that neither a pause nor
+    /// another repair comes in between.
+    saved: Arc<tokio::sync::Mutex<BTreeMap<String, SavedPolicy>>>,
+    /// What the task of each cluster remembers. Held during a decision.
+    tasks: Arc<BTreeMap<ClusterName, tokio::sync::Mutex<task::Memory>>>,
+}
+
+impl Policies {
+    pub(crate) fn new(plans: &Plans, database: &Database) -> Self {
+        let clusters = plans.monitor.clusters.values();
+        let with_policy = clusters.filter(|it| it.registration.policy.is_some());
+        Self {
+            plans: plans.clone(),
+            database: database.clone(),
+            saved: Arc::default(),
+            tasks: Arc::new(
+                with_policy
+                    .map(|it| (it.name().clone(), tokio::sync::Mutex::default()))
+                    .collect(),
+            ),
+        }
+    }
+
+    /// The policies of the clusters that `operator` may see, by name.
+    #[must_use]
+    pub fn list(&self, operator: &Operator) -> Vec<ClusterPolicy> {
+        let clusters = self.plans.monitor.visible_clusters(operator);
+        clusters.filter_map(|it| policy_of(it)).collect()
+    }
+
+    /// # Errors
+    /// `NotFound` also for clusters `operator` may not see, and for those without a policy.
+    pub fn get(&self, operator: &Operator, cluster: &str) -> Result<ClusterPolicy> {
+        let monitor = self.plans.monitor.visible(operator, cluster)?;
+        policy_of(monitor).ok_or_else(|| ControlError::not_found("policy of the cluster", cluster))
+    }
+
+    /// Pauses one policy, or without `cluster` all of them, and the plans that they have started.
+    ///
+    /// # Errors
+    /// `NotFound`, `NotAllowed`, `Invalid`, `AuditUnavailable`, `Store`.
+    pub async fn pause(
+        &self,
+        operator: &Operator,
+        cluster: Option<&str>,
+        decision: &Decision,
+    ) -> Result<Vec<ClusterPolicy>> {
+        self.switch(operator, cluster, decision, true).await
+    }
+
+    /// Ends a pause, and the waits after plans. Without `cluster` it turns off the switch for all
+    /// policies, and those that were paused one by one stay paused.
+    ///
+    /// # Errors
+    /// As [`Policies::pause`]; `WrongState` for one cluster while all are paused.
+    pub async fn resume(
+        &self,
+        operator: &Operator,
+        cluster: Option<&str>,
+        decision: &Decision,
+    ) -> Result<Vec<ClusterPolicy>> {
+        self.switch(operator, cluster, decision, false).await
+    }
+
+    async fn switch(
+        &self,
+        operator: &Operator,
+        cluster: Option<&str>,
+        decision: &Decision,
+        is_paused: bool,
+    ) -> Result<Vec<ClusterPolicy>> {
+        let cluster = cluster
+            .map(|it| self.get(operator, it))
+            .transpose()?
+            .map(|it| it.cluster);
+        let (action, verb) = match is_paused {
+            true => ("policy_paused", "Paused"),
+            false => ("policy_resumed", "Resumed"),
+        };
+        let needed = (Permission::Act(Verb::Promote), cluster.as_ref());
+        self.plans
+            .monitor
+            .require_permission(operator, needed, action)
+            .await?;
+        let reason = request::optional_reason(&decision.reason)?;
+        let text = match &cluster {
+            Some(cluster) => format!("{verb} the policy of {cluster}."),
+            None => format!("{verb} all policies."),
+        };
+        let mut entry = Draft::by(operator, EntryKind::Console, action, text);
+        (entry.outcome, entry.cluster, entry.reason) =
+            (Some(Outcome::Succeeded), cluster.clone(), reason.clone());
+        let pause = is_paused.then(|| PolicyPause {
+            by: operator.actor.name.clone(),
+            reason,
+            is_for_all: cluster.is_none(),
+        });
+        let (policies, operator, decision) = (self.clone(), operator.clone(), decision.clone());
+        detached("pausing or resuming a policy", async move {
+            policies.record(cluster.as_ref(), pause, entry).await?;
+            let mut affected = policies.list(&operator);
+            affected.retain(|it| cluster.as_ref().is_none_or(|name| *name == it.cluster));
+            let affected: Vec<ClusterName> = affected.into_iter().map(|it| it.cluster).collect();
+            if is_paused {
+                policies
+                    .pause_plans(&operator, &affected, &decision)
+                    .await?;
+            }
+            futures::future::join_all(affected.iter().map(|it| policies.decide(it))).await;
+            affected
+                .iter()
+                .map(|it| policies.get(&operator, it.as_str()))
+                .collect()
+        })
+        .await
+    }
+
+    async fn record(
+        &self,
+        cluster: Option<&ClusterName>,
+        pause: Option<PolicyPause>,
+        entry: Draft,
+    ) -> Result<()> {
+        let (core, mut saved) = (&self.plans.core, self.saved.lock().await);
+        let is_resuming = pause.is_none();
+        if is_resuming && cluster.is_some() && saved.get(ALL).is_some_and(|it| it.pause.is_some()) {
+            return Err(ControlError::WrongState {
+                what: "all policies are paused".to_owned(),
+                hint: "Resume all policies first.",
+            });
+        }
+        let name = cluster.map_or(ALL, ClusterName::as_str);
+        let mut row = SavedPolicy {
+            pause,
+            ..saved.get(name).cloned().unwrap_or_default()
+        };
+        if is_resuming {
+            let restraints = self.plans.restraints.lock();
+            let affected = restraints
+                .iter()
+                .filter(|(it, _)| cluster.is_none_or(|name| name == *it));
+            let waiting = affected
+                .filter_map(|(name, it)| Some(it.waiting(self.plans.policy(name)?, core.now())));
+            row.resumed = waiting.flatten().collect();
+        }
+        let seq = core.log.append(entry.clone()).await?.seq;
+        let replace = sqlx::query("INSERT OR REPLACE INTO policies (name, state) VALUES (?, ?)");
+        let replace = replace.bind(name).bind(Json(&row));
+        if let Err(error) = self
+            .database
+            .execute("saving the state of a policy", replace)
+            .await
+        {
+            core.record_not_done(entry, seq, &error).await;
+            return Err(error);
+        }
+        saved.insert(name.to_owned(), row);
+        Ok(())
+    }
+
+    async fn pause_plans(
+        &self,
+        operator: &Operator,
+        clusters: &[ClusterName],
+        decision: &Decision,
+    ) -> Result<()> {
+        let is_affected = |it: &Plan| {
+            let mut requester = it.requested_by.iter();
+            it.state.is_active()
+                && clusters.contains(&it.cluster)
+                && requester.any(|it| it.means == AuthMethod::Policy)
+        };
+        for plan in self.plans.all_open().into_iter().filter(is_affected) {
+            match self.plans.pause(operator, &plan.id, decision).await {
+                // It has just ended.
+                Ok(_) | Err(ControlError::WrongState { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the pauses, and the plans that still restrain policies.
+    pub(crate) async fn load(&self) -> Result<()> {
+        let rows = sqlx::query_as("SELECT name, state FROM policies");
+        let rows: Vec<(String, Json<SavedPolicy>)> = self
+            .database
+            .rows("reading the state of policies", rows)
+            .await?;
+        *self.saved.lock().await = rows
+            .into_iter()
+            .map(|(name, Json(it))| (name, it))
+            .collect();
+        for name in self.tasks.keys() {
+            let past: Vec<Plan> = self.plans.table.newest(name, PAST_PLANS).await?;
+            past.iter()
+                .rev()
+                .for_each(|it| self.plans.restrain_policy(it));
+            self.show_first_status(name).await;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn start(&self) {
+        let loops = &self.plans.core.loops;
+        for name in self.tasks.keys() {
+            loops.spawn(self.clone().run(name.clone()));
+        }
+        for plan in self.plans.all_open() {
+            let is_orphan =
+                policy::shape_of(&plan).is_some() && !self.tasks.contains_key(&plan.cluster);
+            if is_orphan && plan.state == quorate_domain::plan::PlanState::Proposed {
+                let policies = self.clone();
+                loops.spawn(async move { policies.withdraw(&plan).await.ok() });
+            }
+        }
+    }
+}
+
+impl Plans {
+    fn policy(&self, cluster: &ClusterName) -> Option<&Policy> {
+        self.monitor
+            .clusters
+            .get(cluster)?
+            .registration
+            .policy
+            .as_ref()
+    }
+
+    pub(super) fn is_automatic(&self, cluster: &ClusterName) -> bool {
+        self.policy(cluster)
+            .is_some_and(|it| it.mode == PolicyMode::Automatic)
+    }
+}
+
+fn policy_of(monitor: &ClusterMonitor) -> Option<ClusterPolicy> {
+    Some(ClusterPolicy {
+        cluster: monitor.name().clone(),
+        settings: monitor.registration.policy.clone()?,
+        status: monitor.state.read().work.policy.clone()?,
+    })
+}
+
+/// The policy as an actor. Unlike Quorate's schedules, it needs approvals as a person would.
+fn operator_of(cluster: &ClusterName) -> Operator {
+    Operator {
+        actor: Actor {
+            issuer: "policy".to_owned(),
+            subject: cluster.to_string(),
+            name: format!("policy {cluster}"),
+            means: AuthMethod::Policy,
+        },
+        grants: crate::everywhere(&[AccessRole::Operator]),
+        source: Source::default(),
+        session: None,
+    }
+}

@@ -1,0 +1,293 @@
+//! The task of one policy: polls, asks the domain crate, and carries out its order.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use quorate_audit_log::Draft;
+use quorate_domain::{
+    cluster::ClusterName,
+    event::EventKind,
+    plan::{Plan, PlanRequest, PlanState},
+    policy::{self, Decision, Order, PolicyAction, PolicyMode, Purpose, Situation, Watch},
+    text,
+    view::ClusterView,
+};
+use tokio::time::Instant;
+
+use super::{ALL, Policies, SavedPolicy, WITHDRAWN, discovery::NewNodes, operator_of};
+use crate::{
+    Result,
+    base::new_id,
+    monitor::{ClusterMonitor, POLL_WAIT, watch::MAX_POLL_AGE_MS},
+    plans::{draft, store::Requester, submit::MAX_GROUPS},
+};
+
+/// A policy decides at least this often, and polls for that if nobody else does.
+const DECIDE_WITHIN: Duration = Duration::from_secs(4);
+const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
+/// The pause after a request that was refused, which is audited.
+const RETRY_AFTER: Duration = Duration::from_secs(10);
+/// How many groups of a program are watched until a repair is due. Each of them is polled often.
+const WATCHED_GROUPS: usize = 8;
+
+/// What the task remembers between two decisions.
+#[derive(Default)]
+pub(super) struct Memory {
+    watch: Watch,
+    new_nodes: NewNodes,
+    /// The sentence of the last event.
+    reported: Option<String>,
+    /// Why the last order has failed, and when.
+    failure: Option<(Instant, String)>,
+}
+
+impl Policies {
+    pub(super) async fn run(self, cluster: ClusterName) {
+        let core = &self.plans.core;
+        let Some(monitor) = self.plans.monitor.clusters.get(&cluster) else {
+            return;
+        };
+        loop {
+            tokio::select! {
+                () = core.stopping.cancelled() => return,
+                () = monitor.next_poll(DECIDE_WITHIN) => {}
+            }
+            self.decide(&cluster).await;
+            if !core.wait_unless_stopping(SHORTEST_PAUSE).await {
+                return;
+            }
+        }
+    }
+
+    /// Before the first poll.
+    pub(super) async fn show_first_status(&self, cluster: &ClusterName) {
+        if let Some(monitor) = self.plans.monitor.clusters.get(cluster) {
+            let (view, saved) = (monitor.view(self.plans.core.now()), self.saved.lock().await);
+            let decision = self.judge(monitor, (&view, &[]), &Memory::default(), &saved);
+            decision
+                .into_iter()
+                .for_each(|it| monitor.set_policy(it.status));
+        }
+    }
+
+    /// Makes one decision on a fresh poll, and carries it out.
+    pub(super) async fn decide(&self, cluster: &ClusterName) {
+        let (Some(monitor), Some(memory)) = (
+            self.plans.monitor.clusters.get(cluster),
+            self.tasks.get(cluster),
+        ) else {
+            return;
+        };
+        let memory = &mut *memory.lock().await;
+        let core = &self.plans.core;
+        if monitor
+            .age(core.now())
+            .is_none_or(|age| age > MAX_POLL_AGE_MS)
+        {
+            monitor.refresh(POLL_WAIT).await;
+        }
+        let (mut view, mut views) = self.read(monitor, WATCHED_GROUPS).await;
+        memory.watch.observe(&views, core.now());
+        memory.new_nodes.update(monitor, &view).await;
+        let mut decision = self.judge(monitor, (&view, &views), memory, &*self.saved.lock().await);
+        let is_retry_due = memory
+            .failure
+            .as_ref()
+            .is_none_or(|(at, _)| at.elapsed() >= RETRY_AFTER);
+        if decision.as_ref().is_some_and(|it| it.order.is_some())
+            && is_retry_due
+            && !core.stopping.is_cancelled()
+        {
+            if views.len() == WATCHED_GROUPS {
+                (view, views) = self.read(monitor, MAX_GROUPS).await;
+            }
+            let saved = self.saved.lock().await;
+            let order = self
+                .judge(monitor, (&view, &views), memory, &saved)
+                .and_then(|it| it.order);
+            let failure = self.carry_out(monitor, order).await.err();
+            memory.failure = failure.map(|error| (Instant::now(), error.sentence()));
+            let view = monitor.with_work_of_groups(monitor.view(core.now()));
+            decision = self.judge(monitor, (&view, &views), memory, &saved);
+        }
+        if let Some(decision) = decision {
+            self.show(monitor, memory, decision);
+        }
+    }
+
+    /// The cluster, and what the policy examines of it. Reading it is no reason to poll it more often.
+    async fn read(
+        &self,
+        monitor: &ClusterMonitor,
+        most_groups: usize,
+    ) -> (ClusterView, Vec<ClusterView>) {
+        let policy = monitor.registration.policy.as_ref();
+        let names = monitor
+            .with_fleet(|fleet| Some(policy::groups_to_examine(policy?, fleet?, most_groups)));
+        let groups = match names {
+            Some(names) => Some(
+                self.plans
+                    .views_of_groups(monitor, names)
+                    .await
+                    .unwrap_or_default(),
+            ),
+            None => None,
+        };
+        let view = monitor.with_work_of_groups(monitor.view(self.plans.core.now()));
+        let views = groups.unwrap_or_else(|| vec![view.clone()]);
+        (view, views)
+    }
+
+    fn judge(
+        &self,
+        monitor: &ClusterMonitor,
+        (cluster, views): (&ClusterView, &[ClusterView]),
+        memory: &Memory,
+        saved: &BTreeMap<String, SavedPolicy>,
+    ) -> Option<Decision> {
+        let (name, policy) = (monitor.name(), monitor.registration.policy.as_ref()?);
+        // In this order, a plan that ends now is in at least one of them.
+        let open = self.plans.all_open();
+        let mut restraint = self
+            .plans
+            .restraints
+            .lock()
+            .get(name)
+            .cloned()
+            .unwrap_or_default();
+        let rows = || {
+            [ALL, name.as_str()]
+                .into_iter()
+                .filter_map(|it| saved.get(it))
+        };
+        restraint.pause = rows().find_map(|it| it.pause.clone());
+        restraint.resumed = rows().flat_map(|it| it.resumed.clone()).collect();
+        let (own, others): (Vec<&Plan>, Vec<&Plan>) =
+            open.iter().partition(|it| it.cluster == *name);
+        Some(monitor.with_fleet(|fleet| {
+            let situation = Situation {
+                policy,
+                registration: &monitor.registration,
+                cluster,
+                fleet,
+                views,
+                watch: &memory.watch,
+                restraint: &restraint,
+                new_nodes: memory.new_nodes.empty(),
+                own_plan: own.into_iter().find(|it| policy::shape_of(it).is_some()),
+                other_repairs: others
+                    .into_iter()
+                    .filter(|it| policy::is_repairing(it))
+                    .count(),
+            };
+            policy::decide(&situation, self.plans.core.now())
+        }))
+    }
+
+    async fn carry_out(&self, monitor: &ClusterMonitor, order: Option<Order>) -> Result<()> {
+        let (cluster, mode) = (
+            monitor.name(),
+            monitor.registration.policy.as_ref().map(|it| it.mode),
+        );
+        match order {
+            None => Ok(()),
+            Some(Order::Withdraw(plan)) => self.withdraw(&plan).await,
+            Some(Order::Submit(plan)) if mode == Some(PolicyMode::Propose) => {
+                self.propose(*plan).await
+            }
+            Some(Order::Submit(plan)) => {
+                let request = PlanRequest {
+                    goal: plan.goal,
+                    group: None,
+                    revision: None,
+                    digest: Some(plan.digest),
+                    reason: plan.reason,
+                    ticket: None,
+                };
+                let plan = self
+                    .plans
+                    .submit(&operator_of(cluster), cluster.as_str(), &request)
+                    .await?;
+                if plan.state.is_active() {
+                    monitor.add_policy_action(PolicyAction {
+                        at: self.plans.core.now(),
+                        member: plan.steps.first().and_then(|it| it.member_id.clone()),
+                        text: text::policy_started(&plan.title, &plan.reason),
+                    });
+                }
+                Ok(())
+            }
+        }
+    }
+
+    async fn propose(&self, mut plan: Plan) -> Result<()> {
+        let (plans, operator) = (&self.plans, operator_of(&plan.cluster));
+        (plan.id, plan.created_at) = (new_id(), Some(plans.core.now()));
+        plan.requested_by = Some(operator.actor.clone());
+        plan.command = text::start_command(&plan.id);
+        plan.waiting_for = Some("It waits for a person to start it.".to_owned());
+        let entry = Draft {
+            reason: Some(plan.reason.clone()),
+            ..draft(Some(&operator), "plan_proposed", &plan, "proposed.")
+        };
+        let requester = Requester::of(&plans.changes.access, &operator).await?;
+        let row = (plan.id.as_str(), &plan.cluster, true);
+        plans
+            .table
+            .record_and_save(&plans.core, Some(entry), row, (&plan, &requester))
+            .await?;
+        plans.spawn(plan, requester);
+        Ok(())
+    }
+
+    /// Does nothing if a person has started the plan since it was `seen`.
+    pub(super) async fn withdraw(&self, seen: &Plan) -> Result<()> {
+        let Ok(run) = self.plans.running(seen) else {
+            return Ok(());
+        };
+        let requester = run.requester.lock().await;
+        if run.plan().state != seen.state {
+            return Ok(());
+        }
+        let gives_way = seen.state.is_active()
+            && policy::shape_of(seen).is_some_and(|it| it.purpose == Purpose::Join);
+        let outcome = match gives_way {
+            true => "The policy has cancelled it, because a repair is more urgent.",
+            false => "The policy has withdrawn it, because the situation has changed.",
+        };
+        let entry = draft(
+            Some(&operator_of(&seen.cluster)),
+            WITHDRAWN,
+            seen,
+            "withdrawn.",
+        );
+        let ending = (PlanState::Cancelled, outcome.to_owned());
+        self.plans
+            .end(&run, &requester, ending, Some(entry))
+            .await
+            .map(drop)
+    }
+
+    fn show(&self, monitor: &ClusterMonitor, memory: &mut Memory, mut decision: Decision) {
+        // An order that is still there was not carried out.
+        match (&decision.order, &memory.failure) {
+            (Some(Order::Submit(plan)), Some((_, why))) => decision = Decision::refused(plan, why),
+            (Some(_), _) => return,
+            (None, _) => memory.failure = None,
+        }
+        let sentence = &decision.status.sentence;
+        if !decision.is_routine && memory.reported.as_ref() != Some(sentence) {
+            let is_calm_start = memory.reported.is_none()
+                && decision.status.state == policy::PolicyState::Satisfied;
+            memory.reported = Some(sentence.clone());
+            let event = (!is_calm_start).then(|| EventKind::Policy {
+                text: sentence.clone(),
+            });
+            self.plans.monitor.events.add(
+                monitor.name(),
+                self.plans.core.now(),
+                event.into_iter().collect(),
+            );
+        }
+        monitor.set_policy(decision.status);
+    }
+}
