@@ -209,6 +209,7 @@ components:
         readiness: {$ref: "#/components/schemas/Readiness"}
         activity: {type: array, items: {$ref: "#/components/schemas/Activity"}}
         requests: {$ref: "#/components/schemas/Requests"}
+        zone: {type: string, description: The failure domain of this node; at most 64 bytes}
     Requests:
       description: Client requests that this process has served since it started
       type: object

@@ -79,6 +79,13 @@ func call(t testing.TB, method, url, token, body string) (int, map[string]any) {
 	return response.StatusCode, answer
 }
 
+func TestViewReportsTheZone(t *testing.T) {
+	server := serve(t, &fakeNode{}, Options{Zone: "eu1"})
+	if _, view := call(t, "GET", server.URL+Base+"/groups/default", "look", ""); view["zone"] != "eu1" {
+		t.Fatalf("zone: %v", view["zone"])
+	}
+}
+
 func TestRequiresTheRightForEachCall(t *testing.T) {
 	node := &fakeNode{change: func(context.Context, ChangeRequest) (Receipt, error) {
 		return Receipt{Outcome: Done}, nil

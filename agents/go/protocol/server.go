@@ -63,6 +63,8 @@ type Options struct {
 	RecoveryCommand []string
 	// Requests counts the client requests that the host serves. Without it, the node reports no traffic.
 	Requests *RequestCounter
+	// Zone is the failure domain of this node: at most 64 bytes, without control characters. It may be empty.
+	Zone string
 	// ExtraCalls are additional calls, which agents of the same library use among themselves.
 	ExtraCalls []Call
 }
@@ -263,6 +265,7 @@ func (s *Server) view(group string) (*GroupView, *Refusal) {
 	}
 	neverNull(&result.view)
 	result.view.Requests = s.options.Requests.requests()
+	result.view.Zone = s.options.Zone
 	return &result.view, nil
 }
 

@@ -123,6 +123,8 @@ type GroupView struct {
 	Activity []Activity `json:"activity,omitempty"`
 	// Requests are those of the server's options; the server fills them in.
 	Requests *Requests `json:"requests,omitempty"`
+	// Zone is that of the server's options; the server fills it in.
+	Zone string `json:"zone,omitempty"`
 }
 
 // Membership is the configuration as this node knows it.

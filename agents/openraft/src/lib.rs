@@ -63,6 +63,8 @@ pub struct Options {
     pub health_timeout: Duration,
     /// The client requests that the host serves. Without it, the node reports no traffic.
     pub requests: Option<RequestCounter>,
+    /// The failure domain of this node: at most 64 bytes, without control characters.
+    pub zone: Option<String>,
 }
 
 impl Default for Options {
@@ -76,6 +78,7 @@ impl Default for Options {
             change_timeout: Duration::from_secs(5),
             health_timeout: Duration::from_millis(500),
             requests: None,
+            zone: None,
         }
     }
 }

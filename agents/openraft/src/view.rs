@@ -82,6 +82,7 @@ where
                 .map(|id| self.host.member_of(id))
                 .collect(),
             requests: self.options.requests.as_ref().map(RequestCounter::requests),
+            zone: self.options.zone.clone(),
             membership,
             member: me,
             fault,

@@ -97,6 +97,9 @@ pub struct GroupView {
     /// `None` if the host does not count them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requests: Option<Requests>,
+    /// The failure domain of this node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
 }
 
 /// The client requests that this process has served since it started.

@@ -195,6 +195,6 @@ async fn soak_polls_cost_what_the_documentation_says() {
             );
         }
     }
-    assert!(idle["openbao"].lines <= 10 && viewed["openbao"].lines <= 64);
+    assert!(idle["openbao"].lines <= 10 && viewed["openbao"].lines <= 40);
     watched.console.stop().await;
 }

@@ -58,6 +58,7 @@ fn healthy() -> GroupView {
         fault: None,
         burned: vec!["n9".to_owned()],
         requests: None,
+        zone: None,
     }
 }
 

@@ -13,7 +13,7 @@ use super::{PlanRun, Plans, draft};
 use crate::{ControlError, Decision, Operator, Result, base::detached, changes::actions::request};
 
 #[derive(Clone, Copy)]
-enum Command {
+pub(super) enum Command {
     Pause,
     Resume,
     Cancel,
@@ -108,7 +108,7 @@ impl Plans {
         .await
     }
 
-    async fn carry_out(
+    pub(super) async fn carry_out(
         &self,
         command: Command,
         operator: &Operator,

@@ -9,12 +9,12 @@ use quorate_domain::{
     audit::{Actor, AuthMethod, EntryKind, Outcome, Source},
     cluster::ClusterName,
     permission::{AccessRole, Permission},
-    plan::Plan,
+    plan::{Plan, PlanState},
     policy::{self, Policy, PolicyMode, PolicyPause, PolicyStatus},
 };
 use serde::{Deserialize, Serialize};
 
-use super::Plans;
+use super::{Plans, commands::Command};
 use crate::{
     ControlError, Database, Decision, Json, Operator, Result, base::detached,
     changes::actions::request, monitor::ClusterMonitor,
@@ -145,19 +145,17 @@ impl Policies {
             (Some(Outcome::Succeeded), cluster.clone(), reason.clone());
         let pause = is_paused.then(|| PolicyPause {
             by: operator.actor.name.clone(),
-            reason,
+            reason: reason.clone(),
             is_for_all: cluster.is_none(),
         });
-        let (policies, operator, decision) = (self.clone(), operator.clone(), decision.clone());
+        let (policies, operator) = (self.clone(), operator.clone());
         detached("pausing or resuming a policy", async move {
             policies.record(cluster.as_ref(), pause, entry).await?;
             let mut affected = policies.list(&operator);
             affected.retain(|it| cluster.as_ref().is_none_or(|name| *name == it.cluster));
             let affected: Vec<ClusterName> = affected.into_iter().map(|it| it.cluster).collect();
             if is_paused {
-                policies
-                    .pause_plans(&operator, &affected, &decision)
-                    .await?;
+                policies.pause_plans(&operator, &affected, reason).await?;
             }
             futures::future::join_all(affected.iter().map(|it| policies.decide(it))).await;
             affected
@@ -211,11 +209,12 @@ impl Policies {
         Ok(())
     }
 
+    /// Stopping a policy needs fewer permissions than the steps of its plan.
     async fn pause_plans(
         &self,
         operator: &Operator,
         clusters: &[ClusterName],
-        decision: &Decision,
+        reason: Option<String>,
     ) -> Result<()> {
         let is_affected = |it: &Plan| {
             let mut requester = it.requested_by.iter();
@@ -224,7 +223,11 @@ impl Policies {
                 && requester.any(|it| it.means == AuthMethod::Policy)
         };
         for plan in self.plans.all_open().into_iter().filter(is_affected) {
-            match self.plans.pause(operator, &plan.id, decision).await {
+            match self
+                .plans
+                .carry_out(Command::Pause, operator, &plan, reason.clone())
+                .await
+            {
                 // It has just ended.
                 Ok(_) | Err(ControlError::WrongState { .. }) => {}
                 Err(error) => return Err(error),
@@ -262,7 +265,7 @@ impl Policies {
         for plan in self.plans.all_open() {
             let is_orphan =
                 policy::shape_of(&plan).is_some() && !self.tasks.contains_key(&plan.cluster);
-            if is_orphan && plan.state == quorate_domain::plan::PlanState::Proposed {
+            if is_orphan && plan.state == PlanState::Proposed {
                 let policies = self.clone();
                 loops.spawn(async move { policies.withdraw(&plan).await.ok() });
             }
@@ -294,7 +297,7 @@ fn policy_of(monitor: &ClusterMonitor) -> Option<ClusterPolicy> {
     })
 }
 
-/// The policy as an actor. Unlike Quorate's schedules, it needs approvals as a person would.
+/// The policy as an actor. Only an administrator may demote and remove. Unlike Quorate's schedules, it needs approvals as a person would.
 fn operator_of(cluster: &ClusterName) -> Operator {
     Operator {
         actor: Actor {
@@ -303,7 +306,7 @@ fn operator_of(cluster: &ClusterName) -> Operator {
             name: format!("policy {cluster}"),
             means: AuthMethod::Policy,
         },
-        grants: crate::everywhere(&[AccessRole::Operator]),
+        grants: crate::everywhere(&[AccessRole::Admin]),
         source: Source::default(),
         session: None,
     }

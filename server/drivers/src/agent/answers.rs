@@ -14,7 +14,7 @@ use serde::{Deserialize, Deserializer};
 use crate::{
     common::wire_text::{
         ListEntry, bounded_list, bounded_map, identifier, identifiers, optional_identifier,
-        optional_sentence, sentence, unique_members,
+        optional_sentence, optional_zone, sentence, unique_members,
     },
     http::HttpError,
 };
@@ -119,6 +119,8 @@ pub(super) struct View {
     pub activity: Vec<Activity>,
     #[serde(default, deserialize_with = "optional_sentence")]
     pub fault: Option<String>,
+    #[serde(default, deserialize_with = "optional_zone")]
+    pub zone: Option<String>,
 }
 
 #[derive(Clone, Debug, Deserialize)]

@@ -33,7 +33,11 @@ pub(super) fn build_observation(
     if let (Some(membership), Some(membership_source)) = (&reported, membership_source) {
         memory.learn_membership(membership.clone(), &membership_source.url);
     }
-    let membership = memory.membership.clone();
+    let mut membership = memory.membership.clone();
+    for member in membership.iter_mut().flat_map(|it| &mut it.members) {
+        let response = response_of(memory, &member.id, responses);
+        member.zone = response.and_then(|it| it.reported.view.as_ref()?.zone.clone());
+    }
     let leader = membership_source.filter(|response| {
         response
             .reported
@@ -138,21 +142,28 @@ fn reports(
     reports
 }
 
+fn response_of<'a>(
+    memory: &ClusterMemory,
+    id: &MemberId,
+    responses: &'a BTreeMap<Url, NodeResponse>,
+) -> Option<&'a NodeResponse> {
+    let is_it = |response: &&NodeResponse| response.id() == Some(id) && memory.is_own(response);
+    let at_own_address = memory.url_of(id).and_then(|url| responses.get(&url));
+    // The member's own address takes priority: two processes may claim the same ID.
+    at_own_address
+        .filter(is_it)
+        .or_else(|| responses.values().find(is_it))
+}
+
 fn report(
     memory: &ClusterMemory,
     member: &Member,
     responses: &BTreeMap<Url, NodeResponse>,
 ) -> NodeReport {
-    let is_it =
-        |response: &&NodeResponse| response.id() == Some(&member.id) && memory.is_own(response);
     let at_own_address = memory
         .url_of(&member.id)
         .and_then(|url| responses.get(&url));
-    // The member's own address takes priority: two processes may claim the same ID.
-    let found = at_own_address
-        .filter(is_it)
-        .or_else(|| responses.values().find(is_it));
-    match (found, at_own_address) {
+    match (response_of(memory, &member.id, responses), at_own_address) {
         (Some(found), _) => {
             let mut report = report_of(member.id.clone(), found);
             if let Some(status) = &mut report.says {

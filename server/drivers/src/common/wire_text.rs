@@ -20,6 +20,7 @@ use serde::{
 
 /// The maximum length of an ID, name, address or version in bytes.
 const MAX_LENGTH: usize = 512;
+const MAX_ZONE_BYTES: usize = 64;
 
 /// The maximum length of an error message or note in characters.
 pub(crate) const SENTENCE: usize = 300;
@@ -27,6 +28,10 @@ pub(crate) const SENTENCE: usize = 300;
 /// Whether `text` is short enough and safe to display.
 pub(crate) fn is_safe_identifier(text: &str) -> bool {
     text.len() <= MAX_LENGTH && !text.chars().any(is_control_or_bidi)
+}
+
+pub(crate) fn is_valid_zone(zone: &str) -> bool {
+    (1..=MAX_ZONE_BYTES).contains(&zone.len()) && is_safe_identifier(zone)
 }
 
 /// The first `most` characters of `text` on one line. Control characters become `�`, so that
@@ -60,6 +65,14 @@ pub(crate) fn optional_identifier<'de, D: Deserializer<'de>>(
     #[derive(Deserialize)]
     struct Word(#[serde(deserialize_with = "identifier")] String);
     Ok(Option::<Word>::deserialize(deserializer)?.map(|Word(text)| text))
+}
+
+/// For `deserialize_with`, together with `default`. An invalid zone is ignored, so that it cannot make
+/// a member seem failed.
+pub(crate) fn optional_zone<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<String>, D::Error> {
+    Ok(Option::<String>::deserialize(deserializer)?.filter(|zone| is_valid_zone(zone)))
 }
 
 /// For `deserialize_with`: a sentence. It identifies nothing, so a long one is shortened instead of

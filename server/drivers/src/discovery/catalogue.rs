@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::{address, error::SourceError, seed::Catalogue, source::SourceAnswer};
 use crate::{
     Secret,
-    common::wire_text::{identifier, is_safe_identifier, optional_identifier},
+    common::wire_text::{identifier, is_valid_zone, optional_identifier},
     http::{Client, HttpError, Reply, may_refer_to},
 };
 
@@ -23,7 +23,6 @@ const QUERY_EVERY: Duration = Duration::from_secs(15);
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a blocking query waits for a change. Consul adds up to a sixteenth.
 pub(super) const BLOCKING_WAIT: Duration = Duration::from_secs(30);
-const MAX_ZONE_BYTES: usize = 64;
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -61,7 +60,7 @@ impl Instance {
         ];
         let places = places.into_iter().flatten();
         let mut zones = places.filter_map(|it| it.zone.as_ref().or(it.capitalized_zone.as_ref()));
-        zones.find(|zone| (1..=MAX_ZONE_BYTES).contains(&zone.len()) && is_safe_identifier(zone))
+        zones.find(|zone| is_valid_zone(zone))
     }
 }
 

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::common::wire_text::{
     ListEntry, SENTENCE, bounded_list, bounded_map, identifier, one_line, optional_identifier,
-    unique_members,
+    optional_zone, unique_members,
 };
 
 /// A listener that redacts a value leaves its field blank.
@@ -153,6 +153,9 @@ pub(super) struct AutopilotServer {
     pub status: String,
     #[serde(default, deserialize_with = "identifier")]
     pub node_type: String,
+    /// Only Vault Enterprise reports this.
+    #[serde(default, deserialize_with = "optional_zone")]
+    pub redundancy_zone: Option<String>,
     #[serde(default, deserialize_with = "unless_blank")]
     pub version: Option<String>,
 }

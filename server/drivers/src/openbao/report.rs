@@ -152,6 +152,7 @@ pub(super) fn complete(poll: &Poll<'_, Openbao>, observation: &mut Observation) 
     for member in members.flat_map(|membership| &mut membership.members) {
         let server = autopilot.and_then(|state| state.servers.get(member.id.as_str()));
         member.wanted_role = server.and_then(|server| server.pending_role(member.role));
+        member.zone = server.and_then(|server| server.redundancy_zone.clone());
     }
     observation.progress = progress(poll);
     if observation.version.is_none() {

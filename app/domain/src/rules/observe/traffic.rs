@@ -6,8 +6,10 @@ use crate::types::{
     MemberId, MemberView, Memory, RequestReading, Timestamp, Traffic, TrafficReport, ZoneRoundTrip,
 };
 
-/// How long a report is valid, in milliseconds.
-const REPORT_HOLDS_MS: u64 = 30_000;
+/// How long a report is valid, in milliseconds. Some backends are read once a minute.
+const REPORT_HOLDS_MS: u64 = 75_000;
+/// A rate over a longer time is not the present one. In milliseconds.
+const LONGEST_INTERVAL_MS: u64 = 30_000;
 /// In a shorter time, the delay of a response would distort the rate. In milliseconds.
 const SHORTEST_INTERVAL_MS: u64 = 1_000;
 
@@ -63,7 +65,7 @@ fn rate(
         _ => return None,
     };
     let per_second = |count: u64| count.saturating_mul(1_000).saturating_add(ms / 2) / ms;
-    (SHORTEST_INTERVAL_MS..=REPORT_HOLDS_MS)
+    (SHORTEST_INTERVAL_MS..=LONGEST_INTERVAL_MS)
         .contains(&ms)
         .then(|| Traffic {
             at,
@@ -150,8 +152,8 @@ mod tests {
         let (mut memory, id) = (Memory::default(), MemberId::from("n1"));
         memory.record_traffic(vec![(id.clone(), report)], at(100));
         let reads = |now| Some(memory.recent_traffic(&id, now)?.reads_per_second);
-        assert_eq!((reads(at(130)), reads(at(131))), (Some(20), None));
-        memory.record_traffic(Vec::new(), at(131));
+        assert_eq!((reads(at(175)), reads(at(176))), (Some(20), None));
+        memory.record_traffic(Vec::new(), at(176));
         assert_eq!(memory, Memory::default());
     }
 
@@ -176,6 +178,6 @@ mod tests {
         let shown = |now| text::round_trips(&zone_round_trips(&members, &memory, now));
         let expected = "eu1–eu2 1.2 ms, eu1–us1 84 ms";
         assert_eq!(shown(at(100)).as_deref(), Some(expected));
-        assert_eq!(shown(at(131)), None);
+        assert_eq!(shown(at(176)), None);
     }
 }

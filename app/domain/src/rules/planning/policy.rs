@@ -8,7 +8,7 @@ use crate::rules::{
 };
 use crate::text;
 use crate::types::{
-    ClusterView, FindingCode, Goal, Hazard, Plan, PlanState, Registration, Timestamp,
+    ClusterView, FindingCode, Goal, GroupRow, Hazard, Plan, PlanState, Registration, Timestamp,
 };
 
 pub use crate::types::{
@@ -114,7 +114,7 @@ pub fn decide(situation: &Situation<'_>, now: Timestamp) -> Decision {
 /// The groups of a program that may need a repair, and have the members for one.
 #[must_use]
 pub fn groups_to_examine(policy: &Policy, fleet: &Fleet, limit: usize) -> Vec<String> {
-    let needs_repair = |row: &&crate::types::GroupRow| {
+    let needs_repair = |row: &&GroupRow| {
         let voters = row.voters.unwrap_or(0);
         let wanted = policy.voters.unwrap_or(voters);
         let has_learner = row.learners.is_some_and(|it| it > 0);

@@ -65,6 +65,9 @@ pub(super) fn assess(
             monitor.known_addresses.learn_hosts(&fleet, now)
         }
     };
+    if let Some(last) = monitor.membership() {
+        keep_zones(&mut observation, &last);
+    }
     // Only a membership that a node reported now counts as news. Without one, the last known is shown.
     let membership = match observation.membership.clone() {
         Some(membership) if !observation.membership_remembered => Some(membership),
@@ -98,6 +101,23 @@ pub(super) fn assess(
         view: monitor.with_groups(view, now),
         membership,
         has_new_addresses,
+    }
+}
+
+/// An agent reports only its own zone, and Vault reports zones only through its leader. The last known
+/// zone of a silent member also replaces that from discovery, which must yield to the backend's.
+fn keep_zones(observation: &mut Observation, last: &Membership) {
+    let nodes = &observation.nodes;
+    let mut statuses = nodes.iter().filter_map(|it| it.says.as_ref());
+    let has_leader = statuses.any(|it| it.claims_leadership);
+    let memberships = observation.membership.iter_mut();
+    for member in memberships.flat_map(|it| &mut it.members) {
+        let has_answered = nodes.iter().any(|it| it.id == member.id && it.answered());
+        let is_current = has_answered && (has_leader || member.zone.is_some());
+        let known = last.member(&member.id).and_then(|it| it.zone.as_ref());
+        if let Some(zone) = known.filter(|_| !is_current) {
+            member.zone = Some(zone.clone());
+        }
     }
 }
 

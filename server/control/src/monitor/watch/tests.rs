@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use quorate_domain::{
     cluster::{Kind, Thresholds},
+    observation::Answer,
     view::LeaderStatus,
 };
 use quorate_drivers::Driver;
@@ -70,4 +71,24 @@ async fn overview_shows_last_poll_until_the_next_is_overdue() {
     // The cluster's own page does not use old claims.
     let view = monitor.view(polled_at.plus_ms(5_000));
     assert_eq!(view.leader.status, LeaderStatus::Unknown);
+}
+
+#[tokio::test]
+async fn only_silent_member_keeps_its_last_zone() {
+    let driver = Cluster::healthy(3, 0).driver();
+    let mut observation = driver.observe(POLL_TIMEOUT).await;
+    let mut last = observation.membership.clone().unwrap();
+    for member in &mut last.members {
+        member.zone = Some("eu1".to_owned());
+    }
+    let silent = &last.members[2].id;
+    let node = observation.nodes.iter_mut().find(|it| it.id == *silent);
+    node.unwrap().answer = Answer::Silent("timeout".to_owned());
+    let monitor = monitor(driver);
+    *monitor.last_membership.lock() = Some(last);
+    let now = observation.taken_at;
+    let membership = assessment::assess(&monitor, observation, now).membership;
+    let members = membership.unwrap().members;
+    let zones: Vec<_> = members.iter().map(|it| it.zone.as_deref()).collect();
+    assert_eq!(zones, [None, None, Some("eu1")]);
 }

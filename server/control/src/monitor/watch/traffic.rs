@@ -12,7 +12,7 @@ use crate::Monitor;
 const INTERVAL: Duration = Duration::from_secs(5);
 /// For backends that write each reading to their audit log.
 const LOGGED_INTERVAL_FOR_POLICY: Duration = Duration::from_secs(10);
-const LOGGED_INTERVAL_FOR_VIEWER: Duration = Duration::from_secs(20);
+const LOGGED_INTERVAL_FOR_VIEWER: Duration = Duration::from_secs(60);
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// A new viewer causes a poll, which ends this wait.
 const IDLE_WAIT: Duration = Duration::from_secs(3_600);

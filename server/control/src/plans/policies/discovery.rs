@@ -7,7 +7,7 @@ use futures::future::join_all;
 use quorate_domain::{
     observation::Note,
     policy::{DiscoveredNode, NewNode},
-    recovery::NodeState,
+    recovery::{NodeProbe, NodeState},
     view::ClusterView,
 };
 use tokio::time::Instant;
@@ -50,7 +50,7 @@ impl NewNodes {
                 .map(|it| monitor.client.probe(it, PROBE_WITHIN)),
         )
         .await;
-        let is_new = |it: &&quorate_domain::recovery::NodeProbe| {
+        let is_new = |it: &&NodeProbe| {
             it.state == NodeState::Empty
                 && it.id.as_ref().is_none_or(|id| view.member(id).is_none())
         };

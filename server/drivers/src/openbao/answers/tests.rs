@@ -40,6 +40,19 @@ fn pending_role_requires_both_autopilot_fields() {
 }
 
 #[test]
+fn reads_redundancy_zone_unless_empty() -> serde_json::Result<()> {
+    for (text, expected) in [
+        (r#"{"redundancy_zone":"eu1"}"#, Some("eu1")),
+        (r#"{"redundancy_zone":""}"#, None),
+        ("{}", None),
+    ] {
+        let server: AutopilotServer = serde_json::from_str(text)?;
+        assert_eq!(server.redundancy_zone.as_deref(), expected, "{text}");
+    }
+    Ok(())
+}
+
+#[test]
 fn removes_prefix_from_error_texts() {
     let body =
         br#"{"errors":["1 error occurred:\n\t* server zz not found in raft configuration\n\n"]}"#;

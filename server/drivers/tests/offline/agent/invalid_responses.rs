@@ -73,6 +73,20 @@ async fn proof_needs_a_leader_and_its_committed_entries() {
 }
 
 #[tokio::test]
+async fn reports_only_valid_zones() {
+    let agent = FakeAgent::start("n1").await;
+    for (zone, expected) in [("eu1", Some("eu1")), ("", None), ("a\u{1b}b", None)] {
+        let mut zoned = view("n1", &[("n1", &agent.address)]);
+        zoned["zone"] = json!(zone);
+        agent.set_response("groups/default", zoned);
+        let observation = driver(&[&agent]).observe(DEADLINE).await;
+        let membership = observation.membership.unwrap();
+        assert_eq!(membership.members[0].zone.as_deref(), expected);
+        assert_eq!(membership.revision, Revision::from("r1"));
+    }
+}
+
+#[tokio::test]
 async fn rejects_wrong_types_and_absurd_numbers() {
     let agent = FakeAgent::start("n1").await;
     for (key, value) in [
