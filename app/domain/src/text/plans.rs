@@ -273,6 +273,7 @@ pub fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
             "The cluster chooses its leader itself, and has chosen one in another zone each time."
                 .to_owned()
         }
+        StopReason::PolicyGone => "The cluster no longer has an automatic policy.".to_owned(),
         StopReason::Healed => super::has_healed(),
         StopReason::WrongResult(mismatch) => super::mismatch(mismatch),
     }

@@ -398,6 +398,8 @@ pub enum StopReason {
     /// The requester or an approver has lost the permission.
     PermissionLost,
     ClusterGone,
+    /// The policy that has started it is no longer automatic.
+    PolicyGone,
     /// The failed member takes part again.
     MemberReturned,
     /// The backend has chosen leaders in other zones only.

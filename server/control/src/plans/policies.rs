@@ -3,14 +3,16 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_domain::{
     action::Verb,
     audit::{Actor, AuthMethod, EntryKind, Outcome, Source},
     cluster::ClusterName,
     permission::{AccessRole, Permission},
-    plan::{Plan, PlanState},
-    policy::{self, Policy, PolicyMode, PolicyPause, PolicyStatus},
+    plan::{Plan, PlanState, PlanStepState},
+    policy::{self, Policy, PolicyAction, PolicyMode, PolicyPause, PolicyStatus},
+    text,
 };
 use serde::{Deserialize, Serialize};
 
@@ -51,9 +53,10 @@ pub(crate) struct SavedPolicy {
 pub struct Policies {
     plans: Plans,
     database: Database,
+    saved: Arc<Mutex<BTreeMap<String, SavedPolicy>>>,
     /// Held from the last check of a decision until its plan is open, so that neither a pause nor
     /// another repair comes in between.
-    saved: Arc<tokio::sync::Mutex<BTreeMap<String, SavedPolicy>>>,
+    acting: Arc<tokio::sync::Mutex<()>>,
     /// What the task of each cluster remembers. Held during a decision.
     tasks: Arc<BTreeMap<ClusterName, tokio::sync::Mutex<task::Memory>>>,
 }
@@ -66,6 +69,7 @@ impl Policies {
             plans: plans.clone(),
             database: database.clone(),
             saved: Arc::default(),
+            acting: Arc::default(),
             tasks: Arc::new(
                 with_policy
                     .map(|it| (it.name().clone(), tokio::sync::Mutex::default()))
@@ -145,19 +149,25 @@ impl Policies {
             (Some(Outcome::Succeeded), cluster.clone(), reason.clone());
         let pause = is_paused.then(|| PolicyPause {
             by: operator.actor.name.clone(),
-            reason: reason.clone(),
+            reason,
             is_for_all: cluster.is_none(),
         });
         let (policies, operator) = (self.clone(), operator.clone());
         detached("pausing or resuming a policy", async move {
-            policies.record(cluster.as_ref(), pause, entry).await?;
+            policies
+                .record(cluster.as_ref(), pause.clone(), entry)
+                .await?;
             let mut affected = policies.list(&operator);
             affected.retain(|it| cluster.as_ref().is_none_or(|name| *name == it.cluster));
             let affected: Vec<ClusterName> = affected.into_iter().map(|it| it.cluster).collect();
-            if is_paused {
-                policies.pause_plans(&operator, &affected, reason).await?;
-            }
+            // An approval may start a plan until the decision has withdrawn it.
+            policies
+                .pause_plans(&operator, &affected, pause.as_ref())
+                .await?;
             futures::future::join_all(affected.iter().map(|it| policies.decide(it))).await;
+            policies
+                .pause_plans(&operator, &affected, pause.as_ref())
+                .await?;
             affected
                 .iter()
                 .map(|it| policies.get(&operator, it.as_str()))
@@ -172,7 +182,8 @@ impl Policies {
         pause: Option<PolicyPause>,
         entry: Draft,
     ) -> Result<()> {
-        let (core, mut saved) = (&self.plans.core, self.saved.lock().await);
+        let _acting = self.acting.lock().await;
+        let (core, saved) = (&self.plans.core, self.saved.lock().clone());
         let is_resuming = pause.is_none();
         if is_resuming && cluster.is_some() && saved.get(ALL).is_some_and(|it| it.pause.is_some()) {
             return Err(ControlError::WrongState {
@@ -205,7 +216,7 @@ impl Policies {
             core.record_not_done(entry, seq, &error).await;
             return Err(error);
         }
-        saved.insert(name.to_owned(), row);
+        self.saved.lock().insert(name.to_owned(), row);
         Ok(())
     }
 
@@ -214,18 +225,15 @@ impl Policies {
         &self,
         operator: &Operator,
         clusters: &[ClusterName],
-        reason: Option<String>,
+        pause: Option<&PolicyPause>,
     ) -> Result<()> {
-        let is_affected = |it: &Plan| {
-            let mut requester = it.requested_by.iter();
-            it.state.is_active()
-                && clusters.contains(&it.cluster)
-                && requester.any(|it| it.means == AuthMethod::Policy)
-        };
+        let Some(pause) = pause else { return Ok(()) };
+        let is_affected =
+            |it: &Plan| it.state.is_active() && clusters.contains(&it.cluster) && is_by_policy(it);
         for plan in self.plans.all_open().into_iter().filter(is_affected) {
             match self
                 .plans
-                .carry_out(Command::Pause, operator, &plan, reason.clone())
+                .carry_out(Command::Pause, operator, &plan, pause.reason.clone())
                 .await
             {
                 // It has just ended.
@@ -243,7 +251,7 @@ impl Policies {
             .database
             .rows("reading the state of policies", rows)
             .await?;
-        *self.saved.lock().await = rows
+        *self.saved.lock() = rows
             .into_iter()
             .map(|(name, Json(it))| (name, it))
             .collect();
@@ -252,7 +260,7 @@ impl Policies {
             past.iter()
                 .rev()
                 .for_each(|it| self.plans.restrain_policy(it));
-            self.show_first_status(name).await;
+            self.show_first_status(name);
         }
         Ok(())
     }
@@ -265,7 +273,12 @@ impl Policies {
         for plan in self.plans.all_open() {
             let is_orphan =
                 policy::shape_of(&plan).is_some() && !self.tasks.contains_key(&plan.cluster);
-            if is_orphan && plan.state == PlanState::Proposed {
+            if is_orphan
+                && matches!(
+                    plan.state,
+                    PlanState::Proposed | PlanState::AwaitingApproval
+                )
+            {
                 let policies = self.clone();
                 loops.spawn(async move { policies.withdraw(&plan).await.ok() });
             }
@@ -283,10 +296,32 @@ impl Plans {
             .as_ref()
     }
 
+    /// Raises the issue that notifies of a plan which a policy has started.
+    pub(super) fn announce_if_automatic(&self, plan: &Plan) {
+        let first = plan
+            .steps
+            .first()
+            .filter(|it| it.state == PlanStepState::Pending);
+        let monitor = self.monitor.clusters.get(&plan.cluster);
+        if let Some((first, monitor)) = first.zip(monitor).filter(|_| is_by_policy(plan)) {
+            monitor.add_policy_action(PolicyAction {
+                at: self.core.now(),
+                member: first.member_id.clone(),
+                text: text::policy_started(&plan.title, &plan.reason),
+            });
+        }
+    }
+
     pub(super) fn is_automatic(&self, cluster: &ClusterName) -> bool {
         self.policy(cluster)
             .is_some_and(|it| it.mode == PolicyMode::Automatic)
     }
+}
+
+fn is_by_policy(plan: &Plan) -> bool {
+    plan.requested_by
+        .iter()
+        .any(|it| it.means == AuthMethod::Policy)
 }
 
 fn policy_of(monitor: &ClusterMonitor) -> Option<ClusterPolicy> {

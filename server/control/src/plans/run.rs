@@ -111,6 +111,7 @@ impl Plans {
         if !before.state.is_active() || self.core.stopping.is_cancelled() {
             return Ok(CHECK_EVERY * 3);
         }
+        self.announce_if_automatic(&before);
         let mut plan = before.clone();
         let facts = self.read_facts(&mut plan).await?;
         let now = self.core.now();
@@ -119,7 +120,12 @@ impl Plans {
             Some(facts) => facts.with(|evidence| plan::next(&plan, evidence, now)),
         };
         let is_ending = matches!(next, Next::Done | Next::Stop(_));
-        if !is_ending && !self.is_still_permitted(&plan, &operator).await? {
+        if !is_ending
+            && operator.actor.means == AuthMethod::Policy
+            && !self.is_automatic(&plan.cluster)
+        {
+            next = Next::Stop(StopReason::PolicyGone);
+        } else if !is_ending && !self.is_still_permitted(&plan, &operator).await? {
             next = Next::Stop(StopReason::PermissionLost);
         }
         let Some(facts) = facts.filter(|_| !matches!(next, Next::Stop(_))) else {
@@ -212,9 +218,7 @@ impl Plans {
 
     async fn is_still_permitted(&self, plan: &Plan, operator: &Operator) -> Result<bool> {
         let (access, scope) = (&self.changes.access, self.monitor.scope(&plan.cluster));
-        if operator.actor.means == AuthMethod::Policy && !self.is_automatic(&plan.cluster) {
-            return Ok(false);
-        }
+
         for permission in permissions(plan) {
             if !access
                 .has_permission(operator, permission, Some(scope))

@@ -125,6 +125,10 @@ impl Plans {
             .require_permission(&operator, needed, REFUSAL)
             .await?;
         validate_request(&mut request)?;
+        let proposal = match self.proposal_for(&cluster, &request, &operator) {
+            Ok(proposal) => proposal,
+            Err(error) => return Err(self.refused(&operator, &cluster, error).await),
+        };
         let is_recovery = matches!(request.goal, Goal::Recover { .. });
         if is_recovery {
             self.require_recover(&operator, &cluster).await?;
@@ -159,7 +163,7 @@ impl Plans {
         if let Err(error) = self.require_no_other_plan(&plan) {
             return Err(self.refused(&operator, &cluster, error).await);
         }
-        let proposal = self.proposal_for(&plan, &operator)?;
+
         // Its task must not withdraw it in the meantime.
         let mut proposer = match &proposal {
             Some(run) => Some(run.requester.lock().await),
@@ -204,14 +208,23 @@ impl Plans {
         self.core.loops.spawn(self.clone().run(run));
     }
 
-    /// The proposal that a person starts with `plan`. Only a policy may have its goal otherwise.
-    fn proposal_for(&self, plan: &Plan, operator: &Operator) -> Result<Option<Arc<PlanRun>>> {
-        if !matches!(plan.goal, Goal::Reshape { .. }) || operator.actor.means == AuthMethod::Policy
+    /// The proposal that a person starts with `request`. Only a policy may have its goal otherwise.
+    fn proposal_for(
+        &self,
+        cluster: &ClusterName,
+        request: &PlanRequest,
+        operator: &Operator,
+    ) -> Result<Option<Arc<PlanRun>>> {
+        if !matches!(request.goal, Goal::Reshape { .. })
+            || operator.actor.means == AuthMethod::Policy
         {
             return Ok(None);
         }
-        let mut open = self.all_open().into_iter();
-        match open.find(|it| it.state == PlanState::Proposed && it.digest == plan.digest) {
+        let is_meant = |it: &Plan| {
+            (it.state, &it.cluster, &it.group) == (PlanState::Proposed, cluster, &request.group)
+                && (&it.goal, Some(&it.digest)) == (&request.goal, request.digest.as_ref())
+        };
+        match self.all_open().into_iter().find(is_meant) {
             Some(proposal) => self.running(&proposal).map(Some),
             None => Err(ControlError::WrongState {
                 what: "the policy does not propose this plan".to_owned(),

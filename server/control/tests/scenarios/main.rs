@@ -30,6 +30,7 @@ mod passkeys;
 mod plan_access;
 mod plan_interruptions;
 mod plans;
+mod policies;
 mod restart;
 mod restore_tests;
 mod revocation;

@@ -111,7 +111,8 @@ async fn gather(
         None
     };
     let view = console.control.monitor.view_now(operator, cluster)?;
-    let mut open = plans.open(operator).into_iter();
+    let open = plans.open(operator).into_iter();
+    let mut open = open.filter(|it| it.state != quorate_domain::plan::PlanState::Proposed);
     Ok(RecoveryPage {
         cluster: cluster.to_owned(),
         query,

@@ -88,9 +88,9 @@ async fn openraft() -> Site<Openraft> {
     site_with_learner(Openraft::new().await).await
 }
 
-/// The fourth host is a learner in each group.
+/// The fourth host is a learner in each group. There are more groups than the policy watches.
 async fn dragonboat() -> Site<Dragonboat> {
-    let mut site = Site::start(Dragonboat::new().await).await;
+    let mut site = Site::start(Dragonboat::with_groups(12).await).await;
     let spare = site.machine_at(3);
     site.hooks.machines.start(&spare.name).await;
     let groups = site.get("/clusters/real/groups").await;

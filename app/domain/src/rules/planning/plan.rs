@@ -141,6 +141,10 @@ fn plan_program<'a>(
                 .map(plan_group)
                 .collect::<Result<Vec<_>, Vec<Check>>>()?;
             drafts.retain(|it| !it.steps.is_empty());
+            if matches!(goal, Goal::Reshape { .. }) {
+                // The digest must not depend on the order in which the groups were read.
+                drafts.sort_by_key(|it| &it.origin.group);
+            }
             Ok(drafts)
         }
     }

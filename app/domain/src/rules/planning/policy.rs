@@ -60,7 +60,7 @@ pub struct NewNode {
 pub struct Decision {
     pub status: PolicyStatus,
     pub order: Option<Order>,
-    /// It comes with every election and every change, so it is not worth an event.
+    /// It comes and goes all the time, so it is not worth an event.
     pub is_routine: bool,
 }
 
@@ -126,10 +126,11 @@ pub fn groups_to_examine(policy: &Policy, fleet: &Fleet, limit: usize) -> Vec<St
     rows.map(|it| it.group.clone()).collect()
 }
 
-/// Whether the plan counts towards [`MAX_REPAIRS`]. An approval may start it at any moment.
+/// Whether the plan counts towards [`MAX_REPAIRS`]. One that is paused or waits for approval does: it
+/// may go on at any moment, and a common cause must not free one place after the other.
 #[must_use]
 pub fn is_repairing(plan: &Plan) -> bool {
-    let is_started = plan.state.is_active() || plan.state == PlanState::AwaitingApproval;
+    let is_started = !plan.state.is_final() && plan.state != PlanState::Proposed;
     is_started && shape_of(plan).is_some_and(|it| it.purpose.is_repair())
 }
 
@@ -219,7 +220,14 @@ fn choose(situation: &Situation<'_>, now: Timestamp) -> Decision {
                     ..Decision::new(PolicyState::Acting, sentence)
                 };
             }
-            Err(delay) => waiting = waiting.or_else(|| Some(delayed(&aim, &delay))),
+            Err(delay) => {
+                let decision = Decision {
+                    // Load comes and goes.
+                    is_routine: need.shape.purpose == Purpose::Unload && need.delay.is_some(),
+                    ..delayed(&aim, &delay)
+                };
+                waiting.get_or_insert(decision);
+            }
         }
     }
     waiting.unwrap_or_else(|| {
@@ -265,9 +273,9 @@ fn delayed(aim: &str, delay: &Delay) -> Decision {
         | Delay::MayReturn(_)
         | Delay::Settling(_)
         | Delay::Moved(_)
-        | Delay::NotAllowed
-        | Delay::OtherRepairs => PolicyState::Waiting,
-        Delay::NoLearner
+        | Delay::NotAllowed => PolicyState::Waiting,
+        Delay::OtherRepairs
+        | Delay::NoLearner
         | Delay::CannotDemote
         | Delay::NoVoterInZone
         | Delay::Refused(_)
@@ -280,15 +288,19 @@ fn delayed(aim: &str, delay: &Delay) -> Decision {
     decision
 }
 
-/// A plan that has not begun lasts while the policy would make it again. A join that waits for a
-/// person gives way to a repair.
+/// A plan that has not begun lasts while the policy would make it again. One that is no repair and
+/// waits for a person gives way to a repair.
 fn is_obsolete(situation: &Situation<'_>, plan: &Plan, shape: &Reshape, now: Timestamp) -> bool {
     let has_begun = !matches!(
         plan.state,
         PlanState::Proposed | PlanState::AwaitingApproval
     );
-    if has_begun && (shape.purpose, plan.state) != (Purpose::Join, PlanState::Waiting) {
+    let is_idle = matches!(plan.state, PlanState::Waiting | PlanState::Paused);
+    if has_begun && (shape.purpose.is_repair() || !is_idle) {
         return false;
+    }
+    if plan.state == PlanState::Proposed && situation.policy.mode == PolicyMode::Automatic {
+        return true;
     }
     if let Some(hold) = hold(situation) {
         return !has_begun && !matches!(hold, Hold::UnknownState | Hold::ChangeRunning);

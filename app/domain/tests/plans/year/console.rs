@@ -81,12 +81,9 @@ impl Console {
         self.plan.as_ref().is_some_and(policy::is_repairing)
     }
 
-    /// The same, judged by the steps. A person has decided about a plan that was paused.
+    /// The same, judged by the steps.
     pub fn changes_voters(&self) -> bool {
-        let plan = self
-            .plan
-            .iter()
-            .filter(|it| it.state.is_active() && it.ticket.is_none());
+        let plan = self.plan.iter().filter(|it| it.state.is_active());
         let mut steps = plan.flat_map(|it| &it.steps);
         steps.any(|it| matches!(it.task, plan::Task::Promote | plan::Task::Demote))
     }
@@ -139,7 +136,13 @@ impl Console {
         tally.waits_for_limit += u64::from(is_limited);
         match decision.order {
             Some(Order::Submit(plan)) => self.start(*plan, now)?,
-            Some(Order::Withdraw(_)) => return Err("a running plan is withdrawn".to_owned()),
+            Some(Order::Withdraw(plan)) => {
+                require(
+                    plan.state == PlanState::Paused,
+                    "a running plan is withdrawn",
+                )?;
+                (self.plan, self.change, self.active_at) = (None, None, now);
+            }
             None => self.go_on(&view, random, tally)?,
         }
         if is_limited || self.plan.as_ref().is_some_and(|it| it.state.is_active()) {
@@ -237,7 +240,7 @@ impl Console {
         };
         if plan.state == PlanState::Paused && now.since(self.active_at) >= RESPONSE_MS {
             plan::resume(&mut plan, true);
-            (plan.ticket, self.change) = (Some("resumed".to_owned()), None);
+            self.change = None;
         }
         if plan.state.is_active() {
             let evidence = Evidence {

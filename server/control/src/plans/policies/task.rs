@@ -1,19 +1,19 @@
 //! The task of one policy: polls, asks the domain crate, and carries out its order.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use quorate_audit_log::Draft;
 use quorate_domain::{
     cluster::ClusterName,
     event::EventKind,
     plan::{Plan, PlanRequest, PlanState},
-    policy::{self, Decision, Order, PolicyAction, PolicyMode, Purpose, Situation, Watch},
+    policy::{self, Decision, Order, PolicyMode, Situation, Watch},
     text,
     view::ClusterView,
 };
 use tokio::time::Instant;
 
-use super::{ALL, Policies, SavedPolicy, WITHDRAWN, discovery::NewNodes, operator_of};
+use super::{ALL, Policies, WITHDRAWN, discovery::NewNodes, operator_of};
 use crate::{
     Result,
     base::new_id,
@@ -59,13 +59,12 @@ impl Policies {
     }
 
     /// Before the first poll.
-    pub(super) async fn show_first_status(&self, cluster: &ClusterName) {
-        if let Some(monitor) = self.plans.monitor.clusters.get(cluster) {
-            let (view, saved) = (monitor.view(self.plans.core.now()), self.saved.lock().await);
-            let decision = self.judge(monitor, (&view, &[]), &Memory::default(), &saved);
-            decision
-                .into_iter()
-                .for_each(|it| monitor.set_policy(it.status));
+    pub(super) fn show_first_status(&self, cluster: &ClusterName) {
+        if let Some(monitor) = self.plans.monitor.clusters.get(cluster)
+            && let view = monitor.view(self.plans.core.now())
+            && let Some(decision) = self.judge(monitor, (&view, &[]), &Memory::default())
+        {
+            monitor.set_policy(decision.status);
         }
     }
 
@@ -88,7 +87,7 @@ impl Policies {
         let (mut view, mut views) = self.read(monitor, WATCHED_GROUPS).await;
         memory.watch.observe(&views, core.now());
         memory.new_nodes.update(monitor, &view).await;
-        let mut decision = self.judge(monitor, (&view, &views), memory, &*self.saved.lock().await);
+        let mut decision = self.judge(monitor, (&view, &views), memory);
         let is_retry_due = memory
             .failure
             .as_ref()
@@ -100,14 +99,14 @@ impl Policies {
             if views.len() == WATCHED_GROUPS {
                 (view, views) = self.read(monitor, MAX_GROUPS).await;
             }
-            let saved = self.saved.lock().await;
+            let _acting = self.acting.lock().await;
             let order = self
-                .judge(monitor, (&view, &views), memory, &saved)
+                .judge(monitor, (&view, &views), memory)
                 .and_then(|it| it.order);
             let failure = self.carry_out(monitor, order).await.err();
             memory.failure = failure.map(|error| (Instant::now(), error.sentence()));
             let view = monitor.with_work_of_groups(monitor.view(core.now()));
-            decision = self.judge(monitor, (&view, &views), memory, &saved);
+            decision = self.judge(monitor, (&view, &views), memory);
         }
         if let Some(decision) = decision {
             self.show(monitor, memory, decision);
@@ -142,7 +141,6 @@ impl Policies {
         monitor: &ClusterMonitor,
         (cluster, views): (&ClusterView, &[ClusterView]),
         memory: &Memory,
-        saved: &BTreeMap<String, SavedPolicy>,
     ) -> Option<Decision> {
         let (name, policy) = (monitor.name(), monitor.registration.policy.as_ref()?);
         // In this order, a plan that ends now is in at least one of them.
@@ -154,6 +152,7 @@ impl Policies {
             .get(name)
             .cloned()
             .unwrap_or_default();
+        let saved = self.saved.lock().clone();
         let rows = || {
             [ALL, name.as_str()]
                 .into_iter()
@@ -203,18 +202,11 @@ impl Policies {
                     reason: plan.reason,
                     ticket: None,
                 };
-                let plan = self
-                    .plans
-                    .submit(&operator_of(cluster), cluster.as_str(), &request)
-                    .await?;
-                if plan.state.is_active() {
-                    monitor.add_policy_action(PolicyAction {
-                        at: self.plans.core.now(),
-                        member: plan.steps.first().and_then(|it| it.member_id.clone()),
-                        text: text::policy_started(&plan.title, &plan.reason),
-                    });
-                }
-                Ok(())
+                let operator = operator_of(cluster);
+                self.plans
+                    .submit(&operator, cluster.as_str(), &request)
+                    .await
+                    .map(drop)
             }
         }
     }
@@ -248,8 +240,7 @@ impl Policies {
         if run.plan().state != seen.state {
             return Ok(());
         }
-        let gives_way = seen.state.is_active()
-            && policy::shape_of(seen).is_some_and(|it| it.purpose == Purpose::Join);
+        let gives_way = matches!(seen.state, PlanState::Waiting | PlanState::Paused);
         let outcome = match gives_way {
             true => "The policy has cancelled it, because a repair is more urgent.",
             false => "The policy has withdrawn it, because the situation has changed.",
@@ -275,10 +266,12 @@ impl Policies {
             (None, _) => memory.failure = None,
         }
         let sentence = &decision.status.sentence;
-        if !decision.is_routine && memory.reported.as_ref() != Some(sentence) {
+        // What follows a colon is quoted from a check, and may count seconds.
+        let gist = sentence.split(": ").next().unwrap_or_default();
+        if !decision.is_routine && memory.reported.as_deref() != Some(gist) {
             let is_calm_start = memory.reported.is_none()
                 && decision.status.state == policy::PolicyState::Satisfied;
-            memory.reported = Some(sentence.clone());
+            memory.reported = Some(gist.to_owned());
             let event = (!is_calm_start).then(|| EventKind::Policy {
                 text: sentence.clone(),
             });

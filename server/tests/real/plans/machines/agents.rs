@@ -170,15 +170,18 @@ impl Machines for Openraft {
     }
 }
 
-/// Three groups. The client writes to them in turn, and the leader of the first counts as the leader.
-pub struct Dragonboat(dragonboat::Dragonboat);
+/// The client writes to them in turn, and the leader of the first counts as the leader.
+pub struct Dragonboat(dragonboat::Dragonboat, usize);
 
-const GROUPS: usize = 3;
 const HOSTS: [&str; 5] = ["host-1", "host-2", "host-3", "host-4", "host-5"];
 
 impl Dragonboat {
     pub async fn new() -> Self {
-        Self(dragonboat::with_spares(&HOSTS, GROUPS).await)
+        Self::with_groups(3).await
+    }
+
+    pub async fn with_groups(groups: usize) -> Self {
+        Self(dragonboat::with_spares(&HOSTS, groups).await, groups)
     }
 
     /// What Dragonboat reports about a group, if a linearizable read succeeds on this host.
@@ -199,7 +202,7 @@ impl Dragonboat {
         let first = self.group(host, 1).await?;
         let leader = self.voters(&first).remove(&first["Leader"].to_string())?;
         let mut voters = BTreeSet::new();
-        for shard in 1..=GROUPS {
+        for shard in 1..=self.1 {
             voters.extend(self.voters(&self.group(host, shard).await?).into_values());
         }
         let voters = voters.into_iter().collect();
@@ -217,9 +220,9 @@ impl Machines for Dragonboat {
     }
 
     fn writer(&self) -> Writer {
-        let http = console::client();
+        let (http, groups) = (console::client(), self.1);
         Box::new(move |origin: &str, number: usize| {
-            let shard = number % GROUPS + 1;
+            let shard = number % groups + 1;
             http.get(format!("{origin}/switches/write?shard={shard}"))
         })
     }
@@ -236,10 +239,10 @@ impl Machines for Dragonboat {
     /// The state of a group is only the number of its writes.
     async fn lost_writes(&self, leader: &str, count: usize) -> usize {
         let mut lost = 0;
-        for shard in 1..=GROUPS {
+        for shard in 1..=self.1 {
             let read = async || self.group(leader, shard).await?["Count"].as_u64();
             let stored = console::watching::until("a read", 30, read).await;
-            let written = (shard - 1..count).step_by(GROUPS).count();
+            let written = (shard - 1..count).step_by(self.1).count();
             lost += written.saturating_sub(usize::try_from(stored).unwrap());
         }
         lost

@@ -134,6 +134,11 @@ pub(super) fn roles(view: &ClusterView) -> BTreeMap<MemberId, Role> {
 /// Whether the members differ from those that the steps up to the current one explain.
 #[must_use]
 pub fn has_other_members(plan: &Plan, view: &ClusterView) -> bool {
+    has_unexplained_members(plan, view, None)
+}
+
+/// `added`: the ID that the backend gave the step's new member, which may announce another address.
+fn has_unexplained_members(plan: &Plan, view: &ClusterView, added: Option<&MemberId>) -> bool {
     let key = view.group.as_deref().unwrap_or_default();
     let (Some(expected), Some((_, step))) = (plan.membership.get(key), plan.current()) else {
         return false;
@@ -151,7 +156,7 @@ pub fn has_other_members(plan: &Plan, view: &ClusterView) -> bool {
                 .iter()
                 .filter(|it| !expected.contains_key(&it.id));
             let is_meant = |it: &&MemberView| {
-                own == Some(&it.id) || it.is_at(address) || it.api_address.is_none()
+                own.or(added) == Some(&it.id) || it.is_at(address) || it.api_address.is_none()
             };
             new.find(is_meant).and_then(|it| actual.remove(&it.id));
         }
@@ -216,10 +221,11 @@ impl Executor<'_> {
             let unseal = self.unseal().filter(|_| step.task == Task::AwaitReturn);
             return Next::Wait(unseal.unwrap_or(WaitReason::Refused(doubt.text)));
         }
-        if has_other_members(self.plan, view) {
+        let added = self.evidence.change.and_then(|it| it.new_member.as_ref());
+        if has_unexplained_members(self.plan, view, added) {
             return Next::Stop(StopReason::OtherMembers);
         }
-        if let Some(next) = self.without_failure() {
+        if let Some(next) = self.held_back().or_else(|| self.without_failure()) {
             return next;
         }
         let finish_if = |is_done: bool, otherwise| match is_done {

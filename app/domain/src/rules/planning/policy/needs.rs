@@ -110,7 +110,9 @@ impl<'a> Needs<'a> {
     }
 
     fn wanted_voters(&self, view: &ClusterView) -> usize {
-        usize::try_from(self.policy.voters.unwrap_or(view.quorum.voters)).unwrap_or(usize::MAX)
+        let before_repair = || self.situation.restraint.voters_before_interruption(view);
+        let wanted = self.policy.voters.or_else(before_repair);
+        usize::try_from(wanted.unwrap_or(view.quorum.voters)).unwrap_or(usize::MAX)
     }
 
     /// When the member will have been lost for `milliseconds`; `None` unless the leader reports it now.

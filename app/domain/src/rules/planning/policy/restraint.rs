@@ -1,8 +1,10 @@
 //! The waits that earlier plans cause. They follow from the saved plans, so a crash loses none.
 
+use std::collections::BTreeSet;
+
 use super::shape_of;
 use crate::types::{
-    Delay, MemberId, Plan, PlanState, Policy, PolicyPause, Purpose, Reshape, Timestamp,
+    ClusterView, Delay, MemberId, Plan, PlanState, Policy, PolicyPause, Purpose, Reshape, Timestamp,
 };
 
 /// A member swaps its role because of traffic at most once in this time, in milliseconds: longer than
@@ -17,6 +19,7 @@ const RETRY_MS: u64 = 60_000;
 #[derive(Clone, Debug, Default)]
 pub struct Restraint {
     pub pause: Option<PolicyPause>,
+    /// Oldest first.
     pub past: Vec<PastPlan>,
     /// The IDs of the plans whose waits somebody has ended.
     pub resumed: Vec<String>,
@@ -28,6 +31,8 @@ pub struct PastPlan {
     pub id: String,
     pub ended_at: Timestamp,
     has_succeeded: bool,
+    is_withdrawn: bool,
+    voters_before: Vec<MemberId>,
     /// `None` for the plan of a person.
     shape: Option<Reshape>,
 }
@@ -37,33 +42,40 @@ impl PastPlan {
     #[must_use]
     pub fn of(plan: &Plan) -> Option<Self> {
         let shape = shape_of(plan);
-        let counts = plan.state == PlanState::Stopped || shape.is_some() && !plan.is_withdrawn;
+        // A voter that fails again has waited for `replace_after` again.
+        let is_own = shape.is_some_and(|it| !plan.is_withdrawn || it.purpose != Purpose::Replace);
+        let counts = is_own || plan.state == PlanState::Stopped;
         Some(Self {
             id: plan.id.clone(),
             ended_at: plan.ended_at.filter(|_| counts)?,
             has_succeeded: plan.state == PlanState::Succeeded,
+            is_withdrawn: plan.is_withdrawn,
+            voters_before: plan.before.quorum.configs.concat(),
             shape: shape.cloned(),
         })
     }
 
     fn has(&self, purpose: Purpose) -> bool {
-        self.shape.as_ref().is_some_and(|it| it.purpose == purpose)
+        !self.is_withdrawn && self.shape.as_ref().is_some_and(|it| it.purpose == purpose)
     }
 
     fn delays(&self, next: &Reshape) -> bool {
         match (&self.shape, next.purpose) {
             (None, purpose) => purpose.is_repair(),
-            (Some(last), purpose) if purpose.is_repair() => last.purpose.is_repair(),
-            (Some(_), _) if self.has_succeeded => false,
             // One node that cannot join must not keep out the others.
-            (Some(last), Purpose::Join) => last == next,
-            (Some(last), purpose) => last.purpose == purpose,
+            (Some(last), Purpose::Join) => !self.has_succeeded && last == next,
+            (Some(last), purpose) if self.is_withdrawn => last.purpose == purpose,
+            (Some(last), purpose) if purpose.is_repair() => last.purpose.is_repair(),
+            (Some(last), purpose) => !self.has_succeeded && last.purpose == purpose,
         }
     }
 
     fn wait(&self, policy: &Policy) -> Delay {
         let pause_ms = policy.pause_after_repair_ms;
         match self.has_succeeded {
+            _ if self.is_withdrawn => {
+                Delay::Settling(self.ended_at.plus_ms(policy.replace_after_ms))
+            }
             true => Delay::AfterRepair(self.ended_at.plus_ms(pause_ms)),
             false => Delay::AfterStop(self.ended_at.plus_ms(pause_ms.max(RETRY_MS))),
         }
@@ -107,6 +119,26 @@ impl Restraint {
         let all = waits.chain(limiting.map(|at| Delay::Moved(at.plus_ms(HOUR_MS))));
         all.filter(|it| it.until() > Some(now))
             .max_by_key(Delay::until)
+    }
+
+    /// The number of voters before the last repair, if that has ended halfway and nobody has changed the
+    /// other voters since.
+    pub(super) fn voters_before_interruption(&self, view: &ClusterView) -> Option<u32> {
+        let mut repairs = self.past.iter().rev().filter(|it| !it.is_withdrawn);
+        let (last, shape) = repairs
+            .find_map(|it| Some((it, it.shape.as_ref().filter(|it| it.purpose.is_repair())?)))?;
+        let changed = [shape.leaving(), shape.members(|it| &it.promote)].concat();
+        let others = |voters: &[MemberId]| -> BTreeSet<MemberId> {
+            voters
+                .iter()
+                .filter(|it| !changed.contains(it))
+                .cloned()
+                .collect()
+        };
+        let is_untouched = others(&last.voters_before) == others(&view.quorum.configs.concat());
+        u32::try_from(last.voters_before.len())
+            .ok()
+            .filter(|_| !last.has_succeeded && is_untouched)
     }
 
     /// Whether traffic has changed this member's role, or was about to, in the last days.

@@ -306,7 +306,7 @@ fn nothing_starts_while_anything_holds_it() {
     };
     for (case, expected) in [
         (due().with(|it| it.restraint.pause = Some(pause)), "Paused"),
-        (due().with(|it| it.other_repairs = MAX_REPAIRS), "Waiting"),
+        (due().with(|it| it.other_repairs = MAX_REPAIRS), "Blocked"),
         (due().staged(|it| it.in_maintenance("n4")), "Waiting"),
         (
             due().staged(|it| it.with_pending_role("n4", Role::Voter)),
@@ -413,4 +413,27 @@ fn late_start_spares_voter_that_has_returned() {
         plan::next(&plan, &evidence, case.cluster.at),
         Next::Stop(StopReason::MemberReturned)
     );
+}
+
+#[test]
+fn interrupted_repair_does_not_shrink_the_cluster() {
+    let case = due().with_ended(due().plan(), PlanState::Stopped);
+    let case = case.staged(|it| it.member("n3", |it| it.role = Role::Learner));
+    assert_eq!(case.after(60 * MINUTE).outcome(), "Promote n5");
+}
+
+#[test]
+fn withdrawn_proposal_does_not_return_at_once() {
+    let case = Case::new("abc", "")
+        .with(|it| it.policy.leader_zones = vec!["c".to_owned()])
+        .after(MINUTE);
+    let plan = Plan {
+        is_withdrawn: true,
+        ..case.plan()
+    };
+    let case = case
+        .with_ended(plan, PlanState::Cancelled)
+        .after(9 * MINUTE);
+    assert_eq!(case.outcome(), "Waiting");
+    case.after(MINUTE).plan();
 }

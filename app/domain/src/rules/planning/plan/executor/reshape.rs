@@ -2,7 +2,8 @@
 
 use super::{Executor, Next};
 use crate::rules::planning::plan::reshape::transfer_into;
-use crate::types::{ChangeState, StopReason, Task, WaitReason};
+use crate::text;
+use crate::types::{ChangeState, Goal, Hold, StopReason, Task, WaitReason};
 
 /// How often a backend that chooses the next leader may choose one in another zone.
 const MAX_STEP_DOWNS: u32 = 3;
@@ -10,6 +11,14 @@ const MAX_STEP_DOWNS: u32 = 3;
 const LEADS_MS: u64 = 15_000;
 
 impl Executor<'_> {
+    /// A maintenance may have begun between the decision and the start.
+    pub(super) fn held_back(&self) -> Option<Next> {
+        let is_due =
+            matches!(self.plan.goal, Goal::Reshape { .. }) && self.evidence.change.is_none();
+        let reason = || WaitReason::Refused(text::policy_hold(&Hold::Maintenance));
+        (is_due && !self.view.maintenance.is_empty()).then(|| Next::Wait(reason()))
+    }
+
     /// An approval may come long after the decision, so the failure is checked again before the change.
     pub(super) fn without_failure(&self) -> Option<Next> {
         let is_due = self.step.needs_failure && self.evidence.change.is_none();

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::{CALM_MS, IN_SYNC_MS, Need, Needs, Voters, can_demote, is_known};
+use crate::rules::planning::plan::{self, Subject};
 use crate::types::{
-    Class, ClusterView, Delay, MemberView, Purpose, Reshape, Role, ShapeChange, Timestamp,
+    Class, ClusterView, Delay, Goal, MemberView, Purpose, Reshape, Role, ShapeChange, Timestamp,
 };
 
 /// A repair waits this long for other voters that have failed at about the same time, in
@@ -15,7 +16,7 @@ const FEWEST_VOTERS: usize = 3;
 
 impl<'a> Needs<'a> {
     pub(super) fn replace(&self) -> Option<Need> {
-        let changes = self.repairs(self.capped(IN_SYNC_MS));
+        let changes = self.without_refused_groups(self.repairs(self.capped(IN_SYNC_MS)));
         let (changes, delay) = match changes.is_empty() {
             true => return self.without_repair(),
             false => (changes.clone(), self.wait_for_others(&changes)),
@@ -36,6 +37,39 @@ impl<'a> Needs<'a> {
         changes
             .filter(|(_, it)| *it != ShapeChange::default())
             .collect()
+    }
+
+    /// One group that cannot be repaired must not keep the others from it.
+    fn without_refused_groups(
+        &self,
+        all: BTreeMap<String, ShapeChange>,
+    ) -> BTreeMap<String, ShapeChange> {
+        let is_possible = |view: &ClusterView| {
+            let (group, change) = all.get_key_value(view.group.as_ref()?)?;
+            let own = (group.clone(), change.clone());
+            let (purpose, changes) = (Purpose::Replace, BTreeMap::from([own.clone()]));
+            let registration = self.situation.registration;
+            let subject = Subject {
+                view,
+                registration,
+                fleet: None,
+                groups: &[],
+            };
+            let planned = plan::plan(
+                &Goal::Reshape {
+                    shape: Reshape { purpose, changes },
+                },
+                &subject,
+            );
+            planned.is_ok().then_some(own)
+        };
+        let possible: BTreeMap<_, _> = self
+            .situation
+            .views
+            .iter()
+            .filter_map(is_possible)
+            .collect();
+        if possible.is_empty() { all } else { possible }
     }
 
     /// The voters of all examined groups that take no part.
@@ -151,11 +185,14 @@ impl<'a> Needs<'a> {
 
     fn lacks_voters(&self) -> bool {
         let is_short = |voters: u32| self.policy.voters.is_some_and(|wanted| voters < wanted);
+        let cluster = self.situation.cluster;
         match self.situation.fleet {
             Some(fleet) => fleet
                 .rows()
                 .any(|it| it.class == Class::ReducedTolerance || it.voters.is_some_and(is_short)),
-            None => is_short(self.situation.cluster.quorum.voters),
+            None => {
+                cluster.members.iter().filter(|it| it.votes()).count() < self.wanted_voters(cluster)
+            }
         }
     }
 }
