@@ -79,8 +79,10 @@ pub fn remember(
     let found = findings::findings(&status);
     let tolerates = findings::safe_quorum(&status, &found).tolerates;
     let start_times = findings::start_times(found);
-    let is_reserved = |id: &MemberId| work.maintenance.iter().any(|it| it.member == *id);
-    let is_planned = next.leader.as_ref().is_some_and(is_reserved);
+    let is_planned = next
+        .leader
+        .as_ref()
+        .is_some_and(|id| findings::work::hands_over(work, id));
     next.update_leader(leader, is_planned, now);
     next.record_tolerance(tolerates, now);
     next.finding_since = start_times;
@@ -292,7 +294,7 @@ impl Memory {
         });
     }
 
-    /// `is_planned`: the last leader is in maintenance, so a change is no sign of instability.
+    /// `is_planned`: Quorate moves leadership away from the last leader, so a change is no sign of instability.
     fn update_leader(&mut self, leader: Leader, is_planned: bool, now: Timestamp) {
         if leader.status != LeaderStatus::Agreed {
             return;

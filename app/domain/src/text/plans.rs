@@ -274,6 +274,7 @@ pub fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
                 .to_owned()
         }
         StopReason::PolicyGone => "The cluster no longer has an automatic policy.".to_owned(),
+        StopReason::LearnerFailed => format!("{name} has failed before it got its vote."),
         StopReason::Healed => super::has_healed(),
         StopReason::WrongResult(mismatch) => super::mismatch(mismatch),
     }

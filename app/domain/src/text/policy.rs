@@ -28,7 +28,7 @@ pub(crate) fn policy_aim(shape: &Reshape, view: &ClusterView) -> String {
         (_, true, true) => "restore the number of voters".to_owned(),
         (_, true, false) => format!("promote {new}"),
         (Purpose::Replace, false, false) => format!("replace {old} with {new}"),
-        (Purpose::Replace, false, true) => format!("replace {old}"),
+        (Purpose::Replace, false, true) => format!("take the vote from the failed {old}"),
         (Purpose::Unload, false, false) => format!("give the vote of the busy {old} to {new}"),
         (_, false, false) => format!("spread the voters by promoting {new} and demoting {old}"),
         (Purpose::CleanUp, false, true) => format!("remove {old}"),
@@ -38,6 +38,11 @@ pub(crate) fn policy_aim(shape: &Reshape, view: &ClusterView) -> String {
         0 | 1 => aim,
         groups => format!("{aim} in {groups} groups"),
     }
+}
+
+/// The aim while it is unknown which learner takes over.
+pub(crate) fn policy_replacement(failed: &MemberId, view: &ClusterView) -> String {
+    format!("replace {}", view.name_of(failed))
 }
 
 pub(crate) fn policy_title(shape: &Reshape, view: &ClusterView) -> String {
@@ -84,7 +89,7 @@ pub(crate) fn policy_satisfied(policy: &Policy, view: &ClusterView) -> String {
         wants.extend(
             policy
                 .spread
-                .then(|| "an even spread over the zones".to_owned()),
+                .then(|| "the best spread over zones that its working members permit".to_owned()),
         );
         let zones = Some(&policy.leader_zones).filter(|it| !it.is_empty());
         wants.extend(zones.map(|it| format!("the leader in {}", alternatives(it))));
@@ -127,7 +132,7 @@ pub(crate) fn policy_delay(aim: &str, delay: &Delay) -> String {
     let why = match delay {
         Delay::Unconfirmed(name) => {
             return format!(
-                "The policy leaves {name} as it is, because the leader does not report it as failed."
+                "The policy leaves {name} as it is until the leader reports it as failed."
             );
         }
         Delay::NotAllowed => {
@@ -166,6 +171,18 @@ pub(crate) fn policy_delay(aim: &str, delay: &Delay) -> String {
 
 pub(crate) fn policy_refused(title: &str, why: &str) -> String {
     format!("The policy cannot start the plan \"{title}\": {why}")
+}
+
+/// The part of a status that identifies it. What follows a colon is quoted, and may count seconds.
+#[must_use]
+pub fn policy_gist(sentence: &str) -> &str {
+    sentence.split(": ").next().unwrap_or_default()
+}
+
+pub(crate) fn policy_has_plan() -> NextStep {
+    NextStep::manual(
+        "The cluster's policy has a plan. See that before you change the members yourself.",
+    )
 }
 
 pub(crate) fn policy_plan(aim: &str, state: PlanState) -> String {

@@ -270,6 +270,9 @@ pub struct OpenPlan {
     pub changes_voters: bool,
     /// It stops members and replaces data, so a lost quorum and a new history are expected.
     pub is_recovery: bool,
+    /// Its purpose is another leader, whichever member leads now.
+    #[serde(skip)]
+    pub moves_leadership: bool,
 }
 
 /// The plan or the maintenance that a change belongs to. It has the approvals and the step-up.
@@ -402,6 +405,8 @@ pub enum StopReason {
     PolicyGone,
     /// The failed member takes part again.
     MemberReturned,
+    /// The learner has failed before it got its vote.
+    LearnerFailed,
     /// The backend has chosen leaders in other zones only.
     LeaderElsewhere,
     /// The cluster has a leader again, and the recovery has rewritten nothing.

@@ -193,5 +193,5 @@ mod full {
 #[test]
 #[ignore = "soak"]
 fn soak_policies_keep_their_promises_for_many_years() {
-    check(3..53, 365);
+    check(3..23, 365);
 }

@@ -247,6 +247,7 @@ fn replacement() -> OpenPlan {
         adds_to: None,
         changes_voters: true,
         is_recovery: false,
+        moves_leadership: false,
     }
 }
 
@@ -285,6 +286,7 @@ fn issue_links_to_recovery_until_one_runs() {
     assert!(banner.contains("Recover…</a>"), "{html}");
     view.plan = Some(OpenPlan {
         is_recovery: true,
+        moves_leadership: false,
         ..replacement()
     });
     assert!(!issues(view).contains("is unreachable"));

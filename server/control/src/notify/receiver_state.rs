@@ -8,7 +8,8 @@ use std::{cmp::Reverse, collections::VecDeque};
 
 use quorate_domain::{
     cluster::ClusterName,
-    health::{Finding, Severity},
+    health::{Finding, FindingCode, Severity},
+    text,
     timestamp::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -240,11 +241,24 @@ fn take_issue_of(
         issue.finding.code == finding.code
             && issue.finding.member == finding.member
             && issue.cluster == *cluster
+            && is_same_decision(&issue.finding, finding)
             && (cluster.is_some() || has_same_text(it))
     };
     let same = issues.iter().enumerate().filter(|(_, it)| is_same(it));
     let (index, _) = same.min_by_key(|(_, it)| (!has_same_text(it), it.is_closed()))?;
     issues.remove(index)
+}
+
+/// Each decision of a policy is an issue of its own, not the return of the last one.
+fn is_same_decision(one: &Finding, other: &Finding) -> bool {
+    match one.code {
+        FindingCode::PolicyActs => one.since == other.since,
+        FindingCode::PolicyWaits => {
+            text::policy_gist(&one.text) == text::policy_gist(&other.text)
+                && one.next_steps == other.next_steps
+        }
+        _ => true,
+    }
 }
 
 #[cfg(test)]

@@ -188,7 +188,7 @@ impl Policies {
         if is_resuming && cluster.is_some() && saved.get(ALL).is_some_and(|it| it.pause.is_some()) {
             return Err(ControlError::WrongState {
                 what: "all policies are paused".to_owned(),
-                hint: "Resume all policies first.",
+                hint: "Resume all policies first (--all).",
             });
         }
         let name = cluster.map_or(ALL, ClusterName::as_str);

@@ -176,7 +176,10 @@ impl Plans {
             }
             (plan.id, plan.command) = (proposed.id, proposed.command);
         }
-        let what = format!("requested, with {} steps.", plan.steps.len());
+        let what = match plan.steps.len() {
+            1 => "requested, with 1 step.".to_owned(),
+            steps => format!("requested, with {steps} steps."),
+        };
         let mut draft = draft(Some(&operator), "plan_requested", &plan, &what);
         (draft.reason, draft.seen) = (Some(plan.reason.clone()), seen);
         // An entry has a limited size, and each step gets entries of its own.

@@ -4,7 +4,8 @@ use super::finding;
 use crate::rules::observe::status::ClusterStatus;
 use crate::text;
 use crate::types::{
-    ClusterView, Finding, FindingCode, Policy, PolicyState, Severity, Statement, Verb, capability,
+    ClusterView, Finding, FindingCode, NextStep, Policy, PolicyState, Severity, Statement, Verb,
+    capability,
 };
 
 /// How long an action stays a finding, in milliseconds: long enough for every receiver.
@@ -14,6 +15,9 @@ pub(super) fn policy_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findin
     let (Some(policy), work) = (&status.registration.policy, status.work) else {
         return;
     };
+    if work.policy.as_ref().is_some_and(|it| it.plan.is_some()) {
+        found.iter_mut().for_each(|it| defer_to_policy(status, it));
+    }
     for action in &work.policy_actions {
         if status.now.since(action.at) < ACTION_SHOWN_MS {
             let (member, statement) = (
@@ -44,6 +48,28 @@ pub(super) fn policy_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findin
             FindingCode::PolicyConflict,
             text::policy_conflict(&problems),
         );
+    }
+}
+
+/// Advice to remove or replace a lost voter would compete with the policy's plan.
+fn defer_to_policy(status: &ClusterStatus<'_>, finding: &mut Finding) {
+    let member = finding.member.as_ref().and_then(|id| status.member(id));
+    let mut progress = member
+        .iter()
+        .filter_map(|it| status.observation.progress.get(&it.member.id));
+    let is_lost_voter =
+        progress.any(|it| it.is_lost) && member.is_some_and(|it| it.member.role.votes());
+    let is_change = |it: &NextStep| it.action.is_some() || it.plan.is_some();
+    if let Some(first) = finding
+        .next_steps
+        .iter()
+        .position(is_change)
+        .filter(|_| is_lost_voter)
+    {
+        finding
+            .next_steps
+            .splice(first.., [text::policy_has_plan()]);
+        finding.hint = Statement::new("", finding.next_steps.clone()).hint();
     }
 }
 

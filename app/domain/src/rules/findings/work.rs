@@ -58,10 +58,12 @@ pub(super) fn work_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>
 }
 
 /// Whether Quorate moves leadership away from this member.
-fn hands_over(work: &OpenWork, leader: &MemberId) -> bool {
+pub(crate) fn hands_over(work: &OpenWork, leader: &MemberId) -> bool {
     let mut plan = work.plan.iter().filter(|it| it.state.is_active());
     work.maintenance.iter().any(|it| it.member == *leader)
-        || plan.any(|it| it.leaving.contains(leader) || it.affected.contains(leader))
+        || plan.any(|it| {
+            it.moves_leadership || it.leaving.contains(leader) || it.affected.contains(leader)
+        })
 }
 
 /// The same for a program with many groups. `misses_only`: whether the groups that lack a voter lack

@@ -211,7 +211,12 @@ fn held(hold: &Hold) -> Decision {
 fn choose(situation: &Situation<'_>, now: Timestamp) -> Decision {
     let mut waiting = None;
     for need in Needs::new(situation, None, now).all() {
-        let aim = text::policy_aim(&need.shape, situation.cluster);
+        let aim = match (&need.delay, need.shape.members(|it| &it.demote).first()) {
+            (Some(Delay::MayReturn(_) | Delay::NoLearner), Some(failed)) => {
+                text::policy_replacement(failed, situation.cluster)
+            }
+            _ => text::policy_aim(&need.shape, situation.cluster),
+        };
         match prepare(situation, &need, now) {
             Ok(plan) => {
                 let sentence = text::policy_plan(&aim, PlanState::Running);

@@ -229,3 +229,16 @@ fn issue_of_removed_cluster_ends_unresolved() {
     let sent = receiver.sent_between(MINUTE, 30 * MINUTE);
     assert_eq!(sent, ["-no-leader"]);
 }
+
+#[test]
+fn each_decision_of_a_policy_is_notified() {
+    let mut receiver = Receiver::default();
+    let mut decide = |minute: i64, text: &str| {
+        receiver.no_longer_finds(FindingCode::PolicyWaits);
+        receiver.also_finds(FindingCode::PolicyWaits, Severity::Warning, text);
+        receiver.sent_between(minute * MINUTE, (minute + 1) * MINUTE)
+    };
+    assert_eq!(decide(0, "Replace n3: lag 200."), ["+policy-waits"]);
+    assert!(decide(1, "Replace n3: lag 300.").is_empty());
+    assert_eq!(decide(2, "Replace n2."), ["+policy-waits -policy-waits"]);
+}

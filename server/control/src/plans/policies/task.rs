@@ -266,8 +266,7 @@ impl Policies {
             (None, _) => memory.failure = None,
         }
         let sentence = &decision.status.sentence;
-        // What follows a colon is quoted from a check, and may count seconds.
-        let gist = sentence.split(": ").next().unwrap_or_default();
+        let gist = text::policy_gist(sentence);
         if !decision.is_routine && memory.reported.as_deref() != Some(gist) {
             let is_calm_start = memory.reported.is_none()
                 && decision.status.state == policy::PolicyState::Satisfied;

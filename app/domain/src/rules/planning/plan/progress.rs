@@ -197,5 +197,9 @@ pub fn summary(plan: &Plan) -> Option<OpenPlan> {
         adds_to: before.map(|it| it.keys().cloned().collect()),
         changes_voters: !matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment),
         is_recovery: plan.recovery.is_some(),
+        moves_leadership: plan
+            .steps
+            .iter()
+            .any(|it| matches!(it.task, Task::LeadIn { .. })),
     })
 }

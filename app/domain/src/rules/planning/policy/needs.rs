@@ -144,7 +144,8 @@ impl<'a> Needs<'a> {
         };
         let change = with_learners(after_ms).or_else(|| with_learners(0))?;
         let unchanged_at = self.situation.watch.unchanged_since.plus_ms(after_ms);
-        let until = self.in_sync_at(&change.promote, after_ms).max(unchanged_at);
+        let relied_on = [view.quorum.configs.concat(), change.promote.clone()].concat();
+        let until = self.in_sync_at(&relied_on, after_ms).max(unchanged_at);
         // A removal cannot be undone, so a policy never removes a member that works.
         let impossible = (!can_demote(view)).then_some(Delay::CannotDemote);
         let delay = self.settling(until).or(impossible);

@@ -389,6 +389,7 @@ fn leadership_moves_three_times_an_hour() {
 fn proposal_lasts_until_the_voter_returns() {
     let case = Case::new("abc", "cc").failed("n3").after(10 * MINUTE);
     let plan = case.plan();
+    let case = case.with(|it| it.policy.mode = PolicyMode::Propose);
     // Without the proposal, the other learner would now be chosen.
     let case = case.with(|it| (it.own_plan, it.reads) = (Some(plan), vec![("n4", 9)]));
     assert_eq!(case.outcome(), "Proposed");
@@ -396,9 +397,7 @@ fn proposal_lasts_until_the_voter_returns() {
     assert!(matches!(order, Some(Order::Withdraw(_))), "{order:?}");
 }
 
-#[test]
-fn late_start_spares_voter_that_has_returned() {
-    let (plan, case) = (due().plan(), due().returned("n3").after(MINUTE));
+fn next_step(plan: &Plan, case: &Case) -> Next {
     let evidence = Evidence {
         view: &case.view(),
         registration: &case.cluster.registration(),
@@ -409,10 +408,30 @@ fn late_start_spares_voter_that_has_returned() {
         probes: &[],
         has_upload: false,
     };
-    assert_eq!(
-        plan::next(&plan, &evidence, case.cluster.at),
-        Next::Stop(StopReason::MemberReturned)
-    );
+    plan::next(plan, &evidence, case.cluster.at)
+}
+
+#[test]
+fn late_start_spares_voter_that_has_returned() {
+    let next = next_step(&due().plan(), &due().returned("n3").after(MINUTE));
+    assert_eq!(next, Next::Stop(StopReason::MemberReturned));
+}
+
+#[test]
+fn late_start_waits_for_a_maintenance() {
+    let next = next_step(&due().plan(), &due().staged(|it| it.in_maintenance("n4")));
+    assert!(matches!(next, Next::Wait(_)), "{next:?}");
+}
+
+#[test]
+fn plan_stops_when_its_learner_fails() {
+    let case = || {
+        Case::new("ab", "c")
+            .with(|it| it.policy.voters = Some(3))
+            .after(MINUTE)
+    };
+    let next = next_step(&case().plan(), &case().failed("n3"));
+    assert_eq!(next, Next::Stop(StopReason::LearnerFailed));
 }
 
 #[test]

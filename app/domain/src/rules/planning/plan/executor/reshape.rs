@@ -11,12 +11,21 @@ const MAX_STEP_DOWNS: u32 = 3;
 const LEADS_MS: u64 = 15_000;
 
 impl Executor<'_> {
-    /// A maintenance may have begun between the decision and the start.
+    /// A maintenance may have begun between the decision and the start. Waiting for a learner that has
+    /// failed would hide that the cluster lacks a voter.
     pub(super) fn held_back(&self) -> Option<Next> {
         let is_due =
             matches!(self.plan.goal, Goal::Reshape { .. }) && self.evidence.change.is_none();
-        let reason = || WaitReason::Refused(text::policy_hold(&Hold::Maintenance));
-        (is_due && !self.view.maintenance.is_empty()).then(|| Next::Wait(reason()))
+        if !is_due {
+            None
+        } else if self.step.task == Task::Promote
+            && self.member().is_some_and(|it| it.is_lost && !it.votes())
+        {
+            Some(Next::Stop(StopReason::LearnerFailed))
+        } else {
+            let reason = || WaitReason::Refused(text::policy_hold(&Hold::Maintenance));
+            (!self.view.maintenance.is_empty()).then(|| Next::Wait(reason()))
+        }
     }
 
     /// An approval may come long after the decision, so the failure is checked again before the change.
