@@ -272,6 +272,7 @@ impl Console {
                 .entry(format!("{purpose:?} {:?}", plan.state))
                 .or_default() += 1;
             self.restraint.add(&plan, &self.policy);
+            self.active_at = now;
             self.repaired_at = purpose.is_repair().then_some(now).or(self.repaired_at);
         } else {
             self.plan = Some(plan);
