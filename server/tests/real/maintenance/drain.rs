@@ -107,7 +107,9 @@ impl Kubernetes {
         ];
         self.on_pod("wait", &member.name(), &is_evicted).await;
         fleet.judge_grant(&[member]);
-        let open = caller.open_maintenance().await;
+        let mut open = caller.open_maintenance().await;
+        // The request of the other drain is listed while it is being checked.
+        open.retain(|it| !it["granted_at"].is_null());
         assert_eq!(open.len(), 1, "the other member is not back: {open:#?}");
         // A pod without a member does not have to wait.
         succeed(self.drain("monitoring")).await;

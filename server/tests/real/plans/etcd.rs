@@ -68,6 +68,8 @@ async fn wait_for_new_member(site: &Site<Etcd>, follower: &str, spare: &str) -> 
         plan = site.next(&plan).await;
     }
     assert_eq!(plan["state"], "waiting", "{plan:#}");
+    // etcd derives an ID from the address and the second, and refuses an ID that it has removed.
+    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     plan
 }
 
