@@ -26,8 +26,10 @@ mod commands;
 pub(crate) mod defragmentation;
 pub(crate) mod maintenance;
 pub(crate) mod policies;
+mod preview;
 pub(crate) mod recovery;
 mod run;
+mod start;
 pub(crate) mod store;
 mod submit;
 

@@ -5,15 +5,14 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::Draft;
 use quorate_domain::{
-    action::{Action, Verb},
+    action::Verb,
     audit::AuthMethod,
     change::Expectation,
-    cluster::MemberId,
     job::{Change, StepState},
-    maintenance::{Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
+    maintenance::{Maintenance, MaintenanceEnd},
     plan::{
-        self, Evidence, Goal, Next, PartOf, Plan, PlanState, PlanStep, PlanStepKind, StepChange,
-        StopReason, Task, WaitReason, Work,
+        self, Evidence, Goal, Next, Plan, PlanState, PlanStep, PlanStepKind, StepChange,
+        StopReason, Task, WaitReason,
     },
     recovery::NodeProbe,
     text,
@@ -23,14 +22,12 @@ use quorate_domain::{
 
 use super::{
     PlanRun, Plans, draft,
-    maintenance::{LONGEST_MS, MAX_FAILED_TRANSFERS, SHORTEST_MS, is_failed_transfer},
+    maintenance::{MAX_FAILED_TRANSFERS, is_failed_transfer},
     permissions,
+    start::{change_key, holder, reserving_step},
     store::Requester,
 };
-use crate::{
-    ChangeParameters, ControlError, Operator, Result, changes::actions::Mandate,
-    monitor::ClusterMonitor,
-};
+use crate::{ControlError, Operator, Result, monitor::ClusterMonitor};
 
 const CHECK_EVERY: Duration = Duration::from_millis(300);
 /// The pause after an error, such as a refused change.
@@ -235,58 +232,6 @@ impl Plans {
         Ok(true)
     }
 
-    async fn start(
-        &self,
-        plan: &mut Plan,
-        work: &Work,
-        view: &ClusterView,
-        operator: &Operator,
-    ) -> Result<()> {
-        let Some((at, step)) = plan.current() else {
-            return Ok(());
-        };
-        let mut step = step.clone();
-        match work {
-            Work::Change(action) => {
-                let change = self.start_change(plan, (at, &step), action, (view, operator));
-                step.change = Some(change.await?.id);
-            }
-            Work::Maintenance(member) => {
-                let request = maintenance_request(plan, (at, &step), member);
-                let granted = self
-                    .maintenance
-                    .start_for(operator, request, Some(plan.id.clone()));
-                step.maintenance = Some(granted.await?.id);
-            }
-        }
-        plan.steps.splice(at..=at, [step]);
-        Ok(())
-    }
-
-    async fn start_change(
-        &self,
-        plan: &Plan,
-        (at, step): (usize, &PlanStep),
-        action: &Action,
-        (view, operator): (&ClusterView, &Operator),
-    ) -> Result<Change> {
-        let request = ChangeParameters {
-            revision: Some(view.revision.clone().unwrap_or_default().0),
-            reason: plan.reason.clone(),
-            ticket: plan.ticket.clone(),
-            idempotency_key: Some(change_key(&plan.id, at, step)),
-            group: step.group.clone(),
-            ..ChangeParameters::default()
-        };
-        let mandate = Mandate {
-            part_of: PartOf::Plan(plan.id.clone()),
-            approvals: plan.approvals.clone(),
-        };
-        self.changes
-            .submit_part(operator, (&plan.cluster, action), request, mandate)
-            .await
-    }
-
     /// Ends the plan before its last step. `by`: the caller who ends it, and the entry for that.
     pub(super) async fn end(
         &self,
@@ -360,42 +305,6 @@ fn describe(change: Change) -> StepChange {
         text: change.outcome.or(change.waiting_for),
         new_member,
     }
-}
-
-fn maintenance_request(
-    plan: &Plan,
-    (at, step): (usize, &PlanStep),
-    member: &MemberId,
-) -> MaintenanceRequest {
-    MaintenanceRequest {
-        target: MaintenanceTarget::Members {
-            cluster: plan.cluster.clone(),
-            members: vec![member.to_string()],
-        },
-        duration_ms: step.timeout_ms.clamp(SHORTEST_MS, LONGEST_MS),
-        reason: plan.reason.clone(),
-        ticket: plan.ticket.clone(),
-        holder: Some(holder(&plan.id, reserving_step(plan, at).unwrap_or(at))),
-        wait_ms: None,
-        force: false,
-        needs_restart: true,
-    }
-}
-
-/// The step whose maintenance the step `at` uses.
-fn reserving_step(plan: &Plan, at: usize) -> Option<usize> {
-    plan.steps
-        .iter()
-        .take(at + 1)
-        .rposition(|it| it.task == Task::Reserve)
-}
-
-fn holder(plan: &str, step: usize) -> String {
-    format!("{plan}/{}", step + 1)
-}
-
-fn change_key(plan: &str, at: usize, step: &PlanStep) -> String {
-    format!("{}/{}", holder(plan, at), step.attempt)
 }
 
 /// Changes have audit entries of their own.

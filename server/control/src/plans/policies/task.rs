@@ -18,7 +18,7 @@ use crate::{
     Result,
     base::new_id,
     monitor::{ClusterMonitor, POLL_WAIT, watch::MAX_POLL_AGE_MS},
-    plans::{draft, store::Requester, submit::MAX_GROUPS},
+    plans::{draft, preview::MAX_GROUPS, store::Requester},
 };
 
 /// A policy decides at least this often, and polls for that if nobody else does.

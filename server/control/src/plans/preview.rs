@@ -1,0 +1,149 @@
+//! Reads a cluster and its groups, and asks the planner for the steps that reach a goal.
+
+use std::sync::Arc;
+
+use futures::{StreamExt as _, stream};
+use quorate_domain::{
+    approval::{ApprovalRequirement, Needed},
+    plan::{self, Goal, Plan, Subject, Task},
+    view::ClusterView,
+};
+
+use super::Plans;
+use crate::{ControlError, Operator, Result, changes::actions::request, monitor::ClusterMonitor};
+
+/// More new members than any Raft cluster has.
+const MAX_NEW_MEMBERS: usize = 32;
+/// Each group of a plan is polled for its preview, and has about five steps.
+pub(super) const MAX_GROUPS: usize = 1_000;
+
+impl Plans {
+    /// All steps that reach `goal`, based on a fresh poll. Changes nothing.
+    ///
+    /// # Errors
+    /// `NotFound`, `Invalid`; `Refused` if there is no safe plan; `AddressNotAllowed`.
+    pub async fn preview(
+        &self,
+        operator: &Operator,
+        cluster: &str,
+        group: Option<&str>,
+        goal: &Goal,
+    ) -> Result<Plan> {
+        let monitor = self.monitor_of(operator, cluster, group).await?;
+        validate_goal(goal)?;
+        if matches!(goal, Goal::Reshape { .. }) {
+            return Err(ControlError::invalid(
+                "only a policy has this goal",
+                "Read the plan that it proposes.",
+            ));
+        }
+        let view = self.monitor.view_for_change(&monitor).await;
+        let mut plan = self.propose(&monitor, view, goal).await?;
+        if let Some(demand) = self.approval_demand(&monitor, &plan) {
+            plan.needs_approval = Some(Needed {
+                needed: demand.approvals,
+                from: self.changes.approvers(operator, &monitor).await?,
+                expires_after_ms: demand.expires_after_ms,
+            });
+        }
+        Ok(plan)
+    }
+
+    pub(super) async fn propose(
+        &self,
+        monitor: &Arc<ClusterMonitor>,
+        view: ClusterView,
+        goal: &Goal,
+    ) -> Result<Plan> {
+        let (view, registration) = (monitor.with_work_of_groups(view), &monitor.registration);
+        if matches!(goal, Goal::Recover { .. }) {
+            return self.propose_recovery(monitor, &view, goal).await;
+        }
+        let hosts = plan::leaving_hosts(goal, &view, registration);
+        let mut names = monitor.with_fleet(|fleet| {
+            let of_hosts = hosts.iter().filter_map(|host| Some(fleet?.groups_of(host)));
+            of_hosts.flatten().collect::<Vec<_>>()
+        });
+        if let (Goal::Reshape { shape }, Some(_)) = (goal, &view.groups) {
+            names.extend(shape.changes.keys().cloned());
+        }
+        let mut seen = std::collections::BTreeSet::new();
+        names.retain(|name| seen.insert(name.clone()));
+        if names.len() > MAX_GROUPS {
+            return Err(ControlError::invalid(
+                format!(
+                    "the plan would change {} groups, and the limit is {MAX_GROUPS}",
+                    names.len()
+                ),
+                "Make a plan for each group.",
+            ));
+        }
+        let groups = self.views_of_groups(monitor, names).await?;
+        let planned = monitor.with_fleet(|fleet| {
+            let subject = Subject {
+                view: &view,
+                registration,
+                fleet,
+                groups: &groups,
+            };
+            plan::plan(goal, &subject)
+        });
+        let plan = planned.map_err(|checks| ControlError::Refused { checks })?;
+        for step in &plan.steps {
+            if let Task::AddLearner { address } | Task::Join { address } = &step.task {
+                monitor.may_join_at(address)?;
+            }
+        }
+        Ok(plan)
+    }
+
+    pub(super) async fn views_of_groups(
+        &self,
+        program: &ClusterMonitor,
+        names: Vec<String>,
+    ) -> Result<Vec<ClusterView>> {
+        let read = |group: String| async move {
+            let monitor = self.monitor.monitor_of(program.name(), Some(&group))?;
+            Some(self.monitor.view_for_change(&monitor).await)
+        };
+        let groups: Vec<_> = stream::iter(names).map(read).buffered(8).collect().await;
+        let groups: Option<Vec<ClusterView>> = groups.into_iter().collect();
+        groups.ok_or(ControlError::Internal {
+            doing: "reading the groups of a program",
+        })
+    }
+
+    /// The strictest requirement of any step. It applies to Quorate's own schedules too.
+    pub(super) fn approval_demand(
+        &self,
+        monitor: &ClusterMonitor,
+        plan: &Plan,
+    ) -> Option<ApprovalRequirement> {
+        let verbs = plan::verbs(plan).into_iter();
+        let demands = verbs.filter_map(|verb| self.changes.approval_demand(monitor, verb));
+        demands.reduce(ApprovalRequirement::strictest)
+    }
+}
+
+pub(super) fn validate_goal(goal: &Goal) -> Result<()> {
+    let name = match goal {
+        Goal::Replace { member: name, .. } | Goal::Evacuate { zone: name, .. } => Some(name),
+        Goal::Restart { version } => version.as_ref(),
+        Goal::Recover {
+            from,
+            from_snapshot,
+            ..
+        } => from.as_ref().or(from_snapshot.as_ref()),
+        Goal::Resize { .. } | Goal::Defragment | Goal::Reshape { .. } => None,
+    };
+    name.map_or(Ok(()), |name| request::validate_name(name))?;
+    if goal.with().len() > MAX_NEW_MEMBERS {
+        return Err(ControlError::invalid(
+            format!("a plan adds at most {MAX_NEW_MEMBERS} members"),
+            "Name fewer new members.",
+        ));
+    }
+    goal.with()
+        .iter()
+        .try_for_each(|it| request::validate_address(it))
+}
