@@ -2,9 +2,10 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use super::*;
-use crate::rules::planning::plan::{Evidence, Next};
 use crate::test_cluster::TestCluster;
-use crate::types::{Answer, Note, Role, StopReason, Verb};
+use crate::types::{Answer, Note, Role, Verb};
+
+mod open_plan;
 
 const MINUTE: u64 = 60_000;
 
@@ -395,43 +396,6 @@ fn proposal_lasts_until_the_voter_returns() {
     assert_eq!(case.outcome(), "Proposed");
     let order = case.returned("n3").after(MINUTE).decision().order;
     assert!(matches!(order, Some(Order::Withdraw(_))), "{order:?}");
-}
-
-fn next_step(plan: &Plan, case: &Case) -> Next {
-    let evidence = Evidence {
-        view: &case.view(),
-        registration: &case.cluster.registration(),
-        fleet: None,
-        change: None,
-        maintenance: None,
-        is_listening: false,
-        probes: &[],
-        has_upload: false,
-    };
-    plan::next(plan, &evidence, case.cluster.at)
-}
-
-#[test]
-fn late_start_spares_voter_that_has_returned() {
-    let next = next_step(&due().plan(), &due().returned("n3").after(MINUTE));
-    assert_eq!(next, Next::Stop(StopReason::MemberReturned));
-}
-
-#[test]
-fn late_start_waits_for_a_maintenance() {
-    let next = next_step(&due().plan(), &due().staged(|it| it.in_maintenance("n4")));
-    assert!(matches!(next, Next::Wait(_)), "{next:?}");
-}
-
-#[test]
-fn plan_stops_when_its_learner_fails() {
-    let case = || {
-        Case::new("ab", "c")
-            .with(|it| it.policy.voters = Some(3))
-            .after(MINUTE)
-    };
-    let next = next_step(&case().plan(), &case().failed("n3"));
-    assert_eq!(next, Next::Stop(StopReason::LearnerFailed));
 }
 
 #[test]

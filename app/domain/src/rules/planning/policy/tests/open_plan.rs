@@ -1,0 +1,99 @@
+//! What a policy's open plan does when the cluster changes, and what it means for findings.
+
+use super::*;
+use crate::rules::planning::plan::{Evidence, Next};
+use crate::rules::view::render;
+use crate::types::{FindingCode, NextStep, StopReason, Term};
+
+fn next_step(plan: &Plan, case: &Case) -> Next {
+    let evidence = Evidence {
+        view: &case.view(),
+        registration: &case.cluster.registration(),
+        fleet: None,
+        change: None,
+        maintenance: None,
+        is_listening: false,
+        probes: &[],
+        has_upload: false,
+    };
+    plan::next(plan, &evidence, case.cluster.at)
+}
+
+#[test]
+fn late_start_spares_voter_that_has_returned() {
+    let next = next_step(&due().plan(), &due().returned("n3").after(MINUTE));
+    assert_eq!(next, Next::Stop(StopReason::MemberReturned));
+}
+
+#[test]
+fn late_start_waits_for_a_maintenance() {
+    let next = next_step(&due().plan(), &due().staged(|it| it.in_maintenance("n4")));
+    assert!(matches!(next, Next::Wait(_)), "{next:?}");
+}
+
+#[test]
+fn plan_stops_when_its_learner_fails() {
+    let case = || {
+        Case::new("ab", "c")
+            .with(|it| it.policy.voters = Some(3))
+            .after(MINUTE)
+    };
+    let next = next_step(&case().plan(), &case().failed("n3"));
+    assert_eq!(next, Next::Stop(StopReason::LearnerFailed));
+}
+
+#[test]
+fn own_transfer_is_no_outage() {
+    let case = Case::new("abc", "")
+        .with(|it| it.policy.leader_zones = vec!["c".to_owned()])
+        .after(MINUTE);
+    let mut plan = case.plan();
+    plan.state = PlanState::Running;
+    for (open, is_planned) in [(plan::summary(&plan), true), (None, false)] {
+        let mut cluster = case.cluster.clone();
+        cluster.work.plan = open;
+        cluster = cluster.says("n1", |it| it.claims_leadership = false);
+        for id in ["n1", "n2", "n3"] {
+            cluster = cluster.names(id, None);
+        }
+        cluster = cluster.later(1_000).poll();
+        let is_muted = |after_ms| {
+            let findings = cluster.clone().later(after_ms).view().findings;
+            let mut findings = findings.iter();
+            findings
+                .find(|it| it.code == FindingCode::NoLeader)
+                .unwrap()
+                .muted
+        };
+        assert_eq!((is_muted(1_000), is_muted(6_000)), (is_planned, false));
+
+        for id in ["n1", "n2"] {
+            cluster = cluster.names(id, Some("n3"));
+            cluster = cluster.says(id, |it| it.term = Some(Term(5)));
+        }
+        let memory = cluster.claims("n3", 5).later(1_000).poll().memory;
+        assert_eq!(memory.leader, Some("n3".into()));
+        assert_eq!(memory.trends.leader_changes.is_empty(), is_planned);
+    }
+}
+
+#[test]
+fn advice_does_not_compete_with_the_plan() {
+    let case = due();
+    let next_steps = |plan: Option<&str>| -> Vec<NextStep> {
+        let mut state = case.cluster.state();
+        state.registration.policy = Some(case.policy.clone());
+        state.work.policy = Some(PolicyStatus {
+            plan: plan.map(str::to_owned),
+            ..case.decision().status
+        });
+        let findings = render(&state, case.cluster.at).findings.into_iter();
+        let of_voter = findings.filter(|it| it.member == Some("n3".into()));
+        of_voter.flat_map(|it| it.next_steps).collect()
+    };
+    let is_change = |it: &NextStep| it.action.is_some() || it.plan.is_some();
+    assert!(next_steps(None).iter().any(is_change));
+    let with_plan = next_steps(Some("019c"));
+    assert!(!with_plan.iter().any(is_change), "{with_plan:?}");
+    assert_eq!(with_plan.last(), Some(&crate::text::policy_has_plan()));
+}
