@@ -53,8 +53,8 @@ pub const NOT_KNOWN: &str = "Unknown";
 pub const NO_OTHERS: &str = "no other members";
 pub const NO_SNAPSHOT: &str = "Quorate has not taken one yet";
 pub const ANY_ZONE_MAY_FAIL: &str = "tolerates the loss of any one";
-pub const ZONE_LOSS: &str = "its loss would stop the cluster";
-pub const PROMOTIONS_HELP: &str = "promote learners to tolerate its loss";
+pub const ZONE_LOSS: &str = "a loss would stop the cluster";
+pub const PROMOTIONS_HELP: &str = "promote learners to tolerate a loss";
 pub const NEEDED: &str = "voters needed for writes";
 
 /// "for 3 d 4 h · term 41"
