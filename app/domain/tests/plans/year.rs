@@ -107,12 +107,11 @@ fn faults(random: &mut StdRng, days: u64) -> Queue {
                     (0..CLUSTERS.len()).for_each(|cluster| add(cluster, at, until, outage(it)))
                 });
             }
-            10 => add(
-                cluster,
-                at,
-                until,
-                (Event::Maintenance(Some(node)), Event::Maintenance(None)),
-            ),
+            10 => {
+                let maintenance = (Event::Maintenance(Some(node)), Event::Maintenance(None));
+                add(cluster, at, until, maintenance);
+                add(cluster, at.plus_ms(10 * SECOND), until, outage(node));
+            }
             _ => add(
                 cluster,
                 at,
