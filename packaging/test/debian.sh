@@ -41,7 +41,7 @@ kind = "etcd"
 seeds = ["http://localhost:2379"]
 END
 timeout 30 sh -c 'until quorate check; do sleep 1; done'
-systemctl restart quorate
+systemctl reload quorate
 QUORATE_URL=$url
 QUORATE_TOKEN=$(quorate token create test | tail -n 1)
 export QUORATE_URL QUORATE_TOKEN
@@ -72,6 +72,8 @@ is_signed_in
 
 # An invalid configuration is an error, not an endless restart.
 echo 'nonsense = 1' >>/etc/quorate/quorate.toml
+systemctl reload quorate && exit 1
+quorate ctl show keys
 systemctl restart quorate && exit 1
 test "$(systemctl show --property SubState --value quorate)" = failed
 cp --preserve valid.toml /etc/quorate/quorate.toml

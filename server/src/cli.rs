@@ -13,6 +13,7 @@ mod notify;
 mod output;
 mod privileges;
 mod recover;
+mod reload;
 mod serve;
 mod service_manager;
 mod signals;
@@ -44,6 +45,8 @@ enum Command {
     DemoNode(demo::DemoNode),
     /// Check the configuration and the connection to each cluster, without changing anything
     Check(check::Check),
+    /// Make the running server apply its configuration files, and show the result
+    Reload(reload::Reload),
     /// Test the receivers of notifications
     Notify(notify::Notify),
     /// Manage local accounts
@@ -75,6 +78,7 @@ pub fn run() -> Exit {
         Command::Demo(demo) => demo.run(),
         Command::DemoNode(node) => node.run(),
         Command::Check(check) => check.run(),
+        Command::Reload(reload) => reload.run(),
         Command::Notify(notify) => notify.run(),
         Command::User(user) => user.run(),
         Command::Token(token) => token.run(),

@@ -4,6 +4,7 @@
 pub(crate) mod copies;
 pub(crate) mod credential_reload;
 pub mod notifications;
+pub(crate) mod reload;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -180,7 +181,10 @@ impl Application {
         control.snapshots.set_limits(settings.snapshots);
         let receivers = settings.notify.into_iter();
         let receivers = receivers.map(|receiver| receiver.linking_to(&external));
-        control.notifications.start(receivers.collect()).await?;
+        control
+            .notifications
+            .set_receivers(receivers.collect())
+            .await;
         let identity = settings.identity;
         let proxy_settings = ProxySettings {
             proxies: settings.trusted_proxies,
@@ -223,6 +227,12 @@ impl Application {
         } else {
             format!("{address}/")
         }
+    }
+
+    /// The URL for browsers, as configured or as bound.
+    #[must_use]
+    pub fn site(&self) -> &Url {
+        &self.external
     }
 
     /// 0 on a Unix socket.

@@ -88,7 +88,7 @@ fn capitalized(text: &str) -> String {
 }
 
 /// Recorded actions with their labels. Without an English label, the recorded name is readable.
-pub const ACTIONS: [(&str, &str, &str); 84] = [
+pub const ACTIONS: [(&str, &str, &str); 85] = [
     ("add_learner", "", "添加学习成员"),
     ("promote", "", "提升为投票成员"),
     ("demote", "", "降为学习成员"),
@@ -165,6 +165,11 @@ pub const ACTIONS: [(&str, &str, &str); 84] = [
         "role_mapping_changed",
         "Roles of groups changed",
         "更改用户组的角色",
+    ),
+    (
+        "configuration_reloaded",
+        "Configuration reloaded",
+        "重新加载配置",
     ),
     ("clock_set", "Clock changed", "时钟被调整"),
     ("approval_requested", "", "请求批准"),

@@ -31,13 +31,14 @@ const ACCESS: [&str; 9] = [
     "token_",
 ];
 /// The same of other actions of administrators that auditors ask about.
-const ADMINISTRATION: [&str; 11] = [
+const ADMINISTRATION: [&str; 12] = [
     "audit_acknowledged",
     "audit_entries_removed",
     "audit_hold_",
     "audit_key_",
     "audit_person_erased",
     "clock_set",
+    "configuration_",
     "maintenance_",
     "plan_",
     "policy_",

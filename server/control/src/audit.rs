@@ -241,7 +241,8 @@ impl AuditLog {
     /// Requires permission to read the log of at least one cluster.
     async fn require_access_somewhere(&self, operator: &Operator) -> Result<()> {
         for monitor in self.monitor.clusters.values() {
-            let place = Some(monitor.scope());
+            let scope = monitor.scope();
+            let place = Some(scope.get());
             if self
                 .monitor
                 .access

@@ -11,6 +11,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use crate::{ControlError, Result};
 
 pub(crate) mod anchor;
+pub(crate) mod current;
 pub(crate) mod data;
 pub(crate) mod data_files;
 pub(crate) mod database;

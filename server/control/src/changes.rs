@@ -9,7 +9,8 @@ use quorate_drivers::{Exchange, SnapshotReceipt, SnapshotTarget};
 use tokio_util::task::TaskTracker;
 
 use crate::{
-    Access, ApprovalPolicy, Core, Monitor, Result, StepUp, auth::Scope, monitor::ClusterMonitor,
+    Access, ApprovalPolicy, Core, Current, Monitor, Result, StepUp, auth::Scope,
+    monitor::ClusterMonitor,
 };
 
 pub(crate) mod actions;
@@ -58,7 +59,7 @@ pub struct Changes {
     pub(crate) change_table: ChangeTable,
     pub(crate) cache: Arc<ChangeCache>,
     /// Which changes need approval.
-    pub(crate) policy: Arc<ApprovalPolicy>,
+    pub(crate) policy: Arc<Current<ApprovalPolicy>>,
     /// Running changes; stopping waits for their outcomes to be recorded.
     pub(crate) jobs: TaskTracker,
     /// Running changes whose wait a user has cancelled.

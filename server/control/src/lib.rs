@@ -22,6 +22,7 @@ mod lifecycle;
 mod monitor;
 mod notify;
 mod plans;
+mod reload;
 mod settings;
 mod snapshots;
 #[cfg(feature = "test-hooks")]
@@ -48,11 +49,13 @@ pub use auth::{
 };
 use base::{
     Core,
+    current::Current,
     database::{Database, Json},
     milliseconds, secrets, wording,
 };
 pub use base::{
     data::{ChangeParameters, Page},
+    database::is_running,
     error::{ControlError, Result},
 };
 pub use changes::{
@@ -95,6 +98,7 @@ pub use quorate_audit_report::Language;
 pub use quorate_domain::operator::Operator;
 pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;
+pub use reload::{Reload, Reloaded};
 pub use settings::Settings;
 pub use snapshots::{
     DIRECTORY as SNAPSHOT_DIRECTORY, HeldSnapshots, SnapshotLimits, SnapshotSchedule, Snapshots,

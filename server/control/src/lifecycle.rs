@@ -8,8 +8,8 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     Access, Accounts, AuditAdministration, AuditLog, AuditSink, Changes, Control, ControlError,
-    Core, Database, DefragmentSchedule, Monitor, Notifications, Plans, Policies, Result, Schedules,
-    Services, Sessions, Settings, SignIn, Snapshots, StepUp,
+    Core, Current, Database, Monitor, Notifications, Plans, Policies, Result, Schedules, Services,
+    Sessions, Settings, SignIn, Snapshots, StepUp,
     auth::{
         passwords::Passwords,
         store::{
@@ -29,7 +29,6 @@ use crate::{
         events::{self, EventLog},
         problems,
         store::{ClusterTable, EventTable},
-        watch,
     },
     notify::store::NotificationTable,
     plans,
@@ -53,9 +52,8 @@ impl Control {
     /// `AlreadyRunning`, `File`, `Store`, `AuditUnavailable`, and `Invalid` for a `join_allowed`
     /// entry that is neither an address nor a network.
     pub async fn start(settings: Settings) -> Result<Self> {
-        let defragmentation = settings.defragmentation.clone();
         let control = Self::start_watching(settings).await?;
-        control.start_acting(defragmentation);
+        control.start_acting();
         Ok(control)
     }
 
@@ -68,10 +66,9 @@ impl Control {
         settings: Settings,
         copies: Vec<Arc<dyn AuditSink>>,
     ) -> Result<Self> {
-        let defragmentation = settings.defragmentation.clone();
         let control = Self::start_watching(settings).await?;
         control.audit_log.start_copies(copies).await?;
-        control.start_acting(defragmentation);
+        control.start_acting();
         Ok(control)
     }
 
@@ -86,7 +83,7 @@ impl Control {
             .compare_store_with_log(before.generation)
             .await?;
         for monitor in control.monitor.clusters.values() {
-            control.snapshots.update_status(monitor).await?;
+            control.snapshots.update_status(&monitor).await?;
         }
         // Before the first poll, which would take the effect of an open change for one from outside.
         let awaiting_approval = jobs::resume(&control.changes).await?;
@@ -162,8 +159,8 @@ impl Control {
         let (cluster_table, read_only) = (ClusterTable(database.clone()), settings.read_only);
         let clusters =
             clusters::load_monitors(settings.clusters, read_only, &cluster_table).await?;
-        let (events, waiting) =
-            EventLog::load(EventTable(database.clone()), clusters.keys()).await?;
+        let names: Vec<_> = clusters.values().map(|it| it.name().clone()).collect();
+        let (events, waiting) = EventLog::load(EventTable(database.clone()), names.iter()).await?;
         let monitor = Monitor {
             core: Arc::clone(&core),
             access: access.clone(),
@@ -174,13 +171,14 @@ impl Control {
             identities: Arc::default(),
             known_problems: Arc::default(),
             failing_receivers: Arc::default(),
+            reload_status: Arc::default(),
             reserve: Arc::clone(&database.reserve),
         };
         let schedule_table = ScheduleTable(database.clone());
         let plan = SnapshotPlan {
             storages: settings.storage,
             schedules: settings.schedules,
-            states: schedule_table.load().await?.into(),
+            states: Arc::new(schedule_table.load().await?.into()),
         };
         let snapshots = Snapshots::new(
             monitor.clone(),
@@ -198,13 +196,14 @@ impl Control {
             snapshots: Arc::new(snapshots.clone()),
             change_table,
             cache: Arc::new(ChangeCache::load(newest)),
-            policy: Arc::new(settings.approvals),
+            policy: Arc::new(Current::new(settings.approvals)),
             jobs: TaskTracker::new(),
             cancelled_waits: Arc::default(),
             #[cfg(feature = "test-hooks")]
             timeout_override: Arc::default(),
         };
         let plans = Plans::new(&changes, &snapshots, &database);
+        plans.defragmentation.set(settings.defragmentation);
         let services = Services {
             maintenance: plans.maintenance.clone(),
             policies: Policies::new(&plans, &database),
@@ -225,11 +224,7 @@ impl Control {
                 saving: Arc::default(),
                 running: Arc::default(),
             },
-            notifications: Notifications {
-                core: Arc::clone(&core),
-                monitor: monitor.clone(),
-                table: NotificationTable(database.clone()),
-            },
+            notifications: Notifications::new(&monitor, NotificationTable(database.clone())),
             access,
             accounts,
             changes,
@@ -251,9 +246,10 @@ impl Control {
         let event_log = Arc::downgrade(&monitor.events);
         tokio::spawn(events::write_queued(event_log, core.log.clone(), events));
         for cluster in monitor.clusters.values() {
-            let polling = watch::run(monitor.clone(), Arc::clone(cluster));
-            core.loops.spawn(polling);
+            monitor.start_polling(&cluster);
         }
+        core.loops
+            .spawn(self.notifications.clone().watch_findings());
         core.loops.spawn(housekeeping::run(self.clone()));
         core.loops.spawn(problems::watch(monitor.clone()));
         core.loops.spawn(refusals::summarize(Arc::clone(core)));
@@ -265,16 +261,13 @@ impl Control {
     }
 
     /// Starts the loops that begin changes and delete snapshots.
-    fn start_acting(&self, defragmentation: Vec<DefragmentSchedule>) {
+    fn start_acting(&self) {
         let loops = &self.core.loops;
         loops.spawn(approvals::run(self.changes.clone()));
         self.maintenance.continue_loaded();
         self.plans.continue_loaded();
         self.policies.start();
-        loops.spawn(plans::defragmentation::run(
-            self.plans.clone(),
-            defragmentation,
-        ));
+        loops.spawn(plans::defragmentation::run(self.plans.clone()));
         loops.spawn(self.snapshots.clone().run());
         loops.spawn(schedules::run(self.schedules.clone()));
     }

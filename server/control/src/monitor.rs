@@ -1,9 +1,9 @@
 //! The registry of clusters, their polling, history and activity. Does not depend on changes.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use quorate_database::Reserve;
-use quorate_domain::cluster::ClusterName;
 
 use crate::{Access, Core};
 
@@ -16,13 +16,15 @@ mod groups;
 pub(crate) mod join_rules;
 pub(crate) mod member_names;
 pub(crate) mod problems;
+mod registry;
 pub(crate) mod store;
 pub(crate) mod viewers;
 pub(crate) mod watch;
 mod work;
 
 use events::EventLog;
-use problems::{FailingReceivers, KnownProblems};
+use problems::{FailingReceivers, KnownProblems, ReloadStatus};
+use registry::Registry;
 use store::ClusterTable;
 pub(crate) use watch::{ClusterMonitor, POLL_WAIT};
 
@@ -32,7 +34,7 @@ pub struct Monitor {
     pub(crate) core: Arc<Core>,
     pub(crate) access: Access,
     /// The registry: all configured clusters.
-    pub(crate) clusters: Arc<BTreeMap<ClusterName, Arc<ClusterMonitor>>>,
+    pub(crate) clusters: Arc<Registry>,
     pub(crate) events: Arc<EventLog>,
     pub(crate) cluster_table: ClusterTable,
     pub(crate) poll_slots: Arc<watch::PollSlots>,
@@ -41,6 +43,7 @@ pub struct Monitor {
     pub(crate) known_problems: Arc<KnownProblems>,
     /// Receivers of notifications that cannot be reached.
     pub(crate) failing_receivers: Arc<FailingReceivers>,
+    pub(crate) reload_status: Arc<Mutex<ReloadStatus>>,
     /// Reserved disk space, in use while the disk is full.
     pub(crate) reserve: Arc<Reserve>,
 }

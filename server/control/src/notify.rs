@@ -3,9 +3,10 @@
 //! One loop per receiver, so a slow one delays no other. What each receiver knows is in the store:
 //! a restart repeats nothing.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use quorate_domain::{
     cluster::ClusterName,
     health::{Finding, Severity},
@@ -88,9 +89,14 @@ pub trait NotificationReceiver: Send + Sync {
 /// Delivers notifications.
 #[derive(Clone)]
 pub struct Notifications {
-    pub(crate) core: Arc<Core>,
-    pub(crate) monitor: Monitor,
-    pub(crate) table: NotificationTable,
+    core: Arc<Core>,
+    monitor: Monitor,
+    table: NotificationTable,
+    /// By name. Removing one ends its loop.
+    receivers: Arc<Mutex<BTreeMap<String, watch::Sender<Arc<dyn NotificationReceiver>>>>>,
+    findings: watch::Sender<Arc<CurrentFindings>>,
+    /// From then on, a finding that is missing has ended.
+    pub(crate) complete_at: Arc<Mutex<Instant>>,
 }
 
 /// All findings at one moment. `is_complete`: those that are missing have ended.
@@ -102,77 +108,70 @@ struct CurrentFindings {
 }
 
 impl Notifications {
-    /// Starts to notify these receivers, each independently.
-    ///
-    /// # Errors
-    /// `Store`.
-    pub async fn start(&self, receivers: Vec<Arc<dyn NotificationReceiver>>) -> Result<()> {
-        self.start_complete_after(receivers, STARTUP).await
+    pub(crate) fn new(monitor: &Monitor, table: NotificationTable) -> Self {
+        Self {
+            core: Arc::clone(&monitor.core),
+            monitor: monitor.clone(),
+            table,
+            receivers: Arc::default(),
+            findings: watch::Sender::default(),
+            complete_at: Arc::new(Mutex::new(Instant::now() + STARTUP)),
+        }
     }
 
-    pub(crate) async fn start_complete_after(
-        &self,
-        receivers: Vec<Arc<dyn NotificationReceiver>>,
-        startup: Duration,
-    ) -> Result<()> {
-        let names = receivers.iter().map(|it| it.settings().name.as_str());
-        self.table.keep_only(&names.collect::<Vec<_>>()).await?;
-        if receivers.is_empty() {
-            return Ok(());
+    /// Notifies these receivers from now on, each independently. One with a known name continues where it was.
+    pub async fn set_receivers(&self, receivers: Vec<Arc<dyn NotificationReceiver>>) {
+        let names: Vec<&str> = receivers.iter().map(|it| &*it.settings().name).collect();
+        self.receivers
+            .lock()
+            .retain(|name, _| names.contains(&&**name));
+        if let Err(error) = self.table.keep_only(&names).await {
+            tracing::warn!(%error, "cannot delete the state of former receivers");
         }
-        let (sender, findings) = watch::channel(Arc::default());
-        self.core
-            .loops
-            .spawn(self.clone().watch_findings(sender, startup));
         for receiver in receivers {
-            let state = self.known_state(receiver.settings()).await;
+            let name = receiver.settings().name.clone();
+            if let Some(known) = self.receivers.lock().get(&name) {
+                known.send_replace(receiver);
+                continue;
+            }
+            let state = self.table.state(&name).await.unwrap_or_else(|error| {
+                tracing::error!(%error, receiver = name, "open issues are reported again");
+                None
+            });
+            let (sender, configured) = watch::channel(Arc::clone(&receiver));
+            self.receivers.lock().insert(name, sender);
             let delivery = Delivery {
                 service: self.clone(),
                 receiver,
-                state,
+                state: state.unwrap_or_default(),
                 failed_attempts: 0,
                 next_attempt: Instant::now(),
                 last_sent: None,
             };
-            self.core.loops.spawn(delivery.run(findings.clone()));
+            self.core.loops.spawn(delivery.run(configured));
         }
-        Ok(())
     }
 
-    /// What the receiver knows from before the start.
-    async fn known_state(
-        &self,
-        ReceiverSettings { name, selector, .. }: &ReceiverSettings,
-    ) -> ReceiverState {
-        let state = self.table.state(name).await.unwrap_or_else(|error| {
-            tracing::error!(%error, receiver = name, "open issues are reported again");
-            None
-        });
-        let mut state = state.unwrap_or_default();
-        let is_monitored = |cluster: &ClusterName| {
-            let monitor = self.monitor.clusters.get(cluster);
-            monitor.is_some_and(|monitor| selector.covers(cluster, monitor.scope().1))
-        };
-        state.end_unmonitored(is_monitored, self.core.now());
-        state
+    /// A cluster starts again without findings, which have not ended because of that.
+    pub(crate) fn expect_findings_again(&self) {
+        *self.complete_at.lock() = Instant::now() + STARTUP;
     }
 
     /// Updates the findings until Quorate stops. Reads them like a list of clusters does, which does not
     /// cause more frequent polls.
-    async fn watch_findings(self, sender: watch::Sender<Arc<CurrentFindings>>, startup: Duration) {
-        let started = Instant::now();
-        loop {
+    pub(crate) async fn watch_findings(self) {
+        while self.core.wait_unless_stopping(CHECK_EVERY).await {
+            if self.findings.receiver_count() == 0 {
+                continue;
+            }
             let now = self.core.now();
             let clusters = self.monitor.clusters.values();
             let current = CurrentFindings {
                 of_clusters: clusters.map(|cluster| cluster.row(now)).collect(),
                 of_quorate: self.monitor.own_findings(false),
-                is_complete: started.elapsed() >= startup,
+                is_complete: Instant::now() >= *self.complete_at.lock(),
             };
-            sender.send_replace(Arc::new(current));
-            if !self.core.wait_unless_stopping(CHECK_EVERY).await {
-                return;
-            }
+            self.findings.send_replace(Arc::new(current));
         }
     }
 }
@@ -203,13 +202,34 @@ struct Delivery {
 }
 
 impl Delivery {
-    async fn run(mut self, mut findings: watch::Receiver<Arc<CurrentFindings>>) {
+    async fn run(mut self, mut configured: watch::Receiver<Arc<dyn NotificationReceiver>>) {
         let name = self.receiver.settings().name.clone();
+        let mut findings = self.service.findings.subscribe();
         let mut saved = self.state.durable();
-        // The findings end when Quorate stops.
-        while findings.changed().await.is_ok() {
+        loop {
+            tokio::select! {
+                biased;
+                () = self.service.core.stopping.cancelled() => return,
+                changed = configured.changed() => {
+                    if changed.is_err() {
+                        self.service.monitor.failing_receivers.0.lock().remove(&name);
+                        return;
+                    }
+                    self.receiver = Arc::clone(&configured.borrow_and_update());
+                    // The reload may have corrected its address.
+                    self.next_attempt = Instant::now();
+                    continue;
+                }
+                _ = findings.changed() => {}
+            }
             let current = Arc::clone(&findings.borrow_and_update());
             let now = self.service.core.now();
+            let selector = &self.receiver.settings().selector;
+            let is_monitored = |name: &ClusterName| {
+                let mut clusters = current.of_clusters.iter();
+                clusters.any(|it| it.name == *name && selector.covers(name, &it.tags))
+            };
+            self.state.end_unmonitored(is_monitored, now);
             let severity = self.receiver.settings().severity;
             let visible = self.visible(&current);
             self.state

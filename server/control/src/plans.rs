@@ -18,7 +18,8 @@ use quorate_domain::{
 use serde_json::json;
 
 use crate::{
-    Changes, ControlError, Core, Database, Maintenances, Monitor, Operator, Page, Result, Snapshots,
+    Changes, ControlError, Core, Current, Database, DefragmentSchedule, Maintenances, Monitor,
+    Operator, Page, Result, Snapshots,
 };
 
 mod approvals;
@@ -43,6 +44,7 @@ pub struct Plans {
     changes: Changes,
     snapshots: Snapshots,
     pub(crate) maintenance: Maintenances,
+    pub(crate) defragmentation: Arc<Current<Vec<DefragmentSchedule>>>,
     table: WorkTable,
     open: Arc<Mutex<BTreeMap<String, Arc<PlanRun>>>>,
     /// Of each cluster with a policy.
@@ -73,6 +75,7 @@ impl Plans {
             snapshots: snapshots.clone(),
             maintenance: Maintenances::new(changes, WorkTable::of_maintenance(database.clone())),
             table: WorkTable::of_plans(database.clone()),
+            defragmentation: Arc::default(),
             open: Arc::default(),
             restraints: Arc::default(),
             submitting: Arc::default(),
@@ -120,7 +123,8 @@ impl Plans {
     /// Whether the grants of `operator` permit every step of `plan`.
     #[must_use]
     pub fn allows(&self, operator: &Operator, plan: &Plan) -> bool {
-        let scope = Some(self.monitor.scope(&plan.cluster));
+        let scope = self.monitor.scope(&plan.cluster);
+        let scope = Some(scope.get());
         permissions(plan).all(|it| allows(&operator.grants, it, scope))
     }
 
@@ -192,17 +196,16 @@ impl Plans {
     }
 
     fn restrain_policy(&self, plan: &Plan) {
-        let monitor = self.monitor.clusters.get(&plan.cluster);
-        if let Some(policy) = monitor.and_then(|it| it.registration.policy.as_ref()) {
+        if let Some(policy) = self.policy(&plan.cluster) {
             let mut restraints = self.restraints.lock();
             restraints
                 .entry(plan.cluster.clone())
                 .or_default()
-                .add(plan, policy);
+                .add(plan, &policy);
         }
     }
 
-    fn all_open(&self) -> Vec<Plan> {
+    pub(crate) fn all_open(&self) -> Vec<Plan> {
         self.open.lock().values().map(|it| it.plan()).collect()
     }
 

@@ -13,10 +13,11 @@ use quorate_domain::{
     cluster::ClusterName,
     permission::{Permission, allows},
 };
-use quorate_object_storage::Digest;
+use quorate_object_storage::{Digest, StorageSettings};
+use tokio::sync::{Notify, OwnedMutexGuard};
 
 use crate::{
-    ControlError, Core, Monitor, Operator, Result, StepUp,
+    ControlError, Core, Current, Monitor, Operator, Result, StepUp,
     auth::step_up::{ProofId, ProtectedAction, add_evidence},
     monitor::ClusterMonitor,
 };
@@ -86,7 +87,7 @@ pub struct Snapshots {
     pub(crate) monitor: Monitor,
     step_up: StepUp,
     pub(crate) snapshot_table: SnapshotTable,
-    pub(crate) plan: Arc<SnapshotPlan>,
+    pub(crate) plan: Arc<Current<SnapshotPlan>>,
     local: Arc<local::LocalFiles>,
     summaries: Arc<Mutex<BTreeMap<ClusterName, status::Summary>>>,
     /// Why a storage could not be listed for a cluster, by the name of the storage.
@@ -94,7 +95,9 @@ pub struct Snapshots {
     /// Held while the status of a cluster is updated.
     updating: Arc<tokio::sync::Mutex<()>>,
     /// For each cluster; held while its snapshots are compared with storages or deleted.
-    tidying: Arc<BTreeMap<ClusterName, tokio::sync::Mutex<()>>>,
+    tidying: Arc<Mutex<BTreeMap<ClusterName, Arc<tokio::sync::Mutex<()>>>>>,
+    /// Asks for a comparison with the storages before the next regular one.
+    tidy_request: Arc<Notify>,
 }
 
 /// Why the snapshots of a cluster are tidied.
@@ -112,19 +115,50 @@ impl Snapshots {
         snapshot_table: SnapshotTable,
         plan: SnapshotPlan,
     ) -> Self {
-        let names = monitor.clusters.keys().cloned();
         Self {
             core: Arc::clone(&monitor.core),
-            tidying: Arc::new(names.map(|name| (name, ().into())).collect()),
+            tidying: Arc::default(),
+            tidy_request: Arc::default(),
             monitor,
             step_up,
             snapshot_table,
-            plan: Arc::new(plan),
+            plan: Arc::new(Current::new(plan)),
             local: Arc::default(),
             summaries: Arc::default(),
             unlisted: Arc::default(),
             updating: Arc::default(),
         }
+    }
+
+    /// Snapshots that are being taken or copied finish where they were meant to go.
+    pub(crate) fn set_plan(
+        &self,
+        storages: Vec<StorageSettings>,
+        schedules: Vec<SnapshotSchedule>,
+    ) {
+        let states = Arc::clone(&self.plan.get().states);
+        self.plan.set(SnapshotPlan {
+            storages,
+            schedules,
+            states,
+        });
+    }
+
+    /// After a reload: updates the issues now, and lists the storages soon.
+    pub(crate) async fn follow_configuration(&self) {
+        let plan = self.plan.get();
+        self.unlisted.lock().retain(|(cluster, storage), _| {
+            let scope = self.monitor.scope(cluster);
+            plan.storages_for(scope.get()).any(|it| it.name == *storage)
+        });
+        let is_registered = |cluster: &ClusterName| self.monitor.clusters.get(cluster).is_some();
+        self.summaries.lock().retain(|it, _| is_registered(it));
+        for monitor in self.monitor.clusters.values() {
+            if let Err(error) = self.update_status(&monitor).await {
+                tracing::warn!(%error, cluster = %monitor.name(), "cannot read the snapshots");
+            }
+        }
+        self.tidy_request.notify_one();
     }
 
     /// Repeats failed copies and tidies all clusters, from the start until Quorate stops.
@@ -140,7 +174,8 @@ impl Snapshots {
         let tidy = async {
             loop {
                 self.tidy_all().await;
-                tokio::time::sleep(INVENTORY_EVERY).await;
+                let _regular =
+                    tokio::time::timeout(INVENTORY_EVERY, self.tidy_request.notified()).await;
             }
         };
         let both = async { tokio::join!(repeat, tidy) };
@@ -149,7 +184,7 @@ impl Snapshots {
 
     pub(crate) async fn tidy_all(&self) {
         for monitor in self.monitor.clusters.values() {
-            self.tidy(monitor, Occasion::Routine).await;
+            self.tidy(&monitor, Occasion::Routine).await;
         }
     }
 
@@ -163,9 +198,10 @@ impl Snapshots {
         }
     }
 
-    /// Keeps others from comparing or deleting the snapshots of a configured cluster.
-    async fn lock(&self, cluster: &ClusterName) -> Option<tokio::sync::MutexGuard<'_, ()>> {
-        Some(self.tidying.get(cluster)?.lock().await)
+    /// Keeps others from comparing or deleting the snapshots of a cluster.
+    async fn lock(&self, cluster: &ClusterName) -> OwnedMutexGuard<()> {
+        let lock = Arc::clone(self.tidying.lock().entry(cluster.clone()).or_default());
+        lock.lock_owned().await
     }
 
     /// Compares the rows with each storage, then deletes what no rule keeps. Nothing is deleted from a storage
@@ -180,7 +216,7 @@ impl Snapshots {
                 .deletion_permit()
                 .filter(|_| !monitor.is_being_recovered())
         };
-        for settings in self.plan.storages_for(monitor.scope()) {
+        for settings in self.plan.get().storages_for(monitor.scope().get()) {
             let compared = self
                 .take_inventory(cluster, settings, Reading::Changed)
                 .await?;
@@ -272,7 +308,8 @@ impl Snapshots {
         permission: Permission,
         cluster: &ClusterName,
     ) -> bool {
-        let place = Some(self.monitor.scope(cluster));
+        let scope = self.monitor.scope(cluster);
+        let place = Some(scope.get());
         allows(&operator.grants, permission, place)
     }
 }

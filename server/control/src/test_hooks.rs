@@ -51,12 +51,9 @@ impl AuditLog {
 
 impl Notifications {
     /// Starts with a shorter time in which no finding counts as ended.
-    ///
-    /// # Errors
-    /// `Store`.
-    pub async fn start_for_tests(&self, receiver: Arc<dyn NotificationReceiver>) -> Result<()> {
-        self.start_complete_after(vec![receiver], Duration::from_secs(5))
-            .await
+    pub async fn start_for_tests(&self, receiver: Arc<dyn NotificationReceiver>) {
+        *self.complete_at.lock() = tokio::time::Instant::now() + Duration::from_secs(5);
+        self.set_receivers(vec![receiver]).await;
     }
 }
 
@@ -68,7 +65,7 @@ impl Schedules {
         while !self.has_progress() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        for state in self.snapshots.plan.states.lock().values_mut() {
+        for state in self.snapshots.plan.get().states.lock().values_mut() {
             for progress in state.progress.values_mut() {
                 progress.since = progress.since.minus_ms(MONTH_MS);
                 progress.done_up_to = progress.done_up_to.minus_ms(MONTH_MS);
@@ -79,14 +76,15 @@ impl Schedules {
         }
         for monitor in self.changes.monitor.clusters.values() {
             // A failure shows as a finding that is missing.
-            let _ = self.snapshots.update_status(monitor).await;
+            let _ = self.snapshots.update_status(&monitor).await;
         }
     }
 
     fn has_progress(&self) -> bool {
-        let states = self.snapshots.plan.states.lock();
+        let plan = self.snapshots.plan.get();
+        let states = plan.states.lock();
         let begun = states.values().filter(|state| !state.progress.is_empty());
-        begun.count() == self.snapshots.plan.schedules.len()
+        begun.count() == plan.schedules.len()
     }
 }
 

@@ -1,16 +1,19 @@
 //! `quorate serve`: runs the server.
 
-use std::{path::PathBuf, sync::Arc};
+use std::path::PathBuf;
 
 use clap::Args;
 use quorate_control::ClusterSetup;
-use quorate_drivers::Driver;
+use tokio_util::sync::CancellationToken;
 
-use super::{INSTALLED_CONFIGURATION, output, privileges, service_manager, signals};
+use super::{INSTALLED_CONFIGURATION, output, privileges, reload, service_manager, signals};
 use crate::{
     cli::{exit::Exit, logs},
     configuration::{self, Configuration, ConfigurationError},
-    console::{Application, Settings, copies, credential_reload::ReloadingDriver, notifications},
+    console::{
+        Application, Settings, copies, notifications,
+        reload::{Reloader, connect},
+    },
     identity::Identity,
 };
 
@@ -37,16 +40,21 @@ impl Serve {
         match Configuration::read(&self.config) {
             Ok(configuration) => {
                 let data_dir = configuration.data_dir.clone();
-                privileges::run_as_owner(&data_dir, privileges::Root::GivenUp, serve(configuration))
+                privileges::run_as_owner(
+                    &data_dir,
+                    privileges::Root::GivenUp,
+                    serve(self.config, configuration),
+                )
             }
             Err(error) => output::misconfigured(&error),
         }
     }
 }
 
-async fn serve(configuration: Configuration) -> anyhow::Result<Exit> {
+async fn serve(file: PathBuf, configuration: Configuration) -> anyhow::Result<Exit> {
     let stop = signals::stop()?;
-    let clusters = setups(&configuration)?;
+    let requests = reload::Requests::listen(&configuration.data_dir)?;
+    let (reloader, clusters) = Reloader::new(file, &configuration)?;
     let destinations = copies::destinations(&configuration.copies)?;
     let receivers = notifications::receivers(&configuration.notify)?;
     let identity = identity(&configuration)?;
@@ -79,7 +87,15 @@ async fn serve(configuration: Configuration) -> anyhow::Result<Exit> {
     let application = Application::build(settings).await?;
     tracing::info!(address = application.address(), "listening");
     service_manager::report_ready();
-    application.run_until_stopped(stop).await?;
+    let (control, site) = (application.control().clone(), application.site().clone());
+    let closing = CancellationToken::new();
+    // A reload that has begun ends before the services do.
+    let reloading = async {
+        requests.answer(reloader, (&control, &site), &stop).await;
+        closing.cancel();
+    };
+    let (served, ()) = tokio::join!(application.run_until_stopped(closing.clone()), reloading);
+    served?;
     Ok(Exit::Done)
 }
 
@@ -94,39 +110,12 @@ pub fn identity(configuration: &Configuration) -> Result<Identity, Configuration
     })
 }
 
-/// Every configured cluster with its driver; connects to nothing yet.
+/// Every configured cluster with its driver, for commands that run once; connects to nothing yet.
 ///
 /// # Errors
 /// If a secret cannot be read or an address is invalid.
 pub fn setups(configuration: &Configuration) -> anyhow::Result<Vec<ClusterSetup>> {
-    let drivers = drivers(configuration)?;
-    let clusters = configuration.clusters.iter().zip(drivers);
-    Ok(clusters
-        .map(|(cluster, driver)| ClusterSetup {
-            registration: cluster.registration.clone(),
-            driver,
-            join_allowed: cluster.join_allowed.clone(),
-            polling: cluster.polling,
-        })
-        .collect())
-}
-
-/// A driver for each configured cluster, in their order.
-fn drivers(configuration: &Configuration) -> anyhow::Result<Vec<Arc<dyn Driver>>> {
-    let mut problems = Vec::new();
-    let mut drivers = Vec::new();
-    let connections = configuration.connections()?;
-    for (cluster, connection) in configuration.clusters.iter().zip(connections) {
-        let name = connection.name.clone();
-        let cluster = cluster.clone();
-        match ReloadingDriver::follow(connection, move || cluster.connection()) {
-            Ok(driver) => drivers.push(driver),
-            Err(error) => problems.push(format!("cluster {name}: {error}")),
-        }
-    }
-    if problems.is_empty() {
-        Ok(drivers)
-    } else {
-        Err(ConfigurationError { problems }.into())
-    }
+    configuration.connections()?;
+    let (_, setups) = connect(configuration, |_| None)?;
+    Ok(setups)
 }

@@ -1,14 +1,14 @@
 //! `[[clusters]]`: the registered clusters, and how to reach each of them.
 
-use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
-use quorate_control::{DefragmentSchedule, PollIntervals};
+use quorate_control::{ClusterSetup, DefragmentSchedule, PollIntervals};
 use quorate_domain::{
     cluster::{ClusterName, Kind},
     health::Registration,
     policy::Policy,
 };
-use quorate_drivers::{Connection, Login, Lookups, Secret, discovery::Seed};
+use quorate_drivers::{Connection, Driver, Login, Lookups, Secret, discovery::Seed};
 use serde::Deserialize;
 
 use super::{
@@ -97,6 +97,30 @@ impl Cluster {
             status_timeout: STATUS_TIMEOUT,
             change_timeout: CHANGE_TIMEOUT,
         })
+    }
+
+    #[must_use]
+    pub fn setup(&self, driver: Arc<dyn Driver>) -> ClusterSetup {
+        ClusterSetup {
+            registration: self.registration.clone(),
+            driver,
+            join_allowed: self.join_allowed.clone(),
+            polling: self.polling,
+        }
+    }
+
+    /// As configured.
+    #[must_use]
+    pub fn seeds(&self) -> &[String] {
+        &self.access.seeds
+    }
+
+    /// Whether both entries lead to the same members. Otherwise a reload redirects the cluster.
+    #[must_use]
+    pub fn has_addresses_of(&self, other: &Self) -> bool {
+        self.registration.kind == other.registration.kind
+            && self.access.seeds == other.access.seeds
+            && self.access.api_address_pattern == other.access.api_address_pattern
     }
 
     /// Whether both entries allow changes and have a seed in common.

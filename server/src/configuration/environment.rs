@@ -13,6 +13,12 @@ use super::{
 
 const PREFIX: &str = "QUORATE_";
 
+/// `env::vars` panics on any variable that is not UTF-8, also on those of other programs.
+pub fn of_process() -> impl Iterator<Item = (String, String)> {
+    let text_of = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
+    std::env::vars_os().map(move |(name, value)| (text_of(name), text_of(value)))
+}
+
 /// Sets the keys of the variables, which override those of the file.
 pub fn apply(
     table: &mut Table,

@@ -12,7 +12,9 @@ mod approvals;
 mod audit;
 mod clusters;
 mod defragment;
+mod difference;
 mod environment;
+mod files;
 mod hosts;
 mod identity;
 mod notify;
@@ -28,7 +30,6 @@ mod thresholds;
 mod time_span;
 
 use std::{
-    ffi::OsString,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -49,6 +50,7 @@ use crate::{
 };
 pub use audit::{Certificates, CopyContent, Destination, Target, storage_recipient};
 pub use clusters::Cluster;
+pub use files::additions_dir;
 pub use identity::{Mode, OidcClient, ProxyMode, SessionTimeouts};
 pub use notify::{Receiver, ReceiverKind};
 pub use server::Listen;
@@ -149,21 +151,18 @@ pub struct Configuration {
     pub notify: Vec<Receiver>,
     /// Start of the digest of all keys that are set, for the audit entry of a start.
     pub version: String,
+    /// All keys that are set, to compare configurations.
+    keys: Table,
 }
 
 impl Configuration {
-    /// Reads the file and this process's environment.
+    /// Reads the file, this process's environment, and the files in [`additions_dir`].
     ///
     /// # Errors
     /// All problems, each line with the key and the expected value.
     pub fn read(file: &Path) -> Result<Self, ConfigurationError> {
-        let text = std::fs::read_to_string(file).map_err(|error| {
-            ConfigurationError::one(format!("cannot read {}: {error}", file.display()))
-        })?;
-        // `env::vars` panics on any variable that is not UTF-8, also on those of other programs.
-        let text_of = |text: OsString| text.to_string_lossy().into_owned();
-        let environment = std::env::vars_os().map(|(name, value)| (text_of(name), text_of(value)));
-        let mut configuration = Self::parse(&text, environment)?;
+        let (text, additions) = (files::read(file)?, files::read_additions(file)?);
+        let mut configuration = Self::parse_all(&text, environment::of_process(), &additions)?;
         // A printed command runs in another directory.
         let file = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());
         if file != Path::new(INSTALLED_CONFIGURATION) {
@@ -182,27 +181,67 @@ impl Configuration {
         text: &str,
         environment: impl IntoIterator<Item = (String, String)>,
     ) -> Result<Self, ConfigurationError> {
-        let mut table: Table = text
-            .parse()
-            .map_err(|error: toml::de::Error| ConfigurationError::one(not_toml(&error, text)))?;
-        let mut problems = Problems::default();
+        Self::parse_all(text, environment, &[])
+    }
+
+    /// The data directory, also if other keys are invalid or a later line is no TOML.
+    ///
+    /// # Errors
+    /// If the file cannot be read.
+    pub fn data_dir_of(file: &Path) -> Result<PathBuf, ConfigurationError> {
+        if let Ok(configuration) = Self::read(file) {
+            return Ok(configuration.data_dir);
+        }
+        let text = files::read(file)?;
+        let ends = text.rmatch_indices('\n').map(|(end, _)| end);
+        let mut starts = [text.len()].into_iter().chain(ends);
+        let table = starts.find_map(|end| files::parse(text.get(..end)?).ok());
+        let mut table = table.unwrap_or_default();
+        environment::apply(
+            &mut table,
+            environment::of_process(),
+            &mut Problems::default(),
+        );
+        let configured = table
+            .get("server")
+            .and_then(|it| it.get("data_dir")?.as_str());
+        Ok(configured.map_or_else(|| ServerSection::default().data_dir, PathBuf::from))
+    }
+
+    fn parse_all(
+        text: &str,
+        environment: impl IntoIterator<Item = (String, String)>,
+        additions: &[(String, String)],
+    ) -> Result<Self, ConfigurationError> {
+        let mut table = files::parse(text).map_err(ConfigurationError::one)?;
+        let (mut problems, mut origins) = (Problems::default(), files::Origins::default());
+        // Before the additions, so that a new file does not change which block a variable means.
         environment::apply(&mut table, environment, &mut problems);
+        for (file, text) in additions {
+            let addition = files::parse(text);
+            let addition =
+                addition.map_err(|it| ConfigurationError::one(format!("{file}: {it}")))?;
+            origins.merge(&mut table, (file, addition), "", &mut problems);
+        }
+        Self::from_table(table, problems).map_err(|error| origins.locate(error))
+    }
+
+    fn from_table(table: Table, mut problems: Problems) -> Result<Self, ConfigurationError> {
         schema::check(&table, &mut problems);
         if !problems.is_empty() {
             return Err(problems.into_error());
         }
         identity::check_mode_keys(&table, &mut problems);
-        let version = version(&table);
         // The cause is not shown, because it may quote a secret.
-        let sections = table.try_into().map_err(|_| {
+        let sections = table.clone().try_into().map_err(|_| {
             ConfigurationError::one("this build cannot read a key that example.toml describes. This is a bug: please report it")
         })?;
-        Self::from_sections(sections, version, problems)
+        Self::from_sections(sections, table, problems)
     }
 
     fn from_sections(
         sections: Sections,
-        version: String,
+        keys: Table,
         mut problems: Problems,
     ) -> Result<Self, ConfigurationError> {
         let Sections {
@@ -269,7 +308,8 @@ impl Configuration {
                 clusters,
                 approvals,
                 notify,
-                version,
+                version: version(&keys),
+                keys,
             }),
             _ => Err(problems.into_error()),
         }
@@ -304,13 +344,4 @@ impl Configuration {
 fn version(table: &Table) -> String {
     // Tables are sorted by their keys.
     format!("{:.16x}", Sha256::digest(table.to_string()))
-}
-
-/// Reports the line of a TOML error without quoting it, because it may contain a secret.
-fn not_toml(error: &toml::de::Error, text: &str) -> String {
-    let line = error
-        .span()
-        .and_then(|span| text.get(..span.start))
-        .map_or(1, |before| before.matches('\n').count() + 1);
-    format!("line {line}: not valid TOML: {}", error.message())
 }

@@ -1,7 +1,10 @@
 //! Tokens, passwords and certificates may be replaced in their files while Quorate runs. The
-//! cluster's driver is then created again; requests in progress finish with the old one.
+//! cluster's driver is then created again; requests in progress finish with the old one. A file that cannot be
+//! used is an issue of its cluster.
 
+mod files;
 mod group_driver;
+mod unconnected;
 
 use std::{
     sync::{Arc, Weak},
@@ -20,19 +23,22 @@ use quorate_domain::{
     timestamp::Timestamp,
 };
 use quorate_drivers::{
-    Applied, Connection, Depth, Diagnosis, Driver, SnapshotTarget, discovery::MemberAddresses,
+    Applied, ConnectError, Connection, Depth, Diagnosis, Driver, SnapshotTarget,
+    discovery::MemberAddresses,
 };
-use tokio::sync::watch;
+use tokio::{
+    sync::{Notify, watch},
+    time::Instant,
+};
 use url::Url;
 
+use crate::configuration::Cluster;
+use files::{Files, Read};
 use group_driver::GroupDriver;
+use unconnected::Unconnected;
 
 /// How often the files are read. They are small and local.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
-
-/// Reads the connection settings again, or describes why it cannot.
-type Read = Box<dyn Fn() -> Result<Connection, String> + Send + Sync>;
-type Connect = fn(Connection) -> Result<Arc<dyn Driver>, quorate_drivers::ConnectError>;
 
 /// Delegates to the driver with the current credentials.
 pub struct ReloadingDriver {
@@ -42,6 +48,9 @@ pub struct ReloadingDriver {
     /// Member addresses for the next driver, because no seed may respond to it.
     known: Mutex<MemberAddressCache>,
     pushed: watch::Sender<u64>,
+    files: Mutex<Files>,
+    /// Wakes the task that passes on what the current driver pushes.
+    replaced: Arc<Notify>,
 }
 
 #[derive(Default)]
@@ -63,41 +72,65 @@ impl MemberAddressCache {
 }
 
 impl ReloadingDriver {
-    /// Watches the files of a connection for as long as the driver is in use.
+    /// Watches the files of a cluster for as long as the driver is in use.
     ///
     /// # Errors
-    /// If the current connection settings are invalid.
-    pub fn follow(
-        connection: Connection,
-        read: impl Fn() -> Result<Connection, String> + Send + Sync + 'static,
-    ) -> Result<Arc<dyn Driver>, quorate_drivers::ConnectError> {
-        let read: Read = Box::new(read);
-        Self::every(CHECK_EVERY, connection, read, connect)
-            .map(|driver| -> Arc<dyn Driver> { driver })
+    /// If an address is invalid.
+    pub fn follow(cluster: &Cluster) -> Result<Arc<Self>, ConnectError> {
+        let files = Files::new(reader(cluster), connect);
+        Self::every(
+            CHECK_EVERY,
+            files,
+            cluster.registration.kind,
+            cluster.seeds(),
+        )
     }
 
     fn every(
         every: Duration,
-        connection: Connection,
-        read: Read,
-        connect: Connect,
-    ) -> Result<Arc<Self>, quorate_drivers::ConnectError> {
-        let driver = connect(connection.clone())?;
+        mut files: Files,
+        kind: Kind,
+        seeds: &[String],
+    ) -> Result<Arc<Self>, ConnectError> {
+        let driver = files.connect_first()?;
+        let driver = driver.unwrap_or_else(|| Arc::new(Unconnected(kind)));
         let reloading = Arc::new(Self {
             current: Arc::new(RwLock::new(driver)),
-            seeds: connection.seeds.clone(),
+            seeds: seeds.to_vec(),
             known: Mutex::default(),
             pushed: watch::Sender::new(0),
+            files: Mutex::new(files),
+            replaced: Arc::default(),
         });
-        let weak = Arc::downgrade(&reloading);
-        tokio::spawn(watch_files(weak, every, connection, read, connect));
+        tokio::spawn(watch_files(Arc::downgrade(&reloading), every));
         Ok(reloading)
     }
 
-    /// Switches to `driver`.
-    fn replace(&self, driver: Arc<dyn Driver>) {
-        driver.set_fallback_addresses(&self.known.lock().urls());
-        *self.current.write() = driver;
+    /// After a reload, which may have named other files.
+    pub fn read_files_of(&self, cluster: &Cluster) {
+        self.files.lock().read = reader(cluster);
+        self.read_files();
+    }
+
+    /// Switches to a new driver if the files have changed.
+    fn read_files(&self) {
+        let mut files = self.files.lock();
+        let before = files.note();
+        // Other credentials do not make another cluster acceptable.
+        if let Some(driver) = files.connect_again(self.cluster_id()) {
+            driver.set_fallback_addresses(&self.known.lock().urls());
+            *self.current.write() = driver;
+            self.replaced.notify_one();
+            self.push();
+        } else if files.note() != before {
+            self.push();
+        }
+    }
+
+    /// Causes a poll.
+    fn push(&self) {
+        self.pushed
+            .send_modify(|count| *count = count.wrapping_add(1));
     }
 
     fn current(&self) -> Arc<dyn Driver> {
@@ -105,8 +138,17 @@ impl ReloadingDriver {
     }
 }
 
+fn reader(cluster: &Cluster) -> Read {
+    let (cluster, prefix) = (cluster.clone(), format!("cluster {}: ", cluster.name()));
+    Box::new(move || {
+        cluster
+            .connection()
+            .map_err(|why| why.trim_start_matches(&prefix).to_owned())
+    })
+}
+
 /// Creates the driver for `connection`, also if the cluster is simulated.
-fn connect(connection: Connection) -> Result<Arc<dyn Driver>, quorate_drivers::ConnectError> {
+fn connect(connection: Connection) -> Result<Arc<dyn Driver>, ConnectError> {
     if connection.kind.profile().is_simulated {
         return Ok(quorate_simulated::connect(&connection));
     }
@@ -120,7 +162,13 @@ impl Driver for ReloadingDriver {
     }
 
     async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
-        let observation = self.current().poll(depth, deadline).await;
+        // Under one lock, so that the note describes this driver.
+        let (driver, note) = {
+            let files = self.files.lock();
+            (self.current(), files.note())
+        };
+        let mut observation = driver.poll(depth, deadline).await;
+        observation.notes.extend(note);
         self.known.lock().addresses.learn(&observation);
         observation
     }
@@ -175,7 +223,7 @@ impl Driver for ReloadingDriver {
     }
 
     fn pushes(&self) -> Option<watch::Receiver<u64>> {
-        self.current().pushes().map(|_| self.pushed.subscribe())
+        Some(self.pushed.subscribe())
     }
 
     fn groups(&self) -> Option<Arc<std::sync::RwLock<Fleet>>> {
@@ -192,73 +240,36 @@ impl Driver for ReloadingDriver {
 }
 
 /// Runs until the driver is no longer in use.
-async fn watch_files(
-    reloading: Weak<ReloadingDriver>,
-    every: Duration,
-    mut known: Connection,
-    read: Read,
-    connect: Connect,
-) {
-    let mut unreadable = false;
-    let mut invalid: Option<Connection> = None;
+async fn watch_files(reloading: Weak<ReloadingDriver>, every: Duration) {
+    let of_current = |it: Arc<ReloadingDriver>| (it.current().pushes(), Arc::clone(&it.replaced));
+    let Some((mut pushes, replaced)) = reloading.upgrade().map(of_current) else {
+        return;
+    };
+    let mut next_read = Instant::now() + every;
     loop {
-        let Some(driver) = reloading.upgrade().map(|reloading| reloading.current()) else {
+        let wake = tokio::select! {
+            () = tokio::time::sleep_until(next_read) => Wake::Read,
+            () = pushed(&mut pushes) => Wake::Pushed,
+            () = replaced.notified() => Wake::Replaced,
+        };
+        let Some(driver) = reloading.upgrade() else {
             return;
         };
-        let mut pushes = driver.pushes();
-        drop(driver);
-        let end = tokio::time::Instant::now() + every;
-        while tokio::time::timeout_at(end, pushed(&mut pushes))
-            .await
-            .is_ok()
-        {
-            if let Some(reloading) = reloading.upgrade() {
-                reloading
-                    .pushed
-                    .send_modify(|count| *count = count.wrapping_add(1));
+        match wake {
+            Wake::Read => {
+                driver.read_files();
+                next_read = Instant::now() + every;
             }
-        }
-        let now = match read() {
-            Ok(now) => now,
-            Err(problem) => {
-                // Logged once: the old credentials work until they expire.
-                if !std::mem::replace(&mut unreadable, true) {
-                    tracing::warn!("{problem}; the previous credentials stay in use");
-                }
-                continue;
-            }
-        };
-        unreadable = false;
-        if has_same_secrets(&known, &now) {
-            invalid = None;
-            continue;
-        }
-        // Other credentials do not make another cluster acceptable.
-        let cluster_id = reloading.upgrade().and_then(|it| it.cluster_id());
-        match connect(Connection {
-            cluster_id,
-            ..now.clone()
-        }) {
-            Ok(driver) => {
-                tracing::info!(cluster = now.name, "reloaded the credentials");
-                if let Some(reloading) = reloading.upgrade() {
-                    reloading.replace(driver);
-                }
-                known = now;
-                invalid = None;
-            }
-            Err(problem) => {
-                // Retried each time but logged once: a key may be written before its certificate.
-                if !invalid
-                    .as_ref()
-                    .is_some_and(|tried| has_same_secrets(tried, &now))
-                {
-                    tracing::warn!("{problem}; the previous credentials stay in use");
-                }
-                invalid = Some(now);
-            }
+            Wake::Pushed => driver.push(),
+            Wake::Replaced => pushes = driver.current().pushes(),
         }
     }
+}
+
+enum Wake {
+    Read,
+    Pushed,
+    Replaced,
 }
 
 /// Returns when the backend pushed something; never, where it does not push.
@@ -286,7 +297,8 @@ fn has_same_secrets(one: &Connection, other: &Connection) -> bool {
             connection.ca_pem.clone(),
         )
     };
-    secrets(one) == secrets(other)
+    let user = |connection: &Connection| connection.login.as_ref().map(|it| it.username.clone());
+    secrets(one) == secrets(other) && user(one) == user(other)
 }
 
 #[cfg(test)]

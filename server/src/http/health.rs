@@ -76,7 +76,11 @@ pub async fn metrics(
         let all = ClusterSelector::all();
         let sees_all = operator.grants.iter().any(|it| it.selector.includes(&all));
         let is_visible = |sample: &str| {
-            sees_all || is_public(sample) || visible.iter().any(|it| sample.contains(it.as_str()))
+            // The series of a cluster outlast its removal, and would keep its alerts firing.
+            match sample.contains("cluster=\"") {
+                true => visible.iter().any(|it| sample.contains(it.as_str())),
+                false => sees_all || is_public(sample),
+            }
         };
         let text = filtered(&metrics.render(), is_visible) + &limits();
         return Ok((kind, text).into_response());

@@ -66,6 +66,7 @@ fn findings() -> Vec<String> {
         PolicyActs, PolicyWaits, PolicyConflict,
         SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, AuditRefuses,
         AuditCopyBehind, AuditCopyFails, AuditReportFails, DiskFull, NotificationFails,
+        CredentialUnreadable, ConfigurationRejected, RestartNeeded,
         DataDamaged, DataFileReplaced, RestoreTestFailed, RestoreTestOverdue,
         ClusterSplit, FormerVoterRunning, DataWentBack, MemberStarting, BackendError, EvidenceMissing,
     );
@@ -80,7 +81,7 @@ fn driver_notes() -> Vec<String> {
         MissingPermission, CredentialExpires, CredentialEnded, ClientCertificateExpires,
         RemovalScheduled, TwoClusters, ClusterReplaced, Alarm, SourceFailed, InvalidResponse, MaybeNoMember,
         LeftOutside, SeveralLeaders, FormerVoter, BackendError, EvidenceMissing, RemovesSilentMembers,
-        Discovered,
+        Discovered, CredentialUnreadable,
     );
     all.iter().map(|note| format!("note {note}")).collect()
 }

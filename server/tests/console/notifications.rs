@@ -200,7 +200,7 @@ mod full {
             let console = Running::start().await;
             let receiver = receiver.linking_to(&Url::parse(&console.address).unwrap());
             let notifications = &console.control.notifications;
-            notifications.start_for_tests(receiver).await.unwrap();
+            notifications.start_for_tests(receiver).await;
             console.cluster.kill("n2");
             until("there is an alert", async || {
                 !alertmanager.alerts("n2").await.is_empty()

@@ -19,5 +19,6 @@ mod polling_cost;
 mod program;
 mod raftadmin;
 mod recovery;
+mod reload;
 mod snapshots;
 mod truth;

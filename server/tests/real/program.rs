@@ -65,11 +65,45 @@ impl Program {
     /// Starts or restarts Quorate with this configuration.
     pub async fn configure(&mut self, clusters: &str) {
         self.kill();
+        self.write(clusters);
+        self.restart().await;
+    }
+
+    /// Only writes the configuration.
+    pub fn write(&self, clusters: &str) {
         let clusters = clusters.replace("DIR", &self.path(""));
         let data = self.path("data");
         let server = format!("[server]\nlisten = \"127.0.0.1:0\"\ndata_dir = \"{data}\"\n");
         std::fs::write(self.dir.path().join("quorate.toml"), server + &clusters).unwrap();
-        self.restart().await;
+    }
+
+    /// Runs `quorate reload`: exit code and output.
+    pub async fn reload(&self) -> (i32, String) {
+        let output = quorate(&["reload", "--config", &self.path("quorate.toml")], &[]).await;
+        let text = String::from_utf8([output.stdout, output.stderr].concat());
+        (output.status.code().unwrap(), text.unwrap())
+    }
+
+    /// Follows the advice to change the configuration and to reload it.
+    pub async fn reconfigure(&self, clusters: &str) {
+        self.write(clusters);
+        let (code, output) = self.reload().await;
+        assert_eq!(code, 0, "{output}");
+    }
+
+    pub fn hang_up(&self) {
+        self.process.signal(rustix::process::Signal::HUP);
+    }
+
+    pub fn pid(&self) -> u32 {
+        self.process.pid().unwrap()
+    }
+
+    /// The body of a response to the administrator.
+    pub async fn get(&self, path: &str) -> String {
+        let request = self.http.get(format!("{}{path}", self.address));
+        let response = request.bearer_auth(&self.token).send().await;
+        response.unwrap().text().await.unwrap()
     }
 
     /// Kills Quorate if it runs, and starts it at a new address.

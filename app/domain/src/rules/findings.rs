@@ -7,7 +7,7 @@ use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::rules::observe::{leader, quorum};
 use crate::text;
 use crate::types::{
-    Answer, Finding, FindingCode, Hazard, LeaderStatus, MemberId, NodeReport, Quorum,
+    Answer, Finding, FindingCode, Hazard, LeaderStatus, MemberId, NodeReport, Note, Quorum,
     ResponseStatus, Severity, Statement, Timestamp, Verdict,
 };
 
@@ -27,9 +27,21 @@ pub(crate) mod work;
 /// All findings, most urgent first.
 pub(crate) fn findings(status: &ClusterStatus<'_>) -> Vec<Finding> {
     let mut found = Vec::new();
-    cluster_findings(status, &mut found);
-    for member in &status.members {
-        member::member_findings(status, member, &mut found);
+    // A poll that asked no member is no evidence about them.
+    let is_unpolled = |it: &Note| {
+        matches!(
+            it,
+            Note::CredentialUnreadable {
+                has_earlier: false,
+                ..
+            }
+        )
+    };
+    if !status.observation.notes.iter().any(is_unpolled) {
+        cluster_findings(status, &mut found);
+        for member in &status.members {
+            member::member_findings(status, member, &mut found);
+        }
     }
     if status.observation.membership.is_none() {
         member::unlisted_node_findings(status, &mut found);

@@ -112,6 +112,26 @@ pub fn notification_fails(receiver: &str) -> String {
     format!("Cannot deliver notifications to {receiver}. Quorate retries automatically.")
 }
 
+pub const CONFIGURATION_REJECTED: &str =
+    "Quorate could not reload its configuration. It continues with the previous one.";
+
+/// `why` has one problem on each line.
+#[must_use]
+pub fn configuration_fix(why: &str) -> String {
+    let problems: Vec<&str> = why.lines().map(|it| it.trim_end_matches('.')).collect();
+    format!(
+        "Fix this, then run `sudo quorate reload`: {}.",
+        problems.join(". ")
+    )
+}
+
+pub const RESTART_NEEDED: &str = "A part of the configuration applies only after a restart.";
+
+#[must_use]
+pub fn restart_to_apply(keys: &[String]) -> String {
+    format!("Restart Quorate to apply {}.", super::listed(keys))
+}
+
 /// `why` is an error, with or without a full stop.
 #[must_use]
 pub fn audit_fix(why: &str) -> String {

@@ -86,6 +86,7 @@ pub enum FindingCode {
     RemovedAutomatically,
     LocalRaftAddress,
     CredentialEnded,
+    CredentialUnreadable,
     MemberNotServing,
     RateLimited,
     ClusterReplaced,
@@ -116,6 +117,8 @@ pub enum FindingCode {
     DataDamaged,
     DataFileReplaced,
     NotificationFails,
+    ConfigurationRejected,
+    RestartNeeded,
 }
 
 impl FindingCode {
@@ -165,6 +168,7 @@ impl FindingCode {
             Self::RemovedAutomatically => "removed-automatically",
             Self::LocalRaftAddress => "local-raft-address",
             Self::CredentialEnded => "credential-ended",
+            Self::CredentialUnreadable => "credential-unreadable",
             Self::MemberNotServing => "member-not-serving",
             Self::RateLimited => "rate-limited",
             Self::ClusterReplaced => "cluster-replaced",
@@ -194,6 +198,8 @@ impl FindingCode {
             Self::DataDamaged => "data-damaged",
             Self::DataFileReplaced => "data-file-replaced",
             Self::NotificationFails => "notification-fails",
+            Self::ConfigurationRejected => "configuration-rejected",
+            Self::RestartNeeded => "restart-needed",
         }
     }
 
@@ -210,6 +216,7 @@ impl FindingCode {
                 | Self::MissingPermission
                 | Self::CredentialExpires
                 | Self::CredentialEnded
+                | Self::CredentialUnreadable
                 | Self::RateLimited
                 | Self::VersionsDiffer
                 | Self::RemovedAutomatically
@@ -236,6 +243,8 @@ impl FindingCode {
                 | Self::DiskFull
                 | Self::DataDamaged
                 | Self::DataFileReplaced
+                | Self::ConfigurationRejected
+                | Self::RestartNeeded
                 | Self::NotificationFails
         )
     }

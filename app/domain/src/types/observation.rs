@@ -266,6 +266,12 @@ pub enum Note {
     CredentialExpires { at: Timestamp },
     /// A credential that was valid is not accepted any more. `why` ends a sentence.
     CredentialEnded { why: String },
+    /// A file with a credential or a certificate cannot be used. `why` ends a sentence.
+    CredentialUnreadable {
+        why: String,
+        /// Whether its earlier content is still in use. Otherwise no member was asked.
+        has_earlier: bool,
+    },
     /// Quorate's own client certificate expires.
     ClientCertificateExpires { at: Timestamp },
     /// The backend removes this member by itself at this time, unless it returns.

@@ -116,6 +116,7 @@ impl FindingCode {
             | Self::StoreNearlyFull
             | Self::MissingPermission
             | Self::CredentialEnded
+            | Self::CredentialUnreadable
             | Self::MembershipRemembered
             // No change becomes more dangerous because of these.
             | Self::RemovedStillRunning
@@ -146,6 +147,8 @@ impl FindingCode {
             | Self::DiskFull
             | Self::DataDamaged
             | Self::DataFileReplaced
+            | Self::ConfigurationRejected
+            | Self::RestartNeeded
             | Self::NotificationFails => return None,
         })
     }

@@ -257,6 +257,19 @@ pub(crate) fn lock(directory: &Path) -> Result<File> {
     }
 }
 
+/// Whether a server runs in this data directory.
+///
+/// # Errors
+/// If its lock cannot be read.
+pub fn is_running(directory: &Path) -> std::io::Result<bool> {
+    match File::open(directory.join(LOCK_FILE)).map(|file| file.try_lock_shared()) {
+        Ok(Ok(())) => Ok(false),
+        Ok(Err(std::fs::TryLockError::WouldBlock)) => Ok(true),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(false),
+        Ok(Err(std::fs::TryLockError::Error(error))) | Err(error) => Err(error),
+    }
+}
+
 /// A value that is stored as JSON. sqlx has the same type, but its feature `json` adds the drivers of
 /// other databases to `Cargo.lock`.
 pub(crate) struct Json<T>(pub(crate) T);

@@ -84,8 +84,9 @@ impl Changes {
         monitor: &ClusterMonitor,
         verb: quorate_domain::action::Verb,
     ) -> Option<ApprovalRequirement> {
-        let (cluster, tags) = monitor.scope();
-        approval::demand(&self.policy.rules, cluster, tags, verb)
+        let scope = monitor.scope();
+        let (cluster, tags) = scope.get();
+        approval::demand(&self.policy.get().rules, cluster, tags, verb)
     }
 
     /// Adds to a preview whose approval the change will need.
@@ -217,7 +218,8 @@ impl Changes {
 
     /// Whether the change waits and `operator` could approve it now, judging by permissions only.
     pub(crate) fn can_approve(&self, operator: &Operator, change: &Change) -> bool {
-        let place = Some(self.monitor.scope(&change.cluster));
+        let scope = self.monitor.scope(&change.cluster);
+        let place = Some(scope.get());
         let own = |actor: &Actor| actor.subject == operator.actor.subject;
         let spoke = change.approvals.iter().flat_map(|it| &it.given);
         allows(&operator.grants, Permission::Approve, place)

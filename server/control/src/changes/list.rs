@@ -35,7 +35,7 @@ impl Changes {
         let only = cluster
             .map(|name| self.monitor.visible(operator, name))
             .transpose()?;
-        let is_visible = |name: &ClusterName| match only {
+        let is_visible = |name: &ClusterName| match &only {
             Some(only) => only.name() == name,
             None => self.monitor.sees(operator, name),
         };

@@ -32,6 +32,10 @@ impl ClusterClient {
         Self { driver }
     }
 
+    pub(crate) fn uses(&self, driver: &Arc<dyn Driver>) -> bool {
+        Arc::ptr_eq(&self.driver, driver)
+    }
+
     /// Polls the cluster once; `None` if the driver panicked or did not finish in time.
     pub(crate) async fn poll(
         &self,

@@ -7,6 +7,7 @@ use std::{
 };
 
 use quorate_domain::{
+    cluster::ClusterName,
     health::{Finding, FindingCode, Severity, Verdict},
     snapshots::{RestoreLevel, RestoreTestStatus},
     view::{ClusterView, MemberState, PolicyState},
@@ -75,6 +76,14 @@ pub(crate) fn update(view: &ClusterView) {
             )
             .set(number((policy.state == state).into()));
         }
+    }
+}
+
+/// For a cluster whose policy was removed.
+pub(crate) fn clear_policy(cluster: &ClusterName) {
+    for (_, state) in PolicyState::NAMES {
+        metrics::gauge!("quorate_cluster_policy", "cluster" => cluster.to_string(), "state" => state)
+            .set(0.0);
     }
 }
 

@@ -1,6 +1,6 @@
-//! The registry of clusters: who may see them, and where new members may run.
+//! Clusters as configured: who may see them, and where new members may run.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 
 use quorate_domain::{
     action::Action,
@@ -14,7 +14,8 @@ use super::{
     ClusterMonitor,
     cluster_client::ClusterClient,
     join_rules::{Address, JoinRule, correction},
-    store::ClusterTable,
+    registry::Registry,
+    store::{ClusterTable, SavedClusterState},
 };
 use crate::{
     ControlError, Database, Monitor, Operator, PollIntervals, Result, auth::Scope, base::list::List,
@@ -29,30 +30,74 @@ pub struct ClusterSetup {
     pub polling: PollIntervals,
 }
 
-/// All configured clusters, with their saved state.
-pub(crate) async fn load_monitors(
-    setups: Vec<ClusterSetup>,
-    read_only: bool,
-    table: &ClusterTable,
-) -> Result<BTreeMap<ClusterName, Arc<ClusterMonitor>>> {
-    let mut clusters = BTreeMap::new();
-    for setup in setups {
+/// A valid [`ClusterSetup`].
+pub(crate) struct CheckedSetup {
+    pub(crate) registration: Registration,
+    pub(super) driver: Arc<dyn Driver>,
+    pub(super) join_allowed: Vec<JoinRule>,
+    pub(super) polling: PollIntervals,
+}
+
+/// `read_only` applies to all clusters.
+pub(crate) fn check(setups: Vec<ClusterSetup>, read_only: bool) -> Result<Vec<CheckedSetup>> {
+    let mut names = BTreeSet::new();
+    let check = |setup: ClusterSetup| {
         let mut registration = setup.registration;
         registration.read_only |= read_only;
-        let name = registration.name.clone();
-        let rules = setup.join_allowed.iter().map(|text| join_rule(&name, text));
-        let rules = rules.collect::<Result<Vec<_>, _>>()?;
-        let known = table.state(&name).await?;
-        let client = ClusterClient::new(setup.driver);
-        let monitor = ClusterMonitor::new(registration, client, rules, setup.polling, known);
-        if clusters.insert(name.clone(), Arc::new(monitor)).is_some() {
+        let name = &registration.name;
+        if !names.insert(name.clone()) {
             return Err(ControlError::invalid(
                 format!("two clusters are named {name}"),
                 "Give each cluster a unique name.",
             ));
         }
+        let rules = setup.join_allowed.iter().map(|text| join_rule(name, text));
+        Ok(CheckedSetup {
+            join_allowed: rules.collect::<Result<_>>()?,
+            registration,
+            driver: setup.driver,
+            polling: setup.polling,
+        })
+    };
+    setups.into_iter().map(check).collect()
+}
+
+impl CheckedSetup {
+    pub(crate) fn into_monitor(self, saved: SavedClusterState) -> Arc<ClusterMonitor> {
+        let (client, rules) = (ClusterClient::new(self.driver), self.join_allowed);
+        let monitor = ClusterMonitor::new(self.registration, client, rules, self.polling, saved);
+        Arc::new(monitor)
+    }
+}
+
+/// All configured clusters, with their saved state.
+pub(crate) async fn load_monitors(
+    setups: Vec<ClusterSetup>,
+    read_only: bool,
+    table: &ClusterTable,
+) -> Result<Registry> {
+    let clusters = Registry::default();
+    for setup in check(setups, read_only)? {
+        let saved = table.state(&setup.registration.name).await?;
+        clusters.insert(setup.into_monitor(saved));
     }
     Ok(clusters)
+}
+
+/// A cluster's name and tags at one moment.
+pub(crate) enum ClusterScope {
+    Registered(Arc<Registration>),
+    /// It has no tags.
+    Unregistered(ClusterName),
+}
+
+impl ClusterScope {
+    pub(crate) fn get(&self) -> Scope<'_> {
+        match self {
+            Self::Registered(registration) => (&registration.name, &registration.tags),
+            Self::Unregistered(name) => (name, &[]),
+        }
+    }
 }
 
 fn join_rule(cluster: &ClusterName, text: &str) -> Result<JoinRule> {
@@ -66,7 +111,7 @@ fn join_rule(cluster: &ClusterName, text: &str) -> Result<JoinRule> {
 
 impl ClusterMonitor {
     fn is_visible(&self, operator: &Operator) -> bool {
-        allows(&operator.grants, Permission::View, Some(self.scope()))
+        allows(&operator.grants, Permission::View, Some(self.scope().get()))
     }
 
     /// Checks that the configuration allows the new member's address.
@@ -78,7 +123,7 @@ impl ClusterMonitor {
     }
 
     pub(crate) fn may_join_at(&self, address: &str) -> Result<()> {
-        let rules = &self.join_allowed;
+        let rules = &self.join_allowed.get();
         let allows = |address| rules.iter().any(|rule| rule.allows(&address));
         if Address::parse(address).is_some_and(allows) {
             return Ok(());
@@ -91,10 +136,12 @@ impl ClusterMonitor {
 }
 
 impl Monitor {
-    /// Without tags if the cluster is not registered.
-    pub(crate) fn scope<'a>(&'a self, cluster: &'a ClusterName) -> Scope<'a> {
+    pub(crate) fn scope(&self, cluster: &ClusterName) -> ClusterScope {
         let monitor = self.clusters.get(cluster);
-        (cluster, monitor.map_or(&[][..], |it| it.scope().1))
+        monitor.map_or_else(
+            || ClusterScope::Unregistered(cluster.clone()),
+            |it| it.scope(),
+        )
     }
 
     /// Requires that `operator` has this permission on the cluster, or on all clusters for `None`.
@@ -107,7 +154,8 @@ impl Monitor {
         (permission, cluster): (Permission, Option<&ClusterName>),
         action: &str,
     ) -> Result<()> {
-        let needed = (permission, cluster.map(|name| self.scope(name)));
+        let scope = cluster.map(|name| self.scope(name));
+        let needed = (permission, scope.as_ref().map(ClusterScope::get));
         self.access
             .require_permission(operator, needed, action)
             .await
@@ -118,7 +166,7 @@ impl Monitor {
         allows(
             &operator.grants,
             Permission::View,
-            Some(self.scope(cluster)),
+            Some(self.scope(cluster).get()),
         )
     }
 
@@ -144,13 +192,13 @@ impl Monitor {
     pub(crate) fn visible_clusters(
         &self,
         operator: &Operator,
-    ) -> impl Iterator<Item = &Arc<ClusterMonitor>> {
+    ) -> impl Iterator<Item = Arc<ClusterMonitor>> {
         let clusters = self.clusters.values();
         clusters.filter(move |monitor| monitor.is_visible(operator))
     }
 
     /// The cluster of this name, if `operator` may see it.
-    pub(crate) fn visible(&self, operator: &Operator, name: &str) -> Result<&Arc<ClusterMonitor>> {
+    pub(crate) fn visible(&self, operator: &Operator, name: &str) -> Result<Arc<ClusterMonitor>> {
         let monitor = self.clusters.get(&ClusterName::from(name));
         monitor
             .filter(|monitor| monitor.is_visible(operator))

@@ -104,7 +104,7 @@ impl Groups {
     }
 
     /// Ends all monitors, which know the groups of a former cluster.
-    pub(super) fn evict_all(&self) {
+    pub(crate) fn evict_all(&self) {
         for monitor in std::mem::take(&mut *self.monitors.lock()).into_values() {
             monitor.evicted.cancel();
         }
@@ -169,7 +169,7 @@ impl Monitor {
         after: Option<&str>,
         limit: u32,
     ) -> Result<Page<GroupRow>> {
-        let monitor = Arc::clone(self.visible(operator, cluster)?);
+        let monitor = self.visible(operator, cluster)?;
         monitor.mark_viewed();
         if monitor
             .age(self.core.now())
@@ -206,7 +206,7 @@ impl Monitor {
         cluster: &str,
         group: &str,
     ) -> Result<Arc<ClusterMonitor>> {
-        let program = Arc::clone(self.visible(operator, cluster)?);
+        let program = self.visible(operator, cluster)?;
         program.mark_viewed();
         if program.age(self.core.now()).is_none() {
             program.refresh(POLL_TIMEOUT).await;
@@ -248,7 +248,7 @@ impl Monitor {
                 "Send the name of the group to change as `group`.",
             ));
         }
-        Ok(Arc::clone(monitor))
+        Ok(monitor)
     }
 
     /// Like [`Monitor::changeable`], but a program with many groups may take a snapshot or be
@@ -266,7 +266,7 @@ impl Monitor {
             _ => false,
         };
         if group.is_none() && is_of_whole {
-            return Ok(Arc::clone(program));
+            return Ok(program);
         }
         self.changeable(operator, cluster, group).await
     }
@@ -301,8 +301,8 @@ impl Monitor {
     ) -> Option<Arc<ClusterMonitor>> {
         let program = self.clusters.get(cluster)?;
         match group {
-            None => Some(Arc::clone(program)),
-            Some(group) => self.monitor_group(program, group, Requester::System).ok(),
+            None => Some(program),
+            Some(group) => self.monitor_group(&program, group, Requester::System).ok(),
         }
     }
 
@@ -314,8 +314,8 @@ impl Monitor {
         let (cluster, group) = split_group(name);
         let program = self.visible(operator, cluster)?;
         match group {
-            None => Ok(Arc::clone(program)),
-            Some(group) => self.monitor_group(program, group, Requester::User),
+            None => Ok(program),
+            Some(group) => self.monitor_group(&program, group, Requester::User),
         }
     }
 
@@ -403,7 +403,7 @@ impl ClusterMonitor {
             .observation
             .as_ref()
             .map(|it| it.capabilities.as_slice());
-        capability::keeps_snapshots(self.registration.kind, reported.unwrap_or_default())
+        capability::keeps_snapshots(self.registration().kind, reported.unwrap_or_default())
     }
 
     /// Adds what the groups contribute to a program's view.
@@ -412,7 +412,7 @@ impl ClusterMonitor {
         if let Some(fleet) = self.client.groups() {
             let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
             quorate_domain::groups::with_groups(&mut view, &fleet, now);
-            if let Some(policy) = &self.registration.policy {
+            if let Some(policy) = &self.registration().policy {
                 quorate_domain::policy::add_conflict_of_program(&mut view, policy);
             }
         }

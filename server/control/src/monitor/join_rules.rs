@@ -11,7 +11,7 @@ pub(crate) use address::Address;
 use address::{Port, is_known, split_port, split_scheme, written};
 
 /// Quorate reads its configuration once.
-const RESTART: &str = "Then restart Quorate.";
+const RELOAD: &str = "Then run `sudo quorate reload`.";
 
 /// One entry of `join_allowed`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,7 +111,7 @@ impl JoinRule {
 
     /// Why the rule does not allow an address of its own shape, and what to change.
     fn conflict(&self, address: &Address) -> Option<String> {
-        let add = format!("add \"{address}\" to `join_allowed`. {RESTART}");
+        let add = format!("add \"{address}\" to `join_allowed`. {RELOAD}");
         let (scheme, difference) = (self.scheme.as_deref(), self.difference(address));
         let limit = match difference {
             Difference { host: true, .. } => {
@@ -128,7 +128,7 @@ impl JoinRule {
         if difference.port && !difference.scheme && matches!(self.port, Port::Default(_)) {
             let corrected = self.with(scheme, address.port);
             return Some(format!(
-                "The rule {text} allows only {limit}. Change it to {corrected}. {RESTART}"
+                "The rule {text} allows only {limit}. Change it to {corrected}. {RELOAD}"
             ));
         }
         Some(format!(
@@ -239,7 +239,7 @@ pub(crate) fn correction(text: &str, rules: &[JoinRule]) -> String {
     let distance = |rule: &&JoinRule| rule.difference(&address.shaped_like(rule));
     let Some(rule) = rules.iter().min_by_key(distance) else {
         return format!(
-            "`join_allowed` of this cluster is empty. Add \"{address}\" or its network. {RESTART}"
+            "`join_allowed` of this cluster is empty. Add \"{address}\" or its network. {RELOAD}"
         );
     };
     let shaped = address.shaped_like(rule);

@@ -62,6 +62,32 @@ impl FailingReceivers {
     }
 }
 
+/// How the configuration in use differs from its files, as of the last reload.
+#[derive(Default)]
+pub(crate) struct ReloadStatus {
+    /// Why it was not applied.
+    pub(crate) rejected: Option<String>,
+    pub(crate) needs_restart: Vec<String>,
+}
+
+impl ReloadStatus {
+    fn findings(&self) -> impl Iterator<Item = LogFinding> + use<> {
+        let rejected = self.rejected.as_deref().map(|why| LogFinding {
+            code: FindingCode::ConfigurationRejected,
+            severity: Severity::Warning,
+            text: text::CONFIGURATION_REJECTED.to_owned(),
+            why: text::configuration_fix(why),
+        });
+        let needs_restart = (!self.needs_restart.is_empty()).then(|| LogFinding {
+            code: FindingCode::RestartNeeded,
+            severity: Severity::Info,
+            text: text::RESTART_NEEDED.to_owned(),
+            why: text::restart_to_apply(&self.needs_restart),
+        });
+        rejected.into_iter().chain(needs_restart)
+    }
+}
+
 /// Re-renders pages when the problems of Quorate itself change.
 pub(crate) async fn watch(service: Monitor) {
     let mut before = Vec::new();
@@ -123,6 +149,7 @@ impl Monitor {
         findings.extend(self.reserve.is_in_use().then(disk_full));
         findings.extend(self.core.files.findings());
         findings.extend(self.failing_receivers.findings());
+        findings.extend(self.reload_status.lock().findings());
         self.known_problems.update(findings, now)
     }
 }

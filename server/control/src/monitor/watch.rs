@@ -3,7 +3,10 @@
 //!
 //! Only this loop polls. Callers that need a newer state request a poll and wait for it.
 
-use std::{sync::PoisonError, time::Duration};
+use std::{
+    sync::{Arc, PoisonError},
+    time::Duration,
+};
 
 use parking_lot::{Mutex, RwLock};
 use quorate_domain::{
@@ -18,7 +21,7 @@ use tokio::{
     sync::{Notify, watch},
     time::Instant,
 };
-use tokio_util::sync::CancellationToken;
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
     cluster_client::ClusterClient,
@@ -28,7 +31,7 @@ use super::{
     store::{ClusterTable, SavedClusterState},
     viewers::{Attention, Viewers},
 };
-use crate::{Result, milliseconds};
+use crate::{Current, Result, milliseconds};
 
 mod assessment;
 mod history;
@@ -40,6 +43,7 @@ mod polling;
 mod row;
 mod saved_state;
 mod schedule;
+mod settings;
 mod traffic;
 mod views;
 
@@ -64,9 +68,14 @@ pub(crate) const POLL_WAIT: Duration = Duration::from_millis(3_200);
 
 /// A monitored cluster.
 pub(crate) struct ClusterMonitor {
-    pub(crate) registration: Registration,
+    name: ClusterName,
+    registration: Current<Registration>,
     pub(crate) client: ClusterClient,
-    pub(crate) join_allowed: Vec<JoinRule>,
+    pub(super) join_allowed: Current<Vec<JoinRule>>,
+    /// See [`Registry::lease`](super::registry::Registry::lease).
+    pub(super) leases: Arc<tokio::sync::RwLock<()>>,
+    /// The poll loop of a cluster.
+    pub(super) polling: TaskTracker,
     /// Held from the poll before a change is checked until the change runs. So only one request at a
     /// time is checked.
     pub(crate) decision_lock: tokio::sync::Mutex<()>,
@@ -82,7 +91,7 @@ pub(crate) struct ClusterMonitor {
     pub(crate) group: Option<String>,
     /// The monitored groups of a multi-group program.
     pub(crate) groups: Groups,
-    /// Cancelled when this group is no longer monitored because another one needs its slot.
+    /// Cancelled when it is no longer monitored: a reload has removed it, or another group needs its slot.
     pub(crate) evicted: CancellationToken,
     /// Users who view it now.
     pub(crate) viewers: Viewers,
@@ -128,9 +137,12 @@ impl ClusterMonitor {
             running_change: None,
         };
         Self {
-            registration,
+            name: registration.name.clone(),
+            registration: Current::new(registration),
             client,
-            join_allowed,
+            join_allowed: Current::new(join_allowed),
+            leases: Arc::default(),
+            polling: TaskTracker::new(),
             decision_lock: tokio::sync::Mutex::new(()),
             running_snapshot: Mutex::new(None),
             state: RwLock::new(state),
@@ -172,8 +184,8 @@ impl ClusterMonitor {
 
     /// The monitor of one group of a program: has the program's registration and its own driver.
     pub(crate) fn of_group(program: &Self, group: &str, client: ClusterClient) -> Self {
-        let (mut registration, rules) =
-            (program.registration.clone(), program.join_allowed.clone());
+        let mut registration = Arc::unwrap_or_clone(program.registration());
+        let rules = program.join_allowed.get().to_vec();
         // The policy and its issues are those of the program.
         registration.policy = None;
         let (intervals, known) = (program.intervals(), SavedClusterState::default());
@@ -181,15 +193,6 @@ impl ClusterMonitor {
         monitor.group = Some(group.to_owned());
         monitor.state.get_mut().work = program.work_of(group);
         monitor
-    }
-
-    pub(crate) fn name(&self) -> &ClusterName {
-        &self.registration.name
-    }
-
-    /// Name and tags, which grants refer to.
-    pub(crate) fn scope(&self) -> (&ClusterName, &[String]) {
-        (&self.registration.name, &self.registration.tags)
     }
 
     /// The known state at `now`.

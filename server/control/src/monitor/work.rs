@@ -38,6 +38,11 @@ impl ClusterMonitor {
         }
     }
 
+    pub(crate) fn clear_policy(&self) {
+        self.state.write().work.policy = None;
+        self.share_work();
+    }
+
     pub(crate) fn add_policy_action(&self, action: PolicyAction) {
         /// More than can happen while one is shown.
         const KEPT: usize = 8;

@@ -2,7 +2,7 @@
 //!
 //! Nothing is saved: a run that was missed is not made up for, because it would fall into busy hours.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use quorate_domain::{
     cluster::ClusterName,
@@ -37,14 +37,23 @@ impl DefragmentSchedule {
 }
 
 /// Runs all schedules until Quorate stops.
-pub(crate) async fn run(plans: Plans, schedules: Vec<DefragmentSchedule>) {
+pub(crate) async fn run(plans: Plans) {
     let core = &plans.core;
-    let mut progress = vec![Progress::new(core.now()); schedules.len()];
-    while !schedules.is_empty() && core.wait_unless_stopping(CHECK_EVERY).await {
-        for (schedule, progress) in schedules.iter().zip(&mut progress) {
-            if !core.stopping.is_cancelled() {
-                run_if_due(&plans, schedule, progress).await;
-            }
+    let mut known: BTreeMap<ClusterName, (Schedule, Progress)> = BTreeMap::new();
+    loop {
+        let schedules = plans.defragmentation.get();
+        // A new time of day must not count as missed.
+        known.retain(|cluster, (timing, _)| {
+            let mut schedules = schedules.iter();
+            schedules.any(|it| it.cluster == *cluster && it.timing == *timing)
+        });
+        for schedule in schedules.iter().filter(|_| !core.stopping.is_cancelled()) {
+            let new = || (schedule.timing.clone(), Progress::new(core.now()));
+            let (_, progress) = known.entry(schedule.cluster.clone()).or_insert_with(new);
+            run_if_due(&plans, schedule, progress).await;
+        }
+        if !core.wait_unless_stopping(CHECK_EVERY).await {
+            return;
         }
     }
 }

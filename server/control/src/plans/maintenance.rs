@@ -14,7 +14,10 @@ use quorate_domain::{
 use serde_json::json;
 
 use super::store::{Requester, WorkTable};
-use crate::{Changes, ControlError, Core, Monitor, Operator, Page, Result, base::detached};
+use crate::{
+    Changes, ControlError, Core, Monitor, Operator, Page, Result, base::detached,
+    monitor::ClusterMonitor,
+};
 
 mod grant;
 mod leadership;
@@ -271,7 +274,7 @@ impl Maintenances {
         (!it.members.is_empty()).then_some(it)
     }
 
-    fn all_open(&self) -> Vec<Maintenance> {
+    pub(crate) fn all_open(&self) -> Vec<Maintenance> {
         self.open
             .lock()
             .values()
@@ -336,11 +339,20 @@ impl Maintenances {
             .iter()
             .filter_map(|it| self.monitor.clusters.get(it))
         {
-            let reservations = open.values().flat_map(|it| it.reservations(monitor.name()));
-            monitor.set_maintenance(reservations.collect());
+            show_reservations(&open, &monitor);
         }
         self.core.tick();
     }
+
+    /// For a cluster that a reload has added.
+    pub(crate) fn show_in(&self, monitor: &ClusterMonitor) {
+        show_reservations(&self.open.lock(), monitor);
+    }
+}
+
+fn show_reservations(open: &BTreeMap<String, Entry>, monitor: &ClusterMonitor) {
+    let reservations = open.values().flat_map(|it| it.reservations(monitor.name()));
+    monitor.set_maintenance(reservations.collect());
 }
 
 impl Entry {

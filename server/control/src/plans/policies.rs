@@ -10,8 +10,8 @@ use quorate_domain::{
     audit::{Actor, AuthMethod, EntryKind, Outcome, Source},
     cluster::ClusterName,
     permission::{AccessRole, Permission},
-    plan::{Plan, PlanState, PlanStepState},
-    policy::{self, Policy, PolicyAction, PolicyMode, PolicyPause, PolicyStatus},
+    plan::{Plan, PlanStepState},
+    policy::{Policy, PolicyAction, PolicyMode, PolicyPause, PolicyStatus},
     text,
 };
 use serde::{Deserialize, Serialize};
@@ -23,14 +23,13 @@ use crate::{
 };
 
 mod discovery;
+mod lifecycle;
 mod task;
 
 /// The action of the audit entry with which a policy cancels its own plan.
 pub(super) const WITHDRAWN: &str = "plan_withdrawn";
 /// The row of the switch for all policies. No cluster has this name.
 const ALL: &str = "*";
-/// How many of a cluster's newest plans are read at a start.
-const PAST_PLANS: u32 = 1_000;
 
 /// The policy of one cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,24 +56,17 @@ pub struct Policies {
     /// Held from the last check of a decision until its plan is open, so that neither a pause nor
     /// another repair comes in between.
     acting: Arc<tokio::sync::Mutex<()>>,
-    /// What the task of each cluster remembers. Held during a decision.
-    tasks: Arc<BTreeMap<ClusterName, tokio::sync::Mutex<task::Memory>>>,
+    tasks: Arc<Mutex<BTreeMap<ClusterName, Arc<task::Task>>>>,
 }
 
 impl Policies {
     pub(crate) fn new(plans: &Plans, database: &Database) -> Self {
-        let clusters = plans.monitor.clusters.values();
-        let with_policy = clusters.filter(|it| it.registration.policy.is_some());
         Self {
             plans: plans.clone(),
             database: database.clone(),
             saved: Arc::default(),
             acting: Arc::default(),
-            tasks: Arc::new(
-                with_policy
-                    .map(|it| (it.name().clone(), tokio::sync::Mutex::default()))
-                    .collect(),
-            ),
+            tasks: Arc::default(),
         }
     }
 
@@ -82,14 +74,14 @@ impl Policies {
     #[must_use]
     pub fn list(&self, operator: &Operator) -> Vec<ClusterPolicy> {
         let clusters = self.plans.monitor.visible_clusters(operator);
-        clusters.filter_map(|it| policy_of(it)).collect()
+        clusters.filter_map(|it| policy_of(&it)).collect()
     }
 
     /// # Errors
     /// `NotFound` also for clusters `operator` may not see, and for those without a policy.
     pub fn get(&self, operator: &Operator, cluster: &str) -> Result<ClusterPolicy> {
         let monitor = self.plans.monitor.visible(operator, cluster)?;
-        policy_of(monitor).ok_or_else(|| ControlError::not_found("policy of the cluster", cluster))
+        policy_of(&monitor).ok_or_else(|| ControlError::not_found("policy of the cluster", cluster))
     }
 
     /// Pauses one policy, or without `cluster` all of them, and the plans that they have started.
@@ -202,7 +194,7 @@ impl Policies {
                 .iter()
                 .filter(|(it, _)| cluster.is_none_or(|name| name == *it));
             let waiting = affected
-                .filter_map(|(name, it)| Some(it.waiting(self.plans.policy(name)?, core.now())));
+                .filter_map(|(name, it)| Some(it.waiting(&self.plans.policy(name)?, core.now())));
             row.resumed = waiting.flatten().collect();
         }
         let seq = core.log.append(entry.clone()).await?.seq;
@@ -243,57 +235,12 @@ impl Policies {
         }
         Ok(())
     }
-
-    /// Reads the pauses, and the plans that still restrain policies.
-    pub(crate) async fn load(&self) -> Result<()> {
-        let rows = sqlx::query_as("SELECT name, state FROM policies");
-        let rows: Vec<(String, Json<SavedPolicy>)> = self
-            .database
-            .rows("reading the state of policies", rows)
-            .await?;
-        *self.saved.lock() = rows
-            .into_iter()
-            .map(|(name, Json(it))| (name, it))
-            .collect();
-        for name in self.tasks.keys() {
-            let past: Vec<Plan> = self.plans.table.newest(name, PAST_PLANS).await?;
-            past.iter()
-                .rev()
-                .for_each(|it| self.plans.restrain_policy(it));
-            self.show_first_status(name);
-        }
-        Ok(())
-    }
-
-    pub(crate) fn start(&self) {
-        let loops = &self.plans.core.loops;
-        for name in self.tasks.keys() {
-            loops.spawn(self.clone().run(name.clone()));
-        }
-        for plan in self.plans.all_open() {
-            let is_orphan =
-                policy::shape_of(&plan).is_some() && !self.tasks.contains_key(&plan.cluster);
-            if is_orphan
-                && matches!(
-                    plan.state,
-                    PlanState::Proposed | PlanState::AwaitingApproval
-                )
-            {
-                let policies = self.clone();
-                loops.spawn(async move { policies.withdraw(&plan).await.ok() });
-            }
-        }
-    }
 }
 
 impl Plans {
-    fn policy(&self, cluster: &ClusterName) -> Option<&Policy> {
-        self.monitor
-            .clusters
-            .get(cluster)?
-            .registration
-            .policy
-            .as_ref()
+    pub(super) fn policy(&self, cluster: &ClusterName) -> Option<Policy> {
+        let monitor = self.monitor.clusters.get(cluster)?;
+        monitor.registration().policy.clone()
     }
 
     /// Raises the issue that notifies of a plan which a policy has started.
@@ -327,7 +274,7 @@ fn is_by_policy(plan: &Plan) -> bool {
 fn policy_of(monitor: &ClusterMonitor) -> Option<ClusterPolicy> {
     Some(ClusterPolicy {
         cluster: monitor.name().clone(),
-        settings: monitor.registration.policy.clone()?,
+        settings: monitor.registration().policy.clone()?,
         status: monitor.state.read().work.policy.clone()?,
     })
 }

@@ -55,7 +55,7 @@ impl Plans {
         view: ClusterView,
         goal: &Goal,
     ) -> Result<Plan> {
-        let (view, registration) = (monitor.with_work_of_groups(view), &monitor.registration);
+        let (view, registration) = (monitor.with_work_of_groups(view), &monitor.registration());
         if matches!(goal, Goal::Recover { .. }) {
             return self.propose_recovery(monitor, &view, goal).await;
         }

@@ -109,11 +109,8 @@ impl Plans {
         decide: impl FnOnce(&Situation<'_>) -> T,
     ) -> Result<T> {
         let snapshots = self.snapshots.restorable(monitor.name()).await?;
-        let program = self
-            .monitor
-            .clusters
-            .get(monitor.name())
-            .map_or(monitor, |it| it);
+        let program = self.monitor.clusters.get(monitor.name());
+        let program = program.as_deref().unwrap_or(monitor);
         Ok(in_situation(
             (program, monitor),
             (view, self.core.now()),

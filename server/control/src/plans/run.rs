@@ -50,7 +50,7 @@ impl Facts {
         self.monitor.with_fleet(|fleet| {
             decide(&Evidence {
                 view: &self.view,
-                registration: &self.monitor.registration,
+                registration: &self.monitor.registration(),
                 fleet,
                 change: self.change.as_ref(),
                 maintenance: self.maintenance.as_ref(),
@@ -214,8 +214,8 @@ impl Plans {
     }
 
     async fn is_still_permitted(&self, plan: &Plan, operator: &Operator) -> Result<bool> {
-        let (access, scope) = (&self.changes.access, self.monitor.scope(&plan.cluster));
-
+        let scope = self.monitor.scope(&plan.cluster);
+        let (access, scope) = (&self.changes.access, scope.get());
         for permission in permissions(plan) {
             if !access
                 .has_permission(operator, permission, Some(scope))

@@ -83,9 +83,11 @@ impl Plans {
         mut request: PlanRequest,
         proof: Option<ProofId>,
     ) -> Result<Plan> {
+        let lease = self.monitor.clusters.lease(&cluster);
         let monitor = self
             .monitor_of(&operator, cluster.as_str(), request.group.as_deref())
             .await?;
+        let _lease = lease?;
         // Every plan needs at least this.
         let needed = (Permission::Act(Verb::Transfer), Some(&cluster));
         self.monitor
@@ -316,7 +318,7 @@ impl Plans {
     ) -> Result<Arc<ClusterMonitor>> {
         match group {
             Some(_) => self.monitor.changeable(operator, cluster, group).await,
-            None => self.monitor.visible(operator, cluster).cloned(),
+            None => self.monitor.visible(operator, cluster),
         }
     }
 }

@@ -35,9 +35,8 @@ impl Snapshots {
     }
 
     async fn store(&self, snapshot: &Snapshot, storage: &str) -> Result<(), String> {
-        let mut storages = self
-            .plan
-            .storages_for(self.monitor.scope(&snapshot.cluster));
+        let (plan, scope) = (self.plan.get(), self.monitor.scope(&snapshot.cluster));
+        let mut storages = plan.storages_for(scope.get());
         let settings = storages.find(|settings| settings.name == storage);
         let settings = settings.ok_or("the storage is no longer configured for this cluster")?;
         let source = self.file_to_hand_out(snapshot).zip(snapshot.manifest());
@@ -62,7 +61,7 @@ impl Snapshots {
             // Retention must not delete a file while it is replaced.
             let replacing = match self.file_to_hand_out(&snapshot) {
                 Some(_) => None,
-                None => self.lock(monitor.name()).await,
+                None => Some(self.lock(monitor.name()).await),
             };
             let encrypted = self.encrypt_file(&mut snapshot).await;
             drop(replacing);
@@ -79,7 +78,7 @@ impl Snapshots {
             let newly: Vec<&str> = newly.map(|(_, now)| now.storage.as_str()).collect();
             if !newly.is_empty() {
                 self.record_late_copies(&snapshot, &newly).await?;
-                self.tidy(monitor, Occasion::Routine).await;
+                self.tidy(&monitor, Occasion::Routine).await;
             }
         }
         self.encrypt_unlisted_files().await

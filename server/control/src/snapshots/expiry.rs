@@ -60,8 +60,10 @@ impl Snapshots {
         };
         let past = snapshots.iter().filter_map(|it| it.past(Some(storage)));
         let past: Vec<_> = past.chain(next).collect();
-        let cluster = self.monitor.scope(&newest.cluster);
-        let rules = self.plan.keep_rules(cluster, storage);
+        let scope = self.monitor.scope(&newest.cluster);
+        let cluster = scope.get();
+        let plan = self.plan.get();
+        let rules = plan.keep_rules(cluster, storage);
         let expired = BTreeSet::from_iter(expired(&past, &rules, u64::MAX, now));
         let is_leaving = |snapshot: &&Snapshot| {
             snapshot.has_copy(storage, CopyState::Deleting)

@@ -86,7 +86,7 @@ impl Snapshots {
             let version = node.and_then(|node| node.says.as_ref()?.version.clone());
             let common = state.observation.as_ref().and_then(|it| it.version.clone());
             SnapshotOrigin {
-                kind: Some(job.monitor.registration.kind),
+                kind: Some(job.monitor.registration().kind),
                 cluster_id: state.memory.history.cluster_id.clone(),
                 history: job.id.0.clone(),
                 sequence: u64::try_from(job.now().unix_ms()).unwrap_or(0),
@@ -161,7 +161,7 @@ impl Snapshots {
         let history = history.to_owned();
         let act = async move { table.release(&name, &history).await };
         self.core.recorded(draft, act).await?;
-        self.update_status(monitor).await?;
+        self.update_status(&monitor).await?;
         Ok(held)
     }
 }

@@ -81,9 +81,8 @@ impl Snapshots {
             reading,
         };
         let mut differences = inventory.compare(&rows, &listed).await;
-        let rules = self
-            .plan
-            .keep_rules(self.monitor.scope(cluster), inventory.name);
+        let (plan, scope) = (self.plan.get(), self.monitor.scope(cluster));
+        let rules = plan.keep_rules(scope.get(), inventory.name);
         inventory.add_missing(&rows, &listed, rules.is_empty(), &mut differences);
         let table = &self.snapshot_table;
         for found in std::mem::take(&mut differences.found) {

@@ -30,15 +30,15 @@ impl SnapshotKeeper for Snapshots {
         if monitor.keeps_snapshots() && !names.is_empty() {
             let problem = format!(
                 "snapshots of {} stay in the cluster, so they cannot be stored elsewhere",
-                monitor.registration.kind.title()
+                monitor.registration().kind.title()
             );
             return Err(ControlError::invalid(problem, "Leave out the storage."));
         }
-        self.plan.check_storage(names, monitor.scope())
+        self.plan.get().check_storage(names, monitor.scope().get())
     }
 
     fn storages(&self, cluster: Scope<'_>, requested: Option<&[String]>) -> Vec<String> {
-        requested.map_or_else(|| self.plan.storages_of(cluster), distinct_names)
+        requested.map_or_else(|| self.plan.get().storages_of(cluster), distinct_names)
     }
 
     fn target(&self, job: &Job) -> SnapshotTarget {

@@ -3,7 +3,6 @@
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
-    sync::OnceLock,
 };
 
 use parking_lot::Mutex;
@@ -47,7 +46,7 @@ impl Default for SnapshotLimits {
 #[derive(Default)]
 pub(crate) struct LocalFiles {
     /// Nothing is deleted before this is set.
-    limits: OnceLock<SnapshotLimits>,
+    limits: Mutex<Option<SnapshotLimits>>,
     /// Files that the log records as removed, but that could not be deleted. They are neither tried
     /// nor recorded again before the next start.
     stuck: Mutex<BTreeSet<PathBuf>>,
@@ -57,16 +56,16 @@ impl LocalFiles {
     /// Maximum size of one snapshot in bytes.
     pub(crate) fn largest_snapshot(&self) -> u64 {
         self.limits
-            .get()
+            .lock()
             .map_or(SNAPSHOT_BYTES.most, |limits| limits.largest)
     }
 }
 
 impl Snapshots {
     /// Sets the retention limits. Excess snapshots are removed after each new one and every ten
-    /// minutes, oldest first, each with an audit entry. Only the first call has an effect.
+    /// minutes, oldest first, each with an audit entry.
     pub fn set_limits(&self, limits: SnapshotLimits) {
-        let _ = self.local.limits.set(limits);
+        *self.local.limits.lock() = Some(limits);
     }
 
     /// Where the driver writes a snapshot.
@@ -117,7 +116,10 @@ impl Snapshots {
             let is_running = monitor.running_snapshot.lock().is_some();
             let row = self.snapshot_table.by_id(id).await?;
             let is_listed = row.is_some_and(|row| row.file.is_some());
-            if !is_running && !is_listed && !self.plan.encrypt_to(monitor.scope()).is_empty() {
+            if !is_running
+                && !is_listed
+                && !self.plan.get().encrypt_to(monitor.scope().get()).is_empty()
+            {
                 let content = digest(file.clone())
                     .await
                     .map_err(ControlError::file(&file))?;
@@ -140,7 +142,10 @@ impl Snapshots {
         content: &Digest,
     ) -> Result<Option<(PathBuf, Digest)>> {
         let failed = |why: String| ControlError::file(file)(std::io::Error::other(why));
-        let keys = self.plan.encrypt_to(self.monitor.scope(cluster));
+        let keys = self
+            .plan
+            .get()
+            .encrypt_to(self.monitor.scope(cluster).get());
         let Some(recipients) = Recipients::parse(keys).map_err(failed)? else {
             return Ok(None);
         };
@@ -154,7 +159,10 @@ impl Snapshots {
 
     /// The file for a download or a copy. `None` also while it is in plain text although it must not be.
     pub(super) fn file_to_hand_out<'a>(&self, snapshot: &'a Snapshot) -> Option<&'a Path> {
-        let keys = self.plan.encrypt_to(self.monitor.scope(&snapshot.cluster));
+        let keys = self
+            .plan
+            .get()
+            .encrypt_to(self.monitor.scope(&snapshot.cluster).get());
         let is_allowed = snapshot.encrypted.is_some() || keys.is_empty();
         snapshot.file.as_deref().filter(|_| is_allowed)
     }
@@ -193,7 +201,7 @@ impl Snapshots {
         snapshots: &[Snapshot],
         permit: &DeletionPermit,
     ) -> Result<()> {
-        let Some(limits) = self.local.limits.get() else {
+        let Some(limits) = *self.local.limits.lock() else {
             return Ok(());
         };
         let rule = KeepRule {
@@ -204,7 +212,7 @@ impl Snapshots {
         let excess = expired(&past, &[("", rule)], limits.bytes, permit.now());
         for snapshot in snapshots.iter().rev() {
             if excess.contains(&snapshot.id.as_str()) {
-                self.delete_file(snapshot.clone(), *limits).await?;
+                self.delete_file(snapshot.clone(), limits).await?;
             }
         }
         let is_forgotten = |snapshot: &&Snapshot| {

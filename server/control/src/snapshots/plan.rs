@@ -2,7 +2,7 @@
 //! long it is kept. The keys of all schedules of a cluster apply, and in a storage the rules of all that
 //! use it.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use quorate_domain::{
@@ -49,8 +49,8 @@ pub(crate) struct ScheduleState {
 pub(crate) struct SnapshotPlan {
     pub(crate) storages: Vec<StorageSettings>,
     pub(crate) schedules: Vec<SnapshotSchedule>,
-    /// By the name of the schedule.
-    pub(crate) states: Mutex<BTreeMap<String, ScheduleState>>,
+    /// By the name of the schedule. A reload keeps them.
+    pub(crate) states: Arc<Mutex<BTreeMap<String, ScheduleState>>>,
 }
 
 impl SnapshotPlan {

@@ -44,7 +44,7 @@ impl Snapshots {
         let (table, row) = (self.snapshot_table.clone(), test.clone());
         let act = async move { table.insert_restore_test(&row).await };
         self.core.recorded(draft, act).await?;
-        self.update_status(monitor).await?;
+        self.update_status(&monitor).await?;
         Ok(test)
     }
 
@@ -92,9 +92,13 @@ impl Snapshots {
         // One from the future was reported while the clock was wrong, and would hide that newer ones are missing.
         let now = self.core.now();
         let past: Vec<RestoreTest> = tests.iter().filter(|it| it.at <= now).cloned().collect();
-        let limits = self.plan.covering(monitor.scope()).filter_map(|schedule| {
+        let (plan, scope) = (self.plan.get(), monitor.scope());
+        let limits = plan.covering(scope.get()).filter_map(|schedule| {
             let within = schedule.restore_test_within_ms?;
-            let since = self.plan.tests_required_since(schedule, monitor.name())?;
+            let since = self
+                .plan
+                .get()
+                .tests_required_since(schedule, monitor.name())?;
             Some((last_proof_at(&past, within).unwrap_or(since), within))
         });
         let (good_at, within_ms) = limits.min_by_key(|(at, ms)| at.plus_ms(*ms)).unzip();

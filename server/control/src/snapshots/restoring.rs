@@ -136,9 +136,8 @@ impl Snapshots {
     }
 
     async fn download(&self, snapshot: &Snapshot, storage: &str, out: &Path) -> Result<(), String> {
-        let mut storages = self
-            .plan
-            .storages_for(self.monitor.scope(&snapshot.cluster));
+        let (plan, scope) = (self.plan.get(), self.monitor.scope(&snapshot.cluster));
+        let mut storages = plan.storages_for(scope.get());
         let settings = storages
             .find(|it| it.name == storage)
             .ok_or("it is no longer configured")?;

@@ -44,14 +44,14 @@ pub struct StartedRun {
 }
 
 impl Schedules {
-    fn plan(&self) -> &SnapshotPlan {
-        &self.snapshots.plan
+    fn plan(&self) -> Arc<SnapshotPlan> {
+        self.snapshots.plan.get()
     }
 
     fn clusters<'a>(
         &'a self,
         schedule: &'a SnapshotSchedule,
-    ) -> impl Iterator<Item = &'a Arc<ClusterMonitor>> {
+    ) -> impl Iterator<Item = Arc<ClusterMonitor>> {
         let clusters = self.changes.monitor.clusters.values();
         clusters.filter(|monitor| covers(schedule, monitor))
     }
@@ -61,7 +61,7 @@ impl Schedules {
         &'a self,
         operator: &'a Operator,
         schedule: &'a SnapshotSchedule,
-    ) -> impl Iterator<Item = &'a Arc<ClusterMonitor>> {
+    ) -> impl Iterator<Item = Arc<ClusterMonitor>> {
         let visible = self.changes.monitor.visible_clusters(operator);
         visible.filter(|monitor| covers(schedule, monitor))
     }
@@ -103,7 +103,7 @@ impl Schedules {
                 storage: schedule.storage.clone(),
                 encrypted: self
                     .clusters(schedule)
-                    .all(|it| !self.plan().encrypt_to(it.scope()).is_empty()),
+                    .all(|it| !self.plan().encrypt_to(it.scope().get()).is_empty()),
                 keep: schedule.keep,
                 alert_after_ms: schedule.alert_after_ms,
                 restore_test_within_ms: schedule.restore_test_within_ms,
@@ -140,10 +140,10 @@ impl Schedules {
         name: &str,
         reason: &str,
     ) -> Result<Vec<StartedRun>> {
-        let schedule = self.find(operator, name)?;
+        let schedule = &self.find(operator, name)?;
         let mut runs = Vec::new();
         for monitor in self.visible(operator, schedule) {
-            let started = self.submit(operator, schedule, monitor, reason).await;
+            let started = self.submit(operator, schedule, &monitor, reason).await;
             let (change, error) = match started {
                 Ok(change) => (Some(change.id), None),
                 Err(error) => (None, Some(error.problem().title)),
@@ -167,7 +167,7 @@ impl Schedules {
             true => ("schedule_paused", "Paused"),
             false => ("schedule_resumed", "Resumed"),
         };
-        let schedule = self.find(operator, name)?;
+        let schedule = &self.find(operator, name)?;
         let permission = Permission::Act(Verb::Snapshot);
         for monitor in self.clusters(schedule) {
             let needed = (permission, Some(monitor.name()));
@@ -185,23 +185,26 @@ impl Schedules {
         };
         self.changes.core.recorded(draft, act).await?;
         for monitor in self.clusters(schedule) {
-            self.snapshots.update_status(monitor).await?;
+            self.snapshots.update_status(&monitor).await?;
         }
         Ok(())
     }
 
-    fn find(&self, operator: &Operator, name: &str) -> Result<&SnapshotSchedule> {
-        let mut schedules = self.plan().schedules.iter();
-        let found = schedules.find(|schedule| {
+    fn find(&self, operator: &Operator, name: &str) -> Result<SnapshotSchedule> {
+        let plan = self.plan();
+        let found = plan.schedules.iter().find(|schedule| {
             schedule.name == name && self.visible(operator, schedule).next().is_some()
         });
-        found.ok_or_else(|| ControlError::not_found("schedule", name))
+        found
+            .cloned()
+            .ok_or_else(|| ControlError::not_found("schedule", name))
     }
 
     async fn edit(&self, name: &str, edit: impl FnOnce(&mut ScheduleState)) -> Result<()> {
         let _one = self.saving.lock().await;
         let state = {
-            let mut states = self.plan().states.lock();
+            let plan = self.plan();
+            let mut states = plan.states.lock();
             let state = states.entry(name.to_owned()).or_default();
             edit(state);
             state.clone()
@@ -235,5 +238,5 @@ impl Schedules {
 /// A program with many groups has a snapshot of its own only if it can be downloaded.
 fn covers(schedule: &SnapshotSchedule, monitor: &ClusterMonitor) -> bool {
     let has_snapshots = || monitor.client.groups().is_none() || !monitor.keeps_snapshots();
-    schedule.covers(monitor.scope()) && has_snapshots()
+    schedule.covers(monitor.scope().get()) && has_snapshots()
 }

@@ -63,12 +63,13 @@ impl Snapshots {
         add_lost(&snapshots, now, &mut status);
         status.unlisted = self.unlisted_storage(monitor.name(), &snapshots);
         if status.failure.is_none() {
-            let mut storages = self.plan.storages_of(monitor.scope());
+            let mut storages = self.plan.get().storages_of(monitor.scope().get());
             let copies = snapshots.first().into_iter().flat_map(|it| &it.copies);
             storages.extend(copies.map(|copy| copy.storage.clone()));
             status.failure = storages.iter().find_map(|it| failed_copy(&snapshots, it));
         }
-        let schedules = self.plan.covering(monitor.scope());
+        let (plan, scope) = (self.plan.get(), monitor.scope());
+        let schedules = plan.covering(scope.get());
         let to_delete =
             schedules.map(|it| (it.name.clone(), self.deleted_by_next_run(it, &snapshots)));
         let summary = Summary {
@@ -118,9 +119,10 @@ impl Snapshots {
         snapshots: &[Snapshot],
         status: &mut SnapshotStatus,
     ) {
-        let (now, states) = (self.core.now(), self.plan.states.lock());
+        let plan = self.plan.get();
+        let (now, states) = (self.core.now(), plan.states.lock());
         let mut limits = Vec::new();
-        for schedule in self.plan.covering(monitor.scope()) {
+        for schedule in self.plan.get().covering(monitor.scope().get()) {
             let state = states.get(&schedule.name);
             if state.is_some_and(|state| !state.is_paused) {
                 status.next = least(status.next, schedule.timing.next(now));

@@ -31,6 +31,7 @@ mod plan_access;
 mod plan_interruptions;
 mod plans;
 mod policies;
+mod reload;
 mod restart;
 mod restore_tests;
 mod revocation;

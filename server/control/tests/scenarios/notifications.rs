@@ -87,8 +87,11 @@ impl NotificationReceiver for Receiver {
 
 pub async fn notify(fixture: &Fixture, receiver: &Arc<Receiver>) {
     let receiver: Arc<dyn NotificationReceiver> = receiver.clone();
-    let started = fixture.control.notifications.start_for_tests(receiver);
-    started.await.unwrap();
+    fixture
+        .control
+        .notifications
+        .start_for_tests(receiver)
+        .await;
 }
 
 /// The finding about the receiver, as an administrator sees it.

@@ -100,7 +100,7 @@ async fn view_shows_last_snapshot_also_after_restart() {
     assert_eq!(fixture.settled().await.last_snapshot_at, taken);
 }
 
-fn storage(name: &str, folder: &Path) -> StorageSettings {
+pub fn storage(name: &str, folder: &Path) -> StorageSettings {
     StorageSettings {
         name: name.to_owned(),
         url: format!("file://{}", folder.display()).parse().unwrap(),

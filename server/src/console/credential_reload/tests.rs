@@ -1,7 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
 use quorate_domain::cluster::Kind;
-use quorate_drivers::{ConnectError, Secret};
+use quorate_drivers::Secret;
 
 use super::*;
 
@@ -88,7 +88,8 @@ async fn reloaded_driver_gets_known_member_addresses() {
     let shared = Arc::clone(&file);
     let read: Read = Box::new(move || Ok(connection(*shared.lock())));
     let every = Duration::from_millis(2);
-    let driver = ReloadingDriver::every(every, connection("first"), read, test_driver).unwrap();
+    let driver =
+        ReloadingDriver::every(every, Files::new(read, test_driver), Kind::Agent, &[]).unwrap();
     driver.set_fallback_addresses(&["http://10.0.0.1:1".parse().unwrap()]);
     *file.lock() = "second";
     uses(&*driver, "second").await;
@@ -101,7 +102,8 @@ async fn group_driver_uses_reloaded_token() {
     let shared = Arc::clone(&file);
     let read: Read = Box::new(move || Ok(connection(*shared.lock())));
     let every = Duration::from_millis(2);
-    let driver = ReloadingDriver::every(every, connection("first"), read, test_driver).unwrap();
+    let driver =
+        ReloadingDriver::every(every, Files::new(read, test_driver), Kind::Agent, &[]).unwrap();
     let group = driver.group("7").unwrap();
     uses(&*group, "first in 7").await;
     *file.lock() = "second";
@@ -121,9 +123,11 @@ async fn unusable_credentials_are_retried() {
         }
         test_driver(connection)
     }
-    let read: Read = Box::new(|| Ok(connection("second")));
+    let tokens = Mutex::new(["first"].into_iter());
+    let read: Read = Box::new(move || Ok(connection(tokens.lock().next().unwrap_or("second"))));
     let every = Duration::from_millis(2);
-    let driver = ReloadingDriver::every(every, connection("first"), read, third_time).unwrap();
+    let driver =
+        ReloadingDriver::every(every, Files::new(read, third_time), Kind::Agent, &[]).unwrap();
     uses(&*driver, "second").await;
     assert_eq!(TRIES.load(Ordering::Relaxed), 3);
 }
@@ -141,8 +145,13 @@ async fn reloads_valid_token_and_ignores_invalid_one() {
             .map(|token: String| connection(&token))
     };
     let every = Duration::from_millis(2);
-    let driver =
-        ReloadingDriver::every(every, connection("first"), Box::new(read), test_driver).unwrap();
+    let driver = ReloadingDriver::every(
+        every,
+        Files::new(Box::new(read), test_driver),
+        Kind::Agent,
+        &[],
+    )
+    .unwrap();
     uses(&*driver, "first").await;
     *file.lock() = Ok("second".to_owned());
     uses(&*driver, "second").await;

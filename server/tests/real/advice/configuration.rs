@@ -1,4 +1,4 @@
-//! Follows advice about Quorate's own configuration: writes it and restarts Quorate.
+//! Follows advice about Quorate's own configuration: writes it and reloads it.
 
 use std::{net::TcpListener, path::PathBuf, time::Duration};
 
@@ -37,7 +37,7 @@ async fn c5_join_allowed_advice_lets_member_join() {
     let seeds = nodes.origins();
     let rule = |rule: &str| agents("a", &seeds, &format!("join_allowed = [\"{rule}\"]"));
     let without_port = rule("http://127.0.0.0/8");
-    let mut program = Program::start(&without_port, &[("token", TOKEN)]).await;
+    let program = Program::start(&without_port, &[("token", TOKEN)]).await;
     program.wait_for_view("a", "a leader", is_led).await;
     let (code, lines) = program.check().await;
     assert_eq!(code, 1, "{lines}");
@@ -62,7 +62,7 @@ async fn c5_join_allowed_advice_lets_member_join() {
     assert_eq!(code, 3, "{output}");
     assert_eq!(between(&output, "Add the scheme: ", ". "), address);
     let corrected = between(&output, "allows only port 80. Change it to ", ". ").to_owned();
-    program.configure(&rule(&corrected)).await;
+    program.reconfigure(&rule(&corrected)).await;
     program.wait_for_view("a", "a leader", is_led).await;
     let (code, output) = add(&program, &address).await;
     assert_eq!(code, 0, "{output}");
@@ -87,7 +87,7 @@ async fn single() -> (Demo, TempDir) {
 async fn seeds_of_two_clusters_are_registered_separately() {
     let (one, other) = (single().await, single().await);
     let both = [one.0.seeds(), other.0.seeds()].concat();
-    let mut program = Program::start(&agents("a", &both, ""), &[("token", TOKEN)]).await;
+    let program = Program::start(&agents("a", &both, ""), &[("token", TOKEN)]).await;
     program
         .wait_for_view("a", "two clusters", |view| {
             let found = finding(view, "two-clusters", None);
@@ -96,7 +96,7 @@ async fn seeds_of_two_clusters_are_registered_separately() {
         .await;
     let entries = [("a", &one), ("b", &other)];
     let entries = entries.map(|(name, cluster)| agents(name, &cluster.0.seeds(), ""));
-    program.configure(&entries.concat()).await;
+    program.reconfigure(&entries.concat()).await;
     for name in ["a", "b"] {
         program
             .wait_for_view(name, "one cluster", |view| {
@@ -119,7 +119,7 @@ async fn corrected_api_address_pattern_reaches_every_member() {
     };
     let unused = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = unused.local_addr().unwrap().port();
-    let mut program = Program::start(&cluster("http://{host}:{port}"), &[]).await;
+    let program = Program::start(&cluster("http://{host}:{port}"), &[]).await;
     program.wait_for_view("q", "a leader", is_led).await;
     let line = [
         "add-learner",
@@ -137,7 +137,7 @@ async fn corrected_api_address_pattern_reaches_every_member() {
 
     // Both members get the same address.
     program
-        .configure(&cluster(&format!("http://{{host}}:{port}")))
+        .reconfigure(&cluster(&format!("http://{{host}}:{port}")))
         .await;
     program
         .wait_for_view("q", "the response of b is invalid", |view| {
@@ -145,7 +145,7 @@ async fn corrected_api_address_pattern_reaches_every_member() {
             found.is_some_and(|it| it["text"].to_string().contains("api_address_pattern"))
         })
         .await;
-    program.configure(&cluster("http://{host}:{port}")).await;
+    program.reconfigure(&cluster("http://{host}:{port}")).await;
     program
         .wait_for_view("q", "b answers", |view| {
             is_led(view) && finding(view, "member-misread", None).is_none()
@@ -175,7 +175,7 @@ async fn api_address_pattern_reaches_unannounced_controller() {
     };
     let authority = stand_in.authority.pem();
     let files = [("password", password), ("ca.pem", &authority)];
-    let mut program = Program::start(&cluster(""), &files).await;
+    let program = Program::start(&cluster(""), &files).await;
     program
         .wait_for_view("z", "n2 is unconfirmed", |view| {
             let found = finding(view, "member-unconfirmed", Some("n2"));
@@ -184,7 +184,7 @@ async fn api_address_pattern_reaches_unannounced_controller() {
         .await;
     let port = stand_in.url("n2").rsplit(':').next().unwrap().to_owned();
     let pattern = format!("api_address_pattern = \"https://{{host}}:{port}\"\n");
-    program.configure(&cluster(&pattern)).await;
+    program.reconfigure(&cluster(&pattern)).await;
     program
         .wait_for_view("z", "n2 is polled", |view| {
             is_led(view) && finding(view, "member-unconfirmed", None).is_none()

@@ -42,10 +42,10 @@ struct Run {
     entries: usize,
 }
 
-struct KillTest {
+pub struct KillTest {
     cluster: Cluster,
     configuration: String,
-    program: Program,
+    pub program: Program,
     admin: Caller,
     received: Received,
     random: StdRng,
@@ -53,7 +53,7 @@ struct KillTest {
 }
 
 impl KillTest {
-    async fn start() -> Self {
+    pub async fn start() -> Self {
         let shape = Shape {
             has_peer_proxies: false,
             ..Shape::default()
@@ -75,6 +75,24 @@ impl KillTest {
             random: StdRng::seed_from_u64(seed()),
             figures: Figures::default(),
         }
+    }
+
+    /// How many have finished.
+    pub fn plans(&self) -> usize {
+        self.figures.plans
+    }
+
+    /// Replaces and restarts in turn.
+    pub async fn next_plan(&mut self, kills: usize) {
+        match self.figures.plans % 2 {
+            0 => self.replace_member(kills).await,
+            _ => self.restart_members(kills).await,
+        }
+    }
+
+    /// Returns its ID.
+    pub async fn open_plan(&mut self, goal: Value) -> String {
+        self.submit(goal, 0).await.path.replace("/plans/", "")
     }
 
     async fn replace_member(&mut self, kills: usize) {
@@ -278,7 +296,7 @@ impl KillTest {
         status["raftTerm"].as_str().unwrap().parse().unwrap()
     }
 
-    async fn audit_entries(&self) -> Vec<Entry> {
+    pub async fn audit_entries(&self) -> Vec<Entry> {
         let mut entries: Vec<Entry> = Vec::new();
         loop {
             let after = entries.last().map_or(0, |entry| entry.seq);
@@ -305,6 +323,7 @@ fn is_short(step: &Value) -> bool {
 fn choose_steps(steps: &[Value], kills: usize, random: &mut StdRng) -> Vec<usize> {
     // One kill always meets a granted maintenance.
     let mut chosen = Vec::from_iter(steps.iter().position(|step| task(step) == "restart"));
+    chosen.truncate(kills);
     // The plan may end during a kill in its last step.
     let candidates: Vec<usize> = (0..steps.len() - 1).collect();
     let weight = |at: &usize| if is_short(&steps[*at]) { 3_u32 } else { 1 };
@@ -316,14 +335,11 @@ fn choose_steps(steps: &[Value], kills: usize, random: &mut StdRng) -> Vec<usize
     chosen
 }
 
-/// Replaces and restarts in turn. A plan can end before all its kills, so more plans may be needed.
+/// A plan can end before all its kills, so more plans may be needed.
 async fn kill_during_plans(kills: usize, for_each_plan: usize) {
     let mut test = KillTest::start().await;
     while test.figures.kills < kills || test.figures.plans < 2 {
-        match test.figures.plans % 2 {
-            0 => test.replace_member(for_each_plan).await,
-            _ => test.restart_members(for_each_plan).await,
-        }
+        test.next_plan(for_each_plan).await;
     }
     eprintln!("{:?}", test.figures);
     assert!(test.figures.maintenance_kept > 0);

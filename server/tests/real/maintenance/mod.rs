@@ -7,6 +7,7 @@ mod drain;
 mod fleet;
 mod killed;
 mod received;
+mod reloaded;
 
 use std::{
     process::{Command, Stdio},

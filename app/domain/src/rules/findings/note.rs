@@ -103,6 +103,14 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             Severity::Critical,
             text::credential_ended(why),
         ),
+        Note::CredentialUnreadable { why, has_earlier } => cluster_finding(
+            FindingCode::CredentialUnreadable,
+            match has_earlier {
+                true => Severity::Warning,
+                false => Severity::Critical,
+            },
+            text::credential_unreadable(why, *has_earlier),
+        ),
         Note::ClientCertificateExpires { at } if !is_certificate_ending(status, *at) => return,
         Note::ClientCertificateExpires { at } => cluster_finding(
             FindingCode::CertificateExpires,

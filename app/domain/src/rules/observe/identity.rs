@@ -102,6 +102,12 @@ impl KnownIdentities {
         self.newest.insert(name.clone(), identity);
     }
 
+    pub fn forget(&mut self, name: &ClusterName) {
+        self.newest.remove(name);
+        self.different
+            .retain(|(one, other)| one != name && other != name);
+    }
+
     /// The other names of the cluster with this name.
     #[must_use]
     pub fn other_names(&self, name: &ClusterName) -> Vec<ClusterName> {

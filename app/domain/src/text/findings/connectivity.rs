@@ -90,6 +90,18 @@ pub fn credential_ended(why: &str) -> Statement {
 }
 
 #[must_use]
+pub fn credential_unreadable(why: &str, has_earlier: bool) -> Statement {
+    let effect = match has_earlier {
+        true => "Quorate still uses an earlier credential",
+        false => "Quorate cannot poll this cluster",
+    };
+    say(
+        format!("{effect}: {why}."),
+        "Correct the file, and make it readable for the user that runs Quorate. Quorate loads it within seconds.",
+    )
+}
+
+#[must_use]
 pub fn two_clusters(addresses: &[String]) -> Statement {
     say(
         format!(
@@ -104,7 +116,7 @@ pub fn two_clusters(addresses: &[String]) -> Statement {
 pub fn registered_twice() -> Statement {
     say(
         "This cluster is also registered under another name. Changes under both names at once could cost the quorum.",
-        "Keep one [[clusters]] entry for it, or set read_only = true in the others, and restart Quorate. Its log has the names.",
+        "Keep one [[clusters]] entry for it, or set read_only = true in the others, and run `sudo quorate reload`. Quorate's log has the names.",
     )
 }
 

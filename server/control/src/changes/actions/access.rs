@@ -26,7 +26,7 @@ impl ChangeRequest {
             return Err(ControlError::NotSignedIn);
         };
         let permission = self.permission();
-        if allows(&grants, permission, Some(monitor.scope())) {
+        if allows(&grants, permission, Some(monitor.scope().get())) {
             return Ok(());
         }
         Err(self.not_allowed(permission, Some(monitor.name())).await)

@@ -70,7 +70,9 @@ impl ChangeRequest {
     }
 
     async fn submit(mut self) -> Result<Change> {
+        let lease = self.changes.monitor.clusters.lease(&self.cluster);
         let monitor = self.check_access().await?;
+        let _lease = lease?;
         // Computed before names are resolved: on a retry, the member's name may no longer resolve.
         let key = self.key();
         if let Some(first) = self.repeated_change(key.as_ref()).await? {
@@ -117,12 +119,9 @@ impl ChangeRequest {
             .changes
             .monitor
             .visible(&self.operator, self.cluster.as_str())
-            .ok()
-            .cloned();
-        let tags = found
-            .as_ref()
-            .map(|monitor| monitor.scope().1)
-            .unwrap_or_default();
+            .ok();
+        let scope = found.as_ref().map(|monitor| monitor.scope());
+        let tags = scope.as_ref().map(|it| it.get().1).unwrap_or_default();
         if !allows(
             &self.operator.grants,
             permission,
@@ -314,7 +313,8 @@ impl ChangeRequest {
         match (&self.action, &self.request.storage) {
             _ if view.keeps_snapshots() => Vec::new(),
             (action, requested) if action.takes_snapshot() => {
-                let cluster = self.changes.monitor.scope(&self.cluster);
+                let scope = self.changes.monitor.scope(&self.cluster);
+                let cluster = scope.get();
                 self.changes
                     .snapshots
                     .storages(cluster, requested.as_deref())

@@ -116,7 +116,7 @@ impl Changes {
         for (approval, person) in approvals.given.iter().zip(&approval_request.approved) {
             if self
                 .access
-                .may_still_approve(&approval.by, monitor.scope())
+                .may_still_approve(&approval.by, monitor.scope().get())
                 .await?
             {
                 remaining.0.push(approval.clone());

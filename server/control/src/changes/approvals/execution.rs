@@ -87,7 +87,7 @@ impl Changes {
         );
         if !self
             .access
-            .has_permission(&operator, permission, Some(monitor.scope()))
+            .has_permission(&operator, permission, Some(monitor.scope().get()))
             .await?
         {
             // Without a name, because the entry about this is Quorate's own.

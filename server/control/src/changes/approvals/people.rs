@@ -39,7 +39,8 @@ impl Changes {
         operator: &Operator,
         monitor: &ClusterMonitor,
     ) -> Result<Vec<String>> {
-        let place = || Some(monitor.scope());
+        let scope = monitor.scope();
+        let place = || Some(scope.get());
         let may = |grants: &[Grant]| allows(grants, Permission::Approve, place());
         let (me, links) = (
             self.access.person(&operator.actor).await?,

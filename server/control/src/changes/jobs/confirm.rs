@@ -93,7 +93,7 @@ impl Job {
         let lost = self
             .changes
             .access
-            .lost_permission(operator, change, self.monitor.scope())
+            .lost_permission(operator, change, self.monitor.scope().get())
             .await;
         let why = lost.unwrap_or_else(|error| {
             tracing::error!(%error, change = %self.id, "cannot read permissions");

@@ -191,7 +191,8 @@ impl Job {
                 return PollOutcome::NotMet(missing);
             }
             // An outcome is not judged again, so only the running change carries the instruction.
-            let ca_file = self.monitor.registration.ca_file.as_deref();
+            let registration = self.monitor.registration();
+            let ca_file = registration.ca_file.as_deref();
             let step = change::manual_step(&change.prepared, &change.before, &view, ca_file);
             self.edit(|change| change.waiting_for = step.or(Some(missing)));
             if fresh {

@@ -80,14 +80,14 @@ pub(super) fn assess(
     };
     if let Some(fleet) = &fleet {
         let mut fleet = fleet.write().unwrap_or_else(PoisonError::into_inner);
-        fleet.set_lag_warning(monitor.registration.thresholds.lag_warn);
+        fleet.set_lag_warning(monitor.registration().thresholds.lag_warn);
     }
     let view = {
         let mut state = monitor.state.write();
         let previous = std::mem::take(&mut state.memory).without_future(now);
         state.memory = remember(
             previous,
-            &monitor.registration,
+            &monitor.registration(),
             &observation,
             &state.work,
             now,
@@ -158,6 +158,7 @@ const fn is_problem(note: &Note) -> bool {
             | Note::RemovesSilentMembers { .. }
             | Note::Discovered { .. }
             | Note::SourceFailed { .. }
+            | Note::CredentialUnreadable { .. }
     )
 }
 

@@ -46,7 +46,7 @@ impl ClusterMonitor {
             let claims = requested.iter().filter_map(Weak::upgrade);
             claims.map(Arc::unwrap_or_clone).collect()
         };
-        let kind = self.registration.kind;
+        let kind = self.registration().kind;
         let is_outside = outside_change::has_occurred(kind, (before, after), &requested);
         if is_outside {
             *self.outside_changes.last_seen.lock() = Some(Instant::now());

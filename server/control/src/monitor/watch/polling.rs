@@ -28,9 +28,9 @@ pub(crate) const DISCOVERY: Duration = Duration::from_secs(3);
 /// Minimum time between polls, however often a backend pushes.
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Polls until Quorate stops.
+/// Polls until Quorate stops, or the cluster is removed.
 pub(crate) async fn run(service: Monitor, monitor: Arc<ClusterMonitor>) {
-    run_until(&service, &monitor, std::future::pending()).await;
+    run_until(&service, &monitor, monitor.evicted.cancelled()).await;
 }
 
 /// Polls until Quorate stops or `unwanted` completes, and saves the state. A slow disk delays no

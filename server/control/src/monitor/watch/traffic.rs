@@ -21,7 +21,7 @@ const IDLE_WAIT: Duration = Duration::from_secs(3_600);
 pub(super) async fn read_while_needed(service: &Monitor, monitor: &ClusterMonitor) {
     loop {
         let is_polled = monitor.last_poll.borrow().is_some();
-        let interval = interval(&monitor.registration, monitor.is_viewed());
+        let interval = interval(&monitor.registration(), monitor.is_viewed());
         let Some(interval) = interval.filter(|_| is_polled) else {
             monitor.next_poll(IDLE_WAIT).await;
             continue;

@@ -38,7 +38,7 @@ impl Monitor {
     /// # Errors
     /// `NotFound` also for clusters `operator` may not see.
     pub async fn view(&self, operator: &Operator, name: &str) -> Result<ClusterView> {
-        let monitor = Arc::clone(self.visible(operator, name)?);
+        let monitor = self.visible(operator, name)?;
         Ok(self.fresh(&monitor).await)
     }
 
@@ -50,7 +50,7 @@ impl Monitor {
             name.is_none_or(|name| monitor.name().as_str() == name)
                 && monitor.age(now).is_none_or(|age| age > MAX_POLL_AGE_MS)
         });
-        futures::future::join_all(old.map(|monitor| async {
+        futures::future::join_all(old.map(|monitor| async move {
             // Reading a long list once is no reason to poll all of its clusters often.
             if name.is_some() {
                 monitor.mark_viewed();
@@ -122,7 +122,7 @@ impl Monitor {
         after: u64,
         limit: u32,
     ) -> Result<Page<Event>> {
-        let program = Arc::clone(self.visible(operator, cluster)?);
+        let program = self.visible(operator, cluster)?;
         let key = match group {
             None => program.key(),
             Some(group) => ClusterName::from(format!("{cluster}/{group}").as_str()),

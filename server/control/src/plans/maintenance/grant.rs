@@ -56,7 +56,7 @@ impl Maintenances {
             it.request.target,
             MaintenanceTarget::Host { .. } | MaintenanceTarget::Pod { .. }
         ) {
-            self.update_members(&mut it, self.monitor.clusters.values());
+            self.update_members(&mut it, self.monitor.clusters.values().as_slice());
         }
         let polled = self.monitors_of(&it);
         poll(&polled).await;
@@ -168,7 +168,8 @@ impl Maintenances {
     ) {
         for monitor in monitors {
             let view = monitor.overview(self.core.now());
-            let members = maintenance::members_of(&it.request.target, &view, &monitor.registration);
+            let members =
+                maintenance::members_of(&it.request.target, &view, &monitor.registration());
             let has_others = it.members.iter().any(|member| member.cluster != view.name);
             // Otherwise the check refuses the members that are gone.
             if !members.is_empty() || (has_others && view.leader.member.is_some()) {
@@ -297,7 +298,6 @@ impl Maintenances {
         clusters
             .iter()
             .filter_map(|it| self.monitor.clusters.get(it))
-            .cloned()
             .collect()
     }
 }

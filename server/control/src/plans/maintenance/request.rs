@@ -107,6 +107,12 @@ impl Maintenances {
     /// Returns the ID, which is that of an earlier request if `new` repeats it.
     async fn admit(&self, new: &Maintenance, operator: &Operator) -> Result<String> {
         let caller = Requester::of(&self.changes.access, operator).await?;
+        let clusters = clusters_of(new);
+        let leases = clusters.iter().map(|it| {
+            let lease = self.monitor.clusters.lease(it)?;
+            lease.ok_or_else(|| ControlError::not_found("cluster", it.as_str()))
+        });
+        let _leases = leases.collect::<Result<Vec<_>>>()?;
         loop {
             let (id, lock) = self.enter(new, &caller)?;
             let requester = lock.lock().await;
@@ -281,7 +287,7 @@ impl Maintenances {
         let members = match cluster {
             Some(cluster) => {
                 let monitor = self.monitor.visible(operator, cluster.as_str())?;
-                self.members_in(monitor, target).await?
+                self.members_in(&monitor, target).await?
             }
             None => self.members_everywhere(target, &name).await?,
         };
@@ -298,7 +304,7 @@ impl Maintenances {
         target: &MaintenanceTarget,
     ) -> Result<Vec<MaintainedMember>> {
         let view = self.monitor.fresh(monitor).await;
-        let members = maintenance::members_of(target, &view, &monitor.registration);
+        let members = maintenance::members_of(target, &view, &monitor.registration());
         if let MaintenanceTarget::Members { members: names, .. } = target {
             for name in names {
                 let id = member_names::member_id(&view, MemberId::from(name.as_str()))?;
@@ -318,7 +324,7 @@ impl Maintenances {
     ) -> Result<Vec<MaintainedMember>> {
         let monitors = || self.monitor.clusters.values();
         let unpolled = monitors().filter(|it| it.age(self.core.now()).is_none());
-        futures::future::join_all(unpolled.map(|it| self.monitor.fresh(it))).await;
+        futures::future::join_all(unpolled.map(async |it| self.monitor.fresh(&it).await)).await;
         let mut members = Vec::new();
         for monitor in monitors() {
             let view = monitor.overview(self.core.now());
@@ -339,7 +345,7 @@ impl Maintenances {
             members.extend(maintenance::members_of(
                 target,
                 &view,
-                &monitor.registration,
+                &monitor.registration(),
             ));
         }
         Ok(members)

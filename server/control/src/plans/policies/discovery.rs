@@ -30,7 +30,8 @@ impl NewNodes {
     }
 
     pub(super) async fn update(&mut self, monitor: &ClusterMonitor, view: &ClusterView) {
-        let policy = monitor.registration.policy.as_ref();
+        let registration = monitor.registration();
+        let policy = registration.policy.as_ref();
         if !policy.is_some_and(|it| it.join_discovered) || view.members.is_empty() {
             return;
         }

@@ -1,6 +1,6 @@
 //! The task of one policy: polls, asks the domain crate, and carries out its order.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::Draft;
 use quorate_domain::{
@@ -12,6 +12,7 @@ use quorate_domain::{
     view::ClusterView,
 };
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::{ALL, Policies, WITHDRAWN, discovery::NewNodes, operator_of};
 use crate::{
@@ -29,9 +30,24 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// How many groups of a program are watched until a repair is due. Each of them is polled often.
 const WATCHED_GROUPS: usize = 8;
 
+#[derive(Default)]
+pub(super) struct Task {
+    /// Held during a decision.
+    memory: tokio::sync::Mutex<Memory>,
+    ended: CancellationToken,
+}
+
+impl Task {
+    /// No decision is made after this returns.
+    pub(super) async fn end(&self) {
+        self.ended.cancel();
+        drop(self.memory.lock().await);
+    }
+}
+
 /// What the task remembers between two decisions.
 #[derive(Default)]
-pub(super) struct Memory {
+struct Memory {
     watch: Watch,
     new_nodes: NewNodes,
     /// The sentence of the last event.
@@ -43,12 +59,13 @@ pub(super) struct Memory {
 impl Policies {
     pub(super) async fn run(self, cluster: ClusterName) {
         let core = &self.plans.core;
-        let Some(monitor) = self.plans.monitor.clusters.get(&cluster) else {
+        let Some((monitor, task)) = self.task_of(&cluster) else {
             return;
         };
         loop {
             tokio::select! {
                 () = core.stopping.cancelled() => return,
+                () = task.ended.cancelled() => return,
                 () = monitor.next_poll(DECIDE_WITHIN) => {}
             }
             self.decide(&cluster).await;
@@ -58,11 +75,16 @@ impl Policies {
         }
     }
 
+    fn task_of(&self, cluster: &ClusterName) -> Option<(Arc<ClusterMonitor>, Arc<Task>)> {
+        let task = self.tasks.lock().get(cluster).cloned();
+        self.plans.monitor.clusters.get(cluster).zip(task)
+    }
+
     /// Before the first poll.
     pub(super) fn show_first_status(&self, cluster: &ClusterName) {
         if let Some(monitor) = self.plans.monitor.clusters.get(cluster)
             && let view = monitor.view(self.plans.core.now())
-            && let Some(decision) = self.judge(monitor, (&view, &[]), &Memory::default())
+            && let Some(decision) = self.judge(&monitor, (&view, &[]), &Memory::default())
         {
             monitor.set_policy(decision.status);
         }
@@ -70,13 +92,13 @@ impl Policies {
 
     /// Makes one decision on a fresh poll, and carries it out.
     pub(super) async fn decide(&self, cluster: &ClusterName) {
-        let (Some(monitor), Some(memory)) = (
-            self.plans.monitor.clusters.get(cluster),
-            self.tasks.get(cluster),
-        ) else {
+        let Some((monitor, task)) = &self.task_of(cluster) else {
             return;
         };
-        let memory = &mut *memory.lock().await;
+        let memory = &mut *task.memory.lock().await;
+        if task.ended.is_cancelled() {
+            return;
+        }
         let core = &self.plans.core;
         if monitor
             .age(core.now())
@@ -119,7 +141,8 @@ impl Policies {
         monitor: &ClusterMonitor,
         most_groups: usize,
     ) -> (ClusterView, Vec<ClusterView>) {
-        let policy = monitor.registration.policy.as_ref();
+        let registration = monitor.registration();
+        let policy = registration.policy.as_ref();
         let names = monitor
             .with_fleet(|fleet| Some(policy::groups_to_examine(policy?, fleet?, most_groups)));
         let groups = match names {
@@ -142,7 +165,8 @@ impl Policies {
         (cluster, views): (&ClusterView, &[ClusterView]),
         memory: &Memory,
     ) -> Option<Decision> {
-        let (name, policy) = (monitor.name(), monitor.registration.policy.as_ref()?);
+        let registration = monitor.registration();
+        let (name, policy) = (monitor.name(), registration.policy.as_ref()?);
         // In this order, a plan that ends now is in at least one of them.
         let open = self.plans.all_open();
         let mut restraint = self
@@ -165,7 +189,7 @@ impl Policies {
         Some(monitor.with_fleet(|fleet| {
             let situation = Situation {
                 policy,
-                registration: &monitor.registration,
+                registration: &registration,
                 cluster,
                 fleet,
                 views,
@@ -185,7 +209,7 @@ impl Policies {
     async fn carry_out(&self, monitor: &ClusterMonitor, order: Option<Order>) -> Result<()> {
         let (cluster, mode) = (
             monitor.name(),
-            monitor.registration.policy.as_ref().map(|it| it.mode),
+            monitor.registration().policy.as_ref().map(|it| it.mode),
         );
         match order {
             None => Ok(()),

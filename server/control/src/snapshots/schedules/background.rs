@@ -39,9 +39,6 @@ impl Drop for Turn {
 /// Runs all schedules until Quorate stops.
 pub(crate) async fn run(schedules: Schedules) {
     let changes = &schedules.changes;
-    if schedules.plan().schedules.is_empty() {
-        return;
-    }
     loop {
         if let Err(error) = schedules.start_due_runs().await {
             tracing::warn!(%error, "cannot start scheduled snapshots");
@@ -58,6 +55,7 @@ impl Schedules {
         for schedule in &self.plan().schedules {
             let latest = schedule.timing.previous(now);
             for monitor in self.clusters(schedule) {
+                let monitor = &monitor;
                 let cluster = monitor.name();
                 self.save_tests_required(schedule, monitor, now).await?;
                 let Some((is_paused, progress)) = self.progress(schedule, cluster) else {
@@ -98,7 +96,7 @@ impl Schedules {
         let cluster = monitor.name();
         let saved = self.plan().tests_required_since(schedule, cluster);
         let has_test = monitor
-            .registration
+            .registration()
             .kind
             .profile()
             .best_restore_level
@@ -124,7 +122,8 @@ impl Schedules {
         schedule: &SnapshotSchedule,
         cluster: &ClusterName,
     ) -> Option<(bool, Progress)> {
-        let states = self.plan().states.lock();
+        let plan = self.plan();
+        let states = plan.states.lock();
         let state = states.get(&schedule.name)?;
         let progress = state.progress.get(cluster)?;
         Some((state.is_paused, progress.clone()))

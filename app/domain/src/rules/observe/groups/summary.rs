@@ -90,6 +90,7 @@ const fn is_about_access(code: FindingCode) -> bool {
             | FindingCode::MissingPermission
             | FindingCode::CredentialExpires
             | FindingCode::CredentialEnded
+            | FindingCode::CredentialUnreadable
             | FindingCode::RateLimited
             | FindingCode::BackendError
             | FindingCode::CertificateExpires

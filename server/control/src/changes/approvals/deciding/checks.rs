@@ -21,7 +21,8 @@ impl DecisionTask {
     pub(super) async fn may_approve(&self) -> Result<Change> {
         let (access, permission) = (&self.changes.access, Permission::Approve);
         let change = self.changes.get(&self.operator, &self.id.0).await?;
-        let place = Some(self.changes.monitor.scope(&change.cluster));
+        let scope = self.changes.monitor.scope(&change.cluster);
+        let place = Some(scope.get());
         if access
             .has_permission(&self.operator, permission, place)
             .await?
@@ -44,7 +45,8 @@ impl DecisionTask {
         let may = if is_requester {
             access.current_grants(&self.operator).await?.is_some()
         } else {
-            let place = Some(self.changes.monitor.scope(&change.cluster));
+            let scope = self.changes.monitor.scope(&change.cluster);
+            let place = Some(scope.get());
             access
                 .has_permission(&self.operator, permission, place)
                 .await?

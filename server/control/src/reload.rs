@@ -1,0 +1,177 @@
+//! Applies a new configuration while Quorate runs: all of it or nothing, and after its audit entry.
+//!
+//! A cluster that keeps its driver keeps its monitor, so nothing that runs on it notices more than the new
+//! settings. A cluster with another driver is redirected: it starts again from its saved state.
+
+use std::sync::Arc;
+
+use quorate_audit_log::Draft;
+use quorate_domain::{audit::Outcome, cluster::ClusterName, plan::PlanState};
+use quorate_object_storage::StorageSettings;
+use serde_json::json;
+use tokio::sync::OwnedRwLockWriteGuard;
+
+use crate::{
+    ApprovalPolicy, ClusterSetup, Control, ControlError, DefragmentSchedule, NotificationReceiver,
+    Result, SnapshotLimits, SnapshotSchedule,
+    monitor::{
+        ClusterMonitor,
+        clusters::{self, CheckedSetup},
+        problems::ReloadStatus,
+        store::SavedClusterState,
+    },
+};
+
+mod summary;
+
+pub use summary::Reloaded;
+
+const ACTION: &str = "configuration_reloaded";
+
+/// The part of the configuration that applies without a restart.
+pub struct Reload {
+    pub clusters: Vec<ClusterSetup>,
+    pub approvals: ApprovalPolicy,
+    pub storage: Vec<StorageSettings>,
+    pub schedules: Vec<SnapshotSchedule>,
+    pub snapshots: SnapshotLimits,
+    pub defragmentation: Vec<DefragmentSchedule>,
+    pub receivers: Vec<Arc<dyn NotificationReceiver>>,
+    /// Start of the digest of the whole configuration.
+    pub version: String,
+    /// What differs from the last configuration, for the audit log and the user.
+    pub summary: Reloaded,
+}
+
+impl Control {
+    /// Applies a configuration. Calls must not overlap, and must run to their end.
+    ///
+    /// # Errors
+    /// `WrongState` if it removes or redirects a cluster with open work; `Invalid`, `Store`,
+    /// `AuditUnavailable`. Nothing has changed then, and the caller reports that with
+    /// [`Control::reject_configuration`].
+    pub async fn reload(&self, reload: Reload) -> Result<()> {
+        let setups = clusters::check(reload.clusters, self.read_only)?;
+        let is_kept = |monitor: &ClusterMonitor, setup: &CheckedSetup| {
+            *monitor.name() == setup.registration.name && monitor.has_driver_of(setup)
+        };
+        let leaving = self.monitor.clusters.values();
+        let leaving: Vec<_> = leaving
+            .filter(|monitor| !setups.iter().any(|it| is_kept(monitor, it)))
+            .collect();
+        let _no_requests = leaving
+            .iter()
+            .map(|monitor| self.require_idle(monitor))
+            .collect::<Result<Vec<_>>>()?;
+        let (mut kept, mut arriving) = (Vec::new(), Vec::new());
+        for setup in setups {
+            let name = &setup.registration.name;
+            match self.monitor.clusters.get(name) {
+                Some(monitor) if is_kept(&monitor, &setup) => kept.push((monitor, setup)),
+                _ => {
+                    let saved = self.monitor.cluster_table.state(name).await?;
+                    arriving.push((setup, saved));
+                }
+            }
+        }
+
+        let mut entry = Draft::console(ACTION, reload.summary.to_string());
+        entry.outcome = Some(Outcome::Succeeded);
+        entry.sent = json!({"configuration": reload.version, "changes": reload.summary});
+        self.core.log.append(entry).await?;
+
+        // The rules first: no new cluster may be changed without its approvals, or saved without its keys.
+        self.changes.policy.set(reload.approvals);
+        self.snapshots.set_limits(reload.snapshots);
+        self.snapshots.set_plan(reload.storage, reload.schedules);
+        self.plans.defragmentation.set(reload.defragmentation);
+        for (monitor, setup) in kept {
+            if !monitor.has_settings_of(&setup) {
+                self.monitor.reconfigure(&monitor, &setup);
+            }
+        }
+        self.exchange_clusters(&leaving, arriving).await;
+        self.notifications.set_receivers(reload.receivers).await;
+        self.policies.follow_configuration().await;
+        self.snapshots.follow_configuration().await;
+        *self.monitor.reload_status.lock() = ReloadStatus {
+            rejected: None,
+            needs_restart: reload.summary.needs_restart,
+        };
+        self.core.tick();
+        Ok(())
+    }
+
+    /// Records that the configuration files were not applied, and why. This is an issue until a reload
+    /// succeeds.
+    pub async fn reject_configuration(&self, why: &str) {
+        let text = format!("The configuration was not reloaded: {why}");
+        let mut entry = Draft::console(ACTION, text);
+        entry.outcome = Some(Outcome::Refused);
+        self.core.refused(entry).await;
+        self.monitor.reload_status.lock().rejected = Some(why.to_owned());
+        self.core.tick();
+    }
+
+    /// Requires that no work is open on the cluster, and keeps it so until the result is dropped.
+    fn require_idle(&self, monitor: &ClusterMonitor) -> Result<OwnedRwLockWriteGuard<()>> {
+        let name = monitor.name();
+        // The first check spares the open work a moment without leases.
+        let mut work = self.open_work(name);
+        if work.is_none()
+            && let Some(no_requests) = monitor.refuse_leases()
+        {
+            work = self.open_work(name);
+            if work.is_none() {
+                return Ok(no_requests);
+            }
+        }
+        let work = work.unwrap_or_else(|| "a request for a change".to_owned());
+        Err(ControlError::WrongState {
+            what: format!("cluster {name} cannot be removed or redirected while {work} is open"),
+            hint: "Wait for its end or cancel it, or keep the cluster's kind and addresses.",
+        })
+    }
+
+    /// A proposal does not count: its policy withdraws it.
+    fn open_work(&self, cluster: &ClusterName) -> Option<String> {
+        let mut plans = self.plans.all_open().into_iter();
+        let plan = plans.find(|it| it.cluster == *cluster && it.state != PlanState::Proposed);
+        let maintenance = || {
+            let mut open = self.maintenance.all_open().into_iter();
+            open.find(|it| it.members.iter().any(|member| member.cluster == *cluster))
+        };
+        let change = || self.changes.cache.open(|it| it == cluster).pop();
+        plan.map(|it| format!("the plan \"{}\" ({})", it.title, it.id))
+            .or_else(|| maintenance().map(|it| format!("the maintenance {}", it.id)))
+            .or_else(|| change().map(|it| format!("the change {}", it.id)))
+    }
+
+    async fn exchange_clusters(
+        &self,
+        leaving: &[Arc<ClusterMonitor>],
+        arriving: Vec<(CheckedSetup, SavedClusterState)>,
+    ) {
+        let service = &self.monitor;
+        for monitor in leaving {
+            let name = monitor.name();
+            self.policies.end(name).await;
+            service.stop_polling(monitor).await;
+            match arriving.iter().any(|it| it.0.registration.name == *name) {
+                true => self.notifications.expect_findings_again(),
+                false => service.remove(name),
+            }
+        }
+        for (setup, earlier) in arriving {
+            // The former monitor of a redirected cluster has saved its last poll since then.
+            let saved = service.cluster_table.state(&setup.registration.name).await;
+            let monitor = setup.into_monitor(saved.unwrap_or(earlier));
+            if let Err(error) = service.events.open(monitor.name()).await {
+                tracing::warn!(%error, cluster = %monitor.name(), "cannot read the activity of a cluster");
+            }
+            service.clusters.insert(Arc::clone(&monitor));
+            self.maintenance.show_in(&monitor);
+            service.start_polling(&monitor);
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! A new configuration while Quorate runs.
+
+use std::sync::Arc;
+
+use quorate_control::{ControlError, Reload, Reloaded, SnapshotLimits};
+use quorate_domain::{
+    action::Action,
+    audit::Outcome,
+    health::FindingCode,
+    job::ChangeState,
+    permission::{AccessRole, Grant},
+    plan::PlanState,
+    policy::{Policy, PolicyMode},
+    selector::ClusterSelector,
+};
+use quorate_drivers::Driver;
+use quorate_simulated::{Cluster, Fault};
+
+use crate::{
+    approvals::rule,
+    fixture::{CLUSTER, Fixture, granted, promote, settings_with, until},
+    maintenance::{grant, request},
+    notifications::{N2_SILENT, N4_SILENT, Receiver, notify},
+    plans::{complete, replace, submit, wait_for_state, with_account},
+    snapshots::{schedule, storage},
+};
+
+struct Reloading {
+    fixture: Fixture,
+    driver: Arc<dyn Driver>,
+}
+
+impl Reloading {
+    async fn start() -> Self {
+        let cluster = Cluster::healthy(3, 1);
+        let driver: Arc<dyn Driver> = cluster.driver();
+        let fixture = Fixture::with(cluster, |it| it.clusters[0].driver = driver.clone()).await;
+        let fixture = with_account(fixture).await;
+        Self { fixture, driver }
+    }
+
+    /// Reloads the configuration of the start, with these edits.
+    async fn reload(&self, edit: impl FnOnce(&mut Reload)) -> Result<(), ControlError> {
+        let settings = settings_with(self.fixture.directory.path(), self.driver.clone());
+        let mut reload = Reload {
+            clusters: settings.clusters,
+            approvals: settings.approvals,
+            storage: Vec::new(),
+            schedules: Vec::new(),
+            snapshots: SnapshotLimits::default(),
+            defragmentation: Vec::new(),
+            receivers: Vec::new(),
+            version: "1234".to_owned(),
+            summary: Reloaded::default(),
+        };
+        reload.clusters[0].polling.idle = reload.clusters[0].polling.active;
+        edit(&mut reload);
+        self.fixture.control.reload(reload).await
+    }
+
+    async fn assert_kept(&self, work: &str) {
+        let removed = self.reload(|it| it.clusters.clear()).await;
+        let other = self.fixture.cluster.driver();
+        let redirected = self.reload(|it| it.clusters[0].driver = other).await;
+        for refused in [removed, redirected] {
+            let refused = refused.unwrap_err().to_string();
+            assert!(refused.contains(work), "{refused}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn removed_cluster_returns_with_its_activity() {
+    let test = Reloading::start().await;
+    let (fixture, monitor) = (&test.fixture, &test.fixture.control.monitor);
+    fixture.done(&promote("n4")).await;
+    let before = monitor.events(&fixture.ada, Some(CLUSTER), 20).await;
+    let before = before.unwrap();
+    test.reload(|it| it.clusters.clear()).await.unwrap();
+    assert_eq!(monitor.fleet(&fixture.ada), []);
+
+    test.reload(|_| {}).await.unwrap();
+    assert_eq!(fixture.settled().await.quorum.voters, 4);
+    let after = monitor.events(&fixture.ada, Some(CLUSTER), 20).await;
+    assert!(!before.is_empty() && after.unwrap().ends_with(&before));
+    let entries = fixture.entries().await.into_iter();
+    let reloads = entries.filter(|it| it.action == "configuration_reloaded");
+    let outcomes: Vec<_> = reloads.map(|it| it.outcome).collect();
+    assert_eq!(outcomes, [Some(Outcome::Succeeded); 2]);
+}
+
+#[tokio::test]
+async fn open_work_keeps_its_cluster() {
+    let test = Reloading::start().await;
+    let fixture = &test.fixture;
+    let plan = submit(fixture, &replace("n3")).await;
+    test.assert_kept(&plan.id).await;
+    let retag = |it: &mut Reload| it.clusters[0].registration.tags.clear();
+    test.reload(retag).await.unwrap();
+    complete(fixture, &plan).await;
+
+    fixture.cluster.next_change(Fault::Held);
+    let change = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap();
+    test.assert_kept(&change.id.0).await;
+    test.reload(|_| {}).await.unwrap();
+    fixture.cluster.carry_out();
+    assert_eq!(fixture.ended(&change).await.state, ChangeState::Succeeded);
+
+    let maintenance = grant(fixture, &request("n2")).await;
+    test.assert_kept(&maintenance.id).await;
+}
+
+#[tokio::test]
+async fn change_and_removal_never_both_succeed() {
+    for _ in 0..5 {
+        let test = Reloading::start().await;
+        let (fixture, action) = (&test.fixture, promote("n4"));
+        fixture.cluster.next_change(Fault::Held);
+        let request = fixture.decided(&fixture.ada, &action).await;
+        let pause = std::time::Duration::from_millis(rand::random_range(0..30));
+        let (change, removal) = tokio::join!(fixture.submit(&action, &request), async {
+            tokio::time::sleep(pause).await;
+            test.reload(|it| it.clusters.clear()).await
+        });
+        assert_ne!(change.is_ok(), removal.is_ok(), "{change:?} {removal:?}");
+    }
+}
+
+#[tokio::test]
+async fn tags_and_approvals_apply_at_once() {
+    let test = Reloading::start().await;
+    let (fixture, monitor) = (&test.fixture, &test.fixture.control.monitor);
+    let of_tag = Grant {
+        role: AccessRole::Viewer,
+        selector: ClusterSelector::new(&["*"], &["test"]),
+    };
+    let viewer = granted("bob", vec![of_tag]);
+    assert!(monitor.view_now(&viewer, CLUSTER).is_ok());
+    let edit = |it: &mut Reload| {
+        it.clusters[0].registration.tags = vec!["prod".to_owned()];
+        let mut rule = rule(1);
+        rule.selector.tags = vec!["prod".to_owned()];
+        it.approvals.rules = vec![rule];
+    };
+    test.reload(edit).await.unwrap();
+    assert!(monitor.view_now(&viewer, CLUSTER).is_err());
+    assert_eq!(monitor.fleet(&fixture.ada)[0].tags, ["prod"]);
+    let change = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap();
+    assert_eq!(change.state, ChangeState::WaitingApproval);
+}
+
+#[tokio::test]
+async fn added_policy_proposes_and_removed_one_withdraws() {
+    let test = Reloading::start().await;
+    let (control, ada) = (&test.fixture.control, &test.fixture.ada);
+    let with_policy = |it: &mut Reload| {
+        it.clusters[0].registration.policy = Some(Policy {
+            replace_after_ms: 1_000,
+            ..Policy::new(PolicyMode::Propose)
+        });
+    };
+    test.fixture.cluster.kill("n3");
+    let removals: [fn(&mut Reload); 2] = [|_| {}, |it| it.clusters.clear()];
+    for removal in removals {
+        test.reload(with_policy).await.unwrap();
+        let proposal = until("a proposal", || async { control.plans.open(ada).pop() }).await;
+        test.reload(removal).await.unwrap();
+        let ended = wait_for_state(&test.fixture, &proposal, PlanState::Cancelled).await;
+        assert!(ended.is_withdrawn);
+        assert_eq!(control.policies.list(ada), []);
+    }
+}
+
+#[tokio::test]
+async fn added_schedule_runs_into_added_storage() {
+    let (test, folder) = (Reloading::start().await, tempfile::tempdir().unwrap());
+    let (fixture, schedules) = (&test.fixture, &test.fixture.control.schedules);
+    let edit = |it: &mut Reload| {
+        it.storage = vec![storage("backups", folder.path())];
+        it.schedules = vec![schedule("nightly", "backups")];
+    };
+    test.reload(edit).await.unwrap();
+    schedules.make_due_for_tests().await;
+    until("the schedule runs", || async {
+        fixture.snapshots().await.pop()
+    })
+    .await;
+    fixture.until_idle().await;
+    let stored = std::fs::read_dir(folder.path().join("snapshots").join(CLUSTER));
+    assert_eq!(stored.unwrap().count(), 2, "a snapshot and its manifest");
+
+    test.reload(|_| {}).await.unwrap();
+    assert_eq!(schedules.list(&fixture.ada).await.unwrap(), []);
+    let outcome = fixture.done(&Action::Snapshot).await.outcome.unwrap();
+    assert!(!outcome.contains("backups"), "{outcome}");
+}
+
+#[tokio::test]
+async fn receiver_continues_and_learns_of_removal() {
+    let test = Reloading::start().await;
+    let (first, second) = (Receiver::new(), Receiver::new());
+    notify(&test.fixture, &first).await;
+    test.fixture.cluster.kill("n2");
+    first.wait_for_reports(N2_SILENT, (1, 0)).await;
+
+    let with_second = |it: &mut Reload| it.receivers = vec![second.clone()];
+    test.reload(with_second).await.unwrap();
+    test.fixture.cluster.kill("n4");
+    second.wait_for_reports(N4_SILENT, (1, 0)).await;
+    assert_eq!(second.reports_about(N2_SILENT), (0, 0), "not repeated");
+    assert_eq!(first.reports_about(N4_SILENT), (0, 0));
+
+    let without_cluster = |it: &mut Reload| {
+        with_second(it);
+        it.clusters.clear();
+    };
+    test.reload(without_cluster).await.unwrap();
+    second.wait_for_reports(N2_SILENT, (0, 1)).await;
+}
+
+#[tokio::test]
+async fn rejection_is_recorded_and_an_issue_until_corrected() {
+    let test = Reloading::start().await;
+    let (control, ada) = (&test.fixture.control, &test.fixture.ada);
+    let codes = || -> Vec<_> {
+        let findings = control.monitor.console_findings(ada).into_iter();
+        findings.map(|it| it.code).collect()
+    };
+    control.reject_configuration("line 3: not valid TOML").await;
+    assert_eq!(codes(), [FindingCode::ConfigurationRejected]);
+    let entry = test.fixture.entries().await.pop().unwrap();
+    assert_eq!(entry.outcome, Some(Outcome::Refused));
+    assert!(entry.text.contains("line 3"), "{}", entry.text);
+    test.reload(|_| {}).await.unwrap();
+    assert_eq!(codes(), []);
+}

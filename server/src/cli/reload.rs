@@ -1,0 +1,161 @@
+//! `quorate reload`, and the server's side of it.
+//!
+//! A signal has no response, and a process ID means another process in another container. So the command
+//! creates an empty file in the data directory. The server writes the result into it, and deletes it.
+
+use std::{
+    fs,
+    io::{self, Read as _, Write as _},
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use anyhow::Context as _;
+use clap::Args;
+use quorate_control::{Control, Reloaded};
+use tokio::{
+    signal::unix::{Signal, SignalKind, signal},
+    time::Instant,
+};
+use tokio_util::sync::CancellationToken;
+use url::Url;
+
+use super::{INSTALLED_CONFIGURATION, exit::Exit, output, privileges};
+use crate::{configuration::Configuration, console::reload::Reloader};
+
+/// The folder of the requests in the data directory.
+const FOLDER: &str = "reload-requests";
+const CHECK_EVERY: Duration = Duration::from_millis(250);
+/// Shorter than systemd's timeout for a reload.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Args)]
+pub struct Reload {
+    /// Configuration file of the server
+    #[arg(long, value_name = "FILE", default_value = INSTALLED_CONFIGURATION)]
+    config: PathBuf,
+    /// Print what has changed as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+impl Reload {
+    pub fn run(self) -> Exit {
+        let data_dir = match Configuration::data_dir_of(&self.config) {
+            Ok(data_dir) => data_dir,
+            Err(error) => return output::misconfigured(&error),
+        };
+        privileges::run_as_owner(&data_dir, privileges::Root::Kept, async {
+            let response = ask_server(&data_dir).await;
+            // Invalid files have the same message and exit code as in other commands.
+            if !matches!(response, Ok(Some(_))) {
+                Configuration::read(&self.config)?;
+            }
+            let reloaded = response?.with_context(|| {
+                let shown = data_dir.display();
+                format!("no server runs in {shown}. It reads the configuration when it starts")
+            })?;
+            match self.json {
+                true => output::json(&reloaded),
+                false => output::print(output::plain(&reloaded.to_string())),
+            }
+            Ok(Exit::Done)
+        })
+    }
+}
+
+/// Makes the server in `data_dir` reload, and waits for the result. `None` if no server runs there.
+///
+/// # Errors
+/// If the server has kept its previous configuration.
+pub async fn ask_server(data_dir: &Path) -> anyhow::Result<Option<Reloaded>> {
+    let shown = data_dir.display();
+    let is_running = || {
+        quorate_control::is_running(data_dir)
+            .with_context(|| format!("cannot open {shown}. Run this command with sudo"))
+    };
+    if !is_running()? {
+        return Ok(None);
+    }
+    let folder = data_dir.join(FOLDER);
+    let request =
+        fs::create_dir_all(&folder).and_then(|()| tempfile::NamedTempFile::new_in(&folder));
+    let mut request =
+        request.with_context(|| format!("cannot write to {shown}. Send SIGHUP instead"))?;
+    let deadline = Instant::now() + TIMEOUT;
+    while request.as_file().metadata()?.nlink() > 0 {
+        if !is_running()? {
+            return Ok(None);
+        }
+        anyhow::ensure!(
+            Instant::now() < deadline,
+            "the server has not responded within {} s. Its log shows whether it has reloaded",
+            TIMEOUT.as_secs()
+        );
+        tokio::time::sleep(CHECK_EVERY / 5).await;
+    }
+    let mut response = String::new();
+    request.read_to_string(&mut response)?;
+    let result: Result<Reloaded, String> = serde_json::from_str(&response).context(
+        "the server could not write its response. Its log shows whether it has reloaded",
+    )?;
+    let kept = |why| anyhow::anyhow!("the previous configuration stays in use. {why}");
+    result.map(Some).map_err(kept)
+}
+
+/// The requests to a server: SIGHUP, and `quorate reload`.
+pub struct Requests {
+    hangup: Signal,
+    folder: PathBuf,
+}
+
+impl Requests {
+    /// From now on, SIGHUP does not end the process.
+    pub fn listen(data_dir: &Path) -> io::Result<Self> {
+        Ok(Self {
+            hangup: signal(SignalKind::hangup())?,
+            folder: data_dir.join(FOLDER),
+        })
+    }
+
+    /// Reloads for each request until `stop`. One reload serves all requests from before it.
+    pub async fn answer(
+        mut self,
+        mut reloader: Reloader,
+        (control, site): (&Control, &Url),
+        stop: &CancellationToken,
+    ) {
+        loop {
+            let is_signalled = tokio::select! {
+                biased;
+                () = stop.cancelled() => return,
+                _ = self.hangup.recv() => true,
+                () = tokio::time::sleep(CHECK_EVERY) => false,
+            };
+            let waiting = self.waiting();
+            if !is_signalled && waiting.is_empty() {
+                continue;
+            }
+            let result = reloader.reload(control, site).await;
+            let response = serde_json::to_vec(&result).unwrap_or_default();
+            for (path, mut file) in waiting {
+                if let Err(error) = file.write_all(&response).and(fs::remove_file(path)) {
+                    tracing::debug!(%error, "cannot respond to a request for a reload");
+                }
+            }
+        }
+    }
+
+    /// Only files that can take a response and have none yet, so that no request is served again and again.
+    fn waiting(&self) -> Vec<(PathBuf, fs::File)> {
+        let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
+        let requests =
+            entries.filter(|it| it.metadata().is_ok_and(|it| it.is_file() && it.len() == 0));
+        let open = |path: PathBuf| {
+            let file = fs::File::options().write(true).open(&path).ok()?;
+            Some((path, file))
+        };
+        requests.filter_map(|it| open(it.path())).collect()
+    }
+}

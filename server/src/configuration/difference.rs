@@ -1,0 +1,94 @@
+//! What a reload changes, and which keys only a restart applies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_control::Reloaded;
+use toml::{Table, Value};
+
+use super::{Configuration, storage_recipient};
+
+/// The sections that a reload applies. A new section needs a restart until it is listed here.
+const RELOADED: [&str; 6] = [
+    "approvals",
+    "clusters",
+    "notify",
+    "polling",
+    "snapshots",
+    "storage",
+];
+
+/// The lists whose blocks have names, and the word for one block.
+const NAMED: [(&str, &str); 4] = [
+    ("clusters", "cluster"),
+    ("notify", "receiver"),
+    ("snapshots.schedules", "schedule"),
+    ("storage", "storage"),
+];
+
+impl Configuration {
+    /// What differs from the configuration of the last reload, and from that of the start.
+    #[must_use]
+    pub fn difference(&self, running: &Self, started: &Self) -> Reloaded {
+        let (old, new) = (running.items(true), self.items(true));
+        let mut reloaded = Reloaded::default();
+        for item in differing(&old, &new) {
+            match (old.contains_key(&item), new.contains_key(&item)) {
+                (false, _) => reloaded.added.push(item),
+                (_, false) => reloaded.removed.push(item),
+                _ => reloaded.changed.push(item),
+            }
+        }
+        reloaded.needs_restart = differing(&started.items(false), &self.items(false));
+        // Reports keep the storages of the start.
+        let has_moved = started.storage.iter().any(|storage| {
+            let (name, mut reports) = (storage_recipient(&storage.name), started.reports.iter());
+            reports.any(|it| it.deliver_to.contains(&name)) && !self.storage.contains(storage)
+        });
+        if has_moved && !reloaded.needs_restart.iter().any(|it| it == REPORTS) {
+            reloaded.needs_restart.push(REPORTS.to_owned());
+        }
+        reloaded
+    }
+
+    /// The keys and named blocks that a reload applies, or those that it does not.
+    fn items(&self, are_reloaded: bool) -> BTreeMap<String, &Value> {
+        let mut items = BTreeMap::new();
+        for (name, value) in &self.keys {
+            if RELOADED.contains(&name.as_str()) == are_reloaded {
+                add_items(&mut items, name.clone(), value);
+            }
+        }
+        items
+    }
+}
+
+const REPORTS: &str = "audit.reports";
+
+fn add_items<'a>(items: &mut BTreeMap<String, &'a Value>, path: String, value: &'a Value) {
+    match (value, NAMED.iter().find(|it| it.0 == path)) {
+        (Value::Table(table), _) => {
+            for (name, value) in table {
+                add_items(items, format!("{path}.{name}"), value);
+            }
+        }
+        (Value::Array(blocks), Some((_, word))) => {
+            for (index, block) in blocks.iter().enumerate() {
+                let name = block.as_table().and_then(name_of);
+                let name =
+                    name.map_or_else(|| format!("{path}[{index}]"), |it| format!("{word} {it}"));
+                items.insert(name, block);
+            }
+        }
+        _ => drop(items.insert(path, value)),
+    }
+}
+
+fn name_of(block: &Table) -> Option<&str> {
+    block.get("name")?.as_str()
+}
+
+fn differing(old: &BTreeMap<String, &Value>, new: &BTreeMap<String, &Value>) -> Vec<String> {
+    let all: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
+    let differs = |item: &&String| old.get(*item) != new.get(*item);
+    all.into_iter().filter(differs).cloned().collect()
+}

@@ -1,0 +1,117 @@
+//! The main file, and the files in `quorate.d` next to it, as one table.
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+use toml::{Table, Value};
+
+use super::{ConfigurationError, Problems};
+
+/// The folder whose `*.toml` files are read after `file`.
+#[must_use]
+pub fn additions_dir(file: &Path) -> PathBuf {
+    file.with_file_name("quorate.d")
+}
+
+pub fn read(file: &Path) -> Result<String, ConfigurationError> {
+    std::fs::read_to_string(file).map_err(|error| unreadable(file, &error))
+}
+
+fn unreadable(path: &Path, error: &io::Error) -> ConfigurationError {
+    ConfigurationError::one(format!("cannot read {}: {error}", path.display()))
+}
+
+/// The path and the text of each addition, by name. Hidden files are those of editors, or incomplete.
+pub fn read_additions(file: &Path) -> Result<Vec<(String, String)>, ConfigurationError> {
+    let folder = additions_dir(file);
+    let listed = std::fs::read_dir(&folder)
+        .and_then(|entries| entries.map(|it| Ok(it?.file_name())).collect());
+    let mut names: Vec<std::ffi::OsString> = match listed {
+        Ok(names) => names,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        Err(error) => return Err(unreadable(&folder, &error)),
+    };
+    names.retain(|name| {
+        let name = name.to_string_lossy();
+        name.ends_with(".toml") && !name.starts_with('.')
+    });
+    names.sort();
+    let paths = names.iter().map(|name| folder.join(name));
+    paths
+        .map(|path| Ok((path.display().to_string(), read(&path)?)))
+        .collect()
+}
+
+/// Reports the line of an error without quoting it, because it may contain a secret.
+pub fn parse(text: &str) -> Result<Table, String> {
+    text.parse().map_err(|error: toml::de::Error| {
+        let line = error
+            .span()
+            .and_then(|span| text.get(..span.start))
+            .map_or(1, |before| before.matches('\n').count() + 1);
+        format!("line {line}: not valid TOML: {}", error.message())
+    })
+}
+
+/// Which addition each key came from: its path in the merged table, and its name in errors.
+#[derive(Default)]
+pub struct Origins(Vec<(String, String)>);
+
+impl Origins {
+    /// Adds the keys of `file` to `table`. Blocks such as `[[clusters]]` add up. Any other key may be set
+    /// only once, so that no file overrides another unnoticed.
+    pub fn merge(
+        &mut self,
+        table: &mut Table,
+        (file, addition): (&str, Table),
+        parent: &str,
+        problems: &mut Problems,
+    ) {
+        for (name, value) in addition {
+            let path = format!("{parent}{name}");
+            let empty = match &value {
+                Value::Table(_) => Value::Table(Table::new()),
+                Value::Array(list) if list.iter().any(Value::is_table) => Value::Array(Vec::new()),
+                _ => {
+                    match table.insert(name, value) {
+                        Some(_) => problems.add(format_args!("{file}: {path}"), SET_TWICE),
+                        None => self.0.push((path.clone(), format!("{file}: {path}"))),
+                    }
+                    continue;
+                }
+            };
+            match (table.entry(name).or_insert(empty), value) {
+                (Value::Table(known), Value::Table(more)) => {
+                    self.merge(known, (file, more), &format!("{path}."), problems);
+                }
+                (Value::Array(known), Value::Array(more)) => {
+                    for (index, block) in more.into_iter().enumerate() {
+                        let merged = format!("{path}[{}]", known.len());
+                        self.0.push((merged, format!("{file}: {path}[{index}]")));
+                        known.push(block);
+                    }
+                }
+                _ => problems.add(format_args!("{file}: {path}"), SET_TWICE),
+            }
+        }
+    }
+
+    /// Names the file in the problems of keys that an addition has set.
+    pub fn locate(&self, mut error: ConfigurationError) -> ConfigurationError {
+        for problem in &mut error.problems {
+            let located = self.0.iter().find_map(|(path, origin)| {
+                let rest = problem.strip_prefix(path.as_str())?;
+                rest.starts_with(['.', ':'])
+                    .then(|| format!("{origin}{rest}"))
+            });
+            if let Some(located) = located {
+                *problem = located;
+            }
+        }
+        error
+    }
+}
+
+const SET_TWICE: &str = "is also set in another file or in the environment; keep one of them";

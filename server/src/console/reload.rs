@@ -1,0 +1,124 @@
+//! Reads the configuration files again, and hands `control` the part that applies without a restart.
+
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+
+use quorate_control::{ClusterSetup, Control, Reload, Reloaded};
+use url::Url;
+
+use super::{credential_reload::ReloadingDriver, notifications};
+use crate::configuration::{Cluster, Configuration, ConfigurationError};
+
+/// The configuration of a running server.
+pub struct Reloader {
+    file: PathBuf,
+    started: Configuration,
+    running: Configuration,
+    drivers: Drivers,
+}
+
+/// By the name of the cluster.
+type Drivers = BTreeMap<String, Arc<ReloadingDriver>>;
+
+impl Reloader {
+    /// `configuration` was read from `file`. Also returns its clusters.
+    ///
+    /// # Errors
+    /// If an address is invalid.
+    pub fn new(
+        file: PathBuf,
+        configuration: &Configuration,
+    ) -> Result<(Self, Vec<ClusterSetup>), ConfigurationError> {
+        let (drivers, setups) = connect(configuration, |_| None)?;
+        let reloader = Self {
+            file,
+            started: configuration.clone(),
+            running: configuration.clone(),
+            drivers,
+        };
+        Ok((reloader, setups))
+    }
+
+    /// Applies the files. `site` is the URL of Quorate in browsers.
+    ///
+    /// # Errors
+    /// Why nothing was applied, one problem on each line. That is recorded, and an issue.
+    pub async fn reload(&mut self, control: &Control, site: &Url) -> Result<Reloaded, String> {
+        let reloaded = self.apply(control, site).await;
+        match &reloaded {
+            Ok(summary) => tracing::info!("{summary}"),
+            Err(why) => {
+                tracing::error!(
+                    why,
+                    "cannot reload the configuration; the previous one stays in use"
+                );
+                control.reject_configuration(why).await;
+            }
+        }
+        reloaded
+    }
+
+    async fn apply(&mut self, control: &Control, site: &Url) -> Result<Reloaded, String> {
+        let new = Configuration::read(&self.file).map_err(|error| error.to_string())?;
+        let receivers = notifications::receivers(&new.notify).map_err(|error| error.to_string())?;
+        let kept = |cluster: &Cluster| {
+            let (name, mut running) = (cluster.name(), self.running.clusters.iter());
+            running.find(|it| it.name() == name && it.has_addresses_of(cluster))?;
+            self.drivers.get(name).cloned()
+        };
+        let (drivers, clusters) = connect(&new, kept).map_err(|error| error.to_string())?;
+        let summary = new.difference(&self.running, &self.started);
+        let reload = Reload {
+            clusters,
+            approvals: new.approvals.clone(),
+            storage: new.storage.clone(),
+            schedules: new.schedules.clone(),
+            snapshots: new.snapshots,
+            defragmentation: new
+                .clusters
+                .iter()
+                .filter_map(|it| it.defragment.clone())
+                .collect(),
+            receivers: receivers
+                .into_iter()
+                .map(|it| it.linking_to(site))
+                .collect(),
+            version: new.version.clone(),
+            summary: summary.clone(),
+        };
+        control.reload(reload).await.map_err(|error| {
+            let problem = error.problem();
+            format!("{} {}", problem.title, problem.hint)
+        })?;
+        for cluster in &new.clusters {
+            if let Some(driver) = drivers.get(cluster.name()) {
+                driver.read_files_of(cluster);
+            }
+        }
+        (self.running, self.drivers) = (new, drivers);
+        Ok(summary)
+    }
+}
+
+/// The clusters of `configuration`, each with the driver that `kept` returns, or a new one. Connects to nothing yet.
+///
+/// # Errors
+/// If an address is invalid.
+pub fn connect(
+    configuration: &Configuration,
+    kept: impl Fn(&Cluster) -> Option<Arc<ReloadingDriver>>,
+) -> Result<(Drivers, Vec<ClusterSetup>), ConfigurationError> {
+    let (mut drivers, mut setups, mut problems) = (Drivers::new(), Vec::new(), Vec::new());
+    for cluster in &configuration.clusters {
+        match kept(cluster).map_or_else(|| ReloadingDriver::follow(cluster), Ok) {
+            Ok(driver) => {
+                setups.push(cluster.setup(driver.clone()));
+                drivers.insert(cluster.name().to_owned(), driver);
+            }
+            Err(error) => problems.push(format!("cluster {}: {error}", cluster.name())),
+        }
+    }
+    match problems.is_empty() {
+        true => Ok((drivers, setups)),
+        false => Err(ConfigurationError { problems }),
+    }
+}

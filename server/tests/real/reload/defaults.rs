@@ -1,0 +1,145 @@
+use std::fs;
+
+use quorate_test_support::{
+    console::watching::until,
+    hashicorp_raft::{Nodes, TOKEN},
+};
+use serde_json::Value;
+
+use crate::program::Program;
+
+fn simulated(name: &str) -> String {
+    format!("[[clusters]]\nname = \"{name}\"\nkind = \"simulated\"\n")
+}
+
+fn is_led(view: &Value) -> bool {
+    view["leader"]["status"] == "agreed"
+}
+
+/// The next step of the issue with this code, if it exists.
+async fn advice(program: &Program, code: &str) -> Option<String> {
+    let problems: Value = serde_json::from_str(&program.get("/api/v1/problems").await).unwrap();
+    let mut problems = problems["items"].as_array().unwrap().iter();
+    let found = problems.find(|it| it["code"] == code)?;
+    Some(found["hint"].as_str().unwrap().to_owned())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn added_file_applies_on_sighup_and_removal_ends_metrics() {
+    let program = Program::start(&simulated("blue"), &[]).await;
+    fs::create_dir(program.path("quorate.d")).unwrap();
+    let file = program.path("quorate.d/green.toml");
+    fs::write(&file, simulated("green")).unwrap();
+    fs::write(program.path("quorate.d/green.toml~"), "no TOML").unwrap();
+    program.hang_up();
+    program.wait_for_view("green", "a leader", is_led).await;
+    assert!(program.get("/metrics").await.contains("cluster=\"green\""));
+
+    fs::remove_file(file).unwrap();
+    let removed = "Reloaded the configuration. Removed cluster green.\n";
+    assert_eq!(program.reload().await, (0, removed.to_owned()));
+    let metrics = program.get("/metrics").await;
+    assert!(metrics.contains("cluster=\"blue\"") && !metrics.contains("green"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn invalid_file_is_an_issue_until_corrected() {
+    let program = Program::start(&simulated("blue"), &[]).await;
+    fs::create_dir(program.path("quorate.d")).unwrap();
+    let file = program.path("quorate.d/green.toml");
+    for (text, problem) in [
+        (
+            simulated("green") + "tag = []",
+            "clusters[0].tag: unknown key",
+        ),
+        (
+            simulated("blue"),
+            "clusters[0].name: \"blue\" is listed twice",
+        ),
+        (simulated("green") + "tags = [", "line 4: not valid TOML"),
+        (
+            "server.listen = \"[::1]:1\"".to_owned(),
+            "server.listen: is also set",
+        ),
+    ] {
+        fs::write(&file, text).unwrap();
+        let (code, output) = program.reload().await;
+        let expected = format!("{file}: {problem}");
+        assert!(code == 2 && output.contains(&expected), "{output}");
+        let advice = advice(&program, "configuration-rejected").await.unwrap();
+        assert!(advice.contains("`sudo quorate reload`") && advice.contains(&expected));
+        program.wait_for_view("blue", "a leader", is_led).await;
+    }
+    fs::write(&file, simulated("green")).unwrap();
+    program.write(&(simulated("blue") + "tags = ["));
+    assert_eq!(program.reload().await.0, 2);
+    let found = advice(&program, "configuration-rejected").await.unwrap();
+    assert!(found.contains("line 7: not valid TOML"), "{found}");
+
+    program.write(&simulated("blue"));
+    assert_eq!(program.reload().await.0, 0);
+    assert_eq!(advice(&program, "configuration-rejected").await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_that_need_a_restart_are_named_until_then() {
+    let mut program = Program::start(&simulated("blue"), &[]).await;
+    program.write(&(simulated("blue") + "tags = [\"a\"]\n[identity]\nsession_idle = \"1h\"\n"));
+    let restart = "Restart Quorate to apply identity.session_idle.";
+    for changed in [" Changed cluster blue.", ""] {
+        let expected = format!("Reloaded the configuration.{changed} {restart}\n");
+        assert_eq!(program.reload().await, (0, expected));
+    }
+    assert_eq!(advice(&program, "restart-needed").await.unwrap(), restart);
+    program.restart().await;
+    assert_eq!(advice(&program, "restart-needed").await, None);
+
+    program.stop().await;
+    let (code, output) = program.reload().await;
+    assert!(code == 1 && output.contains("no server runs"), "{output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn missing_credential_is_the_issue_of_its_cluster() {
+    let nodes = Nodes::start();
+    let agents = |file: &str| {
+        let seeds = nodes.origins();
+        let cluster = format!("name = \"a\"\nkind = \"agent\"\nseeds = {seeds:?}");
+        format!(
+            "{}[[clusters]]\n{cluster}\ntoken_file = \"DIR/{file}\"\n",
+            simulated("blue")
+        )
+    };
+    let mut program = Program::start(&agents("token"), &[]).await;
+    // The second start knows the members, and must not blame them.
+    for _ in 0..2 {
+        program.wait_for_view("blue", "a leader", is_led).await;
+        let has_issue = |view: &Value| view["findings"][0]["code"] == "credential-unreadable";
+        let view = program.wait_for_view("a", "the issue", has_issue).await;
+        let findings = view["findings"].as_array().unwrap();
+        assert_eq!(
+            (findings.len(), &view["verdict"]),
+            (1, &"unknown".into()),
+            "{view:#}"
+        );
+        assert!(findings[0]["text"].to_string().contains("token_file"));
+
+        fs::write(program.path("token"), TOKEN).unwrap();
+        let is_fine = |view: &Value| is_led(view) && !has_issue(view);
+        program.wait_for_view("a", "a leader", is_fine).await;
+        program.stop().await;
+        fs::remove_file(program.path("token")).unwrap();
+        program.restart().await;
+    }
+
+    fs::write(program.path("other"), TOKEN).unwrap();
+    program.write(&agents("other"));
+    assert_eq!(program.reload().await.0, 0);
+    program.wait_for_view("a", "a leader", is_led).await;
+    // The credential in use stays.
+    program.write(&agents("gone"));
+    assert_eq!(program.reload().await.0, 0);
+    let issue = async || advice(&program, "credential-unreadable").await;
+    until("the missing file is an issue", 30, issue).await;
+    program.wait_for_view("a", "a leader", is_led).await;
+}
