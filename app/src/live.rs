@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 use quorate_domain::{
-    event::Event,
+    activity::ActivityItem,
     health::Finding,
     problem::Problem,
     timestamp::Timestamp,
@@ -35,7 +35,7 @@ pub struct PageState {
     /// The cluster of a cluster page.
     pub cluster: Option<ClusterView>,
     /// The activity list, newest first.
-    pub events: Vec<Event>,
+    pub events: Vec<ActivityItem>,
     /// The running and newest changes of the cluster or of all clusters; a single one for a
     /// change's page. See [`parsed`].
     pub changes: Vec<Value>,
@@ -259,7 +259,10 @@ pub fn emergency_notice(open: bool) -> Memo<Option<String>> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_domain::{event::EventKind, job::ChangeState};
+    use quorate_domain::{
+        activity::{ActivityKind, ActivityTone},
+        job::ChangeState,
+    };
     use serde_json::json;
 
     use super::*;
@@ -304,13 +307,16 @@ mod tests {
     fn page_state_survives_serialization() {
         let state = PageState {
             cluster: Some(sample::view()),
-            events: vec![Event {
+            events: vec![ActivityItem {
                 id: u64::MAX,
                 at: Timestamp::from_unix_ms(1_795_270_972_412),
-                cluster: sample::view().name,
-                what: EventKind::LeaderLost {
-                    member: "n1".into(),
-                },
+                cluster: Some(sample::view().name),
+                kind: ActivityKind::Leader,
+                tone: ActivityTone::Warning,
+                title: "demo lost its leader n1".to_owned(),
+                detail: String::new(),
+                change: None,
+                plan: None,
             }],
             changes: vec![serde_json::json!(crate::rendered::change(
                 ChangeState::Running

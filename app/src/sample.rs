@@ -243,10 +243,10 @@ pub fn view() -> ClusterView {
             ..SnapshotStatus::default()
         },
         tolerance_history: vec![
-            (now().minus_ms(90_000_000), 2),
-            (now().minus_ms(36_000_000), 1),
-            (now().minus_ms(28_000_000), 2),
-            (now().minus_ms(14_000_000), 1),
+            (now().minus_ms(90_000_000), Some(2)),
+            (now().minus_ms(36_000_000), Some(1)),
+            (now().minus_ms(28_000_000), Some(2)),
+            (now().minus_ms(14_000_000), Some(1)),
         ],
     }
 }

@@ -44,11 +44,11 @@ async function scrollToEnd(page: Page) {
   await until("the last row", hasAllRows, { every: 100 });
 }
 
-/** The issues in the history of all clusters. */
+/** The issues that have started in all clusters. */
 async function alarms(rest: Rest): Promise<number> {
-  const events: { event: string }[] = [];
-  for (const name of clusterNames(CLUSTERS)) events.push(...(await rest.get(`/clusters/${name}/history`)).items);
-  return events.filter(({ event }) => event === "finding_raised").length;
+  const items: { cluster: string | null; tone: string }[] = [];
+  for (const name of clusterNames(CLUSTERS)) items.push(...(await rest.get(`/activity?cluster=${name}&kind=issue`)).items);
+  return items.filter(({ cluster, tone }) => cluster !== null && tone !== "ok").length;
 }
 
 async function measure(kind: string, served: CountedConsole, page: Page) {

@@ -13,7 +13,7 @@ mod types;
 
 pub use rules::{
     access::{approval, password, permission},
-    control_chars, health,
+    activity, control_chars, health,
     observe::{groups, identity, lag, leader, outside_change, participation, quorum, readiness},
     planning::{change, maintenance, plan, plan::recovery, policy},
     preflight, snapshots, view,

@@ -4,6 +4,7 @@
 //! A rule re-exports its data from `types`, so that other crates find both in one place.
 
 pub mod access;
+pub mod activity;
 pub mod control_chars;
 mod findings;
 pub mod health;

@@ -1,6 +1,7 @@
 //! The catalogue of all sentences that Quorate shows, by code. English now, other languages to
 //! follow: no other module may contain text for people. Depends on `types`, not on `rules`.
 
+mod activity;
 mod backends;
 mod changes;
 mod clusters;
@@ -21,6 +22,7 @@ mod round_trips;
 mod store;
 mod zones;
 
+pub use activity::*;
 pub use backends::*;
 pub use changes::*;
 pub use clusters::*;

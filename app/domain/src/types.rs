@@ -3,6 +3,7 @@
 
 mod access;
 pub mod action;
+mod activity;
 mod actor;
 mod approval;
 pub mod audit;
@@ -43,11 +44,11 @@ mod view;
 mod zone;
 
 pub use self::{
-    access::*, action::*, actor::*, approval::*, capability::Capability, change::*, check::*,
-    cluster::*, event::*, finding::*, group::*, history::*, job::*, leadership::*, maintenance::*,
-    member::*, next_step::*, observation::*, picture::*, plan::*, policy::*, quorum::*,
-    recovery::*, response::*, restore_test::*, restriction::*, snapshot::*, state::*, timestamp::*,
-    traffic::*, view::*, zone::*,
+    access::*, action::*, activity::*, actor::*, approval::*, capability::Capability, change::*,
+    check::*, cluster::*, event::*, finding::*, group::*, history::*, job::*, leadership::*,
+    maintenance::*, member::*, next_step::*, observation::*, picture::*, plan::*, policy::*,
+    quorum::*, recovery::*, response::*, restore_test::*, restriction::*, snapshot::*, state::*,
+    timestamp::*, traffic::*, view::*, zone::*,
 };
 pub(crate) use peer_address::{ETCD_CLIENT_PORT, PeerAddress};
 pub(crate) use release::Release;

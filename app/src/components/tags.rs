@@ -2,8 +2,8 @@
 
 use leptos::prelude::*;
 use quorate_domain::{
-    cluster::Role, health::Severity, job::ChangeState, maintenance::MaintenanceState,
-    plan::PlanState, view::MemberState,
+    activity::ActivityTone, cluster::Role, health::Severity, job::ChangeState,
+    maintenance::MaintenanceState, plan::PlanState, view::MemberState,
 };
 
 use crate::words;
@@ -79,6 +79,16 @@ impl Tone {
             Severity::Critical => Self::Bad,
             Severity::Warning => Self::Warn,
             Severity::Info => Self::Plain,
+        }
+    }
+
+    #[must_use]
+    pub const fn of_activity(tone: ActivityTone) -> Self {
+        match tone {
+            ActivityTone::Neutral | ActivityTone::Planned => Self::Plain,
+            ActivityTone::Ok => Self::Ok,
+            ActivityTone::Warning => Self::Warn,
+            ActivityTone::Critical => Self::Bad,
         }
     }
 

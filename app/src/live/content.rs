@@ -3,6 +3,7 @@
 use crate::pages::snapshots::is_about_snapshots;
 use quorate_control::{Control, ControlError, Operator};
 use quorate_domain::{
+    activity,
     health::{FindingCode, Severity},
     job::Change,
     maintenance::{Maintenance, MaintenanceState},
@@ -59,7 +60,7 @@ pub async fn page_state(
         Topic::Fleet => {
             let rows = control.monitor.rows(operator);
             state.fleet = rows.iter().map(|row| list_row(row)).collect();
-            state.events = control.monitor.events(operator, None, 12).await?;
+            state.events = activity::digest(&control.monitor.events(operator, None, 12).await?);
         }
         Topic::Issues => {
             let rows = control.monitor.rows(operator);
@@ -85,7 +86,8 @@ pub async fn page_state(
             };
             changes.truncate(5);
             state.changes = json(&changes);
-            state.events = control.monitor.events(operator, Some(name), 30).await?;
+            state.events =
+                activity::digest(&control.monitor.events(operator, Some(name), 30).await?);
         }
         Topic::Changes => {
             state.changes = json(&control.changes.list(operator, None, None, 100).await?.items);

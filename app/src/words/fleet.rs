@@ -1,7 +1,7 @@
 //! Text for the start page.
 
 use quorate_domain::{
-    event::{Event, EventKind},
+    activity::ActivityItem,
     health::Verdict,
     view::{ClusterSummary, is_leaderless, needs_attention},
 };
@@ -169,13 +169,13 @@ pub const fn degraded_note(clusters: usize) -> &'static str {
 
 /// Where the newest change runs or ran.
 #[must_use]
-pub fn newest_change(events: &[Event], running: u32) -> String {
-    let is_change = |event: &&Event| matches!(event.what, EventKind::Change { .. });
-    match (events.iter().find(is_change), running) {
+pub fn newest_change(events: &[ActivityItem], running: u32) -> String {
+    let newest = events.iter().find(|it| it.change.is_some());
+    match (newest.and_then(|it| it.cluster.as_ref()), running) {
         (None, 0) => "none recently".to_owned(),
         (None, _) => "see Changes".to_owned(),
-        (Some(event), 0) => format!("latest: {}", event.cluster),
-        (Some(event), _) => format!("newest: {}", event.cluster),
+        (Some(cluster), 0) => format!("latest: {cluster}"),
+        (Some(cluster), _) => format!("newest: {cluster}"),
     }
 }
 

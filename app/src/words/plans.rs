@@ -180,10 +180,11 @@ pub fn step_state(step: &PlanStep) -> String {
             };
             format!("{how} {} UTC", ended.clock())
         }
-        (PlanStepState::Done, Some((began, ended))) => {
+        // Less would be shown as "0.0 s".
+        (PlanStepState::Done, Some((began, ended))) if ended.since(began) >= 100 => {
             format!("done in {}", duration(ended.since(began)))
         }
-        (PlanStepState::Done, None) => "done".to_owned(),
+        (PlanStepState::Done, _) => "done".to_owned(),
         (PlanStepState::Failed, _) => "failed".to_owned(),
         (PlanStepState::Pending | PlanStepState::Current, _) => String::new(),
     }

@@ -41,6 +41,9 @@ async fn delete_expired(control: &Control, permit: &DeletionPermit) {
     if let Err(error) = control.changes.change_table.delete_old_keys(before).await {
         tracing::warn!(%error, "cannot remove old Idempotency-Keys");
     }
+    if let Err(error) = control.monitor.delete_old_activity(permit).await {
+        tracing::warn!(%error, "cannot remove old activity");
+    }
     let away = permit.now().minus_ms(GROUPS_KEPT_MS);
     let users = &control.access.external_user_table;
     if let Err(error) = users.delete_inactive(away).await {

@@ -28,6 +28,7 @@ use crate::{
         clusters,
         events::{self, EventLog},
         problems,
+        states::StateLog,
         store::{ClusterTable, EventTable},
     },
     notify::store::NotificationTable,
@@ -85,6 +86,7 @@ impl Control {
         for monitor in control.monitor.clusters.values() {
             control.snapshots.update_status(&monitor).await?;
         }
+        control.monitor.record_start(&control.version).await?;
         // Before the first poll, which would take the effect of an open change for one from outside.
         let awaiting_approval = jobs::resume(&control.changes).await?;
         control.maintenance.load().await?;
@@ -166,6 +168,7 @@ impl Control {
             access: access.clone(),
             clusters: Arc::new(clusters),
             events: Arc::new(events),
+            states: Arc::new(StateLog::new(database.clone())),
             cluster_table,
             poll_slots: Arc::default(),
             identities: Arc::default(),
@@ -251,6 +254,7 @@ impl Control {
         core.loops
             .spawn(self.notifications.clone().watch_findings());
         core.loops.spawn(housekeeping::run(self.clone()));
+        core.loops.spawn(monitor.clone().save_states());
         core.loops.spawn(problems::watch(monitor.clone()));
         core.loops.spawn(refusals::summarize(Arc::clone(core)));
         core.loops.spawn(anchor::save_checkpoints(Arc::clone(core)));
@@ -296,6 +300,7 @@ impl Control {
         core.log.end_tasks().await;
         core.loops.close();
         core.loops.wait().await;
+        self.monitor.record_stop().await;
         // Events of the last polls, which ended after the stop was recorded.
         let last = events.flush(EVENTS_WAIT).await.saturating_sub(unsaved);
         if last > 0 {

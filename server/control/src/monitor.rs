@@ -7,6 +7,7 @@ use quorate_database::Reserve;
 
 use crate::{Access, Core};
 
+pub(crate) mod activity;
 mod cluster_client;
 mod cluster_metrics;
 pub(crate) mod clusters;
@@ -17,6 +18,7 @@ pub(crate) mod join_rules;
 pub(crate) mod member_names;
 pub(crate) mod problems;
 mod registry;
+pub(crate) mod states;
 pub(crate) mod store;
 pub(crate) mod viewers;
 pub(crate) mod watch;
@@ -36,6 +38,7 @@ pub struct Monitor {
     /// The registry: all configured clusters.
     pub(crate) clusters: Arc<Registry>,
     pub(crate) events: Arc<EventLog>,
+    pub(crate) states: Arc<states::StateLog>,
     pub(crate) cluster_table: ClusterTable,
     pub(crate) poll_slots: Arc<watch::PollSlots>,
     pub(crate) identities: Arc<watch::Identities>,

@@ -20,6 +20,7 @@ use tokio::{sync::watch, time::Instant};
 
 use crate::{Core, Monitor, Result};
 
+mod activity;
 mod receiver_state;
 pub(crate) mod store;
 
@@ -313,6 +314,9 @@ impl Delivery {
             "quorate_notifications_total", "receiver" => name.clone(), "result" => result_label
         )
         .increment(1);
+        if result.is_ok() {
+            activity::record(&self.service.monitor, name, &notification.issues);
+        }
         let mut failing = self.service.monitor.failing_receivers.0.lock();
         match result {
             Ok(()) => {

@@ -22,6 +22,7 @@ use crate::{
     Operator, Page, Result, Snapshots,
 };
 
+mod activity;
 mod approvals;
 mod commands;
 pub(crate) mod defragmentation;
@@ -175,6 +176,7 @@ impl Plans {
     fn show(&self, run: &PlanRun, plan: Plan) {
         // Before the plan disappears, so that no policy acts in between.
         self.restrain_policy(&plan);
+        activity::record_plan(&self.monitor, Some(run.plan().state), &plan);
         // The cluster may show the plan of a person while a proposal ends.
         let was_shown = plan::summary(&run.plan()).is_some()
             || !plan.state.is_final() && plan.state != PlanState::Proposed;

@@ -205,6 +205,24 @@ pub static OPEN_MAINTENANCE: Limit = Limit::new(
     "The request is rejected until another one has ended.",
 );
 
+/// Events of all clusters and groups in the store, each about 300 bytes.
+pub static ACTIVITY_EVENTS: Limit = Limit::new(
+    "activity-events",
+    500_000,
+    "events in the activity",
+    per(Holder::Cluster, 10_000),
+    "The oldest events are deleted before they are 30 days old.",
+);
+
+/// Rows behind the lanes of the activity and the chart of tolerated failures.
+pub static ACTIVITY_STATES: Limit = Limit::new(
+    "activity-states",
+    2_000,
+    "changes of state per cluster",
+    None,
+    "The oldest ones are deleted, and their time is shown as not watched.",
+);
+
 /// Snapshots and audit log exports that clients download from the disk.
 pub static DOWNLOADS: Limit = Limit::new(
     "downloads",
@@ -320,6 +338,8 @@ pub static ALL: &[&Limit] = &[
     &SNAPSHOT_SILENCE,
     &WAITING_APPROVALS,
     &OPEN_MAINTENANCE,
+    &ACTIVITY_EVENTS,
+    &ACTIVITY_STATES,
     &DOWNLOADS,
     &DOWNLOAD_BYTES,
     &PASSKEYS,

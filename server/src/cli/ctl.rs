@@ -1,5 +1,6 @@
 //! `quorate ctl`: the remote client. It uses only the REST API.
 
+mod activity;
 mod approval;
 mod change;
 mod client;
@@ -202,6 +203,8 @@ enum Command {
         #[command(flatten)]
         read: ReadArgs,
     },
+    /// Show what happened: elections, issues, changes, plans and more, oldest first
+    Activity(activity::ActivityArgs),
     /// Print the audit log, oldest entries first
     Audit {
         /// Show only entries from this time on, such as 2026-11-21T14:00:00Z
@@ -300,6 +303,7 @@ async fn execute(client: &Client, command: Command) -> Exit {
         Command::Plan(command) => command.execute(client).await,
         Command::Policy(command) => command.execute(client).await,
         Command::Changes { cluster, read } => show::changes(client, cluster, &read).await,
+        Command::Activity(args) => args.execute(client).await,
         Command::Audit {
             from,
             to,

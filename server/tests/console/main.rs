@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod access_coverage;
+mod activity;
 mod advice_coverage;
 mod approvals;
 mod assertions;

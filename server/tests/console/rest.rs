@@ -320,55 +320,55 @@ async fn rejection_names_the_violated_rule() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn events_are_sorted_paged_and_filtered_by_time() {
+async fn activity_is_sorted_paged_and_filtered() {
     let console = Running::start().await;
     let viewer = Caller::new(&console, AccessRole::Viewer).await;
-    let history = async |query: &str| {
-        let (status, list) = viewer.get(&format!("/clusters/sim/history{query}")).await;
+    let activity = async |query: &str| {
+        let (status, list) = viewer.get(&format!("/activity?cluster=sim{query}")).await;
         assert_eq!(status, 200, "{list}");
         list
     };
     console.cluster.elect("n2");
     let mut first_page = Value::Null;
     until("the election is reported", async || {
-        first_page = history("").await;
+        first_page = activity("").await;
         let mut events = first_page["items"].as_array().unwrap().iter();
-        events.any(|event| event["event"] == "leader_agreed" && event["member"] == "n2")
+        events.any(|event| event["title"] == "n2 became leader of sim")
     })
     .await;
     let events = first_page["items"].as_array().unwrap();
     let number = |event: &Value| event["id"].as_u64().unwrap();
-    assert!(events.is_sorted_by_key(number), "{first_page}");
-    assert!(
-        events.len() > 1,
-        "its first leader is reported too: {first_page}"
-    );
+    assert!(events.iter().rev().is_sorted_by_key(number), "{first_page}");
     assert_eq!(first_page["next"], Value::Null);
+    let (newest, oldest) = (&events[0], events.last().unwrap());
+    assert_eq!(oldest["title"], "Quorate started");
 
     // The same result page by page; more events may have arrived since.
-    let (mut paged, mut after) = (Vec::new(), String::new());
-    while paged.len() < events.len() {
-        let page = history(&format!("?limit=1{after}")).await;
+    let (mut paged, mut after) = (Vec::new(), Some((number(newest) + 1).to_string()));
+    while let Some(cursor) = after {
+        let page = activity(&format!("&limit=1&after={cursor}")).await;
         paged.extend(page["items"].as_array().unwrap().iter().cloned());
-        after = format!("&after={}", number(paged.last().unwrap()));
+        after = page["next"].as_str().map(str::to_owned);
     }
     assert_eq!(&paged, events);
 
-    let (first, last) = (&events[0], events.last().unwrap());
-    let until_first = format!("?to={}", first["at"].as_str().unwrap());
-    let early = history(&until_first).await;
-    assert_eq!(&early["items"][0], first);
-    let later = history(&format!("?from={}", last["at"].as_str().unwrap())).await;
     let at = |event: &Value| event["at"].as_str().unwrap().to_owned();
+    let early = activity(&format!("&to={}", at(oldest))).await;
+    let early = early["items"].as_array().unwrap();
+    assert!(early.contains(oldest) && early.iter().all(|event| at(event) <= at(oldest)));
+    let later = activity(&format!("&from={}", at(newest))).await;
     let later = later["items"].as_array().unwrap();
-    assert!(later.contains(last) && later.iter().all(|event| at(event) >= at(last)));
-    let none = history("?from=2999-01-01T00:00:00Z").await;
+    assert!(later.contains(newest) && later.iter().all(|event| at(event) >= at(newest)));
+    let none = activity("&from=2999-01-01T00:00:00Z").await;
     assert_eq!(none["items"], body!([]));
+    let own = activity("&kind=quorate,snapshot").await;
+    assert_eq!(own["items"], Value::Array(vec![oldest.clone()]));
     for (path, status) in [
-        ("/clusters/sim/history?from=yesterday", 400),
-        ("/clusters/sim/history?since=2026-01-01T00:00:00Z", 400),
-        ("/clusters/sim/history?group=default", 404),
-        ("/clusters/nowhere/history", 404),
+        ("/activity?from=yesterday", 400),
+        ("/activity?since=2026-01-01T00:00:00Z", 400),
+        ("/activity?kind=leader,weather", 400),
+        ("/activity?cluster=sim/default", 404),
+        ("/activity?cluster=nowhere", 404),
     ] {
         assert_eq!(viewer.get(path).await.0, status, "{path}");
     }

@@ -11,6 +11,7 @@ mod etcd;
 mod hashicorp_raft;
 mod maintenance;
 mod moved_voter;
+mod night;
 mod openbao;
 mod openraft;
 mod plans;

@@ -1,5 +1,5 @@
 //! Merges each poll into the history of a cluster: restarts, lag with hysteresis, changes of the
-//! leader and of the tolerance, and when each finding began.
+//! leader, and when each finding began.
 
 use crate::rules::{
     findings,
@@ -27,9 +27,6 @@ const LAG_SAMPLE_EVERY_MS: u64 = 10_000;
 /// The part of a longer time between two polls that counts as observed, in milliseconds. A leader that
 /// is missing in a poll may have been lost just before it.
 const OBSERVED_MS: u64 = 5_000;
-
-/// How long the tolerance history is kept, in milliseconds.
-const TOLERANCE_KEPT_MS: u64 = 24 * 3_600_000;
 
 /// A poll that is dated further ahead was made before the clock was set back, in milliseconds.
 const CLOCK_STEP_MS: u64 = 5_000;
@@ -77,14 +74,12 @@ pub fn remember(
     let status = ClusterStatus::new(registration, observation, &next, work, now);
     let leader = status.leader.clone();
     let found = findings::findings(&status);
-    let tolerates = findings::safe_quorum(&status, &found).tolerates;
     let start_times = findings::start_times(found);
     let is_planned = next
         .leader
         .as_ref()
         .is_some_and(|id| findings::work::hands_over(work, id));
     next.update_leader(leader, is_planned, now);
-    next.record_tolerance(tolerates, now);
     next.finding_since = start_times;
     next
 }
@@ -104,7 +99,6 @@ impl Memory {
         if polled_at.is_none_or(|at| at.since(now) <= CLOCK_STEP_MS) {
             return self;
         }
-        self.tolerance_history.retain(|(at, _)| *at <= now);
         let trends = &mut self.trends;
         trends.leader_changes.retain(|at| *at <= now);
         trends.automatic_removals.retain(|_, at| *at <= now);
@@ -115,7 +109,6 @@ impl Memory {
             last_snapshot_at: self.last_snapshot_at,
             snapshots: self.snapshots,
             restore_tests: self.restore_tests,
-            tolerance_history: self.tolerance_history,
             ..Self::default()
         }
     }
@@ -312,19 +305,6 @@ impl Memory {
         }
         self.leader = leader.member;
         self.leader_term = leader.term.or(self.leader_term.filter(|_| same));
-    }
-
-    fn record_tolerance(&mut self, tolerates: Option<i64>, now: Timestamp) {
-        let Some(tolerates) = tolerates else { return };
-        let history = &mut self.tolerance_history;
-        if history.last().is_none_or(|(_, last)| *last != tolerates) {
-            history.push((now, tolerates));
-        }
-        // The sample that was current at the start of the window stays: it is the window's first
-        // value.
-        let began = now.minus_ms(TOLERANCE_KEPT_MS);
-        let older = history.iter().take_while(|(at, _)| *at < began).count();
-        history.drain(..older.saturating_sub(1));
     }
 }
 

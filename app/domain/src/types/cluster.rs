@@ -149,6 +149,21 @@ pub struct Member {
     pub wanted_role: Option<Role>,
 }
 
+impl Member {
+    /// For sentences: the address instead of a generated ID, which is the name of an etcd member until
+    /// it starts.
+    #[must_use]
+    pub fn label(&self) -> &str {
+        let id = self.id.as_str();
+        let is_generated = id.len() >= 12 && id.bytes().all(|it| it.is_ascii_hexdigit());
+        if is_generated && self.name == id {
+            &self.address
+        } else {
+            &self.name
+        }
+    }
+}
+
 /// The membership of one cluster (or group) as one node reports it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {

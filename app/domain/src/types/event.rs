@@ -1,23 +1,41 @@
-//! The activity of a cluster: elections, findings, changes and snapshots on one timeline.
+//! What happened, as it is stored. `text::activity_item` puts it into words.
 
-use serde::{
-    Deserialize, Deserializer, Serialize,
-    de::{DeserializeOwned, Error as _},
-};
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    ChangeId, ChangeState, ClusterName, FindingCode, MemberId, Severity, Term, Timestamp,
+    ActivityKind, ChangeId, ChangeState, ClusterName, FindingCode, MemberId, PlanState, Severity,
+    Term, Timestamp,
 };
 
-/// One line of the activity list.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Event {
     pub id: u64,
     pub at: Timestamp,
+    /// Empty for Quorate itself; `cluster/group` for a group.
     pub cluster: ClusterName,
     #[serde(flatten)]
+    pub context: EventContext,
+    #[serde(flatten)]
     pub what: EventKind,
+}
+
+/// What is known only at the time of an event.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EventContext {
+    /// The name of its member, if that was a member then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member_name: Option<String>,
+    /// The plan that it belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<String>,
+}
+
+/// Who asked for a change, a plan or a maintenance, and why.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EventCause {
+    pub actor: String,
+    pub reason: String,
+    pub ticket: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -30,18 +48,24 @@ pub enum EventKind {
     LeaderLost {
         member: MemberId,
     },
+    QuorumLost {
+        text: String,
+    },
+    QuorumRegained {
+        lasted_ms: u64,
+    },
     FindingRaised {
-        #[serde(deserialize_with = "from_name")]
         code: FindingCode,
         member: Option<MemberId>,
         severity: Severity,
         text: String,
     },
     FindingCleared {
-        #[serde(deserialize_with = "from_name")]
         code: FindingCode,
         member: Option<MemberId>,
+        severity: Severity,
         text: String,
+        lasted_ms: u64,
     },
     MembershipChanged {
         text: String,
@@ -51,22 +75,104 @@ pub enum EventKind {
         text: String,
     },
     Change {
-        /// On the wire, `id` is the ID of the event itself.
+        /// In the store, `id` is the ID of the event itself.
         #[serde(rename = "change")]
         id: ChangeId,
-        #[serde(deserialize_with = "from_name")]
         state: ChangeState,
-        text: String,
-        actor: String,
-        ticket: Option<String>,
+        title: String,
+        outcome: Option<String>,
+        cause: EventCause,
+        is_snapshot: bool,
+        /// It is part of a plan or a maintenance.
+        is_step: bool,
+    },
+    Plan {
+        title: String,
+        state: PlanState,
+        was_paused: bool,
+        /// How it ended, or why it is paused.
+        outcome: Option<String>,
+        cause: EventCause,
+        /// Since its first step began.
+        lasted_ms: u64,
+    },
+    MaintenanceStarted {
+        members: Vec<String>,
+        expected_ms: u64,
+        cause: EventCause,
+    },
+    MaintenanceEnded {
+        members: Vec<String>,
+        lasted_ms: u64,
+        outcome: Option<String>,
+    },
+    Notified {
+        receiver: String,
+        /// The texts of the first issues that started.
+        started: Vec<String>,
+        /// The number of further issues that started.
+        more: u64,
+        ended: u64,
+    },
+    Started {
+        version: String,
+        /// Since the previous run; `None` at the first start.
+        gap_ms: Option<u64>,
+    },
+    Stopped {
+        /// False for a crash, which the next start records.
+        is_orderly: bool,
     },
 }
 
-/// Reads a large enum through a `Value`. Directly inside a tagged enum, serde would add a second copy
-/// of its names, matched byte by byte, to the browser's program.
-fn from_name<'de, D: Deserializer<'de>, T: DeserializeOwned>(from: D) -> Result<T, D::Error> {
-    let name = Value::String(String::deserialize(from)?);
-    T::deserialize(&name).map_err(D::Error::custom)
+impl EventKind {
+    #[must_use]
+    pub const fn activity_kind(&self) -> ActivityKind {
+        match self {
+            Self::LeaderAgreed { .. } | Self::LeaderLost { .. } => ActivityKind::Leader,
+            Self::QuorumLost { .. }
+            | Self::QuorumRegained { .. }
+            | Self::FindingRaised { .. }
+            | Self::FindingCleared { .. } => ActivityKind::Issue,
+            Self::Change {
+                is_snapshot: true, ..
+            } => ActivityKind::Snapshot,
+            Self::Change { .. } | Self::MembershipChanged { .. } => ActivityKind::Change,
+            Self::Plan { .. } | Self::Policy { .. } => ActivityKind::Plan,
+            Self::MaintenanceStarted { .. } | Self::MaintenanceEnded { .. } => {
+                ActivityKind::Maintenance
+            }
+            Self::Notified { .. } => ActivityKind::Notification,
+            Self::Started { .. } | Self::Stopped { .. } => ActivityKind::Quorate,
+        }
+    }
+
+    /// The member that it is about.
+    #[must_use]
+    pub const fn member(&self) -> Option<&MemberId> {
+        match self {
+            Self::LeaderAgreed { member, .. } | Self::LeaderLost { member } => Some(member),
+            Self::FindingRaised { member, .. } | Self::FindingCleared { member, .. } => {
+                member.as_ref()
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether it counts as an effect of a running plan. Trouble never does: a row must not hide it.
+    #[must_use]
+    pub const fn is_usual_in_plan(&self) -> bool {
+        match self {
+            Self::LeaderAgreed { .. }
+            | Self::LeaderLost { .. }
+            | Self::MembershipChanged { .. } => true,
+            Self::FindingRaised { severity, .. } | Self::FindingCleared { severity, .. } => {
+                matches!(severity, Severity::Info)
+            }
+            Self::Change { is_step, .. } => *is_step,
+            _ => false,
+        }
+    }
 }
 
 #[cfg(test)]
@@ -95,7 +201,9 @@ mod tests {
             EventKind::FindingCleared {
                 code: FindingCode::MemberUnreachable,
                 member: Some(member),
-                text: "n1 answers again.".to_owned(),
+                severity: Severity::Warning,
+                text: "n1 does not respond.".to_owned(),
+                lasted_ms: 4_000,
             },
             EventKind::MembershipChanged {
                 text: "n2 is now a voter.".to_owned(),
@@ -103,16 +211,23 @@ mod tests {
             EventKind::Change {
                 id: ChangeId("c-1".to_owned()),
                 state: ChangeState::Running,
-                text: "Promote n2".to_owned(),
-                actor: "ada".to_owned(),
-                ticket: None,
+                title: "Promote n2".to_owned(),
+                outcome: None,
+                cause: EventCause::default(),
+                is_snapshot: false,
+                is_step: true,
             },
+            EventKind::Stopped { is_orderly: false },
         ];
         for what in kinds {
             let event = Event {
                 id: 7,
                 at: Timestamp::from_unix_ms(1_795_270_972_412),
                 cluster: ClusterName("demo".to_owned()),
+                context: EventContext {
+                    member_name: Some("bao-1".to_owned()),
+                    plan: Some("p-1".to_owned()),
+                },
                 what,
             };
             let json = serde_json::to_string(&event).unwrap();

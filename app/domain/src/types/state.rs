@@ -60,8 +60,8 @@ pub struct Memory {
     pub lagging_since: BTreeMap<MemberId, Timestamp>,
     /// Lag samples, newest last, at most [`LAG_SAMPLES`] per member, thinned to one per 10 s.
     pub lag_history: BTreeMap<MemberId, Vec<(Timestamp, u64)>>,
-    /// (time, tolerated failures) for each change of the tolerance.
-    pub tolerance_history: Vec<(Timestamp, i64)>,
+    /// The last day of the saved states, as the view shows it.
+    pub tolerance_history: Vec<(Timestamp, Option<i64>)>,
     /// When Quorate last took a snapshot. The store knows it too, this saves a query per page.
     pub last_snapshot_at: Option<Timestamp>,
     pub snapshots: SnapshotStatus,

@@ -108,8 +108,8 @@ pub struct ClusterView {
     pub removes_after_ms: Option<u64>,
     pub thresholds: Thresholds,
     pub read_only: bool,
-    /// (moment, failures tolerated) for the last 24 h, oldest first.
-    pub tolerance_history: Vec<(Timestamp, i64)>,
+    /// (moment, failures tolerated) for the last 24 h, oldest first. `None` begins a gap.
+    pub tolerance_history: Vec<(Timestamp, Option<i64>)>,
     /// The zones of its members, by name.
     pub zones: Vec<Zone>,
     /// Between zones, where the backend reports them.

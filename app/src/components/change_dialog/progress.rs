@@ -44,7 +44,10 @@ fn step(step: &StepRecord) -> AnyView {
         StepState::Unknown => "unknown",
     };
     let took = match (step.started_at, step.ended_at) {
-        (Some(began), Some(ended)) => Some(figures::duration(ended.since(began))),
+        // Less would be shown as "0.0 s".
+        (Some(began), Some(ended)) if ended.since(began) >= 100 => {
+            Some(figures::duration(ended.since(began)))
+        }
         _ => None,
     };
     view! {

@@ -1,4 +1,4 @@
-//! The tolerated failures over the last day, or since monitoring began, as a step line.
+//! The tolerated failures over the last day, or since monitoring began, as a step line with gaps.
 
 use leptos::prelude::*;
 use quorate_domain::timestamp::Timestamp;
@@ -86,8 +86,9 @@ struct Chart {
 
 impl Chart {
     /// `None` while there is no value.
-    fn of(history: &[(Timestamp, i64)], now: Timestamp) -> Option<Self> {
-        let (last_at, last) = *history.last()?;
+    fn of(history: &[(Timestamp, Option<i64>)], now: Timestamp) -> Option<Self> {
+        let (last_at, _) = *history.last()?;
+        let last = history.iter().rev().find_map(|(_, value)| *value)?;
         let now = now.max(last_at);
         let day = now.minus_ms(DAY_MS);
         let begin = history.first().map_or(day, |(first, _)| day.max(*first));
@@ -95,7 +96,11 @@ impl Chart {
         // The value at the start of the day is the newest entry before it.
         let before = history.iter().rposition(|(at, _)| *at < begin).unwrap_or(0);
         let shown = history.get(before..)?;
-        let values = || shown.iter().map(|(_, value)| (*value).max(-1));
+        let values = || {
+            shown
+                .iter()
+                .filter_map(|(_, value)| Some((*value)?.max(-1)))
+        };
         let mut chart = Self {
             path: String::new(),
             lowest: values().min()?.min(0),
@@ -104,16 +109,19 @@ impl Chart {
             begin,
             span: now.since(begin),
         };
-        for ((at, _), value) in shown.iter().zip(values()) {
-            let (x, y) = (decimal(chart.x(*at)), decimal(chart.y(value)));
-            let step = if chart.path.is_empty() {
-                format!("M{x} {y}")
-            } else {
-                format!("H{x}V{y}")
+        let mut is_drawing = false;
+        for (at, value) in shown.iter().chain([&(now, None)]) {
+            let x = decimal(chart.x(*at));
+            let y = value.map(|it| decimal(chart.y(it.max(-1))));
+            let step = match (is_drawing, y) {
+                (true, Some(y)) => format!("H{x}V{y}"),
+                (true, None) => format!("H{x}"),
+                (false, Some(y)) => format!("M{x} {y}"),
+                (false, None) => String::new(),
             };
             chart.path.push_str(&step);
+            is_drawing = value.is_some();
         }
-        chart.path.push_str(&format!("H{}", decimal(chart.x(now))));
         Some(chart)
     }
 
@@ -141,7 +149,7 @@ mod tests {
 
     #[test]
     fn tolerance_line_spans_known_time() {
-        let chart = Chart::of(&[(at(36), 2), (at(42), 1)], at(48)).unwrap();
+        let chart = Chart::of(&[(at(36), Some(2)), (at(42), Some(1))], at(48)).unwrap();
         assert_eq!(chart.path, "M16 8H136V36H256");
         assert_eq!((chart.lowest, chart.highest, chart.now), (0, 2, 1));
         assert_eq!((chart.begin, chart.span), (at(36), 12 * 3_600_000));
@@ -149,16 +157,29 @@ mod tests {
 
     #[test]
     fn value_before_the_day_applies_from_its_start() {
-        let chart = Chart::of(&[(at(1), 2), (at(2), 1), (at(36), 2)], at(48)).unwrap();
+        let chart = Chart::of(
+            &[(at(1), Some(2)), (at(2), Some(1)), (at(36), Some(2))],
+            at(48),
+        )
+        .unwrap();
         assert_eq!(chart.path, "M16 36H136V8H256");
         assert_eq!(chart.begin, at(24));
     }
 
     #[test]
     fn lost_majority_is_one_step_below_zero() {
-        let chart = Chart::of(&[(at(36), 1), (at(42), -3)], at(48)).unwrap();
+        let chart = Chart::of(&[(at(36), Some(1)), (at(42), Some(-3))], at(48)).unwrap();
         assert_eq!(chart.path, "M16 8H136V64H256");
         assert_eq!((chart.lowest, chart.now), (-1, -3));
+    }
+
+    #[test]
+    fn time_without_watching_is_a_gap() {
+        let history = [(at(36), Some(1)), (at(39), None), (at(42), Some(1))];
+        assert_eq!(
+            Chart::of(&history, at(48)).unwrap().path,
+            "M16 8H76M136 8H256"
+        );
     }
 
     #[test]

@@ -17,6 +17,7 @@ use quorate_control::{
 };
 use quorate_domain::{
     action::Action,
+    activity::ActivityQuery,
     audit::{EntryKind, Filter},
     cluster::{Kind, Thresholds},
     health::Registration,
@@ -252,17 +253,20 @@ async fn store_lists(table: &mut Table, control: &Control, year: &Year) {
     let read = async |it: &Operator| monitor.events(it, None, PAGE).await;
     table.check("activity", read).await;
     for (page, from, after) in [
-        ("first page", None, 0),
-        ("deep page", None, u64::from(MIDDLE)),
-        ("last day", Some(year.end.minus_ms(86_400_000)), 0),
+        ("first page", None, None),
+        ("deep page", None, Some(u64::from(MIDDLE))),
+        ("last day", Some(year.end.minus_ms(86_400_000)), None),
     ] {
-        let read = async |it: &Operator| {
-            monitor
-                .history(it, (CLUSTER, None), (from, None), after, PAGE)
-                .await
+        let query = ActivityQuery {
+            cluster: Some(CLUSTER.to_owned()),
+            from,
+            after,
+            limit: PAGE,
+            ..ActivityQuery::default()
         };
+        let read = async |it: &Operator| monitor.activity(it, &query).await;
         table
-            .check(&format!("history of a cluster, {page}"), read)
+            .check(&format!("activity of a cluster, {page}"), read)
             .await;
     }
 }

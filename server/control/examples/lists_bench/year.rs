@@ -24,10 +24,10 @@ const STORE: [&str; 3] = [
     "INSERT INTO changes (id, cluster, final, slot, document)
      SELECT new.id, new.cluster, 1, 0, json_set(real.document, '$.id', new.id, '$.cluster', new.cluster)
      FROM new, (SELECT document FROM changes ORDER BY id DESC LIMIT 1) AS real",
-    "INSERT INTO events (cluster, document)
-     SELECT new.cluster, json_set(real.document, '$.id', real.last + 1 + new.n - ?1,
+    "INSERT INTO events (cluster, kind, document)
+     SELECT new.cluster, real.kind, json_set(real.document, '$.id', real.last + 1 + new.n - ?1,
          '$.cluster', new.cluster, '$.at', new.at)
-     FROM new, (SELECT document, (SELECT MAX(id) FROM events) AS last FROM events
+     FROM new, (SELECT kind, document, (SELECT MAX(id) FROM events) AS last FROM events
                 ORDER BY id LIMIT 1) AS real
      ORDER BY new.n",
 ];

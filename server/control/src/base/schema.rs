@@ -80,10 +80,26 @@ pub(super) const MIGRATIONS: &[&str] = &[
      CREATE TABLE events (
          id INTEGER PRIMARY KEY,
          cluster TEXT NOT NULL,
+         kind TEXT NOT NULL,
          document TEXT NOT NULL,
          at TEXT AS (iif(json_valid(document), document ->> '$.at', NULL)) STORED
      ) STRICT;
-     CREATE INDEX events_by_cluster ON events (cluster, id, at);
+     CREATE INDEX events_by_cluster ON events (cluster, id, at, kind);
+
+     CREATE TABLE cluster_states (
+         id INTEGER PRIMARY KEY,
+         cluster TEXT NOT NULL,
+         at INTEGER NOT NULL,
+         state TEXT NOT NULL,
+         tolerates INTEGER
+     ) STRICT;
+     CREATE INDEX cluster_states_by_cluster ON cluster_states (cluster, at);
+
+     CREATE TABLE heartbeat (
+         id INTEGER PRIMARY KEY CHECK (id = 1),
+         at INTEGER NOT NULL,
+         has_stopped INTEGER NOT NULL
+     ) STRICT;
 
      CREATE TABLE clusters (
          cluster TEXT PRIMARY KEY,

@@ -90,19 +90,23 @@ pub(crate) fn membership_changed(before: &Membership, after: &Membership) -> Opt
     let mut parts: Vec<String> = Vec::new();
     for member in &after.members {
         match before.member(&member.id) {
-            None => parts.push(format!("{} joined as {}", member.name, role(member.role))),
+            None => parts.push(format!(
+                "{} joined as {}",
+                member.label(),
+                role(member.role)
+            )),
             Some(old) if old.role != member.role => {
-                parts.push(format!("{} is now {}", member.name, role(member.role)));
+                parts.push(format!("{} is now {}", member.label(), role(member.role)));
             }
             Some(old) if old.address != member.address => {
-                parts.push(format!("{} moved to {}", member.name, member.address));
+                parts.push(format!("{} moved to {}", member.label(), member.address));
             }
             Some(_) => {}
         }
     }
     for member in &before.members {
         if after.member(&member.id).is_none() {
-            parts.push(format!("{} is no longer a member", member.name));
+            parts.push(format!("{} is no longer a member", member.label()));
         }
     }
     // Names keep their case; any other start of a sentence gets a capital letter.

@@ -1,6 +1,7 @@
 //! The activity log: the newest events in memory for pages, all retained events in the store.
 //!
-//! Each group of a multi-group program has its own timeline, stored as `cluster/group`.
+//! Each group of a multi-group program has its own timeline, stored as `cluster/group`. That of
+//! Quorate itself has an empty name.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -14,10 +15,12 @@ use std::{
 use parking_lot::Mutex;
 use quorate_audit_log::Log;
 use quorate_domain::{
+    activity::ActivityQuery,
     cluster::ClusterName,
-    event::{Event, EventKind},
+    event::{Event, EventContext, EventKind},
     timestamp::Timestamp,
 };
+use quorate_limits::ACTIVITY_EVENTS;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{ClusterMonitor, groups::split_group, store::EventTable};
@@ -29,8 +32,6 @@ pub(crate) use groups::LeaderAndTerm;
 
 /// Events per cluster in memory.
 const IN_MEMORY: usize = 200;
-/// Retained events per cluster in the store.
-const RETAINED: u32 = 10_000;
 /// Retained events per group in the store: there may be thousands of groups.
 const RETAINED_PER_GROUP: u32 = 500;
 /// Retained events of all groups of one program in the store: about 4 MB.
@@ -41,6 +42,8 @@ const PRUNE_GROUPS_EVERY: usize = 2_000;
 const PRUNE_EVERY: u64 = 256;
 const QUEUE: usize = 1_024;
 const MAX_PAGE_SIZE: u32 = 1_000;
+/// How long a reader waits for queued events.
+const READ_WAIT: Duration = Duration::from_secs(1);
 
 /// A message to the task that writes events to the store.
 pub(crate) enum StoreMessage {
@@ -53,7 +56,7 @@ pub(crate) enum StoreMessage {
 pub(crate) type StoreQueue = mpsc::Receiver<StoreMessage>;
 
 pub(crate) struct EventLog {
-    table: EventTable,
+    pub(super) table: EventTable,
     recent: Mutex<RecentEvents>,
     to_store: mpsc::Sender<StoreMessage>,
     /// Events in the queue.
@@ -71,12 +74,19 @@ struct RecentEvents {
 }
 
 impl RecentEvents {
-    fn event(&mut self, cluster: &ClusterName, at: Timestamp, what: EventKind) -> Event {
+    fn event(
+        &mut self,
+        cluster: &ClusterName,
+        at: Timestamp,
+        what: EventKind,
+        context: EventContext,
+    ) -> Event {
         self.last_id += 1;
         let event = Event {
             id: self.last_id,
             at,
             cluster: cluster.clone(),
+            context,
             what,
         };
         if !is_group(cluster) {
@@ -120,14 +130,59 @@ impl EventLog {
     }
 
     pub(crate) fn add(&self, cluster: &ClusterName, at: Timestamp, happened: Vec<EventKind>) {
+        self.add_in_context(cluster, at, happened, |_| EventContext::default());
+    }
+
+    /// Adds an event that belongs to `plan`, if there is one.
+    pub(crate) fn add_of_plan(
+        &self,
+        cluster: &ClusterName,
+        at: Timestamp,
+        what: EventKind,
+        plan: Option<&str>,
+    ) {
+        self.add_in_context(cluster, at, vec![what], |_| EventContext {
+            member_name: None,
+            plan: plan.map(str::to_owned),
+        });
+    }
+
+    /// Adds events to the timeline `key`, with the names and the running plan that `monitor` knows.
+    pub(crate) fn add_observed(
+        &self,
+        monitor: &ClusterMonitor,
+        key: &ClusterName,
+        at: Timestamp,
+        happened: Vec<EventKind>,
+    ) {
+        let membership = monitor.membership();
+        let plan = monitor.state.read().work.plan.clone();
+        let plan = plan.filter(|it| it.state.is_active()).map(|it| it.id);
+        self.add_in_context(key, at, happened, |what| {
+            let member = what.member().and_then(|id| membership.as_ref()?.member(id));
+            EventContext {
+                member_name: member.map(|it| it.label().to_owned()),
+                plan: plan.clone().filter(|_| what.is_usual_in_plan()),
+            }
+        });
+    }
+
+    fn add_in_context(
+        &self,
+        cluster: &ClusterName,
+        at: Timestamp,
+        happened: Vec<EventKind>,
+        context_of: impl Fn(&EventKind) -> EventContext,
+    ) {
         if happened.is_empty() {
             return;
         }
         let mut recent = self.recent.lock();
-        let events = happened
-            .into_iter()
-            .map(|what| recent.event(cluster, at, what))
-            .collect();
+        let events = happened.into_iter().map(|what| {
+            let context = context_of(&what);
+            recent.event(cluster, at, what, context)
+        });
+        let events = events.collect();
         drop(recent);
         self.enqueue(events);
     }
@@ -171,9 +226,9 @@ impl EventLog {
         happened: Vec<EventKind>,
     ) {
         if monitor.group.is_some() {
-            self.add(&monitor.key(), at, happened.clone());
+            self.add_observed(monitor, &monitor.key(), at, happened.clone());
         }
-        self.add(monitor.name(), at, happened);
+        self.add_observed(monitor, monitor.name(), at, happened);
     }
 
     /// The newest events of these clusters, newest first. Reads the store only for long lists and
@@ -195,17 +250,15 @@ impl EventLog {
         Ok(events)
     }
 
-    /// One page of a timeline from the store, oldest first; the newest events may still be queued.
+    /// One page of the events of these timelines, newest first.
     pub(crate) async fn page(
         &self,
-        key: &ClusterName,
-        between: (Option<Timestamp>, Option<Timestamp>),
-        after: u64,
-        limit: u32,
+        keys: &[ClusterName],
+        query: &ActivityQuery,
     ) -> Result<Page<Event>> {
-        let limit = limit.clamp(1, MAX_PAGE_SIZE);
-        let one_more = limit.saturating_add(1);
-        let items = self.table.between(key, between, after, one_more).await?;
+        self.flush(READ_WAIT).await;
+        let limit = query.limit.clamp(1, MAX_PAGE_SIZE);
+        let items = self.table.matching(keys, query, limit + 1).await?;
         Ok(Page::of(items, limit, |event| event.id))
     }
 
@@ -221,7 +274,7 @@ impl EventLog {
 }
 
 /// The timeline of a group is named `cluster/group`; names of clusters contain no slash.
-fn is_group(name: &ClusterName) -> bool {
+pub(super) fn is_group(name: &ClusterName) -> bool {
     name.as_str().contains('/')
 }
 
@@ -271,7 +324,8 @@ async fn prune(
         let kept = if is_group(&event.cluster) {
             RETAINED_PER_GROUP
         } else {
-            RETAINED
+            let share = ACTIVITY_EVENTS.share.map(|it| it.most);
+            u32::try_from(share.unwrap_or(ACTIVITY_EVENTS.most)).unwrap_or(u32::MAX)
         };
         table.prune(&event.cluster, kept).await?;
     }
@@ -349,6 +403,8 @@ mod tests {
     async fn events_before_stop_are_stored() {
         let directory = tempfile::tempdir().unwrap();
         let control = console(directory.path()).await;
+        // The event of the start.
+        control.monitor.events.flush(Duration::from_secs(120)).await;
         happen(&control, 300);
         // Some may already be stored.
         let waiting = control.monitor.events.flush(Duration::ZERO).await;
@@ -364,7 +420,7 @@ mod tests {
             .and_then(serde_json::Value::as_u64);
         // A machine that is too slow to store them before the stop reports their number instead.
         let kept = stored(directory.path()).await;
-        assert!(kept + reported.unwrap_or(0) >= 310, "{kept} {reported:?}");
+        assert!(kept + reported.unwrap_or(0) >= 311, "{kept} {reported:?}");
     }
 
     #[tokio::test]

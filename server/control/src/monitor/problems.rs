@@ -102,6 +102,7 @@ pub(crate) async fn watch(service: Monitor) {
         let now = service.own_problems();
         cluster_metrics::update_own_findings(now.iter().map(|(_, finding)| finding.severity));
         if now != before {
+            service.record_own_issues(&before, &now);
             service.core.tick();
             before = now;
         }

@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
+use quorate_audit_log::DeletionPermit;
 use quorate_database::{signed, unsigned};
 use quorate_domain::{
+    activity::{ActivityKind, ActivityQuery, RETENTION_MS},
     cluster::{ClusterName, Membership},
     event::Event,
-    timestamp::Timestamp,
 };
 use sqlx::{Connection as _, FromRow, sqlite::SqliteRow};
 
@@ -101,9 +102,10 @@ impl EventTable {
             }
             let mut transaction = self.0.begin().await?;
             for event in events {
-                sqlx::query("INSERT INTO events (id, cluster, document) VALUES (?, ?, ?)")
+                sqlx::query("INSERT INTO events (id, cluster, kind, document) VALUES (?, ?, ?, ?)")
                     .bind(signed(event.id))
                     .bind(event.cluster.as_str())
+                    .bind(event.what.activity_kind().as_str())
                     .bind(Json(event))
                     .execute(&mut *transaction)
                     .await?;
@@ -138,6 +140,17 @@ impl EventTable {
         self.0.execute(doing, delete).await
     }
 
+    /// Deletes the events that are too old, and the oldest of those above `keep`.
+    pub(crate) async fn delete_old(&self, permit: &DeletionPermit, keep: u64) -> Result<()> {
+        let delete = sqlx::query(
+            "DELETE FROM events WHERE id IN (SELECT id FROM events WHERE at < ?1)
+                 OR id <= COALESCE((SELECT id FROM events ORDER BY id DESC LIMIT 1 OFFSET ?2), 0)",
+        )
+        .bind(permit.now().minus_ms(RETENTION_MS).to_string())
+        .bind(signed(keep));
+        self.0.execute("deleting old events", delete).await
+    }
+
     /// Newest first.
     pub(crate) async fn newest(&self, cluster: &ClusterName, limit: u32) -> Result<Vec<Event>> {
         let newest = sqlx::query_as(
@@ -148,27 +161,42 @@ impl EventTable {
         self.0.documents("reading events", newest).await
     }
 
-    /// Events after the event `after`, between two times (both included), oldest first.
-    pub(crate) async fn between(
+    /// At most `limit` events of `clusters` that match `query`, newest first.
+    pub(crate) async fn matching(
         &self,
-        cluster: &ClusterName,
-        (from, to): (Option<Timestamp>, Option<Timestamp>),
-        after: u64,
+        clusters: &[ClusterName],
+        query: &ActivityQuery,
         limit: u32,
     ) -> Result<Vec<Event>> {
+        let kinds: &[ActivityKind] = match query.kinds.as_slice() {
+            [] => &ActivityKind::ALL,
+            some => some,
+        };
+        let before = query.after.and_then(|id| i64::try_from(id).ok());
         // Stored times have a fixed number of digits, so they sort as text.
         let events = sqlx::query_as(
-            "SELECT document FROM events WHERE cluster = ?1 AND id > ?2
-                 AND (?3 IS NULL OR at >= ?3)
-                 AND (?4 IS NULL OR at <= ?4)
-             ORDER BY id LIMIT ?5",
+            "SELECT document FROM events WHERE id IN (
+                 SELECT id FROM events INDEXED BY events_by_cluster
+                 WHERE cluster IN (SELECT value FROM json_each(?1)) AND id < ?2
+                     AND (?3 IS NULL OR at >= ?3)
+                     AND (?4 IS NULL OR at <= ?4)
+                     AND kind IN (SELECT value FROM json_each(?5))
+                 ORDER BY id DESC LIMIT ?6
+             ) ORDER BY id DESC",
         )
-        .bind(cluster.as_str())
-        .bind(signed(after))
-        .bind(from.map(|at| at.to_string()))
-        .bind(to.map(|at| at.to_string()))
+        .bind(Json(clusters))
+        .bind(before.unwrap_or(i64::MAX))
+        .bind(query.from.map(|at| at.to_string()))
+        .bind(query.to.map(|at| at.to_string()))
+        .bind(Json(kinds))
         .bind(limit);
         self.0.documents("reading events", events).await
+    }
+
+    pub(crate) async fn last(&self) -> Result<Option<Event>> {
+        let last = sqlx::query_as("SELECT document FROM events ORDER BY id DESC LIMIT 1");
+        let events: Vec<Event> = self.0.documents("reading events", last).await?;
+        Ok(events.into_iter().next())
     }
 
     pub(crate) async fn last_id(&self) -> Result<u64> {

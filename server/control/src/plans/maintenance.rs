@@ -320,6 +320,9 @@ impl Maintenances {
     }
 
     fn show(&self, it: Maintenance) {
+        if let Some(before) = self.current(&it.id) {
+            super::activity::record_maintenance(&self.monitor, &before, &it);
+        }
         self.edit(&it.id.clone(), |entry| entry.maintenance = it);
     }
 

@@ -176,6 +176,7 @@ impl Plans {
     }
 
     pub(super) fn spawn(&self, plan: Plan, requester: Requester) {
+        super::activity::record_plan(&self.monitor, None, &plan);
         let run = self.add(plan, requester);
         self.core.loops.spawn(self.clone().run(run));
     }

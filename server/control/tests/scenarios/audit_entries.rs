@@ -218,10 +218,12 @@ async fn reading(fixture: &Fixture) {
     control.monitor.view_now(ada, CLUSTER).unwrap();
     control.monitor.refresh(ada, None).await;
     control.monitor.events(ada, None, 10).await.unwrap();
-    let history = control
+    let everything = quorate_domain::activity::ActivityQuery::default();
+    control.monitor.activity(ada, &everything).await.unwrap();
+    let overview = control
         .monitor
-        .history(ada, (CLUSTER, None), (None, None), 0, 10);
-    history.await.unwrap();
+        .activity_overview(ada, None, control.now(), None);
+    overview.await.unwrap();
     control.changes.list(ada, None, None, 10).await.unwrap();
     control.audit_log.size(ada).await.unwrap();
     control.audit_log.status(ada).await.unwrap();

@@ -5,6 +5,7 @@ mod accidents;
 mod account_fixture;
 mod accounts;
 mod action_roles;
+mod activity;
 mod advice;
 mod approval_endings;
 mod approvals;

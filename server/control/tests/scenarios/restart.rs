@@ -15,12 +15,12 @@ use sqlx::{Connection as _, Executor as _, SqliteConnection};
 use crate::fixture::{Fixture, assert_ended, person, promote, settings, until};
 
 /// Quorate on its own runtime, so that it can crash at any moment.
-struct CrashingServer {
+pub struct CrashingServer {
     runtime: tokio::runtime::Runtime,
 }
 
 impl CrashingServer {
-    fn new() -> Self {
+    pub fn new() -> Self {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
@@ -30,7 +30,12 @@ impl CrashingServer {
     }
 
     /// Starts Quorate, submits a change, and waits until the backend received it.
-    async fn submit_change(&self, directory: &Path, cluster: &Cluster, action: Action) -> Change {
+    pub async fn submit_change(
+        &self,
+        directory: &Path,
+        cluster: &Cluster,
+        action: Action,
+    ) -> Change {
         let (settings, cluster) = (settings(directory, cluster), cluster.clone());
         let task = self.runtime.spawn(async move {
             let control = Control::start(settings).await.unwrap();
@@ -72,7 +77,7 @@ impl CrashingServer {
     }
 
     /// Aborts all tasks immediately.
-    async fn crash(self) {
+    pub async fn crash(self) {
         let runtime = self.runtime;
         let end = move || runtime.shutdown_timeout(Duration::from_secs(5));
         tokio::task::spawn_blocking(end).await.unwrap();

@@ -1,6 +1,7 @@
 //! REST API, version 1: bearer tokens only, one format for lists and errors, no decisions of its
 //! own.
 
+mod activity;
 mod audit;
 pub mod bearer;
 mod body;
@@ -9,7 +10,6 @@ mod clusters;
 mod events;
 mod eviction;
 mod groups;
-mod history;
 mod maintenance;
 mod openapi;
 mod page;
@@ -56,11 +56,11 @@ fn authenticated_routes() -> Vec<Route> {
         Route::get("/clusters/{name}/groups", get(groups::list)),
         Route::get("/clusters/{name}/groups/{group}", get(groups::view)),
         Route::get("/clusters/{name}/events", get(events::stream)),
-        Route::get("/clusters/{name}/history", get(history::list)),
         Route::post("/clusters/{name}/preview", post(changes::preview)),
         Route::post("/clusters/{name}/changes", post(changes::submit)),
         Route::post("/clusters/{name}/plans", post(plans::submit)),
         Route::get("/clusters/{name}/recovery", get(recovery::options)),
+        Route::get("/activity", get(activity::list)),
         Route::get("/problems", get(problems::list)),
         Route::get("/changes", get(changes::list)),
         Route::get("/changes/{id}", get(changes::one)),

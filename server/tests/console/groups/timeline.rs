@@ -1,4 +1,4 @@
-//! The event stream and the history of one group.
+//! The event stream and the activity of one group.
 
 use super::*;
 
@@ -38,9 +38,9 @@ async fn group_stream_is_live_and_continues_its_timeline() {
         page.matches("class=\"history-line\"").count() >= 2
     })
     .await;
-    let history = groups_setup.get("many/history?group=group-00007").await;
-    assert!(history["items"].is_array(), "{history}");
-    let (unknown, _) = groups_setup.ask("many/history?group=group-00099").await;
+    let (_, known) = activity(&groups_setup, "group-00007").await;
+    assert!(known["items"].is_array(), "{known}");
+    let (unknown, _) = activity(&groups_setup, "group-00099").await;
     assert_eq!(unknown, 404);
     let page = page("/clusters/many/groups/group-00007").await;
     for way_back in ["/clusters/many", "/clusters/many/groups"] {
@@ -55,13 +55,13 @@ async fn events_of_unwatched_group_appear_once_later() {
     let groups_setup = GroupsSetup::with(&hosts).await;
     groups_setup.counts("ok", 9).await;
     let events = async |group: &str| {
-        let history = groups_setup
-            .get(&format!("many/history?group={group}"))
-            .await;
-        history["items"].as_array().unwrap().clone()
+        let (_, page) = activity(&groups_setup, group).await;
+        let oldest_first = page["items"].as_array().unwrap().iter().rev();
+        oldest_first.cloned().collect::<Vec<Value>>()
     };
-    let agreed =
-        |event: &Value, host: &str| event["event"] == "leader_agreed" && event["member"] == host;
+    let agreed = |event: &Value, host: &str| {
+        event["title"] == format!("{host} became leader of many/group-00004")
+    };
     hosts.set_leader(4, Some(0));
     until("the election is reported", async || {
         let events = events("group-00004").await;
@@ -70,9 +70,11 @@ async fn events_of_unwatched_group_appear_once_later() {
     .await;
     hosts.set_learners(4, 1);
     until("the new learner is reported", async || {
-        let text = "3 voters and 1 learner. Before: 3 voters.";
+        let title = "many/group-00004: 3 voters and 1 learner";
         let events = events("group-00004").await;
-        events.iter().any(|event| event["text"] == text)
+        events
+            .iter()
+            .any(|event| event["title"] == title && event["detail"] == "Before: 3 voters")
     })
     .await;
     assert!(
@@ -101,15 +103,22 @@ async fn events_of_unwatched_group_appear_once_later() {
     let events = events("group-00004").await;
     let leaders: Vec<&Value> = events
         .iter()
-        .filter(|event| {
-            ["leader_agreed", "leader_lost"].contains(&event["event"].as_str().unwrap())
-        })
+        .filter(|event| event["kind"] == "leader")
         .collect();
-    let of = |event: &Value| (event["event"].clone(), event["member"].clone());
+    let of = |event: &Value| event["title"].clone();
     assert!(agreed(leaders[0], "host-1"), "{events:#?}");
     let twice = leaders.windows(2).find(|two| of(two[0]) == of(two[1]));
     assert_eq!(twice, None, "{events:#?}");
     groups_setup.console.stop().await;
+}
+
+/// The status and the activity of a group.
+async fn activity(setup: &GroupsSetup, group: &str) -> (u16, Value) {
+    let path = format!("/api/v1/activity?cluster=many/{group}");
+    let call = setup.console.get(&path).bearer_auth(&setup.token);
+    let response = call.send().await.unwrap();
+    let status = response.status().as_u16();
+    (status, quorate_test_support::console::json(response).await)
 }
 
 /// Reads events until this host leads the group.

@@ -48,7 +48,7 @@ async fn removals_of_two_consoles_keep_quorum() {
     assert_eq!(cluster.leader().await, Some(leader));
 
     for (console, is_outside) in [(first, false), (second, true)] {
-        let events = console.get("/clusters/real/history").await.to_string();
+        let events = console.get("/activity?cluster=real").await.to_string();
         let is_reported = events.contains("This Quorate did not request that");
         assert_eq!(is_reported, is_outside, "{events}");
         console.running.stop().await;

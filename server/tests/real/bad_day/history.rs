@@ -93,7 +93,7 @@ async fn restore_with_same_ids_is_reported() {
     assert!(text(&finding["hint"]).contains("Restart the clients"));
     assert_eq!(view["verdict"], "at_risk");
     let has_event = async || {
-        let events = console.get("/clusters/real/history").await.to_string();
+        let events = console.get("/activity?cluster=real").await.to_string();
         events.contains("went back to revision 73")
     };
     quorate_test_support::console::until("an event", has_event).await;

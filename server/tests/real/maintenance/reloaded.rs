@@ -98,7 +98,7 @@ async fn hundred_reloads_interrupt_no_plan_and_no_page() {
         (rejected, warm, usage(pid))
     };
     let pages = futures::future::join_all(
-        ["/events", "/events?cluster=real"].map(|it| follow(&caller, it, &is_done)),
+        ["/clusters/real/events"; 2].map(|it| follow(&caller, it, &is_done)),
     );
     let ((), (rejected, warm, last), _) = tokio::join!(plans, reloading, pages);
     eprintln!(

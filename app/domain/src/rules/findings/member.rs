@@ -81,7 +81,9 @@ pub(super) fn member_findings(
                     text::member_lost_data(name, advice::restore_data(status, member))
                 }
                 true => text::member_not_started(name, advice::restore_data(status, member)),
-                false => text::member_never_ran(name, advice::start(status, member)),
+                false => {
+                    text::member_never_ran(member.member.label(), advice::start(status, member))
+                }
             };
             add(FindingCode::MemberNotStarted, absent, statement);
         }

@@ -1,9 +1,13 @@
 //! What the audit log and the activity log record about a change.
 
-use quorate_domain::{event::EventKind, job::Change, preflight::Check, view::ClusterView};
+use quorate_domain::{
+    action::Action,
+    event::{EventCause, EventKind},
+    job::Change,
+    preflight::Check,
+    view::ClusterView,
+};
 use serde_json::{Value, json};
-
-use crate::wording;
 
 /// The state that the decision was based on, for the audit log.
 pub(crate) fn audited_state(view: &ClusterView, checks: &[Check]) -> Value {
@@ -27,15 +31,17 @@ pub(crate) fn audited_state(view: &ClusterView, checks: &[Check]) -> Value {
 
 /// The event for the start or end of a change.
 pub(crate) fn change_event(change: &Change) -> EventKind {
-    let text = match &change.outcome {
-        Some(outcome) => format!("{}: {}", change.title, wording::clause(outcome)),
-        None => change.title.clone(),
-    };
     EventKind::Change {
         id: change.id.clone(),
         state: change.state,
-        text,
-        actor: change.requested_by.name.clone(),
-        ticket: change.ticket.clone(),
+        title: change.title.clone(),
+        outcome: change.outcome.clone(),
+        cause: EventCause {
+            actor: change.requested_by.name.clone(),
+            reason: change.reason.clone(),
+            ticket: change.ticket.clone(),
+        },
+        is_snapshot: matches!(change.action, Action::Snapshot),
+        is_step: change.part_of.is_some(),
     }
 }

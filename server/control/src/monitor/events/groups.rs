@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use quorate_domain::{
     cluster::{ClusterName, MemberId, Term},
-    event::{Event, EventKind},
+    event::{Event, EventContext, EventKind},
     timestamp::Timestamp,
 };
 
@@ -31,14 +31,14 @@ impl EventLog {
         usize::try_from(QUEUE_LIMIT.saturating_sub(waiting)).unwrap_or(0)
     }
 
-    /// Adds events of several groups, each under its own `cluster/group`.
+    /// Adds events of several timelines.
     pub(crate) fn add_all(
         &self,
         happened: impl Iterator<Item = (ClusterName, Timestamp, EventKind)>,
     ) {
         let mut recent = self.recent.lock();
         let mut events: Vec<Event> = happened
-            .map(|(group, at, what)| recent.event(&group, at, what))
+            .map(|(group, at, what)| recent.event(&group, at, what, EventContext::default()))
             .collect();
         drop(recent);
         while !events.is_empty() {

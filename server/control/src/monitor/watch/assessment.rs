@@ -4,6 +4,7 @@
 use std::{collections::BTreeSet, sync::PoisonError};
 
 use quorate_domain::{
+    activity::sample_of,
     cluster::Membership,
     event::EventKind,
     health::remember,
@@ -46,6 +47,8 @@ pub(super) fn apply_observation(
         cluster_metrics::update(&view);
         cluster_metrics::update_restore_tests(&view, &monitor.state.read().memory.restore_tests);
     }
+    let history = service.states.record(&monitor.key(), sample_of(&view, now));
+    monitor.state.write().memory.tolerance_history = history;
     report_changes(service, monitor, &view, membership, has_new_addresses, now);
     groups::record_bulk_events(service, monitor, now);
     result_of(&view, has_noted_problem, lacks_permission)
@@ -186,13 +189,12 @@ fn report_changes(
         };
         happened.push(EventKind::MembershipChanged { text });
     }
-    let summary = PollSummary::of(view, &monitor.state.read().memory);
+    let mut summary = PollSummary::of(view, &monitor.state.read().memory, now);
     let before = monitor.summary.lock().clone();
-    if let Some(before) = &before {
-        happened.extend(before.until(&summary));
-    } else {
-        happened.extend(PollSummary::default().until(&summary));
-    }
+    let nothing = PollSummary::default();
+    let earlier = before.as_ref().unwrap_or(&nothing);
+    summary.continue_from(earlier, view, now);
+    happened.extend(earlier.until(&summary, now));
     if before.is_some_and(|before| before.is_like(&summary)) && !moved && !has_new_addresses {
         return;
     }
@@ -200,7 +202,9 @@ fn report_changes(
     if let Some(new) = &membership {
         *monitor.last_membership.lock() = Some(new.clone());
     }
-    service.events.add(&monitor.key(), now, happened);
+    service
+        .events
+        .add_observed(monitor, &monitor.key(), now, happened);
     // The addresses of a group's hosts are saved with its program.
     let addresses = monitor.known_addresses.to_save(now);
     let addresses = addresses.filter(|_| monitor.group.is_none());

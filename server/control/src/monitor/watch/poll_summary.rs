@@ -6,6 +6,8 @@ use quorate_domain::{
     cluster::MemberId,
     event::EventKind,
     health::{Finding, FindingCode, History, Memory, Severity, Trends, Verdict},
+    text,
+    timestamp::Timestamp,
     view::ClusterView,
 };
 use serde::{Deserialize, Serialize};
@@ -17,6 +19,8 @@ pub(crate) struct PollSummary {
     pub(crate) verdict: Option<Verdict>,
     leader: LeaderAndTerm,
     findings: BTreeMap<String, FindingSummary>,
+    /// When and why the quorum was lost, until a poll shows that it is back.
+    quorum_loss: Option<(Timestamp, String)>,
     /// With these, findings that depend on earlier polls last through a restart.
     pub(super) trends: Trends,
     pub(super) history: History,
@@ -29,6 +33,7 @@ struct FindingSummary {
     member: Option<MemberId>,
     severity: Severity,
     text: String,
+    since: Timestamp,
 }
 
 impl PartialEq for FindingSummary {
@@ -38,23 +43,45 @@ impl PartialEq for FindingSummary {
 }
 
 impl FindingSummary {
-    fn of(finding: &Finding) -> (String, Self) {
+    fn of(finding: &Finding, since: Timestamp) -> (String, Self) {
         let member = finding.member.as_ref().map_or("", MemberId::as_str);
         let kept = Self {
             code: finding.code,
             member: finding.member.clone(),
             severity: finding.severity,
             text: finding.text.clone(),
+            since,
         };
         (format!("{:?} {member}", finding.code), kept)
+    }
+
+    /// Whether `view`, which no longer has this finding, lacks the evidence that it has ended.
+    fn may_last(&self, view: &ClusterView) -> bool {
+        match self.code {
+            FindingCode::NobodyAnswers => view.is_silent(),
+            _ if view.verdict == Verdict::Unknown => true,
+            FindingCode::ToleranceNone => view.quorum.tolerates.is_some_and(|it| it <= 0),
+            FindingCode::MemberUnreachable => {
+                let member = self.member.as_ref().and_then(|id| view.member(id));
+                member.is_some_and(|it| !it.answering)
+            }
+            _ => false,
+        }
     }
 }
 
 impl PollSummary {
-    pub(crate) fn of(view: &ClusterView, memory: &Memory) -> Self {
-        // A policy reports its decisions as events itself.
-        let is_news =
-            |it: &&Finding| !matches!(it.code, FindingCode::PolicyActs | FindingCode::PolicyWaits);
+    pub(crate) fn of(view: &ClusterView, memory: &Memory, at: Timestamp) -> Self {
+        // These have events of their own.
+        let is_news = |it: &&Finding| {
+            use FindingCode::{
+                InMaintenance, NoLeader, NoQuorum, PlanPaused, PolicyActs, PolicyWaits,
+            };
+            !matches!(
+                it.code,
+                InMaintenance | NoLeader | NoQuorum | PlanPaused | PolicyActs | PolicyWaits
+            )
+        };
         Self {
             verdict: Some(view.verdict),
             leader: view
@@ -66,11 +93,29 @@ impl PollSummary {
                 .findings
                 .iter()
                 .filter(is_news)
-                .map(FindingSummary::of)
+                .map(|it| FindingSummary::of(it, at))
                 .collect(),
+            quorum_loss: None,
             trends: memory.trends.clone(),
             history: memory.history.clone(),
         }
+    }
+
+    /// Keeps from `before` since when each issue has lasted, and the issues that a worse one hides.
+    pub(super) fn continue_from(&mut self, before: &Self, view: &ClusterView, at: Timestamp) {
+        for (key, earlier) in &before.findings {
+            if let Some(finding) = self.findings.get_mut(key) {
+                finding.since = earlier.since;
+            } else if earlier.may_last(view) {
+                self.findings.insert(key.clone(), earlier.clone());
+            }
+        }
+        let loss = before.quorum_loss.clone();
+        self.quorum_loss = match view.verdict {
+            Verdict::NoQuorum => loss.or_else(|| Some((at, text::quorum_loss(view)))),
+            Verdict::Unknown => loss,
+            Verdict::Ok | Verdict::AtRisk => None,
+        };
     }
 
     /// Equal except for the highest position, which moves with every write to the cluster. That is saved
@@ -92,7 +137,7 @@ impl PollSummary {
     }
 
     /// The events between this state and `now`, in the order in which people would report them.
-    pub(crate) fn until(&self, now: &Self) -> Vec<EventKind> {
+    pub(crate) fn until(&self, now: &Self, at: Timestamp) -> Vec<EventKind> {
         let mut happened = Vec::new();
         if self.leader != now.leader {
             match (&self.leader, &now.leader) {
@@ -108,6 +153,10 @@ impl PollSummary {
                 (None, None) => {}
             }
         }
+        if let (Some((since, _)), None) = (&self.quorum_loss, &now.quorum_loss) {
+            let lasted_ms = at.since(*since);
+            happened.push(EventKind::QuorumRegained { lasted_ms });
+        }
         // A finding about the whole history hides the others, which are not resolved by that.
         let hides_others = now.findings.values().any(|it| {
             use FindingCode::{ClusterReplaced, ClusterSplit};
@@ -118,7 +167,9 @@ impl PollSummary {
                 happened.push(EventKind::FindingCleared {
                     code: finding.code,
                     member: finding.member.clone(),
+                    severity: finding.severity,
                     text: first_sentence(&finding.text).to_owned(),
+                    lasted_ms: at.since(finding.since),
                 });
             }
         }
@@ -131,6 +182,9 @@ impl PollSummary {
                     text: finding.text.clone(),
                 });
             }
+        }
+        if let (None, Some((_, text))) = (&self.quorum_loss, &now.quorum_loss) {
+            happened.push(EventKind::QuorumLost { text: text.clone() });
         }
         happened
     }
@@ -150,6 +204,8 @@ mod tests {
 
     use super::*;
 
+    const AT: Timestamp = Timestamp::from_unix_ms(9_000);
+
     fn led_by(member: &str, term: u64) -> PollSummary {
         PollSummary {
             leader: Some((member.into(), Some(Term(term)))),
@@ -163,6 +219,7 @@ mod tests {
             member: None,
             severity: Severity::Warning,
             text: text.to_owned(),
+            since: Timestamp::from_unix_ms(2_000),
         };
         PollSummary {
             findings: BTreeMap::from([(format!("{code:?} "), finding)]),
@@ -174,16 +231,16 @@ mod tests {
     fn elections_are_reported_once() {
         let none = PollSummary::default();
         assert!(matches!(
-            none.until(&led_by("n1", 3)).as_slice(),
+            none.until(&led_by("n1", 3), AT).as_slice(),
             [EventKind::LeaderAgreed { .. }]
         ));
-        assert!(led_by("n1", 3).until(&led_by("n1", 3)).is_empty());
+        assert!(led_by("n1", 3).until(&led_by("n1", 3), AT).is_empty());
         assert!(matches!(
-            led_by("n1", 3).until(&none).as_slice(),
+            led_by("n1", 3).until(&none, AT).as_slice(),
             [EventKind::LeaderLost { .. }]
         ));
         assert!(matches!(
-            led_by("n1", 3).until(&led_by("n2", 4)).as_slice(),
+            led_by("n1", 3).until(&led_by("n2", 4), AT).as_slice(),
             [EventKind::LeaderAgreed { .. }]
         ));
     }
@@ -194,11 +251,11 @@ mod tests {
             FindingCode::NoLeader,
             "No leader. Writes fail until the members elect one.",
         );
-        let happened = wrong.until(&PollSummary::default());
+        let happened = wrong.until(&PollSummary::default(), AT);
         assert!(
             matches!(
                 happened.as_slice(),
-                [EventKind::FindingCleared { text, .. }] if text == "No leader."
+                [EventKind::FindingCleared { text, lasted_ms: 7_000, .. }] if text == "No leader."
             ),
             "{happened:?}"
         );
@@ -207,7 +264,7 @@ mod tests {
     #[test]
     fn split_does_not_resolve_what_it_hides() {
         let before = with(FindingCode::NoLeader, "No leader.");
-        let happened = before.until(&with(FindingCode::ClusterSplit, "It has split."));
+        let happened = before.until(&with(FindingCode::ClusterSplit, "It has split."), AT);
         let is_raised = matches!(happened.as_slice(), [EventKind::FindingRaised { .. }]);
         assert!(is_raised, "{happened:?}");
     }
@@ -222,9 +279,9 @@ mod tests {
             FindingCode::MemberUnreachable,
             "n5 is unreachable. No response for 9 s",
         );
-        assert!(first.until(&later).is_empty());
+        assert!(first.until(&later, AT).is_empty());
         assert!(matches!(
-            first.until(&PollSummary::default()).as_slice(),
+            first.until(&PollSummary::default(), AT).as_slice(),
             [EventKind::FindingCleared { .. }]
         ));
     }

@@ -49,6 +49,7 @@ pub(crate) async fn run_until(
             () = unwanted => {}
         }
         monitor.save_history();
+        service.states.close(&monitor.key(), service.core.now());
         ended.cancel();
     };
     tokio::join!(polling, state_queue);

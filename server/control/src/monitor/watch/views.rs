@@ -5,13 +5,12 @@ use std::sync::Arc;
 use quorate_domain::{
     cluster::ClusterName,
     event::Event,
-    timestamp::Timestamp,
     view::{ClusterSummary, ClusterView, risk_order},
 };
 use tokio::sync::watch;
 
 use super::{MAX_POLL_AGE_MS, POLL_TIMEOUT};
-use crate::{ControlError, Monitor, Operator, Page, Result, monitor::groups::split_group};
+use crate::{Monitor, Operator, Result, monitor::groups::split_group};
 
 impl Monitor {
     /// The clusters that `operator` may see, most at risk first.
@@ -82,7 +81,7 @@ impl Monitor {
         })
     }
 
-    /// The activity of the visible clusters, newest first; `cluster/group` is one group of a
+    /// The newest events of the visible clusters, from memory, for live pages; `cluster/group` is one group of a
     /// multi-group program.
     ///
     /// # Errors
@@ -104,43 +103,5 @@ impl Monitor {
                 .collect(),
         };
         self.events.newest(&names, limit).await
-    }
-
-    /// The activity of a cluster, or of one group of a multi-group program, after the event `after`
-    /// and between two times (both included), oldest first. For a group that nobody views, this is
-    /// what its hosts report in bulk: elections, lasting losses of the leader, and the number of
-    /// members.
-    ///
-    /// # Errors
-    /// `NotFound` also for clusters `operator` may not see, for groups of a single-group cluster, and
-    /// for groups that no host has reported and that have no stored events; `Store`.
-    pub async fn history(
-        &self,
-        operator: &Operator,
-        (cluster, group): (&str, Option<&str>),
-        between: (Option<Timestamp>, Option<Timestamp>),
-        after: u64,
-        limit: u32,
-    ) -> Result<Page<Event>> {
-        let program = self.visible(operator, cluster)?;
-        let key = match group {
-            None => program.key(),
-            Some(group) => ClusterName::from(format!("{cluster}/{group}").as_str()),
-        };
-        if group.is_some() && program.age(self.core.now()).is_none() {
-            program.mark_viewed();
-            program.refresh(POLL_TIMEOUT).await;
-        }
-        if let Some(group) = group
-            && !self.knows_group(&program, group)?
-            && self
-                .events
-                .newest(std::slice::from_ref(&key), 1)
-                .await?
-                .is_empty()
-        {
-            return Err(ControlError::not_found("group", group));
-        }
-        self.events.page(&key, between, after, limit).await
     }
 }

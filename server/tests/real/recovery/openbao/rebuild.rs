@@ -63,13 +63,16 @@ async fn r09_r19_cluster_is_rebuilt_at_a_new_address_and_keeps_its_history() {
     admin.recover(options).await;
     assert_eq!(admin.site.state().await.voters, ["n4"]);
 
-    let history = admin.site.get("/clusters/real/history?limit=200").await;
+    let history = admin.site.get("/activity?cluster=real&limit=1000").await;
     let events = history["items"].as_array().unwrap();
-    let is_earlier = |it: &Value| it["at"].as_str() < admin.plan["created_at"].as_str();
+    let is_earlier = |it: &Value| {
+        it["cluster"] == "real" && it["at"].as_str() < admin.plan["created_at"].as_str()
+    };
     assert!(events.iter().any(is_earlier), "{history:#}");
     let is_alarm = |it: &Value| {
-        (it["code"] == "cluster-replaced" || it["code"] == "data-went-back")
-            && it["severity"] == "critical"
+        let title = it["title"].as_str().unwrap();
+        (title.contains("A different cluster responds") || title.contains("The data went back"))
+            && it["tone"] == "critical"
     };
     assert!(!events.iter().any(is_alarm), "{history:#}");
     admin.site.get(&format!("/snapshots/{snapshot}")).await;

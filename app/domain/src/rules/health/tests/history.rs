@@ -74,33 +74,6 @@ fn leader_missing_in_rare_polls_is_not_lost_at_once() {
 }
 
 #[test]
-fn tolerance_history_covers_one_day() {
-    let hour = 3_600_000;
-    let mut cluster = TestCluster::voters(3)
-        .poll()
-        .later(hour)
-        .silent("n3")
-        .poll();
-    assert_eq!(
-        cluster.memory.tolerance_history,
-        [(FIRST_POLL, 1), (FIRST_POLL.plus_ms(hour), 0)]
-    );
-    cluster = cluster
-        .later(24 * hour)
-        .answer("n3", Answer::Silent(String::new()))
-        .poll();
-    assert_eq!(
-        cluster.memory.tolerance_history,
-        [(FIRST_POLL, 1), (FIRST_POLL.plus_ms(hour), 0)]
-    );
-    cluster = cluster.later(2 * hour).poll();
-    assert_eq!(
-        cluster.memory.tolerance_history,
-        [(FIRST_POLL.plus_ms(hour), 0)]
-    );
-}
-
-#[test]
 fn lag_samples_are_thinned_and_bounded() {
     let mut cluster = TestCluster::voters(2);
     for _ in 0..200 {

@@ -1,0 +1,75 @@
+//! The events of plans and maintenance.
+
+use std::collections::BTreeMap;
+
+use quorate_domain::{
+    cluster::ClusterName,
+    event::{EventCause, EventKind},
+    maintenance::Maintenance,
+    plan::{Plan, PlanState},
+};
+
+use crate::Monitor;
+
+/// Records a new state of `plan`. `before` is `None` for a new plan.
+pub(super) fn record_plan(monitor: &Monitor, before: Option<PlanState>, plan: &Plan) {
+    // Running and waiting alternate with each manual step.
+    let goes_on = before.is_some_and(PlanState::is_active) && plan.state.is_active();
+    if goes_on || before == Some(plan.state) {
+        return;
+    }
+    let now = monitor.core.now();
+    let began = plan.steps.iter().find_map(|it| it.started_at);
+    let why_paused = plan.waiting_for.clone();
+    let why_paused = why_paused.filter(|_| plan.state == PlanState::Paused);
+    let actor = plan.requested_by.as_ref().map(|it| it.name.clone());
+    let what = EventKind::Plan {
+        title: plan.title.clone(),
+        state: plan.state,
+        was_paused: before == Some(PlanState::Paused),
+        outcome: plan.outcome.clone().or(why_paused),
+        cause: EventCause {
+            actor: actor.unwrap_or_default(),
+            reason: plan.reason.clone(),
+            ticket: plan.ticket.clone(),
+        },
+        lasted_ms: began.or(plan.created_at).map_or(0, |it| now.since(it)),
+    };
+    let id = Some(plan.id.as_str());
+    monitor.events.add_of_plan(&plan.cluster, now, what, id);
+}
+
+/// Records the grant or the end of a maintenance. Each cluster learns only of its own members.
+pub(super) fn record_maintenance(monitor: &Monitor, before: &Maintenance, it: &Maintenance) {
+    if before.is_granted() == it.is_granted() {
+        return;
+    }
+    let mut by_cluster: BTreeMap<&ClusterName, Vec<String>> = BTreeMap::new();
+    for member in &it.members {
+        let names = by_cluster.entry(&member.cluster).or_default();
+        names.push(member.name.clone());
+    }
+    let now = monitor.core.now();
+    for (cluster, members) in by_cluster {
+        let what = if it.is_granted() {
+            EventKind::MaintenanceStarted {
+                members,
+                expected_ms: it.request.duration_ms,
+                cause: EventCause {
+                    actor: it.requested_by.name.clone(),
+                    reason: it.request.reason.clone(),
+                    ticket: it.request.ticket.clone(),
+                },
+            }
+        } else {
+            EventKind::MaintenanceEnded {
+                members,
+                lasted_ms: it.granted_at.map_or(0, |at| now.since(at)),
+                outcome: it.outcome.clone(),
+            }
+        };
+        monitor
+            .events
+            .add_of_plan(cluster, now, what, it.plan.as_deref());
+    }
+}

@@ -1,0 +1,45 @@
+//! `quorate ctl activity`.
+
+use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Running, until};
+
+use crate::ctl::Ctl;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ctl_lists_activity_with_date_and_seconds() {
+    let console = Running::start().await;
+    let ctl = Ctl::new(&console, AccessRole::Viewer).await;
+    console.cluster.elect("n2");
+    let title = "n2 became leader of sim";
+    until("the election is listed", async || {
+        ctl.json("show sim").await;
+        ctl.expect(0, "activity sim --since 1h")
+            .await
+            .contains(title)
+    })
+    .await;
+
+    let leaders = ctl.json("activity --kind leader").await;
+    let items = leaders["items"].as_array().unwrap();
+    assert!(items.iter().all(|it| it["kind"] == "leader"), "{leaders}");
+    let at = items[0]["at"].as_str().unwrap();
+    let table = ctl.expect(0, "activity").await;
+    let heading = table.lines().next().unwrap().to_lowercase();
+    assert!(
+        heading
+            .split_whitespace()
+            .eq(["time", "cluster", "kind", "event"]),
+        "{table}"
+    );
+    let line = table.lines().find(|it| it.contains(title)).unwrap();
+    assert!(line.starts_with(&at[..19].replace('T', " ")), "{table}");
+    assert!(
+        table.lines().nth(1).unwrap().contains("Quorate started"),
+        "{table}"
+    );
+
+    let earlier = ctl.expect(0, "activity --since 3h --until 2h").await;
+    assert!(earlier.contains("Nothing happened"), "{earlier}");
+    ctl.expect(2, "activity --since yesterday").await;
+    ctl.expect(2, "activity --until 2d").await;
+}
