@@ -52,6 +52,7 @@ fn pages() -> impl IntoView {
                     route(StaticSegment("changes"), Page::Changes),
                     route(one_of("changes", "id"), Page::Change),
                     route(one_of("plans", "id"), Page::Plan),
+                    route(StaticSegment("activity"), Page::Activity),
                     route(StaticSegment("audit"), Page::Audit),
                     route(one_of("audit", "seq"), Page::AuditEntry),
                     route(StaticSegment("access"), Page::Access),

@@ -25,6 +25,7 @@ pub fn name_of_path(path: &str) -> Option<String> {
         ("changes", None) => words::CHANGES.to_owned(),
         ("changes", Some(_)) => words::CHANGE.to_owned(),
         ("plans", Some(_)) => words::PLAN.to_owned(),
+        ("activity", None) => words::ACTIVITY.to_owned(),
         ("audit", None) => words::AUDIT.to_owned(),
         ("audit", Some(seq)) => format!("{} {}", words::AUDIT_ENTRY, decode(seq)),
         ("access", None) => words::ACCESS.to_owned(),

@@ -57,7 +57,7 @@ test("pages fit a 390 px wide screen", { tag: "@full" }, async ({ demo, signedIn
     await screenshot(page, `${pictureName(path)}-390`);
   }
   const rail = page.getByRole("navigation", { name: "Main" });
-  for (const name of ["Fleet", "Issues", "Changes", "Snapshots", "Audit", "Access"]) {
+  for (const name of ["Fleet", "Issues", "Changes", "Snapshots", "Activity", "Audit", "Access"]) {
     await expect(rail.getByRole("link", { name })).toBeVisible();
   }
   const cluster = await new ClusterPage(page).open(demo.address, "demo");

@@ -43,7 +43,7 @@ test.describe("reading", () => {
   test("navigation keeps the page live", async ({ demo, signedIn }) => {
     const page = await signedIn(demo);
     const rail = page.getByRole("navigation", { name: "Main" });
-    for (const name of ["Issues", "Changes", "Snapshots", "Audit", "Access", "Fleet"]) {
+    for (const name of ["Issues", "Changes", "Snapshots", "Activity", "Audit", "Access", "Fleet"]) {
       await rail.getByRole("link", { name }).click();
       await expect(page.getByRole("heading", { level: 1 })).toHaveText(new RegExp(name));
     }

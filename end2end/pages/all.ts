@@ -6,6 +6,7 @@ export const PAGES: [path: string, heading: RegExp][] = [
   ["/problems", /Issues/],
   ["/changes", /Changes/],
   ["/snapshots", /Snapshots/],
+  ["/activity", /Activity/],
   ["/audit", /Audit/],
   ["/audit/1", /Audit entry/],
   ["/access", /Access/],

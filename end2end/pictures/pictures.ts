@@ -22,6 +22,7 @@ const PICTURES: { name: string; title: string; path: string; prepare?: (page: Pa
   { name: "plan", title: "A plan that waits for a person", path: "/clusters/orders", prepare: startRestart },
   { name: "changes", title: "Changes", path: "/changes" },
   { name: "snapshots", title: "Snapshots", path: "/snapshots" },
+  { name: "activity", title: "What happened, and when", path: "/activity?range=1h" },
   { name: "audit", title: "The audit log", path: "/audit" },
   { name: "access", title: "People, tokens and sessions", path: "/access" },
 ];

@@ -5,6 +5,7 @@
 //! following a link can never change a cluster or Quorate.
 
 pub mod access;
+pub mod activity;
 pub mod audit_entry;
 pub mod audit_rows;
 #[cfg(feature = "ssr")]

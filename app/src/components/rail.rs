@@ -43,6 +43,7 @@ pub fn Rail() -> impl IntoView {
                     <RailLink to="/problems" outline=icon::ISSUES label=words::ISSUES count=issues is_alert/>
                     <RailLink to="/changes" outline=icon::CHANGES label=words::CHANGES count=running is_alert=no_alert/>
                     <RailLink to="/snapshots" outline=icon::SNAPSHOTS label=words::SNAPSHOTS count=none is_alert=no_alert/>
+                    <RailLink to="/activity" outline=icon::ACTIVITY label=words::ACTIVITY count=none is_alert=no_alert/>
                     {audit.then(|| view! { <RailLink to="/audit" outline=icon::AUDIT label=words::AUDIT count=none is_alert=no_alert/> })}
                     <RailLink to="/access" outline=icon::PERSON label=words::ACCESS count=none is_alert=no_alert/>
                 </ul>

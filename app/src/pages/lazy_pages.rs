@@ -4,9 +4,9 @@
 use leptos::prelude::*;
 
 use super::{
-    access::AccessPage, audit::AuditPage, audit_entry::AuditEntryPage, change::ChangePage,
-    changes::ChangesPage, fleet::FleetPage, groups::GroupsPage, issues::IssuesPage, plan::PlanPage,
-    sign_in::SignInPage, snapshots::SnapshotsPage,
+    access::AccessPage, activity::ActivityPage, audit::AuditPage, audit_entry::AuditEntryPage,
+    change::ChangePage, changes::ChangesPage, fleet::FleetPage, groups::GroupsPage,
+    issues::IssuesPage, plan::PlanPage, sign_in::SignInPage, snapshots::SnapshotsPage,
 };
 use crate::{
     components::states::OutOfDate,
@@ -28,6 +28,7 @@ pub enum Record {
     Changes,
     Change,
     Plan,
+    Activity,
     Audit,
     AuditEntry,
 }
@@ -49,6 +50,7 @@ part! {
             Record::Changes => view! { <ChangesPage/> }.into_any(),
             Record::Change => view! { <ChangePage/> }.into_any(),
             Record::Plan => view! { <PlanPage/> }.into_any(),
+            Record::Activity => view! { <ActivityPage/> }.into_any(),
             Record::Audit => view! { <AuditPage/> }.into_any(),
             Record::AuditEntry => view! { <AuditEntryPage/> }.into_any(),
         }
@@ -80,7 +82,7 @@ pub async fn load(path: &str, query: &str) -> Result<(), PartNotLoaded> {
     }
     match path.trim_matches('/').split('/').next().unwrap_or_default() {
         "" | "problems" | "snapshots" => preload_overview().await?,
-        "changes" | "plans" | "audit" => preload_record().await?,
+        "changes" | "plans" | "activity" | "audit" => preload_record().await?,
         "access" => preload_access().await?,
         "clusters" if path.trim_end_matches('/').ends_with("/groups") => {
             preload_overview().await?;

@@ -4,6 +4,7 @@ use leptos::prelude::*;
 use leptos_router::ChooseView;
 
 pub mod access;
+pub mod activity;
 pub mod audit;
 pub mod audit_entry;
 pub mod change;
@@ -39,6 +40,7 @@ pub enum Page {
     Changes,
     Change,
     Plan,
+    Activity,
     Audit,
     AuditEntry,
     Access,
@@ -56,6 +58,7 @@ impl ChooseView for Page {
             Self::Changes => lazy_pages::record(Record::Changes).await,
             Self::Change => lazy_pages::record(Record::Change).await,
             Self::Plan => lazy_pages::record(Record::Plan).await,
+            Self::Activity => lazy_pages::record(Record::Activity).await,
             Self::Audit => lazy_pages::record(Record::Audit).await,
             Self::AuditEntry => lazy_pages::record(Record::AuditEntry).await,
             Self::Access => lazy_pages::access().await,

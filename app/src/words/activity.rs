@@ -2,7 +2,9 @@
 
 use quorate_domain::timestamp::Timestamp;
 
-pub const ACTIVITY: &str = "Activity";
+pub use super::ACTIVITY;
+
+pub const ALL: &str = "All activity";
 pub const NO_ACTIVITY: &str = "No activity yet.";
 pub const UTC: &str = "UTC";
 

@@ -259,6 +259,7 @@ pub async fn of(
             "cluster": CLUSTER, "class": null, "q": null, "after": null,
         } })),
         ("POST", "/api/ui/change") => Some(json!({ "id": existing.change })),
+        ("POST", "/api/ui/activity") => Some(json!({ "filter": { "range": "day" } })),
         ("POST", "/api/ui/audit-entry") => Some(json!({ "seq": 1 })),
         ("POST", "/api/ui/audit-rows") => Some(json!({ "query": {
             "range": "all", "from": null, "to": null, "cluster": null, "actor": null,

@@ -2,10 +2,10 @@
 //! timeline.
 
 use leptos::prelude::*;
-use quorate_domain::activity::ActivityItem;
+use quorate_domain::{activity::ActivityItem, view::ClusterView};
 
 use crate::{
-    base::change_path,
+    base::{change_path, path, segment},
     components::{panel::Panel, tags::Tone, unbroken::unbroken},
     live::use_live,
     reactive::{keyed_list, memo, reactive_view},
@@ -18,7 +18,12 @@ pub fn History() -> impl IntoView {
     let events = memo(move || live.state.with(|state| state.events.clone()));
     let today = memo(move || live.now.get().day());
     let none = memo(move || events.with(Vec::is_empty));
-    let aside = view! { <span class="panel-aside">{words::UTC}</span> }.into_any();
+    let page = path("/activity");
+    let href = memo(move || live.state.with(|state| link(&page, state.cluster.as_ref())));
+    let aside = view! {
+        <span class="panel-aside">{words::UTC} " · " <a href=move || href.get()>{words::ALL}</a></span>
+    }
+    .into_any();
     view! {
         <Panel id="history" title=words::ACTIVITY aside>
             <ol class="history" tabindex="0" aria-labelledby="history-title">
@@ -38,6 +43,18 @@ pub fn History() -> impl IntoView {
         </Panel>
     }
     .into_any()
+}
+
+/// The activity page for the open cluster or group; without one, for all clusters.
+fn link(page: &str, view: Option<&ClusterView>) -> String {
+    let Some(view) = view else {
+        return page.to_owned();
+    };
+    let cluster = segment(view.name.as_str());
+    match &view.group {
+        Some(group) => format!("{page}?cluster={cluster}%2F{}", segment(group)),
+        None => format!("{page}?cluster={cluster}"),
+    }
 }
 
 /// A new timestamp makes a new line.
