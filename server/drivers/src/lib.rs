@@ -100,7 +100,8 @@ pub trait Driver: Send + Sync {
     }
 
     /// What the node at `api_address` reports now, whichever cluster it belongs to. Addresses are refused
-    /// as for members. Polls do not call this, and it changes nothing that they remember.
+    /// as for members. Polls do not call this, and it changes nothing that they remember, except that it
+    /// may log in at the leader of the polled cluster.
     async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
         common::recovery::complete_probe(self, api_address, None, deadline).await
     }
@@ -261,6 +262,8 @@ pub struct Connection {
     pub token: Option<Secret>,
     /// For backends that exchange a name and a password for a token.
     pub login: Option<Login>,
+    /// For OpenBao and Vault, instead of `token`.
+    pub token_login: Option<openbao::TokenLogin>,
     /// PEM bundle of certificate authorities, trusted in addition to the system's.
     pub ca_pem: Option<Vec<u8>>,
     /// PEM of the certificate chain and its key.
@@ -289,6 +292,7 @@ impl Connection {
             seeds,
             token: None,
             login: None,
+            token_login: None,
             ca_pem: None,
             client_pem: None,
             api_address_pattern: None,

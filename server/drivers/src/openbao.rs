@@ -13,6 +13,7 @@ mod forwarding;
 mod identity;
 mod join;
 mod leader;
+mod login;
 mod missing_evidence;
 mod permissions;
 mod probe;
@@ -41,7 +42,7 @@ use quorate_domain::{
 use url::Url;
 
 use crate::{
-    Applied, ConnectError, Connection, Depth, Diagnosis, Secret, SnapshotTarget,
+    Applied, ConnectError, Connection, Depth, Diagnosis, SnapshotTarget,
     common::{
         address_book::Preference,
         backend::{Backend, State},
@@ -53,6 +54,8 @@ use crate::{
 use addresses::ReportedAddresses;
 use forwarding::Forwarding;
 use leader::LeaderDetails;
+use login::TokenSource;
+pub use login::{TokenLogin, TokenLoginMethod};
 use permissions::Permissions;
 use probe::{NodeClient, NodeResponse, ServerStatus};
 use rejection::Rejections;
@@ -63,7 +66,7 @@ pub struct Openbao {
     kind: Kind,
     name: String,
     client: Client,
-    token: Option<Secret>,
+    token: TokenSource,
     ca_pem: Option<Vec<u8>>,
     cluster: Cluster<Memory>,
 }
@@ -81,6 +84,8 @@ pub(crate) struct Memory {
     /// Why the permissions could not be read, or not all of them.
     permissions_error: Option<HttpError>,
     rejections: Rejections,
+    /// The number of logins before the last complete poll.
+    logins: u64,
     forwarding: Forwarding,
     last_report: LastReport,
 }
@@ -96,6 +101,7 @@ impl Memory {
             permissions_at: None,
             permissions_error: None,
             rejections: Rejections::default(),
+            logins: 0,
             forwarding: Forwarding::default(),
             last_report: LastReport::default(),
         }
@@ -106,12 +112,13 @@ impl Openbao {
     /// # Errors
     /// If a seed is not an address, or the certificates cannot be used.
     pub fn new(connection: Connection) -> Result<Self, ConnectError> {
+        let client = Client::new(&connection)?;
         Ok(Self {
-            client: Client::new(&connection)?,
+            token: TokenSource::new(&connection, &client),
+            client,
             cluster: Cluster::new(&connection, Preference::Reported, Memory::new())?,
             kind: connection.kind,
             name: connection.name,
-            token: connection.token,
             ca_pem: connection.ca_pem,
         })
     }
@@ -119,7 +126,7 @@ impl Openbao {
     fn node<'a>(&'a self, url: &'a Url, wait: Duration) -> NodeClient<'a> {
         NodeClient {
             client: &self.client,
-            token: self.token.as_ref(),
+            token: &self.token,
             url,
             wait,
         }
@@ -191,6 +198,13 @@ impl Backend for Openbao {
 
     fn forget(&self) {
         self.cluster.state().memory = Memory::new();
+        if let Some(session) = self.token.session() {
+            session.forget_failures();
+        }
+    }
+
+    async fn renew_access(&self, responses: &[NodeResponse], wait: Duration) -> Vec<Url> {
+        self.maintain_token_in_poll(responses, wait).await
     }
 
     async fn identify(&self, url: &Url, wait: Duration) -> Option<MemberId> {
@@ -222,7 +236,7 @@ impl Backend for Openbao {
     }
 
     fn classify(&self, state: &mut State<Self>, responses: &mut [NodeResponse]) {
-        rejection::classify(state, responses);
+        rejection::classify(state, responses, &self.token);
     }
 
     fn update_leader(leader: &mut NodeResponse, details: &LeaderDetails) {
@@ -260,7 +274,7 @@ impl Backend for Openbao {
     }
 
     fn complete(&self, poll: &Poll<'_, Self>, observation: &mut Observation) {
-        report::complete(poll, observation);
+        report::complete(poll, observation, &self.token);
     }
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {

@@ -8,12 +8,12 @@ use quorate_domain::{
     health::Registration,
     policy::Policy,
 };
-use quorate_drivers::{Connection, Driver, Login, Lookups, Secret, discovery::Seed};
+use quorate_drivers::{Connection, Driver, Login, Lookups, Secret, discovery::Seed, openbao::TokenLogin};
 use serde::Deserialize;
 
 use super::{
-    Problems, TimeSpan, defragment::DefragmentSection, hosts::HostsSection, policy::PolicySection,
-    polling::PollingSection, thresholds::ThresholdsSection,
+    Problems, TimeSpan, defragment::DefragmentSection, hosts::HostsSection, login::LoginSection,
+    policy::PolicySection, polling::PollingSection, thresholds::ThresholdsSection,
 };
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -42,6 +42,7 @@ pub struct ClusterSection {
     fleet_interval: Option<TimeSpan>,
     active_interval: Option<TimeSpan>,
     details_interval: Option<TimeSpan>,
+    login: Option<LoginSection>,
     thresholds: ThresholdsSection,
     hosts: HostsSection,
     defragment: DefragmentSection,
@@ -56,6 +57,7 @@ pub struct Cluster {
     pub polling: PollIntervals,
     pub defragment: Option<DefragmentSchedule>,
     access: ClusterSection,
+    token_login: Option<TokenLogin>,
     /// The DNS server of `server.resolver`.
     resolver: Option<SocketAddr>,
 }
@@ -80,6 +82,7 @@ impl Cluster {
             seeds: access.seeds.clone(),
             token: self.secret("token_file", access.token_file.as_deref())?,
             login: login.map(|(username, password)| Login { username, password }),
+            token_login: self.token_login.clone(),
             ca_pem: match &access.ca_file {
                 Some(path) => Some(self.authorities(path)?),
                 None => None,
@@ -226,6 +229,7 @@ impl ClusterSection {
         if self.username.is_some() != self.password_file.is_some() {
             problems.add(path, "username and password_file must be set together");
         }
+        let token_login = self.token_login(kind, path, problems);
         let polling = self.polling().intervals(path, polling, problems);
         let policy = self.policy(path, problems);
         let registration = Registration {
@@ -247,8 +251,29 @@ impl ClusterSection {
             join_allowed: std::mem::take(&mut self.join_allowed),
             polling,
             access: self,
+            token_login,
             resolver,
         })
+    }
+
+    fn token_login(
+        &mut self,
+        kind: Option<Kind>,
+        path: &str,
+        problems: &mut Problems,
+    ) -> Option<TokenLogin> {
+        let section = self.login.take()?;
+        let key = format!("{path}.login");
+        if let Some(kind) = kind.filter(|kind| !kind.profile().has_auth_methods) {
+            let kind = kind.as_str();
+            let problem = format!("is only for OpenBao and Vault, not for {kind}; remove it");
+            problems.add(&key, problem);
+            return None;
+        }
+        if self.token_file.is_some() {
+            problems.add(&key, "cannot be used with token_file; remove one of them");
+        }
+        section.login(self.cert_file.is_some(), &key, problems)
     }
 
     fn policy(&mut self, path: &str, problems: &mut Problems) -> Option<Policy> {

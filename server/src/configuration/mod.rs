@@ -17,6 +17,7 @@ mod environment;
 mod files;
 mod hosts;
 mod identity;
+mod login;
 mod notify;
 mod policy;
 mod polling;

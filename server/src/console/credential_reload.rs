@@ -283,6 +283,7 @@ async fn pushed(pushes: &mut Option<watch::Receiver<u64>>) {
     std::future::pending().await
 }
 
+/// The files of `token_login` do not count: each login reads them, and a new driver would lose its token.
 fn has_same_secrets(one: &Connection, other: &Connection) -> bool {
     let secrets = |connection: &Connection| {
         let reveal = |secret: &quorate_drivers::Secret| secret.reveal().to_owned();
@@ -298,7 +299,7 @@ fn has_same_secrets(one: &Connection, other: &Connection) -> bool {
         )
     };
     let user = |connection: &Connection| connection.login.as_ref().map(|it| it.username.clone());
-    secrets(one) == secrets(other) && user(one) == user(other)
+    secrets(one) == secrets(other) && user(one) == user(other) && one.token_login == other.token_login
 }
 
 #[cfg(test)]

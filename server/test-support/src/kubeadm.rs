@@ -347,7 +347,7 @@ impl ControlPlane {
         }
     }
 
-    fn api_url(&self, path: &str) -> String {
+    pub fn api_url(&self, path: &str) -> String {
         format!("https://127.0.0.1:{}/{path}", self.api_port)
     }
 }

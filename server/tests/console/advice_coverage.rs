@@ -60,7 +60,7 @@ fn findings() -> Vec<String> {
         RemovedStillRunning, LeftOutside, ViewsDiffer, BackendUnhealthy, BackendAlarm, PlainHttp,
         NoAuthentication, MissingPermission, CredentialExpires, CertificateExpires,
         StoreNearlyFull, ClockSkew, ClockUnconfirmed, DataDiffers, VersionsDiffer, LeadershipUnstable,
-        RemovalScheduled, RemovedAutomatically, LocalRaftAddress, CredentialEnded,
+        RemovalScheduled, RemovedAutomatically, LocalRaftAddress, CredentialEnded, LoginFailed,
         MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, RegisteredTwice, SourceFailed,
         MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused,
         PolicyActs, PolicyWaits, PolicyConflict,
@@ -78,7 +78,7 @@ fn driver_notes() -> Vec<String> {
     let all = all!(names of Note:
         PlainHttp, NoAuthentication, RemovedStillRunning, ViewsDiffer, BackendUnhealthy,
         UnhealthyMembers,
-        MissingPermission, CredentialExpires, CredentialEnded, ClientCertificateExpires,
+        MissingPermission, CredentialExpires, CredentialEnded, LoginFailed, ClientCertificateExpires,
         RemovalScheduled, TwoClusters, ClusterReplaced, Alarm, SourceFailed, InvalidResponse, MaybeNoMember,
         LeftOutside, SeveralLeaders, FormerVoter, BackendError, EvidenceMissing, RemovesSilentMembers,
         Discovered, CredentialUnreadable,

@@ -9,6 +9,7 @@ mod attacks;
 mod bad_day;
 mod etcd;
 mod hashicorp_raft;
+mod login;
 mod maintenance;
 mod moved_voter;
 mod night;

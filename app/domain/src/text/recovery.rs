@@ -243,7 +243,7 @@ pub(crate) fn test_has_failed(why: &str) -> String {
 }
 
 pub(crate) fn needs_new_credential() -> String {
-    "The restored cluster rejects Quorate's credential. Create it again there, and write it to the file that the configuration names. Quorate reads it without a restart.".to_owned()
+    "The restored cluster rejects Quorate's credential. Create it again there, and write it to the file that the configuration names. Quorate reads it without a restart. If Quorate logs in, the cluster has an issue with the reason.".to_owned()
 }
 
 pub(crate) fn awaits_unseal(step: &PlanStep, state: NodeState) -> String {

@@ -69,6 +69,8 @@ pub struct BackendProfile {
     pub is_part_of_kubeadm: bool,
     /// It writes each request for its metrics to its audit log.
     pub logs_metrics_requests: bool,
+    /// It issues tokens through auth methods such as AppRole.
+    pub has_auth_methods: bool,
     /// It runs inside Quorate: it needs no seeds, and the lag of its members is a setting.
     pub is_simulated: bool,
     /// The most that a restore test can prove; `None` if there is no such test.
@@ -177,6 +179,7 @@ impl Kind {
             has_defragmentation: false,
             is_part_of_kubeadm: false,
             logs_metrics_requests: false,
+            has_auth_methods: false,
             is_simulated: false,
             best_restore_level: None,
         };
@@ -192,6 +195,7 @@ impl Kind {
                 is_contact_evidence: false,
                 election_ms: 13_000,
                 logs_metrics_requests: true,
+                has_auth_methods: true,
                 best_restore_level: Some(RestoreLevel::Decrypts),
                 ..usual
             },

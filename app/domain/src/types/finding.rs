@@ -87,6 +87,8 @@ pub enum FindingCode {
     LocalRaftAddress,
     CredentialEnded,
     CredentialUnreadable,
+    /// Quorate gets no new token from the auth method of the cluster.
+    LoginFailed,
     MemberNotServing,
     RateLimited,
     ClusterReplaced,
@@ -169,6 +171,7 @@ impl FindingCode {
             Self::LocalRaftAddress => "local-raft-address",
             Self::CredentialEnded => "credential-ended",
             Self::CredentialUnreadable => "credential-unreadable",
+            Self::LoginFailed => "login-failed",
             Self::MemberNotServing => "member-not-serving",
             Self::RateLimited => "rate-limited",
             Self::ClusterReplaced => "cluster-replaced",
@@ -217,6 +220,7 @@ impl FindingCode {
                 | Self::CredentialExpires
                 | Self::CredentialEnded
                 | Self::CredentialUnreadable
+                | Self::LoginFailed
                 | Self::RateLimited
                 | Self::VersionsDiffer
                 | Self::RemovedAutomatically

@@ -272,6 +272,15 @@ pub enum Note {
         /// Whether its earlier content is still in use. Otherwise no member was asked.
         has_earlier: bool,
     },
+    /// Quorate gets no new token from the auth method at `mount`.
+    LoginFailed {
+        mount: String,
+        /// Ends a sentence, without its full stop.
+        why: String,
+        hint: String,
+        /// The end of the present token; `None` without a valid one.
+        token_expires: Option<Timestamp>,
+    },
     /// Quorate's own client certificate expires.
     ClientCertificateExpires { at: Timestamp },
     /// The backend removes this member by itself at this time, unless it returns.

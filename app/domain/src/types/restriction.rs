@@ -117,6 +117,7 @@ impl FindingCode {
             | Self::MissingPermission
             | Self::CredentialEnded
             | Self::CredentialUnreadable
+            | Self::LoginFailed
             | Self::MembershipRemembered
             // No change becomes more dangerous because of these.
             | Self::RemovedStillRunning

@@ -130,6 +130,7 @@ fn without_credentials_for(connection: &Connection, catalogue: &Url) -> Connecti
         seeds: vec![address_of(catalogue)],
         token: None,
         login: None,
+        token_login: None,
         client_pem: None,
         remembered: Vec::new(),
         cluster_id: None,

@@ -36,6 +36,9 @@ impl Openbao {
         let Some((id, leader)) = leader_of(self, step).await else {
             return leader_unknown();
         };
+        // Before the change, because it is never sent again with another token.
+        self.maintain_token(&leader, false, self.cluster.status_timeout)
+            .await;
         match &step.action {
             Action::Promote { member } => {
                 let body = json!({ "server_id": member });
@@ -73,7 +76,8 @@ impl Openbao {
             .client
             .post(&url, &body)
             .within(self.cluster.change_timeout);
-        match call.secret_header(TOKEN, self.token.as_ref()).send().await {
+        let call = call.secret_header(TOKEN, self.token.current().as_ref());
+        match call.send().await {
             Ok(reply) => {
                 let received = reply_record(&reply);
                 interpret_reply(Exchange { sent, received }, &reply)
@@ -85,7 +89,7 @@ impl Openbao {
     /// `wait` is the timeout until the node begins to send.
     pub(super) fn snapshot_call(&self, node: &Url, wait: Duration) -> Call {
         let call = self.client.get(&api_url(node, SNAPSHOT)).within(wait);
-        call.secret_header(TOKEN, self.token.as_ref())
+        call.secret_header(TOKEN, self.token.current().as_ref())
     }
 
     /// Downloads a snapshot from the member `id` at `node`. The file gets its final name only after it

@@ -9,7 +9,7 @@ use quorate_domain::{
 };
 use url::Url;
 
-use super::{Openbao, answers::SealStatus};
+use super::{Openbao, answers::SealStatus, login::TokenSource};
 use crate::{
     Diagnosis,
     common::{
@@ -29,16 +29,21 @@ impl Openbao {
             let answer = call.json::<SealStatus>().await;
             lines.push(seed_line(seed, answer.err().as_ref()).of_seed(address_of(seed)));
         }
-        if self.token.is_none() {
+        if matches!(self.token, TokenSource::File(None)) {
             // No seed is of use without it.
             lines.retain(|line| !line.ok);
             let text = "No token is configured. Without one, OpenBao does not report its members.";
-            let hint = "Create a policy and a token for Quorate, and set `token_file`.";
+            let hint = "Create a policy and a token for Quorate, and set `token_file`. Or let Quorate log in, with [clusters.login].";
             lines.push(problem("token-missing", text, hint));
         }
         if lines.iter().any(|line| line.ok) {
             self.cluster.state().memory.permissions_at = None;
             let long = self.cluster.status_timeout * 2 + Duration::from_millis(500);
+            if let Some(session) = self.token.session() {
+                // The first poll finds the leader, and starts the login.
+                polling::poll(self, long).await;
+                lines.extend(session.diagnose().await);
+            }
             let observation = polling::poll(self, long).await;
             lines.extend(self.kind_line(&observation));
             lines.extend(self.token_lines());

@@ -63,7 +63,8 @@ impl Openbao {
         depth: Depth,
         wait: Duration,
     ) -> Option<LeaderDetails> {
-        if self.is_token_check_due() {
+        self.maintain_token(leader, false, wait / 2).await;
+        if self.is_token_check_due() || self.has_new_token() {
             return None;
         }
         let last_autopilot = last.autopilot.as_ref();

@@ -130,14 +130,18 @@ pub(super) async fn query_permissions(
         }
     });
     if let Ok(token_info) = token_info {
-        permissions.expires = token_info.expires_at(clock::now());
-        let created = token_info.creation_time;
-        permissions.created = created.map(|it| Timestamp::from_unix_ms(it.saturating_mul(1_000)));
-        permissions.is_renewable = token_info.renewable;
         permissions.uses_left = token_info.uses_left();
-        permissions
-            .notes
-            .extend(expiry_note(&token_info, permissions.expires));
+        // A login replaces a token that ends, or that a restore removes.
+        if node.token.session().is_none() {
+            permissions.expires = token_info.expires_at(clock::now());
+            let created = token_info.creation_time;
+            permissions.created =
+                created.map(|it| Timestamp::from_unix_ms(it.saturating_mul(1_000)));
+            permissions.is_renewable = token_info.renewable;
+            permissions
+                .notes
+                .extend(expiry_note(&token_info, permissions.expires));
+        }
     }
     Ok((permissions, error))
 }
@@ -161,7 +165,8 @@ async fn allowed(node: NodeClient<'_>) -> Result<BTreeMap<String, Vec<String>>, 
 
 async fn token_info(node: NodeClient<'_>) -> Result<TokenInfo, HttpError> {
     let info: TokenInfo = node.get_data("auth/token/lookup-self").await?;
-    if !info.renewable || info.ttl.saturating_mul(2) >= info.creation_ttl {
+    let has_login = node.token.session().is_some();
+    if has_login || !info.renewable || info.ttl.saturating_mul(2) >= info.creation_ttl {
         return Ok(info);
     }
     // Less than half of the lifetime is left. If the renewal fails, the next check tries again.

@@ -16,11 +16,12 @@ use url::Url;
 pub(super) use super::replies::node_id;
 use super::{
     answers::{Health, SealStatus, Server, SysLeader, membership, raft_address},
+    login::TokenSource,
     relayed::RelayedStatus,
     replies::{ConfigurationReply, HealthReply, health_of, read_data, read_json},
 };
 use crate::{
-    Secret, clock,
+    clock,
     common::node::{self, NodeStatus, Position},
     http::{Call, Client, HttpError},
 };
@@ -165,7 +166,7 @@ pub(super) fn api_url(origin: &Url, path: &str) -> Url {
 #[derive(Clone, Copy)]
 pub(super) struct NodeClient<'a> {
     pub client: &'a Client,
-    pub token: Option<&'a Secret>,
+    pub token: &'a TokenSource,
     pub url: &'a Url,
     pub wait: Duration,
 }
@@ -179,7 +180,8 @@ impl NodeClient<'_> {
 
     pub fn get(&self, path: &str) -> Call {
         let call = self.client.get(&api_url(self.url, path));
-        call.within(self.wait).secret_header(TOKEN, self.token)
+        call.within(self.wait)
+            .secret_header(TOKEN, self.token.current().as_ref())
     }
 
     async fn health(&self) -> Result<HealthReply, HttpError> {
@@ -216,7 +218,8 @@ impl NodeClient<'_> {
     /// A read for which OpenBao requires POST.
     pub fn read_post(&self, path: &str, body: &Value) -> Call {
         let call = self.client.read_post(&api_url(self.url, path), body);
-        call.within(self.wait).secret_header(TOKEN, self.token)
+        call.within(self.wait)
+            .secret_header(TOKEN, self.token.current().as_ref())
     }
 
     /// The `data` of a response from a logical endpoint.

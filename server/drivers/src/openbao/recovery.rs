@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_domain::{
     change::Step,
     cluster::MemberId,
-    recovery::{NodeProbe, RecoveryOperation},
+    recovery::{NodeProbe, NodeState, RecoveryOperation},
 };
 use reqwest::Method;
 use serde_json::json;
@@ -16,9 +16,10 @@ use super::{
     Openbao,
     answers::{membership, raft_address},
     probe::{NodeResponse, TOKEN, api_url, probe_node, without_forwarding},
+    rejection::rejects_token,
 };
 use crate::{
-    Applied, Exchange, Receipt, SnapshotTarget,
+    Applied, Exchange, Receipt, Secret, SnapshotTarget,
     common::{
         outcome::not_sent,
         polling,
@@ -62,6 +63,9 @@ impl Openbao {
     pub(super) async fn inspect_node(&self, url: &Url, wait: Duration) -> Option<NodeProbe> {
         let response = probe_node(self.node(url, wait), None, true).await;
         let mut probe = recovery::node_probe(&response)?;
+        if self.awaits_login(&response, wait / 4).await {
+            probe.state = NodeState::Running;
+        }
         let sys_leader = response.reported.sys_leader.as_ref();
         probe.index = sys_leader.and_then(|it| it.raft_committed_index);
         probe.unseal = response.response.unseal;
@@ -73,6 +77,22 @@ impl Openbao {
             probe.members = membership(servers).members;
         }
         Some(probe)
+    }
+
+    /// Whether the node rejects a token that Quorate replaces by itself, so that no person has to act.
+    /// Polls do not know the addresses of a rebuilt cluster yet, so this logs in at its leader.
+    async fn awaits_login(&self, node: &NodeResponse, wait: Duration) -> bool {
+        let Some(session) = self.token.session() else {
+            return false;
+        };
+        let known = self.cluster.state().cluster_id.clone();
+        if !rejects_token(node) || known.is_none() || node.cluster_id != known {
+            return false;
+        }
+        if node.claims_leadership() {
+            self.maintain_token(&node.url, true, wait).await;
+        }
+        !session.has_failed()
     }
 
     /// Without its own configuration, a node names the leader only by its Raft address.
@@ -101,8 +121,9 @@ impl Openbao {
         };
         let leader = leader.ok_or("No member responds as the leader.")?;
         let marker = api_url(&leader, MARKER);
-        self.write_marker(&marker).await?;
-        let deleted = self.delete_marker(&marker).await;
+        let token = self.token.current();
+        self.write_marker(&marker, token.as_ref()).await?;
+        let deleted = self.delete_marker(&marker, token.as_ref()).await;
         deleted.map_err(|why| format!("The leader does not delete an entry: {why}."))?;
         Ok(Receipt {
             exchange: Exchange {
@@ -114,11 +135,15 @@ impl Openbao {
     }
 
     /// Writes to the token's own cubbyhole, which no other token can read. The error is a full sentence.
-    pub(super) async fn write_marker(&self, marker: &Url) -> Result<(), String> {
+    pub(super) async fn write_marker(
+        &self,
+        marker: &Url,
+        token: Option<&Secret>,
+    ) -> Result<(), String> {
         let call = self
             .client
             .post(marker, &json!({ "value": rand::random::<u32>() }));
-        let call = call.secret_header(TOKEN, self.token.as_ref());
+        let call = call.secret_header(TOKEN, token);
         let reply = call.within(WRITE_TIMEOUT).send().await;
         match reply.and_then(|reply| reply.success()) {
             Ok(_) => Ok(()),
@@ -132,9 +157,13 @@ impl Openbao {
         }
     }
 
-    pub(super) async fn delete_marker(&self, marker: &Url) -> Result<(), HttpError> {
+    pub(super) async fn delete_marker(
+        &self,
+        marker: &Url,
+        token: Option<&Secret>,
+    ) -> Result<(), HttpError> {
         let call = self.client.change(Method::DELETE, marker);
-        let call = call.secret_header(TOKEN, self.token.as_ref());
+        let call = call.secret_header(TOKEN, token);
         call.within(WRITE_TIMEOUT).send().await?.success()?;
         Ok(())
     }

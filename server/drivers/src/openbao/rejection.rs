@@ -9,7 +9,10 @@ use quorate_domain::{
 };
 use url::Url;
 
-use super::{Openbao, permissions::Permissions, probe::NodeResponse, unexpected::is_unexpected};
+use super::{
+    Openbao, login::TokenSource, permissions::Permissions, probe::NodeResponse,
+    unexpected::is_unexpected,
+};
 use crate::{
     common::{backend::State, observation::Poll, recent::Recent},
     http::HttpError,
@@ -32,8 +35,26 @@ pub(super) struct Rejections {
     since: Recent<Url, Instant>,
 }
 
+/// Whether the server does not know the token, as opposed to a missing permission.
+pub(super) fn is_invalid_token(why: &HttpError) -> bool {
+    matches!(why, HttpError::Denied { text, .. } if !text.starts_with(POLICY_DENIES))
+}
+
+pub(super) fn rejects_token(node: &NodeResponse) -> bool {
+    node.reported
+        .rejection
+        .as_ref()
+        .is_some_and(is_invalid_token)
+}
+
 /// Completes the responses of nodes that rejected a request, or that forwarded it.
-pub(super) fn classify(state: &mut State<Openbao>, responses: &mut [NodeResponse]) {
+pub(super) fn classify(
+    state: &mut State<Openbao>,
+    responses: &mut [NodeResponse],
+    token: &TokenSource,
+) {
+    let session = token.session();
+    let has_login_failed = session.is_some_and(|it| it.failure_note(responses.iter()).is_some());
     let rejections = &mut state.memory.rejections;
     let forwarding = &mut state.memory.forwarding;
     let accepting = responses
@@ -63,8 +84,16 @@ pub(super) fn classify(state: &mut State<Openbao>, responses: &mut [NodeResponse
             continue;
         };
         node.response.status = Some(match &why {
-            HttpError::Denied { text, .. } => {
-                let is_invalid = !text.starts_with(POLICY_DENIES);
+            // The next login ends this, or the node's lag does. Its own status still counts.
+            _ if session.is_some() && is_invalid_token(&why) => {
+                node.answer = match has_login_failed && state.membership.is_none() {
+                    true => why.answer(),
+                    false => Answer::Answered,
+                };
+                ResponseStatus::Unauthorized
+            }
+            HttpError::Denied { .. } => {
+                let is_invalid = is_invalid_token(&why);
                 let accepted_before = rejections.accepted.get(&node.url).is_some();
                 // A node that alone rejects the token may hold old data. It proves nothing then.
                 let concerns_all = !is_accepted || (is_invalid && accepted_before);
@@ -123,9 +152,16 @@ fn restriction(why: &HttpError) -> String {
 }
 
 /// The finding about the token, which explains what all nodes reject.
-pub(super) fn note(poll: &Poll<'_, Openbao>, permissions: Option<&Permissions>) -> Option<Note> {
+pub(super) fn note(
+    poll: &Poll<'_, Openbao>,
+    permissions: Option<&Permissions>,
+    token: &TokenSource,
+) -> Option<Note> {
+    let has_login = token.session().is_some();
     let has = |status| {
-        let mut own = poll.own.iter();
+        // A login has its own notes about an invalid token.
+        let own = poll.own.iter();
+        let mut own = own.filter(|node| !(has_login && rejects_token(node)));
         own.any(|node| node.answered() && node.response.status == Some(status))
     };
     if has(ResponseStatus::CredentialEnded) {

@@ -127,7 +127,8 @@ impl Openbao {
             let left = until.saturating_duration_since(Instant::now());
             let call = self.client.post(&url, &body);
             let call = call.within(WRITE_TIMEOUT.min(left));
-            let reply = call.secret_header(TOKEN, self.token.as_ref()).send().await;
+            let call = call.secret_header(TOKEN, self.token.current().as_ref());
+            let reply = call.send().await;
             match reply.and_then(|reply| reply.success()) {
                 Ok(_) => return WriteResult::Written,
                 // Batch tokens get the status 400.

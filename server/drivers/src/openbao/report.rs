@@ -15,6 +15,7 @@ use super::{
     },
     evidence,
     leader::LeaderDetails,
+    login::{Session, TokenSource},
     missing_evidence,
     probe::NodeResponse,
     rejection, relayed, removals,
@@ -136,7 +137,11 @@ fn term(poll: &Poll<'_, Openbao>, leader: &MemberId) -> Option<Term> {
 
 /// Adds the program's kind, pending role changes, and what autopilot and the token's permissions
 /// say.
-pub(super) fn complete(poll: &Poll<'_, Openbao>, observation: &mut Observation) {
+pub(super) fn complete(
+    poll: &Poll<'_, Openbao>,
+    observation: &mut Observation,
+    token: &TokenSource,
+) {
     let permissions = poll.state.memory.permissions.as_ref();
     let mut health = poll
         .own
@@ -163,9 +168,14 @@ pub(super) fn complete(poll: &Poll<'_, Openbao>, observation: &mut Observation) 
     observation.notes.extend(missing);
     observation.notes.extend(unexpected::notes(poll));
     observation.notes.extend(unhealthy(poll));
-    let rejected = rejection::note(poll, permissions);
+    let rejected = rejection::note(poll, permissions, token);
     let has_ended = matches!(rejected, Some(Note::CredentialEnded { .. }));
     observation.notes.extend(rejected);
+    if let Some(session) = token.session() {
+        let failed = session.failure_note(poll.own.iter().copied());
+        let note = failed.or_else(|| Session::pending_note(poll.own));
+        observation.notes.extend(note);
+    }
     if let Some(permissions) = permissions {
         if let Some(settings) = &permissions.autopilot {
             observation

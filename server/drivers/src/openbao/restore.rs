@@ -24,7 +24,7 @@ use super::{
     replies::{node_id, read_data, read_json},
 };
 use crate::{
-    Applied, Exchange, Receipt,
+    Applied, Exchange, Receipt, Secret,
     common::{
         outcome::{interpret_error, leader_unknown, not_sent, refused, reply_record},
         polling::leader_of,
@@ -51,6 +51,20 @@ const SETTINGS: [&str; 6] = [
 /// Values by the name of their option.
 type Settings = BTreeMap<String, String>;
 
+/// An entry that is newer than the snapshot, in the cubbyhole of one token. With another token, or after
+/// the end of this one, it would seem to be gone.
+struct Marker {
+    url: Url,
+    token: Option<Secret>,
+    token_expires: Option<Instant>,
+}
+
+impl Marker {
+    fn is_readable(&self) -> bool {
+        self.token_expires.is_none_or(|at| Instant::now() < at)
+    }
+}
+
 impl Openbao {
     pub(super) async fn restore(&self, step: &Step, file: &Path) -> Result<Applied, Applied> {
         let unreadable = |why: std::io::Error| {
@@ -61,8 +75,15 @@ impl Openbao {
         let bytes = content.metadata().await.map_err(unreadable)?.len();
         let wait = self.cluster.change_timeout * 2 + Duration::from_secs(bytes / BYTES_PER_SECOND);
         let leader = self.active_node(step).await?;
+        let login_wait = self.cluster.status_timeout * 2;
+        self.maintain_token(&leader, false, login_wait).await;
         let before = self.read_settings(&leader).await;
-        let marker = api_url(&leader, MARKER);
+        let (token, token_expires) = self.token.current_with_end();
+        let marker = Marker {
+            url: api_url(&leader, MARKER),
+            token,
+            token_expires,
+        };
         let value = self.set_marker(&marker).await;
         let value = value
             .map_err(|text| not_sent("marker-not-written", format!("{text} Nothing was sent.")))?;
@@ -70,7 +91,7 @@ impl Openbao {
             Ok(exchange) => exchange,
             Err(failed) => {
                 // A marker that stays does no harm.
-                let _ = self.delete_marker(&marker).await;
+                let _ = self.delete_marker(&marker.url, marker.token.as_ref()).await;
                 return Err(failed);
             }
         };
@@ -82,6 +103,8 @@ impl Openbao {
             );
             return Ok(Applied::Unknown { exchange, text });
         }
+        // The restore may have removed the token.
+        self.maintain_token(&leader, true, login_wait).await;
         let after = self.read_settings(&leader).await;
         let program = match self.is_vault(&self.cluster.state()) {
             true => "vault",
@@ -142,7 +165,7 @@ impl Openbao {
         let url = api_url(&self.active_node(step).await?, SNAPSHOT);
         let sent = json!({ "method": "POST", "url": url.as_str(), "bytes": bytes });
         let call = self.client.change(Method::POST, &url).file(content, bytes);
-        let call = without_forwarding(call).secret_header(TOKEN, self.token.as_ref());
+        let call = without_forwarding(call).secret_header(TOKEN, self.token.current().as_ref());
         match call.within(wait).send().await {
             Ok(reply) => interpret_upload(sent, &reply),
             // The marker still shows the result.
@@ -155,28 +178,32 @@ impl Openbao {
     }
 
     /// Returns the marker as it is read back. One that cannot be read would count as gone.
-    async fn set_marker(&self, marker: &Url) -> Result<Value, String> {
-        self.write_marker(marker).await?;
+    async fn set_marker(&self, marker: &Marker) -> Result<Value, String> {
+        self.write_marker(&marker.url, marker.token.as_ref())
+            .await?;
         let value = self.read_marker(marker).await.and_then(|it| read_data(&it));
         value.map_err(|why| format!("Quorate's token cannot read its cubbyhole: {why}."))
     }
 
-    async fn read_marker(&self, marker: &Url) -> Result<Reply, HttpError> {
-        let call = self.client.get(marker);
-        let call = call.secret_header(TOKEN, self.token.as_ref());
+    async fn read_marker(&self, marker: &Marker) -> Result<Reply, HttpError> {
+        let call = self.client.get(&marker.url);
+        let call = call.secret_header(TOKEN, marker.token.as_ref());
         call.within(self.cluster.status_timeout * 2).send().await
     }
 
     /// Fails with what the last read has shown. Reads hang or fail while the node restores.
     async fn wait_until_gone(
         &self,
-        marker: &Url,
+        marker: &Marker,
         value: &Value,
         wait: Duration,
     ) -> Result<(), String> {
         let until = Instant::now() + wait;
         loop {
             let state = match self.read_marker(marker).await {
+                Ok(reply) if reply.status == 403 && !marker.is_readable() => {
+                    return Err("the token that could prove it has expired meanwhile".to_owned());
+                }
                 Ok(reply) if is_gone(&reply, value) => return Ok(()),
                 Ok(reply) => match reply.problem() {
                     Some(why) => why.to_string(),

@@ -2,6 +2,7 @@
 
 mod check;
 mod input;
+mod login;
 mod mutated;
 mod recorded;
 mod recovery;

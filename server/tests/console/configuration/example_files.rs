@@ -11,9 +11,14 @@ fn printed_configuration_is_valid_as_is() {
     assert!(configuration.clusters.is_empty());
 }
 
+/// Not a description, and not a key that excludes another one of the example.
+fn is_setting(line: &str) -> bool {
+    !line.starts_with("# ") && !line.ends_with("# alternative")
+}
+
 /// Sets all keys that are commented out.
 fn uncommented(text: &str) -> String {
-    let keys = text.lines().filter(|line| !line.starts_with("# "));
+    let keys = text.lines().filter(|line| is_setting(line));
     let keys = keys.map(|line| line.trim_start_matches('#'));
     keys.collect::<Vec<_>>().join("\n")
 }
@@ -45,7 +50,7 @@ fn printed_defaults_match_the_actual_defaults() {
     let lines: Vec<&str> = printed.lines().collect();
     let without = |removed: usize| {
         let kept = lines.iter().enumerate();
-        let kept = kept.filter(|(index, line)| *index != removed && !line.starts_with("# "));
+        let kept = kept.filter(|(index, line)| *index != removed && is_setting(line));
         let text: Vec<&str> = kept.map(|(_, line)| line.trim_start_matches('#')).collect();
         let mut configuration = Configuration::parse(&text.join("\n"), []).unwrap();
         configuration.version.clear();

@@ -5,6 +5,7 @@ mod environment;
 mod error_messages;
 mod example_files;
 mod hosts;
+mod login;
 mod policy;
 
 use std::{path::Path, time::Duration};

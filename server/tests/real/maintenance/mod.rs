@@ -91,7 +91,7 @@ async fn run(command: Command) -> (bool, String) {
     (output.status.success(), text)
 }
 
-async fn succeed(command: Command) -> String {
+pub async fn succeed(command: Command) -> String {
     let (has_succeeded, output) = run(command).await;
     assert!(has_succeeded, "{output}");
     output

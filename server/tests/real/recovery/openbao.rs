@@ -1,5 +1,6 @@
 //! OpenBao and Vault, by the method of the recovery. Most cases on OpenBao include a mistake.
 
+mod login;
 mod rebuild;
 mod restore;
 mod survivor;

@@ -18,10 +18,17 @@ use crate::types::{
 pub(super) fn cause(status: &ClusterStatus<'_>, node: &NodeReport) -> Option<FindingCode> {
     let mut notes = status.observation.notes.iter();
     match &node.answer {
-        Answer::Denied(_) if notes.any(|note| matches!(note, Note::CredentialEnded { .. })) => {
-            Some(FindingCode::CredentialEnded)
+        Answer::Denied(_) => {
+            let explained = notes.find_map(|note| match note {
+                Note::CredentialEnded { .. } => Some(FindingCode::CredentialEnded),
+                Note::LoginFailed {
+                    token_expires: None,
+                    ..
+                } => Some(FindingCode::LoginFailed),
+                _ => None,
+            });
+            explained.or(Some(FindingCode::MemberDenied))
         }
-        Answer::Denied(_) => Some(FindingCode::MemberDenied),
         Answer::Answered => None,
         _ if node.is_rate_limited() => Some(FindingCode::RateLimited),
         _ if node.response.status != Some(ResponseStatus::Tls) => None,

@@ -111,6 +111,19 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             },
             text::credential_unreadable(why, *has_earlier),
         ),
+        Note::LoginFailed {
+            mount,
+            why,
+            hint,
+            token_expires,
+        } => {
+            let left_ms = token_expires.map(|at| at.since(status.now));
+            cluster_finding(
+                FindingCode::LoginFailed,
+                left_ms.map_or(Severity::Critical, |_| Severity::Warning),
+                text::login_failed(mount, why, hint, left_ms),
+            )
+        }
         Note::ClientCertificateExpires { at } if !is_certificate_ending(status, *at) => return,
         Note::ClientCertificateExpires { at } => cluster_finding(
             FindingCode::CertificateExpires,

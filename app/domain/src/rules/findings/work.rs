@@ -189,6 +189,7 @@ const fn comes_with_recovery(code: FindingCode) -> bool {
             | FindingCode::MemberNotStarted
             | FindingCode::MemberDenied
             | FindingCode::CredentialEnded
+            | FindingCode::LoginFailed
             | FindingCode::RemovedStillRunning
             | FindingCode::RoleChangePending
     )

@@ -89,6 +89,19 @@ pub fn credential_ended(why: &str) -> Statement {
     )
 }
 
+/// `why` ends a sentence. `left_ms`: how long the present token is still valid.
+#[must_use]
+pub fn login_failed(mount: &str, why: &str, hint: &str, left_ms: Option<u64>) -> Statement {
+    let token = match left_ms {
+        Some(left_ms) => format!("Its token expires in {}.", duration(left_ms)),
+        None => "It has no valid token.".to_owned(),
+    };
+    say(
+        format!("Quorate cannot log in at auth/{mount}: {why}. {token}"),
+        hint,
+    )
+}
+
 #[must_use]
 pub fn credential_unreadable(why: &str, has_earlier: bool) -> Statement {
     let effect = match has_earlier {
