@@ -59,7 +59,10 @@ pub struct Navigation {
     pub clusters: usize,
     /// The number on the page of issues; not all of them may be alarms.
     pub issues: usize,
+    /// The worst issue is critical.
     pub is_alert: bool,
+    /// The worst issue is a warning.
+    pub has_warning: bool,
     /// With open plans and maintenance.
     pub running_changes: u32,
     /// Findings about Quorate itself, included in `issues`.

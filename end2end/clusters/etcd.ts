@@ -1,7 +1,8 @@
 // A real etcd 3.6 cluster: three members, and addresses for a new member, which
 // the test starts with the command that the console prints. Tests also query the members directly.
 
-import { mkdirSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { reservePorts } from "./ports.ts";
 import { Program, signal, until } from "./program.ts";
@@ -92,6 +93,18 @@ join_allowed = [${JSON.stringify(this.spare.peer)}]`;
   async service(command: "stop" | "start", name: string): Promise<void> {
     if (command === "stop") await this.running.get(name)!.stop();
     else this.run(name, this.commands.get(name)!);
+  }
+
+  /** Splits the cluster as a restore without `--initial-cluster` does: each member then leads itself. */
+  async restoreEachAlone(): Promise<void> {
+    const names = [...this.addresses.keys()];
+    await Promise.all(names.map((name) => this.kill(name)));
+    for (const name of names) {
+      const [data, old] = [this.dataDir(name), this.dataDir(`${name}.old`)];
+      renameSync(data, old);
+      execFileSync(tool("etcdutl"), ["snapshot", "restore", join(old, "member/snap/db"), "--skip-hash-check", "--data-dir", data], { stdio: "pipe" });
+    }
+    for (const name of names) await this.service("start", name);
   }
 
   dataDir(name: string): string {

@@ -72,7 +72,7 @@ test("a page that cannot hydrate keeps the server's HTML", { tag: "@full" }, asy
 
 test("announces a newer version of the console", { tag: "@full" }, async ({ demo, signedIn }) => {
   const page = await signedIn(demo);
-  const navigation = { clusters: 1, issues: 0, is_alert: false, running_changes: 0, console: [], emergency: null, build: "/assets/another.js" };
+  const navigation = { clusters: 1, issues: 0, is_alert: false, has_warning: false, running_changes: 0, console: [], emergency: null, build: "/assets/another.js" };
   const snapshot = `id: 1\npage: 0\nevent: snapshot\ndata: ${JSON.stringify({ navigation })}\n\n`;
   await withoutSharedWorker(page);
   await page.route(/\/events\?/, (route) => route.fulfill({ contentType: "text/event-stream", body: snapshot }));

@@ -45,6 +45,8 @@ test("one voter at a time is in maintenance, until it replicates again", { tag: 
     await cluster.dialog.getByLabel(/^Reason/).fill("New disk");
     await cluster.dialog.getByRole("button", { name: "Start when safe" }).click();
     await expect(banners).toContainText(`Do not stop ${second}`);
+    await expect(page.locator(".banner")).toHaveCount(1);
+    await banners.getByText(`Do not stop ${second}`).click();
     await banners.getByRole("button", { name: "Cancel request" }).click();
     await expect(banners).not.toContainText("New disk");
     await cluster.waitUntilLive();

@@ -16,7 +16,7 @@ pub use rules::{
     activity, control_chars, health,
     observe::{groups, identity, lag, leader, outside_change, participation, quorum, readiness},
     planning::{change, maintenance, plan, plan::recovery, policy},
-    preflight, snapshots, view,
+    preflight, snapshots, urgency, view,
 };
 pub use types::{
     action, audit, backend, capability, cluster, event, job, next_step, observation, operator,

@@ -19,6 +19,7 @@ use crate::types::{Action, Answer, ClusterView, LeaderStatus, Level, MemberId, R
 
 mod bad_day;
 mod retention;
+mod urgency;
 
 /// One node in any condition.
 #[derive(Clone, Debug)]

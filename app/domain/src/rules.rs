@@ -12,4 +12,5 @@ pub mod observe;
 pub mod planning;
 pub mod preflight;
 pub mod snapshots;
+pub mod urgency;
 pub mod view;

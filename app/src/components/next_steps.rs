@@ -3,6 +3,7 @@
 use leptos::prelude::*;
 use quorate_domain::next_step::{GuideSection, NextStep};
 
+use super::unbroken::whole_ports;
 use crate::{base::path, words};
 
 /// All steps in order; a paragraph ends with its command. `class` is the CSS class of the
@@ -16,8 +17,8 @@ pub fn next_steps(steps: &[NextStep], class: &'static str) -> Vec<AnyView> {
             let command = steps.last().and_then(|step| step.command.clone());
             let guide = steps.iter().find_map(|step| step.guide).map(guide_link);
             view! {
-                <p class=class>{texts.join(" ")} {guide}</p>
-                {command.map(|command| view! { <code class="step-command">{command}</code> })}
+                <p class=class>{whole_ports(&texts.join(" "))} {guide}</p>
+                {command.map(|command| view! { <code class="step-command">{whole_ports(&command)}</code> })}
             }
             .into_any()
         })

@@ -3,7 +3,10 @@
 use leptos::prelude::*;
 use quorate_domain::plan::{Plan, PlanState, PlanStep, PlanStepState, Task};
 
-use super::change_dialog::{before_after::before_after, command::Command};
+use super::{
+    change_dialog::{before_after::before_after, command::Command},
+    unbroken::whole_ports,
+};
 use crate::{
     live::ShownPlan,
     words::{changes, plans as words},
@@ -86,7 +89,7 @@ fn item(
     let group = step.group.as_deref().map(words::in_group);
     let detail = format!("{}{detail}", group.unwrap_or_default());
     let detail = (!detail.is_empty()).then(|| view! { <p class="hint">{detail}</p> });
-    let text = step.text.clone();
+    let text = whole_ports(&step.text);
     view! {
         <li class="plan-step" data-state=state aria-current=current>
             <span class="plan-mark" aria-hidden="true">{mark}</span>

@@ -24,6 +24,7 @@ pub fn Rail() -> impl IntoView {
     let fleet = memo(move || state.with(|state| state.navigation.clusters));
     let issues = memo(move || state.with(|state| state.navigation.issues));
     let is_alert = memo(move || state.with(|state| state.navigation.is_alert));
+    let has_warning = memo(move || state.with(|state| state.navigation.has_warning));
     let no_alert = Signal::stored(false);
     let running = memo(move || {
         let running = state.with(|state| state.navigation.running_changes);
@@ -40,7 +41,7 @@ pub fn Rail() -> impl IntoView {
             <nav class="rail-nav" aria-label=words::MAIN_NAVIGATION>
                 <ul>
                     <RailLink to="/" outline=icon::FLEET label=words::FLEET count=fleet is_alert=no_alert/>
-                    <RailLink to="/problems" outline=icon::ISSUES label=words::ISSUES count=issues is_alert/>
+                    <RailLink to="/problems" outline=icon::ISSUES label=words::ISSUES count=issues is_alert has_warning/>
                     <RailLink to="/changes" outline=icon::CHANGES label=words::CHANGES count=running is_alert=no_alert/>
                     <RailLink to="/snapshots" outline=icon::SNAPSHOTS label=words::SNAPSHOTS count=none is_alert=no_alert/>
                     <RailLink to="/activity" outline=icon::ACTIVITY label=words::ACTIVITY count=none is_alert=no_alert/>
@@ -60,6 +61,7 @@ fn RailLink(
     label: &'static str,
     #[prop(into)] count: Signal<usize>,
     #[prop(into)] is_alert: Signal<bool>,
+    #[prop(into, optional)] has_warning: Signal<bool>,
 ) -> impl IntoView {
     let base = use_context::<BasePath>().unwrap_or_default();
     let href = base.path(to);
@@ -80,7 +82,9 @@ fn RailLink(
     });
     let class = move || {
         if is_alert.get() && count.get() > 0 {
-            "rail-count rail-count-bad"
+            "rail-count rail-count-alert tone-bad"
+        } else if has_warning.get() {
+            "rail-count rail-count-alert tone-warn"
         } else {
             "rail-count"
         }

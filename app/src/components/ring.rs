@@ -24,7 +24,7 @@ use label::label;
 /// The size of the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RingSize {
-    /// 26 px: logo and rows; without figures in the middle.
+    /// 26 px: logo and rows; with a dot in place of the figures.
     Small,
     /// 84 px: headers, before → after.
     Large,
@@ -139,12 +139,16 @@ impl RingSize {
     }
 }
 
-/// Draws a membership as its ring.
+/// Draws a membership as its ring. `tone` colours the middle: arcs only show their own voters.
 #[must_use]
-pub fn ring(members: &[PictureMember], quorum: &Quorum, size: RingSize) -> AnyView {
+pub fn ring(members: &[PictureMember], quorum: &Quorum, tone: Tone, size: RingSize) -> AnyView {
     let (geometry, class) = size.geometry();
+    let class = format!("{class} {}", tone.class());
     let learners = members.iter().filter(|member| !member.role.votes()).count();
-    let middle = (size == RingSize::Large).then(|| middle(quorum));
+    let middle = match size {
+        RingSize::Large => middle(quorum),
+        RingSize::Small => view! { <circle class="ring-core" cx="13" cy="13" r="3"/> }.into_any(),
+    };
     let side = decimal(geometry.side);
     view! {
         <svg class=class viewBox=geometry.view_box width=side.clone() height=side role="img" aria-label=label(members, quorum)>
@@ -174,7 +178,8 @@ pub fn groups_ring(tone: Tone, size: RingSize) -> AnyView {
 /// The ring of a picture: before, after, observed.
 #[must_use]
 pub fn picture_ring(picture: &Picture, size: RingSize) -> AnyView {
-    ring(&picture.members, &picture.quorum, size)
+    let tone = Tone::of_quorum(&picture.quorum);
+    ring(&picture.members, &picture.quorum, tone, size)
 }
 
 /// The members for the ring of a cluster.
@@ -283,10 +288,20 @@ fn circle(
     let mut start = 0.0;
     let mut drawn = Vec::with_capacity(arcs.len());
     for arc in arcs {
-        let path = path(centre, radius, start + gap / 2.0, start + turn - gap / 2.0);
+        let (from, to) = (start + gap / 2.0, start + turn - gap / 2.0);
+        // Solid would claim a quorum, and hatched a failure.
+        let hollow = (arc == Arc::Answering).then(|| {
+            let edge = stroke / 5.0;
+            let inset = edge / (radius * TAU);
+            let inside = path(centre, radius, from + inset, to - inset);
+            view! { <path class="ring-hollow" d=inside stroke-width=decimal(stroke - 2.0 * edge)/> }
+                .into_any()
+        });
+        let path = path(centre, radius, from, to);
         let hatch = arc.is_hatched().then_some(geometry.hatch);
         drawn.push(view! {
             <path class=arc.class() d=path fill="none" stroke-width=width.clone() stroke-dasharray=hatch/>
+            {hollow}
         });
         start += turn;
     }

@@ -2,8 +2,15 @@
 
 use leptos::prelude::*;
 use quorate_domain::{
-    activity::ActivityTone, cluster::Role, health::Severity, job::ChangeState,
-    maintenance::MaintenanceState, plan::PlanState, view::MemberState,
+    activity::ActivityTone,
+    cluster::Role,
+    health::Severity,
+    job::ChangeState,
+    maintenance::MaintenanceState,
+    plan::PlanState,
+    quorum::Quorum,
+    urgency::{cluster_severity, quorum_severity},
+    view::{ClusterSummary, ClusterView, MemberState},
 };
 
 use crate::words;
@@ -80,6 +87,26 @@ impl Tone {
             Severity::Warning => Self::Warn,
             Severity::Info => Self::Plain,
         }
+    }
+
+    /// The ring, the sentence and the tags of a cluster all have this tone.
+    #[must_use]
+    pub fn of_view(view: &ClusterView) -> Self {
+        cluster_severity(view.verdict, &view.quorum, &view.findings)
+            .map_or(Self::Ok, Self::of_severity)
+    }
+
+    /// The same for its row in a list.
+    #[must_use]
+    pub fn of_summary(row: &ClusterSummary) -> Self {
+        cluster_severity(row.verdict, &row.quorum, &row.findings)
+            .map_or(Self::Ok, Self::of_severity)
+    }
+
+    /// For a predicted or recorded membership, which has no findings.
+    #[must_use]
+    pub fn of_quorum(quorum: &Quorum) -> Self {
+        quorum_severity(quorum).map_or(Self::Ok, Self::of_severity)
     }
 
     #[must_use]

@@ -1,4 +1,4 @@
-//! Text in which names do not break at their hyphens.
+//! Text in which names do not break at their hyphens, nor addresses inside their port.
 
 use leptos::prelude::*;
 
@@ -21,9 +21,32 @@ pub fn unbroken(text: &str) -> AnyView {
         }
         // An empty text would be rendered as a space.
         if !plain.is_empty() {
-            parts.push(std::mem::take(&mut plain).into_any());
+            parts.push(whole_ports(&std::mem::take(&mut plain)));
         }
-        parts.push(view! { <span class="unbroken">{word.to_owned()}</span> }.into_any());
+        parts.push(whole(word));
+    }
+    if !plain.is_empty() {
+        parts.push(whole_ports(&plain));
+    }
+    parts.into_any()
+}
+
+/// An address may be wider than its column and must break somewhere, but half a port looks like
+/// another port.
+#[must_use]
+pub fn whole_ports(text: &str) -> AnyView {
+    let mut parts: Vec<AnyView> = Vec::new();
+    let mut plain = String::new();
+    for piece in text.split_inclusive(':') {
+        let digits = piece.bytes().take_while(u8::is_ascii_digit).count();
+        // Minutes and seconds have two digits.
+        if digits < 3 || !plain.ends_with(':') {
+            plain.push_str(piece);
+            continue;
+        }
+        let (port, rest) = piece.split_at(digits);
+        parts.push(std::mem::replace(&mut plain, rest.to_owned()).into_any());
+        parts.push(whole(port));
     }
     if !plain.is_empty() {
         parts.push(plain.into_any());
@@ -31,10 +54,21 @@ pub fn unbroken(text: &str) -> AnyView {
     parts.into_any()
 }
 
+fn whole(word: &str) -> AnyView {
+    view! { <span class="unbroken">{word.to_owned()}</span> }.into_any()
+}
+
 #[cfg(all(test, feature = "ssr"))]
 mod tests {
     use super::*;
     use crate::rendered::html;
+
+    #[test]
+    fn ports_are_unbroken_and_times_are_not() {
+        let html = html(|| whole_ports("500 at 14:02:52: a=http://10.0.0.1:2380,b=[::1]:23801"));
+        let expected = "500 at 14:02:52: a=http://10.0.0.1:<span class=\"unbroken\">2380</span>,b=[::1]:<span class=\"unbroken\">23801</span>";
+        assert_eq!(html, expected);
+    }
 
     #[test]
     fn only_short_names_with_hyphens_are_unbroken() {

@@ -8,7 +8,7 @@ use quorate_domain::{
     job::Change,
     maintenance::{Maintenance, MaintenanceState},
     plan::PlanState,
-    view::{ClusterSummary, ClusterView, LeaderStatus, needs_attention},
+    view::{ClusterSummary, ClusterView, LeaderStatus},
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -197,24 +197,17 @@ fn open_work(control: &Control, operator: &Operator) -> u32 {
         .saturating_add(control.changes.running(operator))
 }
 
-/// Planned work alone is no reason for a red count.
-fn is_alarming(cluster: &ClusterSummary) -> bool {
-    let is_planned = cluster.findings.iter().any(|it| it.muted)
-        && cluster
-            .findings
-            .iter()
-            .all(|it| it.severity == Severity::Info);
-    needs_attention(cluster) && !is_planned
-}
-
 async fn navigation(control: &Control, operator: &Operator) -> Navigation {
     let rows = control.monitor.rows(operator);
     let console = control.monitor.console_findings(operator);
     let of_clusters: usize = rows.iter().map(|row| row.findings.len()).sum();
+    let findings = rows.iter().flat_map(|row| &row.findings).chain(&console);
+    let worst = findings.map(|it| it.severity).max();
     Navigation {
         clusters: rows.len(),
         issues: of_clusters + console.len(),
-        is_alert: !console.is_empty() || rows.iter().any(|row| is_alarming(row)),
+        is_alert: worst == Some(Severity::Critical),
+        has_warning: worst == Some(Severity::Warning),
         running_changes: open_work(control, operator),
         console,
         emergency: emergency(control).await,
@@ -241,10 +234,12 @@ fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
     row.age_ms = None;
     row.lag_history = chart_points(&row.lag_history);
     row.leader.votes.clear();
-    // The fleet shows the worst finding, and the snapshots page those about snapshots.
-    let worst = row.findings.first().cloned();
+    // The fleet shows the worst finding, and the snapshots page those about snapshots. The worst
+    // one about the cluster's own state decides its colour.
+    let worst = cluster.findings.first();
+    let decisive = cluster.findings.iter().find(|it| it.code.affects_verdict());
     row.findings
-        .retain(|it| Some(it) == worst.as_ref() || is_about_snapshots(it.code));
+        .retain(|it| Some(it) == worst || Some(it) == decisive || is_about_snapshots(it.code));
     for finding in &mut row.findings {
         finding.hint = None;
         finding.next_steps.clear();

@@ -15,6 +15,7 @@ use crate::{
         recovery_sources::recovery_sources,
         ring::{RingSize, ring, ring_members},
         states::{ErrorState, LoadingState},
+        tags::Tone,
         timestamp::moment_utc,
     },
     live::{ShownPlan, parsed, use_live},
@@ -61,13 +62,13 @@ fn head(shown: Memo<Option<ShownPlan>>) -> AnyView {
                 .cluster
                 .as_ref()
                 .filter(|view| view.groups.is_none())?;
-            Some((ring_members(view), view.quorum.clone()))
+            Some((ring_members(view), view.quorum.clone(), Tone::of_view(view)))
         })
     });
     let picture = reactive_view(move || {
         drawn
             .get()
-            .map(|(members, quorum)| ring(&members, &quorum, RingSize::Large))
+            .map(|(members, quorum, tone)| ring(&members, &quorum, tone, RingSize::Large))
     });
     let title = memo(move || {
         let title = shown.with(|it| it.as_ref().map(|it| it.plan.title.clone()));

@@ -23,6 +23,8 @@ pub const ROLE: &str = "Role";
 pub const STATE: &str = "State";
 pub const ZONE: &str = "Zone";
 pub const LAG: &str = "Lag";
+/// The time that the chart of a lag shows.
+pub const LAG_SPAN: &str = "15 min";
 pub const LAST_SEEN: &str = "Last seen";
 pub const VERSION: &str = "Version";
 pub const ACTIONS: &str = "Actions";
@@ -174,7 +176,7 @@ pub fn card_state(member: &MemberView, leads: bool, age_ms: Option<u64>) -> Stri
         _ if member.maintenance.is_some() => super::IN_MAINTENANCE.to_owned(),
         (MemberState::InStep, ..) if leads => match member.applied_index {
             Some(index) => format!("Index {}", number(index)),
-            None => String::new(),
+            None => super::state(member.state).to_owned(),
         },
         (MemberState::CatchingUp, Some(lag), _) => format!("Lag {}", number(lag)),
         (MemberState::Unreachable, _, Some(age)) => format!("No response for {}", duration(age)),
@@ -296,7 +298,7 @@ pub fn tolerance_label(least: i64, most: i64, now: i64) -> String {
 
 /// On a card while the leader is disputed: the leader that this member reports.
 #[must_use]
-pub fn names(leader: String) -> String {
+pub fn names(leader: &str) -> String {
     format!("reports {leader}")
 }
 

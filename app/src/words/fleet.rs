@@ -2,7 +2,7 @@
 
 use quorate_domain::{
     activity::ActivityItem,
-    health::Verdict,
+    health::{FindingCode, Verdict},
     view::{ClusterSummary, is_leaderless, needs_attention},
 };
 
@@ -52,7 +52,8 @@ pub fn sentence(fleet: &[ClusterSummary]) -> (String, String) {
     let total = fleet.len();
     let with = |class: fn(&ClusterSummary) -> bool| fleet.iter().filter(|row| class(row)).count();
     let affected = with(needs_attention);
-    let worst: [Class; 3] = [
+    let worst: [Class; 4] = [
+        (with(is_split), "has split", "have split"),
         (with(is_lost), "has no quorum", "have no quorum"),
         (with(has_no_leader), "has no leader", "have no leader"),
         (with(is_unreachable), "is unreachable", "are unreachable"),
@@ -81,16 +82,25 @@ pub fn sentence(fleet: &[ClusterSummary]) -> (String, String) {
 /// The number of clusters, and the text for one and for several.
 type Class = (usize, &'static str, &'static str);
 
+/// A count of voters would mislead: each side has its own quorum.
+fn is_split(cluster: &ClusterSummary) -> bool {
+    let mut findings = cluster.findings.iter();
+    findings.any(|it| it.code == FindingCode::ClusterSplit && it.member.is_none())
+}
+
 fn is_lost(cluster: &ClusterSummary) -> bool {
-    cluster.verdict == Verdict::NoQuorum
+    cluster.verdict == Verdict::NoQuorum && !is_split(cluster)
 }
 
 fn is_unreachable(cluster: &ClusterSummary) -> bool {
-    cluster.verdict == Verdict::Unknown
+    cluster.verdict == Verdict::Unknown && !is_split(cluster)
 }
 
 fn has_no_leader(cluster: &ClusterSummary) -> bool {
-    is_leaderless(cluster.leader.status) && !is_lost(cluster) && !is_unreachable(cluster)
+    is_leaderless(cluster.leader.status)
+        && !is_split(cluster)
+        && !is_lost(cluster)
+        && !is_unreachable(cluster)
 }
 
 fn tolerates_nothing(cluster: &ClusterSummary) -> bool {
@@ -100,7 +110,7 @@ fn tolerates_nothing(cluster: &ClusterSummary) -> bool {
 /// Whether this is a program with many groups, each with its own leader and voters.
 #[must_use]
 pub fn has_groups(cluster: &ClusterSummary) -> bool {
-    cluster.quorum.voters == 0 && !is_unreachable(cluster)
+    cluster.quorum.voters == 0 && cluster.verdict != Verdict::Unknown
 }
 
 fn of_all((some, one, several): &Class, total: usize) -> String {
@@ -138,6 +148,7 @@ fn brink(brink: usize, affected: usize, total: usize) -> String {
 pub fn at_risk_and_degraded(fleet: &[ClusterSummary]) -> (usize, usize) {
     let is_at_risk = |cluster: &&ClusterSummary| {
         matches!(cluster.verdict, Verdict::NoQuorum | Verdict::Unknown)
+            || is_split(cluster)
             || has_no_leader(cluster)
             || tolerates_nothing(cluster)
     };
@@ -196,11 +207,13 @@ pub fn highest_lag(fleet: &[ClusterSummary]) -> (String, String) {
 pub fn tolerance(cluster: &ClusterSummary) -> (Option<&'static str>, String) {
     let quorum = &cluster.quorum;
     let state = match (cluster.verdict, quorum.tolerates) {
+        _ if is_split(cluster) => "Split",
+        (Verdict::Unknown, _) => "Unknown",
         (Verdict::NoQuorum, _) | (_, Some(..0)) => "No quorum",
         // Each group has its own tolerance.
         (Verdict::Ok, None) if has_groups(cluster) => "Healthy",
         (_, None) if has_groups(cluster) => "Degraded",
-        (Verdict::Unknown, _) | (_, None) => "Unknown",
+        (_, None) => "Unknown",
         (_, Some(some)) => {
             let failures = u64::try_from(some).unwrap_or_default();
             let planned = u64::from(quorum.voters.saturating_sub(quorum.majority));
@@ -217,8 +230,8 @@ pub fn tolerance(cluster: &ClusterSummary) -> (Option<&'static str>, String) {
 
 /// A text alternative for the lag chart.
 #[must_use]
-pub fn lag_label(cluster: &ClusterSummary) -> String {
-    let highest = cluster.lag_history.iter().max().copied().unwrap_or(0);
+pub fn lag_label(lags: &[u64]) -> String {
+    let highest = lags.iter().max().copied().unwrap_or(0);
     format!("Lag over 15 minutes, at most {}", number(highest))
 }
 

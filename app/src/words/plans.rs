@@ -126,6 +126,9 @@ pub fn sentence(shown: &ShownPlan) -> (String, String) {
     if let Some(by) = by {
         return (word.to_owned(), by.trim_start().to_owned());
     }
+    if let Some(approvals) = rest.strip_prefix("approval: ") {
+        return (format!("{word}:"), approvals.to_owned());
+    }
     (first, rest)
 }
 

@@ -157,6 +157,16 @@ impl<'a> Checks<'a> {
         found
     }
 
+    /// Whether the action removes a member that the cluster cannot rely on. Findings advise that as
+    /// the first step of a repair, so what its later steps restore is no reason for a warning.
+    fn is_repair(&self) -> bool {
+        let Action::Remove { member } = self.action else {
+            return false;
+        };
+        let is_missing = self.view.member(member).is_some_and(|it| !it.takes_part());
+        is_missing || self.view.is_unsafe(member)
+    }
+
     fn refuse(&mut self, code: ReasonCode, text: String) {
         self.push(Level::Refuse, code, text);
     }

@@ -268,6 +268,11 @@ pub fn no_failure_tolerated() -> String {
 }
 
 #[must_use]
+pub fn no_failure_tolerated_until_replaced() -> String {
+    "As now, the cluster tolerates no failure. Add a replacement next.".to_owned()
+}
+
+#[must_use]
 pub fn even_number() -> String {
     "Use an odd number of voters. An even number is no safer.".to_owned()
 }

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use quorate_domain::preflight::{Check, Level};
 
-use crate::words::actions as words;
+use crate::{components::unbroken::whole_ports, words::actions as words};
 
 /// The list of checks; a symbol and a word show each result.
 #[must_use]
@@ -12,15 +12,12 @@ pub fn checks(checks: &[Check]) -> AnyView {
     view! { <ul class="checks" aria-label=words::CHECKS>{items}</ul> }.into_any()
 }
 
-/// More passed checks than this are one line.
-const FEW: usize = 3;
-
-/// The same with a summary of the passed checks, which come last.
+/// The same with one line for the passed checks, which come last.
 #[must_use]
 pub fn summarized(checks: &[Check]) -> AnyView {
     let is_open = |check: &&Check| check.level != Level::Allow;
     let (open, passed) = checks.split_at(checks.iter().take_while(is_open).count());
-    if passed.len() <= FEW {
+    if passed.len() < 2 {
         return self::checks(checks);
     }
     let open: Vec<_> = open.iter().map(check).collect();
@@ -56,7 +53,7 @@ pub fn line(result: Level, text: &str) -> AnyView {
             <span class="check-mark" aria-hidden="true">{words::level_mark(result)}</span>
             <span>
                 <span class="unseen">{format!("{}: ", words::level(result))}</span>
-                {text.to_owned()}
+                {whole_ports(text)}
             </span>
         </li>
     }

@@ -2,7 +2,7 @@
 
 use leptos::{prelude::*, task::spawn_local};
 
-use crate::words::actions as words;
+use crate::{components::unbroken::whole_ports, words::actions as words};
 
 /// Shows a text with a copy button. `label` names it.
 #[component]
@@ -25,7 +25,7 @@ pub fn Command(
     };
     view! {
         <div class="command">
-            <code class="command-text" role="group" aria-label=label>{command}</code>
+            <code class="command-text" role="group" aria-label=label>{whole_ports(&command)}</code>
             <button type="button" class="quiet"
                 aria-label=format!("{}: {label}", words::COPY) on:click=copy>
                 {words::COPY}

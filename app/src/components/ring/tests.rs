@@ -4,7 +4,14 @@ use crate::{rendered::html, sample};
 fn drawn(change: impl FnOnce(&mut ClusterView), size: RingSize) -> String {
     let mut view = sample::view();
     change(&mut view);
-    html(|| ring(&ring_members(&view), &view.quorum, size))
+    html(|| {
+        ring(
+            &ring_members(&view),
+            &view.quorum,
+            Tone::of_view(&view),
+            size,
+        )
+    })
 }
 
 #[test]
@@ -23,7 +30,7 @@ fn ring_orders_voters_by_health() {
 }
 
 #[test]
-fn ring_is_solid_for_answering_voters_without_leader() {
+fn ring_is_outlined_for_answering_voters_without_leader() {
     let leaderless = |view: &mut ClusterView| {
         view.members.truncate(3);
         for (member, state) in view.members.iter_mut().zip([
@@ -40,6 +47,7 @@ fn ring_is_solid_for_answering_voters_without_leader() {
     };
     let html = drawn(leaderless, RingSize::Large);
     assert_eq!(html.matches("arc arc-answering").count(), 2, "{html}");
+    assert_eq!(html.matches("ring-hollow").count(), 2, "{html}");
     assert_eq!(html.matches("stroke-dasharray").count(), 1);
     assert!(html.contains("2 answering with unknown lag, 1 not replicating"));
 }

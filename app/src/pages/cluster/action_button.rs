@@ -23,6 +23,8 @@ use crate::{
 pub struct DisabledReason {
     pub brief: String,
     pub full: String,
+    /// The user lacks a role; otherwise a rule refuses.
+    pub is_about_role: bool,
 }
 
 /// Whether the user's roles and the rules allow it. The server checks both again.
@@ -40,6 +42,7 @@ pub fn refusal(
         return Some(DisabledReason {
             brief: words::needs(permission),
             full,
+            is_about_role: true,
         });
     }
     if verdict.verdict != Level::Refuse {
@@ -51,7 +54,11 @@ pub fn refusal(
         .map_or("", |code| words::reason(*code))
         .to_owned();
     let full = verdict.text.clone().unwrap_or_else(|| brief.clone());
-    Some(DisabledReason { brief, full })
+    Some(DisabledReason {
+        brief,
+        full,
+        is_about_role: false,
+    })
 }
 
 /// The action of a verb, on this member or on the whole cluster; `None` if only a plan can request it.
@@ -93,10 +100,9 @@ pub fn open_dialog(cluster: LiveCluster, subject: Subject) -> impl Fn() + Clone 
 /// The appearance of a button.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ButtonStyle {
-    /// In the head of the page, with the refusal below.
     Plain,
     Primary,
-    /// In a row, with the refusal on the button.
+    /// In a row.
     Small,
 }
 
@@ -147,9 +153,9 @@ pub fn ActionButton(
     name: Option<String>,
     #[prop(optional)] leads: bool,
     appearance: ButtonStyle,
-    /// The button next to it. If both are refused for the same reason, only that one shows it.
+    /// The page shows the reason of a refusal near the button. Otherwise the button has its short form.
     #[prop(optional)]
-    adjacent: Option<Verb>,
+    is_explained: bool,
     /// Unique on the page.
     #[prop(into)]
     id: String,
@@ -163,36 +169,20 @@ pub fn ActionButton(
     let label = name.map_or(label.clone(), |name| format!("{label} {name}"));
     let member_id = member.clone();
     let refused = memo(move || {
-        cluster
-            .with_view(|view| {
-                let refusal_of = |verb| {
-                    refusal(
-                        session.as_ref(),
-                        view,
-                        verdict(view, verb, member_id.as_ref())?,
-                    )
-                };
-                let refused = refusal_of(verb)?;
-                let shown_by_adjacent = adjacent.and_then(refusal_of).as_ref() == Some(&refused);
-                Some((refused, shown_by_adjacent))
-            })
-            .flatten()
+        let refused = |view: &ClusterView| {
+            refusal(
+                session.as_ref(),
+                view,
+                verdict(view, verb, member_id.as_ref())?,
+            )
+        };
+        cluster.with_view(refused).flatten()
     });
     let why = format!("{id}-why");
     let described = why.clone();
     let text = move || match refused.get() {
-        Some((refusal, _)) if appearance == ButtonStyle::Small => {
-            words::disabled(&label, &refusal.brief)
-        }
+        Some(refusal) if !is_explained => words::disabled(&label, &refusal.brief),
         _ => label.clone(),
-    };
-    // In a row, screen readers get the full sentence and the button shows the short form.
-    let why_class = move |shown_by_adjacent: bool| {
-        if shown_by_adjacent || appearance == ButtonStyle::Small {
-            "unseen"
-        } else {
-            "why act-why"
-        }
     };
     let class = move || match refused.with(Option::is_some) {
         true => {
@@ -216,10 +206,36 @@ pub fn ActionButton(
             >
                 {move || text()}
             </button>
-            {reactive_view(move || refused.get().map(|(refusal, shown_by_adjacent)| view! { <p class=why_class(shown_by_adjacent) id=why.clone()>{refusal.full}</p> }))}
+            {reactive_view(move || refused.get().map(|refusal| view! { <p hidden=true id=why.clone()>{refusal.full}</p> }))}
         </div>
     }
     .into_any()
+}
+
+/// Why buttons for the whole cluster are disabled. Buttons with the same reason share a sentence.
+#[must_use]
+pub fn refusals(session: Option<&UserSession>, view: &ClusterView, verbs: &[Verb]) -> String {
+    let mut reasons: Vec<(String, String)> = Vec::new();
+    for verb in verbs {
+        let Some(refused) = verdict(view, *verb, None).and_then(|it| refusal(session, view, it))
+        else {
+            continue;
+        };
+        // The full sentence about a role names one action.
+        let why = match refused.is_about_role {
+            true => format!("{}.", refused.brief),
+            false => refused.full,
+        };
+        let label = words::member_verb(*verb, true);
+        match reasons.iter_mut().find(|(_, other)| *other == why) {
+            Some((labels, _)) => *labels = format!("{labels}, {label}"),
+            None => reasons.push((label.to_owned(), why)),
+        }
+    }
+    let sentences = reasons
+        .iter()
+        .map(|(labels, why)| words::disabled(labels, why));
+    sentences.collect::<Vec<String>>().join(" ")
 }
 
 /// The result of the rules for `verb` on this member, or on the cluster.

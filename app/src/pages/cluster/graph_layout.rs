@@ -6,9 +6,9 @@ use crate::components::decimal::decimal;
 /// The size of a card, the distance between the centres of two neighbours, and the gap between
 /// rows. Must match `topology.css`.
 const CARD_WIDTH: f64 = 176.0;
-const CARD_HEIGHT: f64 = 66.0;
+const CARD_HEIGHT: f64 = 48.0;
 const PITCH: f64 = 192.0;
-const ROW_GAP: f64 = 44.0;
+const ROW_GAP: f64 = 24.0;
 /// Maximum cards per row; more wrap into further rows.
 const PER_ROW: usize = 4;
 
@@ -22,9 +22,12 @@ impl GraphLayout {
     /// `voters` and `learners`: without the leader.
     #[must_use]
     pub fn of(voters: usize, learners: usize) -> Self {
-        Self {
-            rows: rows(voters).chain(rows(learners)).collect(),
-        }
+        // Learners share the voters' row if they fit, which keeps the table on the first screen.
+        let rows = match voters + learners {
+            all @ ..=PER_ROW => rows(all).collect(),
+            _ => rows(voters).chain(rows(learners)).collect(),
+        };
+        Self { rows }
     }
 
     #[must_use]
@@ -95,6 +98,7 @@ mod tests {
     fn up_to_four_cards_fit_one_row() {
         let rows = |voters, learners| GraphLayout::of(voters, learners).rows;
         assert_eq!(rows(0, 0), Vec::<usize>::new());
+        assert_eq!(rows(2, 2), [4]);
         assert_eq!(rows(4, 2), [4, 2]);
         assert_eq!(rows(5, 0), [3, 2]);
         assert_eq!(rows(9, 1), [3, 3, 3, 1]);
@@ -104,21 +108,27 @@ mod tests {
     fn link_ends_at_edge_of_card() {
         let links = GraphLayout::of(2, 0).links();
         // Two cards: 368 wide, with their centres at 88 and 280.
-        assert_eq!(links[0], "M184 66C184 88 88 88 88 110");
-        assert_eq!(links[1], "M184 66C184 88 280 88 280 110");
+        assert_eq!(links[0], "M184 48C184 60 88 60 88 72");
+        assert_eq!(links[1], "M184 48C184 60 280 60 280 72");
     }
 
     #[test]
     fn link_to_far_row_passes_through_gap() {
-        let through = |voters| GraphLayout::of(voters, 1).links().pop();
+        let through = |voters| {
+            GraphLayout {
+                rows: vec![voters, 1],
+            }
+            .links()
+            .pop()
+        };
         assert_eq!(
             through(2).as_deref(),
-            Some("M184 66C184 88 184 88 184 110V176C184 198 184 198 184 220")
+            Some("M184 48C184 60 184 60 184 72V120C184 132 184 132 184 144")
         );
         // Three cards: one of them is in the middle.
         assert_eq!(
             through(3).as_deref(),
-            Some("M280 66C280 88 376 88 376 110V176C376 198 280 198 280 220")
+            Some("M280 48C280 60 376 60 376 72V120C376 132 280 132 280 144")
         );
     }
 

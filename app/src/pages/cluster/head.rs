@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use quorate_domain::{action::Verb, view::ClusterView};
 
 use super::{
-    action_button::{ActionButton, ButtonStyle, dialog_button, verdict},
+    action_button::{ActionButton, ButtonStyle, dialog_button, refusals, verdict},
     live_cluster::LiveCluster,
     menu::cluster_menu,
 };
@@ -13,15 +13,27 @@ use crate::{
     components::{
         Subject,
         ring::{RingSize, ring, ring_members},
+        tags::Tone,
     },
     live::use_live,
     reactive::{memo, reactive_view},
+    session::use_session,
     words::{cluster as words, groups, maintenance::MAINTENANCE},
 };
+
+/// The changes that have a button, in the order of the buttons.
+const VERBS: [Verb; 5] = [
+    Verb::CheckIntegrity,
+    Verb::Compact,
+    Verb::Disarm,
+    Verb::Snapshot,
+    Verb::AddLearner,
+];
 
 #[component]
 pub fn Head(cluster: LiveCluster) -> impl IntoView {
     let drawn = memo(move || cluster.read(|view| (ring_members(view), view.quorum.clone())));
+    let tone = memo(move || cluster.with_view(Tone::of_view).unwrap_or(Tone::Plain));
     // Each group has its own ring.
     let many = memo(move || cluster.read(|view| view.groups.is_some()));
     let title = memo(move || cluster.read(ClusterView::place));
@@ -36,14 +48,26 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
         let updated = live.now.get().minus_ms(age).minus_ms(live.silence_ms.get());
         Some(words::updated_at(&updated.clock()))
     });
-    let offers = move |verb| memo(move || cluster.read(|v| verdict(v, verb, None).is_some()));
-    let (snapshot, add) = (offers(Verb::Snapshot), offers(Verb::AddLearner));
-    let of_some_backends = [Verb::CheckIntegrity, Verb::Compact, Verb::Disarm].map(|verb| {
-        let offered = offers(verb);
-        let id = format!("act-{}", verb.as_str());
-        reactive_view(move || offered.get().then(|| view! {
-            <ActionButton cluster verb appearance=ButtonStyle::Plain adjacent=Verb::Snapshot id=id.clone()/>
-        }))
+    let [check, compact, disarm, snapshot, add] = VERBS.map(|verb| {
+        let offered = memo(move || cluster.read(|view| verdict(view, verb, None).is_some()));
+        let (appearance, id) = match verb {
+            Verb::AddLearner => (ButtonStyle::Primary, "act-add-learner".to_owned()),
+            _ => (ButtonStyle::Plain, format!("act-{}", verb.as_str())),
+        };
+        reactive_view(move || {
+            offered.get().then(|| {
+                view! {
+                    <ActionButton cluster verb appearance is_explained=true id=id.clone()/>
+                }
+            })
+        })
+    });
+    let session = use_session();
+    let refused = memo(move || cluster.read(|view| refusals(session.as_ref(), view, &VERBS)));
+    // Below all buttons, so that no reason moves one.
+    let why = reactive_view(move || {
+        let text = refused.get();
+        (!text.is_empty()).then(|| view! { <p class="why head-why needs-script">{text}</p> })
     });
     let maintenance = dialog_button(
         cluster,
@@ -56,7 +80,7 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
         <header class="head cluster-head">
             {reactive_view(move || (!many.get()).then(|| view! {
                 <div class="cluster-ring">
-                    {reactive_view(move || drawn.with(|(members, quorum)| ring(members, quorum, RingSize::Large)))}
+                    {reactive_view(move || drawn.with(|(members, quorum)| ring(members, quorum, tone.get(), RingSize::Large)))}
                 </div>
             }))}
             <div class="head-words">
@@ -72,7 +96,7 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
                 }))}
                 <h1 class="head-title">{move || title.get()}</h1>
                 <p class="head-sentence" aria-live="polite">
-                    <strong>{move || sentence.get().0}</strong>
+                    <strong class=move || format!("verdict {}", tone.get().class())>{move || sentence.get().0}</strong>
                     " "
                     {move || sentence.get().1}
                 </p>
@@ -82,17 +106,11 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
                 </p>
             </div>
             <div class="head-actions">
-                {of_some_backends.into_iter().collect_view()}
-                {reactive_view(move || snapshot.get().then(|| view! {
-                    <ActionButton cluster verb=Verb::Snapshot appearance=ButtonStyle::Plain id="act-snapshot"/>
-                }))}
-                {maintenance}
-                {reactive_view(move || add.get().then(|| view! {
-                    <ActionButton cluster verb=Verb::AddLearner appearance=ButtonStyle::Primary adjacent=Verb::Snapshot id="act-add-learner"/>
-                }))}
+                {vec![check, compact, disarm, snapshot, maintenance, add]}
                 {cluster_menu(cluster)}
                 <p class="why needs-no-script">{words::ACTIONS_NEED_SCRIPTS}</p>
             </div>
+            {why}
         </header>
     }
     .into_any()

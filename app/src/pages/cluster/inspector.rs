@@ -10,7 +10,10 @@ use quorate_domain::{
 use super::live_cluster::{LiveCluster, LiveMember};
 use crate::{
     base::segment,
-    components::tags::{RoleTag, StateTag},
+    components::{
+        tags::{RoleTag, StateTag},
+        unbroken::whole_ports,
+    },
     lazy_part::part,
     reactive::{memo, reactive_view},
     words::{self as common, cluster as words, figures, maintenance},
@@ -74,7 +77,7 @@ pub fn Inspector(cluster: LiveCluster, #[prop(into)] id: MemberId) -> impl IntoV
                 {reactive_view(move || state_text.get().map(|state_text| view! { <p class="inspector-said">{state_text}</p> }))}
                 <dl class="inspector-facts">
                     {reactive_view(move || facts.get().into_iter().map(|(term, value)| view! {
-                        <div><dt>{term}</dt><dd>{value}</dd></div>
+                        <div><dt>{term}</dt><dd>{whole_ports(&value)}</dd></div>
                     }).collect_view())}
                 </dl>
                 {reactive_view(move || {

@@ -5,8 +5,8 @@ use leptos::prelude::*;
 use quorate_domain::{
     action::{Action, Verb},
     cluster::MemberId,
-    health::{Finding, FindingCode, Severity},
-    plan::Goal,
+    health::Finding,
+    urgency::{Banner, Notices},
     view::ClusterView,
 };
 
@@ -16,65 +16,36 @@ use super::{
     live_cluster::LiveCluster,
 };
 use crate::{
-    components::{next_steps::next_steps, tags::Tone},
+    components::{next_steps::next_steps, tags::Tone, unbroken::whole_ports},
     reactive::{keyed_list, memo, reactive_view},
     words::cluster as words,
 };
 
-#[component]
-pub fn Issues(cluster: LiveCluster) -> impl IntoView {
-    let keys = memo(move || cluster.read(keys));
-    reactive_view(move || {
-        (!keys.with(Vec::is_empty)).then(|| {
-            view! {
-                <section class="issues" aria-label=words::ISSUES>
-                    {keyed_list(move || keys.get(), move |key| issue(cluster, key))}
-                </section>
-            }
-        })
-    })
+/// The issue in the banner, if the banner has one, and the other issues.
+pub fn issues(cluster: LiveCluster, shown: Memo<Notices>) -> (AnyView, AnyView) {
+    let all = memo(move || shown.with(keys));
+    let list = move |is_urgent: bool| {
+        let part = move || {
+            let mut keys = all.get();
+            keys.retain(|key| key.starts_with(URGENT) == is_urgent);
+            keys
+        };
+        keyed_list(part, move |key| issue(cluster, shown, key))
+    };
+    (list(true), list(false))
 }
 
 /// Begins the key of the issue that is shown in full.
 const URGENT: char = '!';
 
-/// The findings that no banner of a plan, a maintenance or a policy replaces. Critical ones stay,
-/// unless a running recovery repairs or causes them.
-fn shown(view: &ClusterView) -> impl Iterator<Item = &Finding> {
-    let plan = view.plan.as_ref().filter(|plan| plan.state.is_active());
-    let is_recovering = plan.is_some_and(|plan| plan.is_recovery);
-    view.findings.iter().filter(move |finding| {
-        let mut goals = finding.next_steps.iter().map(|step| &step.plan);
-        let offers_recovery = goals.any(|goal| matches!(goal, Some(Goal::Recover { .. })));
-        if is_recovering && (finding.muted || offers_recovery) {
-            return false;
-        }
-        let member = plan.zip(finding.member.as_ref());
-        let is_repaired = member.is_some_and(|(plan, id)| plan.leaving.contains(id));
-        let has_banner = matches!(
-            finding.code,
-            FindingCode::InMaintenance
-                | FindingCode::PlanPaused
-                | FindingCode::PolicyActs
-                | FindingCode::PolicyWaits
-        );
-        finding.severity == Severity::Critical || !(is_repaired || has_banner)
-    })
-}
-
 /// A unique key for each finding. Texts change every second, for example with the duration of a
 /// silence. The keys do not, so an open issue stays open and a focused button keeps the focus.
-fn keys(view: &ClusterView) -> Vec<String> {
-    let mut keys = Vec::with_capacity(view.findings.len());
-    // One banner at a time: below that of a plan, a warning has one line.
-    let calm = match &view.plan {
-        Some(_) => Severity::Warning,
-        None => Severity::Info,
-    };
-    for finding in shown(view) {
+fn keys(shown: &Notices) -> Vec<String> {
+    let mut keys = Vec::with_capacity(shown.issues.len());
+    for finding in &shown.issues {
         let member = finding.member.as_ref().map_or("", |id| id.as_str());
         let mut key = format!("{} {member}", finding.code.as_str());
-        if keys.is_empty() && finding.severity > calm {
+        if keys.is_empty() && shown.banner == Some(Banner::Issue) {
             key.insert(0, URGENT);
         }
         while keys.contains(&key) {
@@ -96,23 +67,24 @@ fn next_click(view: &ClusterView, finding: &Finding) -> NextClick {
     (change.map(Action::verb), member.cloned(), name)
 }
 
-fn issue(cluster: LiveCluster, key: String) -> AnyView {
+fn issue(cluster: LiveCluster, shown: Memo<Notices>, key: String) -> AnyView {
     let is_urgent = key.starts_with(URGENT);
     let button = format!("fix-{}", key.replace(' ', "-"));
     let key = StoredValue::new(key);
     let text = move |part: fn(&Finding) -> String| {
-        memo(move || with_finding(cluster, key, |_, finding| part(finding)).unwrap_or_default())
+        memo(move || with_finding(shown, key, part).unwrap_or_default())
     };
     let title = text(|finding| words::first_sentence(&finding.text).0);
     let details = text(|finding| words::first_sentence(&finding.text).1);
     let tone = text(|finding| Tone::of_severity(finding.severity).class().to_owned());
     let next = memo(move || {
-        with_finding(cluster, key, |view, finding| {
-            (finding.next_steps.clone(), next_click(view, finding))
+        with_finding(shown, key, |finding| {
+            let click = cluster.read(|view| next_click(view, finding));
+            (finding.next_steps.clone(), click)
         })
     });
     let steps = move || next.with(|it| it.as_ref().map(|it| next_steps(&it.0, "issue-step")));
-    let advice = view! { <p>{move || details.get()}</p> {reactive_view(steps)} };
+    let advice = view! { <p>{reactive_view(move || whole_ports(&details.get()))}</p> {reactive_view(steps)} };
     let button = reactive_view(move || {
         let (steps, click) = next.get()?;
         let mut buttons = Vec::new();
@@ -144,17 +116,15 @@ fn issue(cluster: LiveCluster, key: String) -> AnyView {
 }
 
 fn with_finding<T>(
-    cluster: LiveCluster,
+    shown: Memo<Notices>,
     key: StoredValue<String>,
-    select: impl FnOnce(&ClusterView, &Finding) -> T,
+    select: impl FnOnce(&Finding) -> T,
 ) -> Option<T> {
     let key = key.try_get_value()?;
-    cluster
-        .with_view(|view| {
-            let place = keys(view).iter().position(|it| *it == key)?;
-            Some(select(view, shown(view).nth(place)?))
-        })
-        .flatten()
+    shown.with(|shown| {
+        let place = keys(shown).iter().position(|it| *it == key)?;
+        shown.issues.get(place).map(select)
+    })
 }
 
 fn next_button(cluster: LiveCluster, (verb, member, name): NextClick, id: &str) -> AnyView {

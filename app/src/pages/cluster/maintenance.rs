@@ -22,8 +22,8 @@ use crate::{
 
 part! {
     /// Most of the time there is none, so this is not part of the first load.
-    inspected: pub fn open_maintenance / preload_open_maintenance (cluster: LiveCluster) {
-        view! { <OpenMaintenance cluster/> }.into_any()
+    inspected: pub fn open_maintenance / preload_open_maintenance (cluster: LiveCluster, is_banner: Memo<bool>) {
+        view! { <OpenMaintenance cluster is_banner/> }.into_any()
     }
 }
 
@@ -36,10 +36,21 @@ struct Access {
     can_force: bool,
 }
 
+/// With `is_banner`, the most urgent one is the banner. The others have one line each.
 #[component]
-fn OpenMaintenance(cluster: LiveCluster) -> impl IntoView {
+pub fn OpenMaintenance(cluster: LiveCluster, is_banner: Memo<bool>) -> impl IntoView {
     let (state, session, query) = (use_live().state, use_session(), use_query_map());
-    let open = memo(move || state.with(|state| parsed::<Maintenance>(&state.maintenance)));
+    let open = memo(move || {
+        let mut open = state.with(|state| parsed::<Maintenance>(&state.maintenance));
+        // Overdue ones first, then those whose members may be stopped.
+        open.sort_by_key(|it| {
+            (
+                it.state != MaintenanceState::Overdue,
+                it.state == MaintenanceState::Waiting,
+            )
+        });
+        open
+    });
     let access = memo(move || {
         cluster.read(|view: &ClusterView| {
             let may = |permission: Permission| {
@@ -59,25 +70,23 @@ fn OpenMaintenance(cluster: LiveCluster) -> impl IntoView {
             .map(|code| words::problem(&code));
         text.map(|text| view! { <p class="field-problem" role="alert">{text}</p> })
     });
-    let banners = reactive_view(move || {
-        let access = access.get();
+    let notices = reactive_view(move || {
+        let (access, is_banner) = (access.get(), is_banner.get());
         open.with(|open| {
             open.iter()
-                .map(|it| banner(it, &access))
+                .enumerate()
+                .map(|(at, it)| notice(it, &access, is_banner && at == 0))
                 .collect::<Vec<AnyView>>()
         })
     });
     view! {
-        <section class="issues" id="open-maintenance" aria-label=words::MAINTENANCE>{problem} {banners}</section>
+        <section class="issues" id="open-maintenance" aria-label=words::MAINTENANCE>{problem} {notices}</section>
     }
     .into_any()
 }
 
-fn banner(maintenance: &Maintenance, access: &Access) -> AnyView {
-    let class = format!(
-        "banner maintenance {}",
-        Tone::of_maintenance(maintenance.state).class()
-    );
+fn notice(maintenance: &Maintenance, access: &Access, is_banner: bool) -> AnyView {
+    let tone = Tone::of_maintenance(maintenance.state).class();
     let headline = words::headline(maintenance);
     let who = words::requested(maintenance);
     let details = maintenance.waiting_for.iter().chain(&maintenance.warnings);
@@ -87,8 +96,18 @@ fn banner(maintenance: &Maintenance, access: &Access) -> AnyView {
         .map(|text| view! { <p>{text}</p> }.into_any())
         .collect();
     let form = access.can_end.then(|| form(maintenance, access));
+    if !is_banner {
+        return view! {
+            <details class=format!("issue {tone}")>
+                <summary class="issue-title">{headline}</summary>
+                <div class="issue-text">{details} <span class="under">{who}</span></div>
+                {form}
+            </details>
+        }
+        .into_any();
+    }
     view! {
-        <div class=class>
+        <div class=format!("banner maintenance {tone}")>
             <div class="issue-text">
                 <p class="issue-title">{headline}</p>
                 {details}

@@ -8,6 +8,7 @@ use crate::{
         page_head::PageHead,
         ring::{RingSize, ring},
         states::{ErrorState, LoadingState},
+        tags::Tone,
     },
     live::use_live,
     pages::lazy_pages::or_out_of_date,
@@ -26,6 +27,7 @@ pub mod live_cluster;
 pub mod maintenance;
 mod members;
 mod menu;
+mod notices;
 mod policy;
 mod running;
 mod snapshots;
@@ -78,7 +80,7 @@ fn LoadingCluster(name: Memo<String>) -> impl IntoView {
         .unwrap_or_default();
     view! {
         <div class="cluster-head">
-            {summary.map(|summary| ring(&summary.members, &summary.quorum, RingSize::Large))}
+            {summary.map(|summary| ring(&summary.members, &summary.quorum, Tone::of_summary(&summary), RingSize::Large))}
             <PageHead title=name sentence/>
         </div>
         <LoadingState/>
@@ -94,18 +96,10 @@ fn ClusterOverview(cluster: LiveCluster) -> impl IntoView {
     });
     let drawing = memo(move || query.with(Drawing::of));
     let many = memo(move || cluster.read(|view| view.groups.is_some()));
-    let state = use_live().state;
-    let has_maintenance = memo(move || state.with(|state| !state.maintenance.is_empty()));
     view! {
         <head::Head cluster/>
+        {notices::notices(cluster)}
         {policy::policy(cluster)}
-        <running::Running cluster/>
-        <issues::Issues cluster/>
-        {reactive_view(move || has_maintenance.get().then(|| {
-            Suspend::new(async move {
-                or_out_of_date(maintenance::open_maintenance(cluster).await)
-            })
-        }))}
         {reactive_view(move || (!many.get()).then(|| view! { <key_figures::KeyFigures cluster/> }))}
         <div class="cluster">
             <div class="cluster-main">

@@ -1,18 +1,19 @@
 //! The plan or the change that is running on the cluster.
 
 use leptos::prelude::*;
-use quorate_domain::{job::StepRecord, view::ClusterView};
+use quorate_domain::{action::Action, job::StepRecord, view::ClusterView};
 
 use super::live_cluster::LiveCluster;
 use crate::{
     base::{change_path, plan_path},
+    components::unbroken::whole_ports,
     live::{PageState, use_live},
     reactive::{memo, reactive_view},
     words::{cluster as words, plans},
 };
 
 #[derive(Clone, PartialEq)]
-struct Banner {
+struct Work {
     is_plan: bool,
     id: String,
     title: String,
@@ -21,38 +22,53 @@ struct Banner {
 
 /// Reading a whole change would add several kilobytes to the first page.
 #[derive(serde::Deserialize)]
-struct RunningChange {
+pub struct RunningChange {
+    pub action: Action,
     title: String,
     waiting_for: Option<String>,
     steps: Vec<StepRecord>,
 }
 
-#[component]
-pub fn Running(cluster: LiveCluster) -> impl IntoView {
+/// `None` also until the document has the change.
+pub fn running_change(state: &PageState) -> Option<RunningChange> {
+    let id = state.cluster.as_ref()?.running_change.as_ref()?;
+    state.change(&id.0)
+}
+
+/// As the banner, or as one line.
+pub fn running(cluster: LiveCluster, is_banner: Memo<bool>) -> AnyView {
     let state = use_live().state;
-    let running = memo(move || state.with(|state| cluster.read(|view| banner(view, state))));
+    let current = memo(move || state.with(|state| cluster.read(|view| work(view, state))));
     reactive_view(move || {
-        running.get().map(|Banner { is_plan, id, title, progress }| {
-            let (label, href, open) = if is_plan {
-                (plans::IS_OPEN, plan_path(&id), plans::OPEN)
-            } else {
-                (words::CHANGE_RUNS, change_path(&id), words::OPEN_CHANGE)
-            };
-            view! {
-                <section class="banner running" aria-label=label>
-                    <div class="issue-text"><p class="issue-title">{title}</p> <p>{progress}</p></div>
-                    <a class="button" href=href>{open}</a>
-                </section>
-            }
+        let class = match is_banner.get() {
+            true => "banner running",
+            false => "issue running",
+        };
+        let work = current.get()?;
+        let (label, href, open) = if work.is_plan {
+            (plans::IS_OPEN, plan_path(&work.id), plans::OPEN)
+        } else {
+            (
+                words::CHANGE_RUNS,
+                change_path(&work.id),
+                words::OPEN_CHANGE,
+            )
+        };
+        let (title, progress) = (whole_ports(&work.title), whole_ports(&work.progress));
+        Some(view! {
+            <section class=class aria-label=label>
+                <div class="issue-text"><p class="issue-title">{title}</p> <p>{progress}</p></div>
+                <a class="button" href=href>{open}</a>
+            </section>
         })
     })
 }
 
-fn banner(view: &ClusterView, state: &PageState) -> Option<Banner> {
+fn work(view: &ClusterView, state: &PageState) -> Option<Work> {
     // While a plan is active, the running change is one of its steps.
     let plan = view.plan.as_ref();
     if let Some(plan) = plan.filter(|it| it.state.is_active() || view.running_change.is_none()) {
-        return Some(Banner {
+        return Some(Work {
             is_plan: true,
             id: plan.id.clone(),
             title: plan.title.clone(),
@@ -60,9 +76,9 @@ fn banner(view: &ClusterView, state: &PageState) -> Option<Banner> {
         });
     }
     let id = view.running_change.as_ref()?;
-    let change = state.change::<RunningChange>(&id.0);
+    let change = running_change(state);
     let change = change.as_ref();
-    Some(Banner {
+    Some(Work {
         is_plan: false,
         id: id.to_string(),
         title: change

@@ -12,12 +12,13 @@ use quorate_domain::{
 };
 
 use super::{
-    head, inspector, issues, key_figures, live_cluster::LiveCluster, members, running, topology,
+    head, inspector, key_figures, live_cluster::LiveCluster, members, notices::notices, topology,
     topology::Drawing,
 };
 use crate::{live::Live, live::PageState, reactive::memo, rendered, sample, session::UserSession};
 
 mod policy;
+mod trouble;
 
 const HOSTILE: &str = "<img src=x onerror=alert(1)>\"'&";
 
@@ -57,7 +58,9 @@ fn head_shows_status_and_update_time() {
         view! { <head::Head cluster/> }.into_any()
     });
     assert!(
-        html.contains("<strong>Tolerates 1 more failure.</strong> 4 of 5 voters are replicating.")
+        html.contains(
+            "tone-warn\">Tolerates 1 more failure.</strong> 4 of 5 voters are replicating."
+        )
     );
     assert!(html.contains("OpenBao 2.7.2 · 5 voters, 2 learners in 7 zones"));
     assert!(html.contains("updated 14:02:51 UTC"));
@@ -166,9 +169,7 @@ fn zone_view_has_one_column_per_zone() {
 }
 
 fn issues(view: ClusterView) -> String {
-    part(view, AccessRole::Admin, |cluster| {
-        view! { <issues::Issues cluster/> }.into_any()
-    })
+    part(view, AccessRole::Admin, notices)
 }
 
 #[test]
@@ -210,9 +211,7 @@ fn notes_are_one_line_each() {
 fn running_change_is_linked_before_its_steps_load() {
     let mut view = sample::view();
     view.running_change = Some(ChangeId("0193-a".to_owned()));
-    let html = part(view, AccessRole::Admin, |cluster| {
-        view! { <running::Running cluster/> }.into_any()
-    });
+    let html = issues(view);
     assert!(html.contains("A change is running."));
     assert!(html.contains("href=\"/q/changes/0193-a\""));
 }
@@ -255,9 +254,7 @@ fn replacement() -> OpenPlan {
 fn running_plan_replaces_the_issue_that_it_repairs() {
     let mut view = replaceable();
     view.plan = Some(replacement());
-    let html = part(view.clone(), AccessRole::Viewer, |cluster| {
-        view! { <running::Running cluster/> <issues::Issues cluster/> }.into_any()
-    });
+    let html = part(view.clone(), AccessRole::Viewer, notices);
     assert_eq!(html.matches("class=\"banner").count(), 1, "{html}");
     for text in [
         "/q/plans/0193-p",
@@ -310,7 +307,7 @@ fn inspector_omits_values_the_backend_never_reports() {
     let html = part(sample::view(), AccessRole::Admin, |cluster| {
         view! { <inspector::Inspector cluster id="bao-eu2-b"/> }.into_any()
     });
-    assert!(html.contains("bao-eu2-b.example:8201"));
+    assert!(html.contains("bao-eu2-b.example:<span class=\"unbroken\">8201"));
     assert!(html.contains("connection refused"));
     assert!(html.contains("Reported leader"));
     assert!(!html.contains("Next role"));

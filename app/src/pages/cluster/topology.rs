@@ -7,7 +7,7 @@ use leptos::prelude::*;
 use leptos_router::params::ParamsMap;
 use quorate_domain::{
     cluster::{MemberId, Role},
-    view::{ClusterView, LeaderStatus, MemberState, MemberView},
+    view::{ClusterView, LeaderStatus, MemberState, MemberView, is_leaderless},
 };
 
 use super::{
@@ -24,7 +24,7 @@ use crate::{
         tags::{RoleTag, Tone, slug},
     },
     reactive::{memo, reactive_view},
-    words::cluster as words,
+    words::{cluster as words, fleet::lag_label},
 };
 
 /// How the cluster is drawn; in the URL as `?view=`.
@@ -159,7 +159,11 @@ fn by_role(
         Some((id, _)) => card(cluster, id, chosen),
         None => {
             let status = arrangement.status.unwrap_or(LeaderStatus::Unknown);
-            view! { <p class="node node-nobody">{words::LEADER} ": " {words::no_leader(status)}</p> }.into_any()
+            let class = match is_leaderless(status) {
+                true => "node node-nobody tone-bad",
+                false => "node node-nobody tone-plain",
+            };
+            view! { <p class=class>{words::LEADER} ": " {words::no_leader(status)}</p> }.into_any()
         }
     };
     let (width, height) = (decimal(layout.width()), decimal(layout.height()));
@@ -258,13 +262,15 @@ struct CardContent {
     state: MemberState,
     in_maintenance: bool,
     zone: String,
-    names: Option<String>,
-    /// Empty if there was no lag.
+    /// Empty unless the card shows a lag, which names the chart.
     lag_history: Vec<u64>,
 }
 
 impl CardContent {
     fn of(view: &ClusterView, member: &MemberView) -> Self {
+        let shows_lag = member.state == MemberState::CatchingUp
+            && member.lag.is_some()
+            && member.maintenance.is_none();
         Self {
             name: member.name.clone(),
             role: member.role,
@@ -272,11 +278,7 @@ impl CardContent {
             state: member.state,
             in_maintenance: member.maintenance.is_some(),
             zone: member.zone.clone().unwrap_or_default(),
-            names: match (view.leader.status, &member.names_leader) {
-                (LeaderStatus::Disputed, Some(named)) => Some(view.name_of(named).to_owned()),
-                _ => None,
-            },
-            lag_history: match member.lag_history.iter().any(|lag| *lag > 0) {
+            lag_history: match shows_lag {
                 true => member.lag_history.clone(),
                 false => Vec::new(),
             },
@@ -295,7 +297,7 @@ impl CardContent {
     }
 }
 
-/// One member: name, role, zone, state in words, lag as a line. Links to the member's details.
+/// One member: name, role, state in words, and its zone or its lag as a line. Links to the member's details.
 fn card(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> AnyView {
     let href = inspector::address(id.as_str());
     let member = LiveMember::of(cluster, id);
@@ -305,7 +307,12 @@ fn card(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> Any
     }));
     let state = memo(move || {
         let age = age.get();
-        member.read(|view, member| words::card_state(member, view.is_led_by(&member.id), age))
+        member.read(
+            |view, member| match (view.leader.status, &member.names_leader) {
+                (LeaderStatus::Disputed, Some(named)) => words::names(view.name_of(named)),
+                _ => words::card_state(member, view.is_led_by(&member.id), age),
+            },
+        )
     });
     view! {
         <a
@@ -322,13 +329,13 @@ fn card(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> Any
 }
 
 fn card_content(content: CardContent) -> AnyView {
-    // By zone, the style hides the zone: the column's heading names it.
-    let (class, note, spark) = match content.names {
-        Some(leader) => ("node-note", words::names(leader), None),
-        None => {
-            let spark = spark(&content.lag_history, line(content.state), None);
-            ("node-note node-zone", content.zone, Some(spark))
-        }
+    let lags = &content.lag_history;
+    let aside = if lags.len() < 2 {
+        // By zone, the style hides it: the column's heading names the zone.
+        view! { <span class="node-aside node-zone">{content.zone}</span> }.into_any()
+    } else {
+        let chart = spark(lags, Tone::Warn, Some(lag_label(lags)));
+        view! { <span class="node-aside">{chart} {words::LAG_SPAN}</span> }.into_any()
     };
     view! {
         <span class="node-head">
@@ -336,15 +343,7 @@ fn card_content(content: CardContent) -> AnyView {
             <span class="node-name">{content.name}</span>
             <RoleTag role=content.role leads=content.leads/>
         </span>
-        {spark}
-        <span class=class>{note}</span>
+        {aside}
     }
     .into_any()
-}
-
-const fn line(state: MemberState) -> Tone {
-    match Tone::of_state(state) {
-        Tone::Ok => Tone::Plain,
-        tone => tone,
-    }
 }

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use quorate_domain::{change::PictureMember, view::ClusterSummary};
 
-use super::row::{drawn, leader, tone};
+use super::row::{drawn, leader};
 use crate::{
     base::cluster_path,
     components::{
@@ -19,14 +19,11 @@ pub fn cluster_card(cluster: &ClusterSummary) -> AnyView {
     let name = cluster.name.to_string();
     let href = cluster_path(&name);
     let finding = cluster.findings.first().map(|finding| {
-        let shade = if finding.muted {
-            Tone::Plain
-        } else {
-            tone(cluster)
-        };
-        let class = format!("notice {}", shade.class());
+        let class = format!("notice {}", Tone::of_severity(finding.severity).class());
         view! { <p class=class>{finding.text.clone()}</p> }
     });
+    let verdict = format!("verdict {}", Tone::of_summary(cluster).class());
+    let (first, rest) = common::first_sentence(&cluster.sentence);
     let members = (!cluster.members.is_empty()).then(|| members(cluster));
     view! {
         <section class="panel" aria-label=cluster.name.to_string() data-cluster=cluster.name.to_string()>
@@ -34,7 +31,7 @@ pub fn cluster_card(cluster: &ClusterSummary) -> AnyView {
                 {drawn(cluster, RingSize::Large)}
                 <div class="head-words">
                     <h2 class="card-title"><a href=href.clone()>{name}</a></h2>
-                    <p><strong>{cluster.sentence.clone()}</strong></p>
+                    <p><strong class=verdict>{first}</strong> " " {rest}</p>
                     <p class="head-facts">{cluster.title.clone()} " · " {words::LEADER} ": " {leader(cluster)}</p>
                 </div>
                 <a class="button" href=href>{words::OPEN}</a>

@@ -25,7 +25,7 @@ mod keys;
 pub mod no_cluster;
 pub mod order;
 pub mod query;
-mod row;
+pub mod row;
 mod table;
 
 use cluster_card::cluster_card;
@@ -117,12 +117,17 @@ fn figures(state: &PageState) -> AnyView {
     let (at_risk, degraded) = words::at_risk_and_degraded(&state.fleet);
     let (lag, place) = words::highest_lag(&state.fleet);
     let tone = |clusters: usize, tone: Tone| if clusters > 0 { tone } else { Tone::Plain };
+    let mut tones = state.fleet.iter().map(Tone::of_summary);
+    let worst = match tones.any(|it| it == Tone::Bad) {
+        true => Tone::Bad,
+        false => Tone::Warn,
+    };
     figure_row([
         Figure {
             label: words::AT_RISK,
             value: at_risk.to_string(),
             note: words::at_risk_note(at_risk).to_owned(),
-            tone: tone(at_risk, Tone::Bad),
+            tone: tone(at_risk, worst),
         },
         Figure {
             label: words::DEGRADED,

@@ -1,10 +1,7 @@
 //! One cluster as a row; a card on a narrow screen.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    health::Verdict,
-    view::{ClusterSummary, LeaderStatus},
-};
+use quorate_domain::view::{ClusterSummary, LeaderStatus};
 
 use crate::{
     base::cluster_path,
@@ -49,17 +46,18 @@ pub fn ClusterRow(name: String) -> impl IntoView {
             <td class="fleet-tolerance">{of(tolerance)}</td>
             <td class="fleet-issue">{of(issue)}</td>
             <td class="num fleet-lag"><span class="fleet-label">{words::LAG} " "</span>{of(|cluster| lag(cluster).into_any())}</td>
-            <td class="num fleet-spark">{of(|cluster| spark(&cluster.lag_history, line(cluster), Some(words::lag_label(cluster))))}</td>
+            <td class="num fleet-spark">{of(|cluster| spark(&cluster.lag_history, line(cluster), Some(words::lag_label(&cluster.lag_history))))}</td>
         </tr>
     }
 }
 
 /// The ring of a cluster. A program with many groups has no voters of its own.
 pub fn drawn(cluster: &ClusterSummary, size: RingSize) -> AnyView {
+    let tone = Tone::of_summary(cluster);
     if words::has_groups(cluster) {
-        return groups_ring(tone(cluster), size);
+        return groups_ring(tone, size);
     }
-    ring(&cluster.members, &cluster.quorum, size)
+    ring(&cluster.members, &cluster.quorum, tone, size)
 }
 
 /// The leader's name, or why there is none.
@@ -78,21 +76,12 @@ pub fn leader(cluster: &ClusterSummary) -> String {
 fn tolerance(cluster: &ClusterSummary) -> AnyView {
     let (label, text) = words::tolerance(cluster);
     let label = label.map(|label| view! { <span class="fleet-label">{label} " "</span> });
-    view! { <span class=format!("tag {}", tone(cluster).class())>{label} {text}</span> }.into_any()
-}
-
-/// The severity as a colour, in addition to the words.
-pub fn tone(cluster: &ClusterSummary) -> Tone {
-    match (cluster.verdict, cluster.quorum.tolerates) {
-        (Verdict::Unknown, _) => Tone::Plain,
-        (Verdict::NoQuorum, _) | (Verdict::AtRisk, Some(..=0)) => Tone::Bad,
-        (Verdict::AtRisk, _) => Tone::Warn,
-        (Verdict::Ok, _) => Tone::Ok,
-    }
+    view! { <span class=format!("tag {}", Tone::of_summary(cluster).class())>{label} {text}</span> }
+        .into_any()
 }
 
 fn line(cluster: &ClusterSummary) -> Tone {
-    match tone(cluster) {
+    match Tone::of_summary(cluster) {
         Tone::Ok => Tone::Plain,
         tone => tone,
     }

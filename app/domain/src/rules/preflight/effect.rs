@@ -28,9 +28,13 @@ impl Checks<'_> {
             self.warn(ReasonCode::ToleranceFalls, text::tolerance_falls(was, is));
         }
         if is == 0 {
-            self.warn(ReasonCode::NoTolerance, text::no_failure_tolerated());
+            let text = match self.is_repair() && was == 0 {
+                true => text::no_failure_tolerated_until_replaced(),
+                false => text::no_failure_tolerated(),
+            };
+            self.warn(ReasonCode::NoTolerance, text);
         }
-        if after.voters.is_multiple_of(2) {
+        if after.voters.is_multiple_of(2) && !self.is_repair() {
             self.warn(ReasonCode::EvenVoters, text::even_number());
         }
         self.check_zones(&after.configs);

@@ -176,7 +176,7 @@ impl Checks<'_> {
             );
         }
         let mut learners = self.view.members.iter().filter(|other| !other.votes());
-        if !learners.any(|other| other.id != *id) {
+        if !learners.any(|other| other.id != *id) && !self.is_repair() {
             self.warn(ReasonCode::NoSpare, text::no_spare());
         }
     }
@@ -297,7 +297,7 @@ impl Checks<'_> {
                 .as_ref()
                 .is_some_and(|elsewhere| elsewhere != zone)
         });
-        if zones_matter && others_in_zone.next().is_none() {
+        if zones_matter && others_in_zone.next().is_none() && !self.is_repair() {
             let text = text::last_of_zone(&member.name, zone);
             self.warn(ReasonCode::LastVoterOfZone, text);
         }

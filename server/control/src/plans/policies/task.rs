@@ -240,7 +240,7 @@ impl Policies {
         (plan.id, plan.created_at) = (new_id(), Some(plans.core.now()));
         plan.requested_by = Some(operator.actor.clone());
         plan.command = text::start_command(&plan.id);
-        plan.waiting_for = Some("It waits for a person to start it.".to_owned());
+        plan.waiting_for = Some("Nothing changes until a person starts the plan.".to_owned());
         let entry = Draft {
             reason: Some(plan.reason.clone()),
             ..draft(Some(&operator), "plan_proposed", &plan, "proposed.")

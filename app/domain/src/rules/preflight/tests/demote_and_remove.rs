@@ -46,7 +46,7 @@ fn refuses_changes_that_lose_the_majority() {
     let kept = [
         (3, "n3", remove("n3"), ReasonCode::RemovesSilentMember),
         (3, "n3", demote("n3"), ReasonCode::NoTolerance),
-        (5, "n4 n5", remove("n5"), ReasonCode::EvenVoters),
+        (5, "n4 n5", demote("n5"), ReasonCode::EvenVoters),
         (5, "n5", demote("n4"), ReasonCode::ToleranceFalls),
     ];
     for (voters, silent, action, code) in kept {
@@ -54,6 +54,21 @@ fn refuses_changes_that_lose_the_majority() {
             .split(' ')
             .fold(TestCluster::voters(voters), TestCluster::silent);
         warned(&cluster.view(), &action, code);
+    }
+}
+
+#[test]
+fn advised_removal_has_no_warnings_against_it() {
+    let zoned = TestCluster::voters(3).zone("n1", "a").zone("n3", "c");
+    let warnings =
+        |cluster: TestCluster| codes(&check(&cluster.view(), &remove("n3")), Level::Warn);
+    let (healthy, dead) = (warnings(zoned.clone()), warnings(zoned.silent("n3")));
+    for code in [
+        ReasonCode::EvenVoters,
+        ReasonCode::NoSpare,
+        ReasonCode::LastVoterOfZone,
+    ] {
+        assert!(healthy.contains(&code) && !dead.contains(&code), "{code:?}");
     }
 }
 

@@ -1,0 +1,115 @@
+//! The banner and the severity of a cluster in any condition, with any work in progress.
+
+use proptest::prelude::*;
+
+use super::{World, name, seeded_configuration, world};
+use crate::rules::{
+    urgency::{Banner, cluster_severity, notices},
+    view::render,
+};
+use crate::types::{Action, ClusterView, OpenPlan, PlanState, Severity, Verdict};
+
+/// All work is about the last node.
+#[derive(Clone, Debug)]
+struct Work {
+    /// Its state, and whether it is a recovery.
+    plan: Option<(PlanState, bool)>,
+    has_change: bool,
+    has_maintenance: bool,
+}
+
+fn work() -> impl Strategy<Value = Work> {
+    let state = prop_oneof![Just(PlanState::Running), Just(PlanState::Paused)];
+    let plan = prop::option::weighted(0.4, (state, prop::bool::weighted(0.3)));
+    let flag = || prop::bool::weighted(0.3);
+    (plan, flag(), flag()).prop_map(|(plan, has_change, has_maintenance)| Work {
+        plan,
+        has_change,
+        has_maintenance,
+    })
+}
+
+/// The view, and the action of its running change.
+fn staged(world: &World, work: &Work) -> (ClusterView, Option<Action>) {
+    let last = name(world.nodes.len() - 1);
+    let mut cluster = world.test_cluster();
+    cluster.work.plan = work.plan.map(|(state, is_recovery)| OpenPlan {
+        id: "019c".to_owned(),
+        title: format!("Replace {last}"),
+        state,
+        waiting_for: None,
+        step: 1,
+        steps: 4,
+        leaving: vec![last.as_str().into()],
+        affected: Vec::new(),
+        adds_to: None,
+        changes_voters: true,
+        is_recovery,
+        moves_leadership: false,
+    });
+    if work.has_change {
+        cluster = cluster.running();
+    }
+    if work.has_maintenance {
+        cluster = cluster.in_maintenance(&last);
+    }
+    let cluster = cluster.poll();
+    let view = render(&cluster.state(), cluster.at.plus_ms(world.viewed_after_ms));
+    let member = last.as_str().into();
+    (view, work.has_change.then_some(Action::Remove { member }))
+}
+
+proptest! {
+    #![proptest_config(seeded_configuration())]
+
+    #[test]
+    fn banner_has_the_most_urgent_subject(world in world(), work in work()) {
+        let (view, running) = staged(&world, &work);
+        let shown = notices(&view, running.as_ref(), work.has_maintenance);
+        let has_work = work.plan.is_some() || work.has_change;
+        let worst = shown.issues.iter().map(|it| it.severity).max();
+        match shown.banner {
+            Some(Banner::Issue) => {
+                prop_assert_eq!(Some(shown.issues[0].severity), worst);
+                prop_assert!(!shown.issues[0].muted);
+                let is_alone = !has_work && !work.has_maintenance;
+                prop_assert!(is_alone || worst == Some(Severity::Critical));
+            }
+            Some(Banner::Work) => prop_assert!(has_work),
+            Some(Banner::Maintenance) => prop_assert!(work.has_maintenance && !has_work),
+            None => {
+                prop_assert!(!has_work && !work.has_maintenance);
+                prop_assert!(worst <= Some(Severity::Info));
+            }
+        }
+        // Only a running recovery takes the banner from a critical issue, or hides one.
+        if work.plan != Some((PlanState::Running, true)) {
+            for critical in view.findings.iter().filter(|it| it.severity == Severity::Critical) {
+                prop_assert!(shown.issues.contains(critical));
+                prop_assert_eq!(shown.banner, Some(Banner::Issue));
+            }
+        }
+    }
+
+    #[test]
+    fn no_warning_advises_the_running_change(world in world(), work in work()) {
+        let (view, running) = staged(&world, &work);
+        let shown = notices(&view, running.as_ref(), work.has_maintenance);
+        let warnings = shown.issues.iter().filter(|it| it.severity < Severity::Critical);
+        for step in warnings.flat_map(|it| &it.next_steps) {
+            prop_assert!(running.is_none() || step.action != running);
+        }
+    }
+
+    #[test]
+    fn cluster_is_never_calmer_than_its_quorum(world in world(), work in work()) {
+        let (view, _) = staged(&world, &work);
+        let severity = cluster_severity(view.verdict, &view.quorum, &view.findings);
+        if view.verdict == Verdict::NoQuorum {
+            prop_assert_eq!(severity, Some(Severity::Critical));
+        }
+        if view.verdict != Verdict::Unknown && view.quorum.tolerates < Some(1) {
+            prop_assert!(severity >= Some(Severity::Warning));
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! How urgent the state of a cluster is, and what its page shows first. Does not depend on how pages
+//! draw either.
+
+use crate::types::{Action, ClusterView, Finding, FindingCode, Goal, Quorum, Severity, Verdict};
+
+/// What the numbers alone mean. `None`: all voters replicate, and a failure is tolerated.
+#[must_use]
+pub const fn quorum_severity(quorum: &Quorum) -> Option<Severity> {
+    match quorum.tolerates {
+        None => Some(Severity::Info),
+        Some(..0) => Some(Severity::Critical),
+        Some(0) => Some(Severity::Warning),
+        Some(_) if quorum.participating < quorum.voters => Some(Severity::Warning),
+        Some(_) => None,
+    }
+}
+
+/// The severity of a whole cluster; `None` if it is healthy. A muted finding adds nothing to it, but
+/// a reduced tolerance does, even if it is planned.
+#[must_use]
+pub fn cluster_severity(
+    verdict: Verdict,
+    quorum: &Quorum,
+    findings: &[Finding],
+) -> Option<Severity> {
+    let least = match verdict {
+        Verdict::NoQuorum => Severity::Critical,
+        Verdict::AtRisk => Severity::Warning,
+        Verdict::Ok if quorum.tolerates == Some(0) => Severity::Warning,
+        Verdict::Ok => return None,
+        Verdict::Unknown => Severity::Info,
+    };
+    // If the state is unknown, the cause may be Quorate's own access.
+    let counts = |it: &&Finding| verdict == Verdict::Unknown || it.code.affects_verdict();
+    let severities = findings.iter().filter(counts).map(|it| it.severity);
+    Some(severities.fold(least, Severity::max))
+}
+
+/// The subject of a page's only banner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Banner {
+    /// The first of the issues.
+    Issue,
+    /// The open plan or the running change.
+    Work,
+    Maintenance,
+}
+
+/// What the page of a cluster reports. All but the subject of the banner has one line.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Notices {
+    pub banner: Option<Banner>,
+    /// Most urgent first, without those that work in progress replaces.
+    pub issues: Vec<Finding>,
+}
+
+/// `running` is the action of the running change, if it is known. `has_maintenance` includes requests
+/// that wait, which a view does not have.
+#[must_use]
+pub fn notices(view: &ClusterView, running: Option<&Action>, has_maintenance: bool) -> Notices {
+    let findings = view.findings.iter();
+    let issues = findings.filter(|it| !is_replaced(view, running, it));
+    let issues: Vec<Finding> = issues.cloned().collect();
+    let banner = match issues.first().map(|it| it.severity) {
+        // A recovery stops members on purpose. Other advice would work against it.
+        _ if is_recovering(view) => Some(Banner::Work),
+        Some(Severity::Critical) => Some(Banner::Issue),
+        _ if view.plan.is_some() || view.running_change.is_some() => Some(Banner::Work),
+        _ if has_maintenance => Some(Banner::Maintenance),
+        Some(Severity::Warning) => Some(Banner::Issue),
+        Some(Severity::Info) | None => None,
+    };
+    Notices { banner, issues }
+}
+
+fn is_recovering(view: &ClusterView) -> bool {
+    let mut plan = view.plan.iter();
+    plan.any(|it| it.is_recovery && it.state.is_active())
+}
+
+/// Whether a plan, a change, a maintenance or a policy takes the place of this finding. A critical one
+/// stays, unless a running recovery repairs it.
+fn is_replaced(view: &ClusterView, running: Option<&Action>, finding: &Finding) -> bool {
+    let steps = || finding.next_steps.iter();
+    let offers_recovery = steps().any(|it| matches!(it.plan, Some(Goal::Recover { .. })));
+    if is_recovering(view) && (finding.muted || offers_recovery) {
+        return true;
+    }
+    let plan = view.plan.as_ref().filter(|it| it.state.is_active());
+    let is_leaving = plan
+        .zip(finding.member.as_ref())
+        .is_some_and(|(plan, id)| plan.leaving.contains(id));
+    // Advice leaves the new member and the next leader open.
+    let is_running = |advised: &Action| {
+        running.is_some_and(|it| {
+            it.verb() == advised.verb() && advised.member().is_none_or(|id| it.member() == Some(id))
+        })
+    };
+    let is_followed = steps().filter_map(|it| it.action.as_ref()).any(is_running);
+    let is_shown_elsewhere = matches!(
+        finding.code,
+        FindingCode::InMaintenance
+            | FindingCode::PlanPaused
+            | FindingCode::PolicyActs
+            | FindingCode::PolicyWaits
+    );
+    finding.severity != Severity::Critical && (is_leaving || is_followed || is_shown_elsewhere)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_cluster::TestCluster;
+
+    fn severity(cluster: TestCluster) -> Option<Severity> {
+        let view = cluster.poll().later(6_000).view();
+        cluster_severity(view.verdict, &view.quorum, &view.findings)
+    }
+
+    #[test]
+    fn severity_follows_what_can_still_fail() {
+        use Severity::{Critical, Warning};
+        let three = || TestCluster::voters(3);
+        assert_eq!(severity(three()), None);
+        assert_eq!(severity(TestCluster::voters(2)), Some(Warning));
+        assert_eq!(severity(three().silent("n3")), Some(Warning));
+        let planned = three().in_maintenance("n3").silent("n3");
+        assert_eq!(severity(planned), Some(Warning));
+        let lost = || three().silent("n2").silent("n3");
+        assert_eq!(severity(lost()), Some(Critical));
+        assert_eq!(severity(lost().silent("n1")), Some(Critical));
+    }
+
+    #[test]
+    fn cluster_that_was_never_polled_is_neutral() {
+        let severity = cluster_severity(Verdict::Unknown, &Quorum::default(), &[]);
+        assert_eq!(severity, Some(Severity::Info));
+    }
+
+    #[test]
+    fn running_change_replaces_the_issue_that_advises_it() {
+        let view = TestCluster::voters(2).running().view();
+        let is_listed = |running: &Action| {
+            let notices = notices(&view, Some(running), false);
+            assert_eq!(notices.banner, Some(Banner::Work));
+            let mut issues = notices.issues.iter();
+            issues.any(|it| it.code == FindingCode::ToleranceNone)
+        };
+        assert!(is_listed(&Action::Compact));
+        assert!(!is_listed(&Action::AddLearner {
+            address: "https://n3.example:8200".to_owned(),
+            member: Some("n3".into()),
+        }));
+    }
+}
