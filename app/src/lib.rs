@@ -27,6 +27,8 @@ mod reactive;
 mod rendered;
 #[cfg(test)]
 mod sample;
+#[cfg(feature = "ssr")]
+mod search;
 pub mod session;
 #[cfg(feature = "ssr")]
 pub mod shell;

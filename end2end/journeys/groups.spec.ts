@@ -63,7 +63,7 @@ test("transfers leadership in one of many groups", async ({ hosts, many, signedI
 
   await test.step("search", async () => {
     await page.getByLabel("Name or leader").fill("GROUP-1");
-    await page.getByRole("button", { name: "Search" }).click();
+    await page.getByRole("button", { name: "Search", exact: true }).click();
     await expect(list.getByRole("rowheader")).toHaveText(["group-10", "group-11", "group-12"]);
   });
 

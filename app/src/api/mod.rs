@@ -15,6 +15,7 @@ mod failure;
 pub mod groups;
 pub mod maintenance;
 pub mod page;
+pub mod palette;
 pub mod plan;
 pub mod preview;
 pub mod snapshots;

@@ -1,4 +1,4 @@
-//! Enables or disables single-key shortcuts, like `/` for the filter; stored in this browser.
+//! Enables or disables the keyboard shortcuts, like `/` for the filter; stored in this browser.
 //! Speech input can trigger such shortcuts unintentionally.
 
 use leptos::prelude::*;

@@ -2,6 +2,7 @@
 
 use leptos::prelude::RwSignal;
 use quorate_domain::{action::Action, cluster::MemberId, plan::Goal, view::ClusterView};
+use serde::{Deserialize, Serialize};
 
 pub mod age;
 pub mod ask_first;
@@ -18,11 +19,14 @@ pub mod next_steps;
 pub mod notice;
 pub mod open_menu;
 pub mod page_head;
+pub mod palette;
 pub mod panel;
 pub mod plan_steps;
 pub mod rail;
 pub mod recovery_sources;
 pub mod ring;
+#[cfg(feature = "hydrate")]
+mod shortcuts;
 pub mod spark;
 pub mod states;
 pub mod table;
@@ -34,7 +38,7 @@ pub mod top_line;
 pub mod unbroken;
 
 /// What a dialog is about.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Subject {
     Change(Action),
     /// With the member that is selected at first.

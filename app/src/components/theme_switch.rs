@@ -37,8 +37,9 @@ const fn label(theme: Theme) -> &'static str {
     }
 }
 
+/// Shows the page in this theme, and stores the choice.
 #[cfg(feature = "hydrate")]
-fn apply(theme: Theme) {
+pub fn apply(theme: Theme) {
     use wasm_bindgen::JsCast;
 
     let document = document();
@@ -59,4 +60,4 @@ fn apply(theme: Theme) {
 }
 
 #[cfg(not(feature = "hydrate"))]
-fn apply(_theme: Theme) {}
+pub fn apply(_theme: Theme) {}

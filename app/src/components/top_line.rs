@@ -1,11 +1,11 @@
-//! The top line: the current location, and whether the page is live.
+//! The top line: the current location, the command palette, and whether the page is live.
 
 use leptos::prelude::*;
 use leptos_router::hooks::use_location;
 
 use crate::{
     base::BasePath,
-    components::states::current_url,
+    components::{palette::palette, states::current_url},
     live::{Connection, use_live},
     reactive::{memo, reactive_view},
     title,
@@ -20,6 +20,7 @@ pub fn TopLine() -> impl IntoView {
     view! {
         <header class="top">
             <Breadcrumbs/>
+            {palette()}
             <LiveState/>
         </header>
     }

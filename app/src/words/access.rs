@@ -132,11 +132,11 @@ pub const YOUR_ACCOUNT: &str = "Your account";
 pub const MY_ROLES: &str = "Roles";
 pub const IDENTIFIED_BY: &str = "Signed in with";
 #[must_use]
-pub fn sentence(name: &str, roles: &str) -> String {
-    if roles.is_empty() {
-        format!("You are {name}, without a role.")
-    } else {
-        format!("You are {name}, {roles}.")
+pub fn sentence(own: &[Grant]) -> String {
+    match own {
+        [] => "You have no role yet. Ask an administrator for one.".to_owned(),
+        [only] => format!("You have the role {}.", grant(only)),
+        several => format!("You have these roles: {}.", grants(several)),
     }
 }
 pub const NO_ROLE: &str = "no role";
@@ -229,6 +229,11 @@ pub const ROLE_FIRST: &str = "Choose at least one role.";
 pub const NAME_FIRST: &str = "Enter a name.";
 pub const NAME_RULE: &str = "1 to 64 characters: a to z, 0 to 9, dot, underscore, hyphen.";
 pub const CLUSTERS_FIRST: &str = "Enter at least one cluster, or * for all clusters.";
+pub const PEOPLE_BY_ACCOUNT: &str = "Give each person an account, so that the audit log shows who did what. \
+    A new account comes with a one-time sign-in link. If somebody leaves, disable the account.";
+pub const PEOPLE_BY_SIGN_ON: &str = "People who use single sign-on need no account here. \
+    The configuration maps their groups to roles.";
+pub const ERASE_WHEN: &str = "For a request under privacy law:";
 pub const ERASE: &str = "Erase a person from the audit log";
 
 pub const TOKENS_TABLE: &str = "API tokens; times are in UTC";
@@ -315,5 +320,19 @@ mod tests {
             "operator on a, b tagged eu; viewer on all clusters"
         );
         assert_eq!(grants(&[]), "no role");
+    }
+
+    #[test]
+    fn sentence_names_the_roles_of_the_user() {
+        let own = [AccessRole::Admin, AccessRole::Approver].map(Grant::everywhere);
+        assert_eq!(
+            sentence(&own[..1]),
+            "You have the role admin on all clusters."
+        );
+        assert_eq!(
+            sentence(&own),
+            "You have these roles: admin on all clusters; approver on all clusters."
+        );
+        assert!(sentence(&[]).starts_with("You have no role"));
     }
 }

@@ -196,6 +196,18 @@ pub const fn step_state(state: StepState) -> &'static str {
     }
 }
 
+/// "done in 4.1 s", "failed after 30 s". Less than a second is not worth a figure.
+#[must_use]
+pub fn step_result(state: StepState, took_ms: Option<u64>) -> String {
+    let result = step_state(state);
+    let took = took_ms.filter(|ms| *ms >= 1_000);
+    match took.map(super::figures::duration) {
+        None => result.to_owned(),
+        Some(took) if state == StepState::Done => format!("{result} in {took}"),
+        Some(took) => format!("{result} after {took}"),
+    }
+}
+
 #[must_use]
 pub const fn step_mark(state: StepState) -> &'static str {
     match state {
@@ -243,6 +255,16 @@ pub fn after_failed(cluster: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn step_has_a_duration_from_one_second() {
+        assert_eq!(step_result(StepState::Done, Some(12)), "done");
+        assert_eq!(step_result(StepState::Done, Some(4_100)), "done in 4.1 s");
+        assert_eq!(
+            step_result(StepState::Failed, Some(30_000)),
+            "failed after 30 s"
+        );
+    }
 
     #[test]
     fn lost_majority_is_not_shown_as_tolerance() {

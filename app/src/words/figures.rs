@@ -2,9 +2,10 @@
 
 pub use quorate_domain::text::grouped as number;
 
-/// Two units at most: `0.4 s`, `41 s`, `6 min`, `3 h 12 min`, `3 d 4 h`.
+/// Two units at most: `0.4 s`, `41 s`, `6 min`, `3 h 12 min`, `3 d 4 h`. Never less than `0.1 s`.
 #[must_use]
 pub fn duration(milliseconds: u64) -> String {
+    let milliseconds = milliseconds.max(100);
     let seconds = milliseconds / 1_000;
     let (minutes, hours, days) = (seconds / 60, seconds / 3_600, seconds / 86_400);
     match (days, hours, minutes) {
@@ -89,7 +90,8 @@ mod tests {
     #[test]
     fn durations_have_at_most_two_units() {
         let cases = [
-            (0, "0.0 s"),
+            (0, "0.1 s"),
+            (99, "0.1 s"),
             (412, "0.4 s"),
             (41_000, "41 s"),
             (360_000, "6 min"),

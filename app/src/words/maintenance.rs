@@ -135,7 +135,7 @@ pub fn who_and_why(by: &str, reason: &str, until: Option<Timestamp>) -> String {
 pub fn problem(code: &str) -> &'static str {
     match code {
         "not-allowed" => {
-            "The maintenance was not ended. You need the permission on all its clusters."
+            "The maintenance was not ended. You need the role maintainer, operator or admin on all its clusters."
         }
         "audit-unavailable" => {
             "The maintenance was not ended, because the audit log rejects writes."

@@ -22,6 +22,7 @@ pub mod audit;
 pub mod audit_fields;
 pub mod changes;
 pub mod cluster;
+pub mod device;
 #[cfg(feature = "ssr")]
 pub mod erasure;
 pub mod figures;
@@ -34,10 +35,13 @@ pub mod maintenance;
 pub mod notifications;
 #[cfg(feature = "ssr")]
 pub mod one_time_link;
+pub mod palette;
 pub mod plans;
 #[cfg(feature = "ssr")]
 pub mod recovery;
 pub mod ring;
+#[cfg(feature = "ssr")]
+pub mod search;
 pub mod snapshots;
 #[cfg(feature = "ssr")]
 pub mod step_up;
@@ -67,7 +71,7 @@ pub const SIDEBAR: &str = "Sidebar";
 pub const MAIN_NAVIGATION: &str = "Main";
 pub const BREADCRUMBS: &str = "Breadcrumbs";
 pub const THEME: &str = "Theme";
-pub const SHORTCUTS: &str = "Shortcut keys: / j k";
+pub const SHORTCUTS: &str = "Shortcuts (? lists them)";
 pub const THEME_SYSTEM: &str = "System";
 pub const THEME_LIGHT: &str = "Light";
 pub const THEME_DARK: &str = "Dark";

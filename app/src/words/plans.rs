@@ -65,7 +65,8 @@ pub const FIELDS_FIRST: &str =
     "Fill in the fields to preview the plan. Nothing is changed before you start it.";
 pub const START: &str = "Start plan";
 pub const WHY_FIELDS: &str = "Fill in the fields.";
-pub const WHY_ROLE: &str = "Your role does not allow all steps of this plan.";
+pub const WHY_ROLE: &str = "You need the role operator on this cluster, or admin for a plan that \
+    demotes, removes or recovers.";
 
 #[must_use]
 pub fn learners(names: &[&str]) -> String {
@@ -229,7 +230,7 @@ pub fn problem(code: &str) -> &'static str {
         "wrong-state" => {
             "Nothing was saved, because the plan has moved on. Check its current state."
         }
-        "not-allowed" => "Nothing was saved, because your role does not allow it.",
+        "not-allowed" => WHY_ROLE,
         _ => super::approval::problem(code),
     }
 }

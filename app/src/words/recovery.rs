@@ -13,7 +13,7 @@ pub const START: &str = "Start recovery";
 pub const RESTORE: &str = "Restore";
 pub const START_EFFECT: &str =
     "Starting cancels other plans and ends all maintenance of this cluster.";
-pub const WHY_ROLE: &str = "Only administrators of this cluster can start a recovery.";
+pub const WHY_ROLE: &str = "You need the role admin on this cluster to start a recovery.";
 pub const WRONG_NAME: &str = "The name that you typed is not the name of this cluster.";
 pub const NOT_CONFIRMED: &str = "The step was not confirmed";
 pub const NOT_UPLOADED: &str = "The snapshot was not uploaded";

@@ -5,7 +5,7 @@ use quorate_domain::audit::Filter;
 use crate::{
     ReportContext, ReportData,
     layout::{Body, Layout, TextRun},
-    sheet::{ACCENT, Colour, LINE, MARGIN, MEASURE, OK, WARN},
+    sheet::{Colour, LINE, MARGIN, MEASURE, OK, WARN},
     words::{Words, number},
 };
 
@@ -38,7 +38,7 @@ fn head(layout: &mut Layout, data: &ReportData) {
     let words = layout.words;
     let page = layout.pages().saturating_sub(1);
     if let Some(sheet) = layout.sheet() {
-        sheet.ring(MARGIN + 10.0, 67.0, 9.0, ACCENT);
+        sheet.logo(MARGIN + 10.0, 67.0, 8.0);
     }
     let brand = TextRun::new("Quorate").bold().sized(12.0);
     layout.place(page, MARGIN + 28.0, 71.2, &brand, false);

@@ -18,7 +18,6 @@ pub const INK: Colour = [0x14, 0x16, 0x1b];
 pub const MUTED: Colour = [0x5b, 0x61, 0x6d];
 pub const LINE: Colour = [0xe3, 0xe4, 0xdf];
 pub const PAPER: Colour = [0xf7, 0xf7, 0xf5];
-pub const ACCENT: Colour = [0x3a, 0x48, 0xc8];
 pub const ACCENT_SOFT: Colour = [0xee, 0xf0, 0xfc];
 pub const OK: Colour = [0x16, 0x79, 0x4a];
 pub const WARN: Colour = [0x92, 0x57, 0x0a];
@@ -99,12 +98,13 @@ impl Sheet {
         self.ground(x, top, width, 0.6, colour);
     }
 
-    /// The logo: five responding voters, and a tick at the majority.
-    pub fn ring(&mut self, x: f32, y: f32, radius: f32, colour: Colour) {
-        let [red, green, blue] = parts(colour);
+    /// The logo: three voters in sync, and a tick at the majority. It has the proportions and colours
+    /// of `mark` in `app/src/components/ring.rs`.
+    pub fn logo(&mut self, x: f32, y: f32, radius: f32) {
+        let [red, green, blue] = parts(OK);
         let y = HEIGHT - y;
         self.content.set_stroke_rgb(red, green, blue);
-        self.content.set_line_width(radius / 3.6);
+        self.content.set_line_width(radius * 0.45);
         for [x0, y0, x1, y1, x2, y2, x3, y3] in ARCS {
             self.content.move_to(x + radius * x0, y + radius * y0);
             self.content.cubic_to(
@@ -117,9 +117,11 @@ impl Sheet {
             );
             self.content.stroke();
         }
-        // After the third of five arcs.
-        let (dx, dy) = (-0.5878, -0.809);
-        self.content.set_line_width(radius / 9.0);
+        // After the second arc.
+        let (dx, dy) = (-0.866, -0.5);
+        let [red, green, blue] = parts(INK);
+        self.content.set_stroke_rgb(red, green, blue);
+        self.content.set_line_width(radius * 0.19);
         self.content
             .move_to(x + radius * 0.62 * dx, y + radius * 0.62 * dy);
         self.content
@@ -133,20 +135,16 @@ impl Sheet {
     }
 }
 
-/// Five arcs of a circle of radius 1, clockwise from the top. They are constants, so that every machine
+/// Three arcs of a circle of radius 1, clockwise from the top. They are constants, so that every machine
 /// writes the same digits.
-const ARCS: [[f32; 8]; 5] = [
+const ARCS: [[f32; 8]; 3] = [
     [
-        0.1045, 0.9945, 0.4598, 0.9572, 0.7682, 0.7331, 0.9135, 0.4067,
+        0.1045, 0.9945, 0.7802, 0.9235, 1.1899, 0.2139, 0.9135, -0.4067,
     ],
     [
-        0.9781, 0.2079, 1.0524, -0.1415, 0.9346, -0.5041, 0.6691, -0.7431,
-    ],
-    [0.5, -0.866, 0.1906, -1.0447, -0.1906, -1.0447, -0.5, -0.866],
-    [
-        -0.6691, -0.7431, -0.9346, -0.5041, -1.0524, -0.1415, -0.9781, 0.2079,
+        0.809, -0.5878, 0.4097, -1.1374, -0.4097, -1.1374, -0.809, -0.5878,
     ],
     [
-        -0.9135, 0.4067, -0.7682, 0.7331, -0.4598, 0.9572, -0.1045, 0.9945,
+        -0.9135, -0.4067, -1.1899, 0.2139, -0.7802, 0.9235, -0.1045, 0.9945,
     ],
 ];

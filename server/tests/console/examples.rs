@@ -258,6 +258,7 @@ pub async fn of(
         ("POST", "/api/ui/group-rows") => Some(json!({ "query": {
             "cluster": CLUSTER, "class": null, "q": null, "after": null,
         } })),
+        ("POST", "/api/ui/search") => Some(json!({ "text": "snapshot", "cluster": null })),
         ("POST", "/api/ui/change") => Some(json!({ "id": existing.change })),
         ("POST", "/api/ui/activity") => Some(json!({ "filter": { "range": "day" } })),
         ("POST", "/api/ui/audit-entry") => Some(json!({ "seq": 1 })),

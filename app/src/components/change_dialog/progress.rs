@@ -11,7 +11,7 @@ use crate::{
     base::change_path,
     components::{links::entry_link, tags::ChangeTag},
     reactive::memo,
-    words::{actions as words, figures},
+    words::actions as words,
 };
 
 /// The result, or what the change waits for, as one sentence.
@@ -44,20 +44,14 @@ fn step(step: &StepRecord) -> AnyView {
         StepState::Unknown => "unknown",
     };
     let took = match (step.started_at, step.ended_at) {
-        // Less would be shown as "0.0 s".
-        (Some(began), Some(ended)) if ended.since(began) >= 100 => {
-            Some(figures::duration(ended.since(began)))
-        }
+        (Some(began), Some(ended)) => Some(ended.since(began)),
         _ => None,
     };
     view! {
         <li class="progress-step" data-state=state>
             <span class="progress-mark" aria-hidden="true">{words::step_mark(step.state)}</span>
             <span class="progress-what"><strong>{step.lead.clone()}</strong>" "{step.rest.clone()}</span>
-            <span class="progress-state">
-                {words::step_state(step.state)}
-                {took.map(|took| format!(", {took}"))}
-            </span>
+            <span class="progress-state">{words::step_result(step.state, took)}</span>
         </li>
     }
     .into_any()

@@ -102,7 +102,7 @@ fn set_roles(index: usize, account: &AccountRow, runner: ActionRunner) -> AnyVie
     let fields = grants_fields(&format!("account-{index}"), input);
     view! {
         <details class="row-more">
-            <summary aria-label=words::set_roles_of(&account.name)>{words::SET_ROLES}</summary>
+            <summary class="button button-small" aria-label=words::set_roles_of(&account.name)>{words::SET_ROLES}</summary>
             {action_form(fields, words::SAVE_ROLES, Box::new(save))}
         </details>
     }
@@ -124,7 +124,7 @@ fn new_account(runner: ActionRunner) -> AnyView {
     };
     view! {
         <details class="ledger-more needs-script">
-            <summary>{words::NEW_ACCOUNT}</summary>
+            <summary class="button button-primary">{words::NEW_ACCOUNT}</summary>
             {action_form(fields.into_any(), words::CREATE_ACCOUNT, Box::new(create))}
         </details>
     }

@@ -27,6 +27,7 @@ use crate::{
         states::{EmptyState, ErrorState, LoadingState},
     },
     reactive::memo,
+    session::{Proxied, SignOn},
     words::{self as common, access as words},
 };
 
@@ -62,7 +63,7 @@ pub fn AccessPage() -> impl IntoView {
     let access = Resource::new(|| (), |()| api::access::read());
     let runner = ActionRunner::new(Callback::new(move |()| access.refetch()));
     let sentence = move || match access.get() {
-        Some(Ok(access)) => words::sentence(&access.me.name, &words::grants(&access.grants)),
+        Some(Ok(access)) => words::sentence(&access.grants),
         _ => String::new(),
     };
     view! {
@@ -100,7 +101,8 @@ fn content(section: Section, access: &AccessPageData, runner: ActionRunner) -> A
         Section::People => administration.map_or_else(needs_admin, |it| {
             view! {
                 {accounts(it, &access.me.name, runner)}
-                <p><a class="button" href=path("/access/erase") rel="external">{words::ERASE}</a></p>
+                <p class="hint">{people_hint()}</p>
+                <p class="hint">{words::ERASE_WHEN} " " <a href=path("/access/erase") rel="external">{words::ERASE}</a></p>
             }
             .into_any()
         }),
@@ -114,6 +116,16 @@ fn content(section: Section, access: &AccessPageData, runner: ActionRunner) -> A
         <p class="field-hint needs-no-script">{words::SCRIPTS_NEEDED}</p>
     }
     .into_any()
+}
+
+/// How a colleague gets access.
+fn people_hint() -> &'static str {
+    let Proxied(is_proxied) = use_context::<Proxied>().unwrap_or_default();
+    let SignOn(provider) = use_context::<SignOn>().unwrap_or_default();
+    match is_proxied || provider.is_some() {
+        true => words::PEOPLE_BY_SIGN_ON,
+        false => words::PEOPLE_BY_ACCOUNT,
+    }
 }
 
 /// The user's own account. Without a password, setting one comes first.

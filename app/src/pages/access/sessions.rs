@@ -11,7 +11,7 @@ use crate::{
         tags::{Tag, Tone},
         timestamp::moment,
     },
-    words::{access as words, audit::NOTHING},
+    words::{access as words, audit::NOTHING, device},
 };
 
 pub fn sessions(sessions: &[SessionRow], now: Timestamp, runner: ActionRunner) -> AnyView {
@@ -39,11 +39,12 @@ fn row(session: &SessionRow, runner: ActionRunner) -> [AnyView; 6] {
         .current
         .then(|| view! { <Tag tone=Tone::Ok text=words::THIS_SESSION/> });
     let peer = session.peer.clone().unwrap_or_else(|| NOTHING.to_owned());
+    let device = session.user_agent.as_deref().map(device::name);
     // The user's own session ends by signing out.
     let end = (!session.current).then(|| end(session, runner));
     [
         view! { {session.account.clone()} " " {current} }.into_any(),
-        view! { <code>{peer}</code> <p class="under">{session.user_agent.clone()}</p> }.into_any(),
+        view! { <code>{peer}</code> <p class="under">{device}</p> }.into_any(),
         moment(session.created_at),
         moment(session.last_seen),
         moment(session.expires_at),

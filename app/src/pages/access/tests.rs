@@ -89,6 +89,19 @@ fn administrators_see_accounts_and_tokens() {
 }
 
 #[test]
+fn people_tab_offers_a_new_account_before_erasing() {
+    let html = page(Section::People, &access(Some(administration())));
+    let tag = |text: &str| {
+        html.lines()
+            .find(|line| line.contains(text))
+            .unwrap_or_default()
+    };
+    assert!(tag(words::NEW_ACCOUNT).contains("button-primary"), "{html}");
+    let erase = tag("/access/erase");
+    assert!(erase.contains("<a ") && !erase.contains("button"), "{html}");
+}
+
+#[test]
 fn reduced_token_is_not_shown_as_active() {
     let mut shown = administration();
     let whole = page(Section::Tokens, &access(Some(shown.clone())));

@@ -111,7 +111,7 @@ fn new_token(runner: ActionRunner) -> AnyView {
     };
     view! {
         <details class="ledger-more needs-script">
-            <summary>{words::NEW_TOKEN}</summary>
+            <summary class="button button-primary">{words::NEW_TOKEN}</summary>
             {action_form(fields.into_any(), words::CREATE_TOKEN, Box::new(create))}
         </details>
     }

@@ -14,7 +14,7 @@ pub fn filters(base: &str, query: &AuditQuery, log: &AuditRows) -> AnyView {
             {search(base, query)}
             <nav class="chips" aria-label=words::FILTER>{chips(base, query)}</nav>
             <details class="audit-more" open=query.is_detailed()>
-                <summary>{words::MORE_FILTERS}</summary>
+                <summary class="button">{words::MORE_FILTERS}</summary>
                 {form(base, query, log)}
             </details>
             <span class="audit-count">{words::listed(log.rows.len(), log.next.is_some())}</span>

@@ -47,7 +47,9 @@ pub fn cluster_menu(cluster: LiveCluster) -> AnyView {
     })
 }
 
-fn goals(view: &ClusterView) -> Vec<Goal> {
+/// The plans that the menu and the command palette offer.
+#[must_use]
+pub fn goals(view: &ClusterView) -> Vec<Goal> {
     let has_groups = view.groups.is_some();
     let mut goals = vec![Goal::Restart { version: None }, replace(String::new())];
     if !has_groups {

@@ -26,7 +26,7 @@ mod key_figures;
 pub mod live_cluster;
 pub mod maintenance;
 mod members;
-mod menu;
+pub mod menu;
 mod notices;
 mod policy;
 mod running;

@@ -21,7 +21,6 @@ use crate::{
 };
 
 mod cluster_card;
-mod keys;
 pub mod no_cluster;
 pub mod order;
 pub mod query;
@@ -160,7 +159,6 @@ fn Clusters() -> impl IntoView {
         let query = query.get();
         state.with(|state| order.shown(&query, &state.fleet))
     });
-    keys::listen();
     view! {
         {reactive_view(move || state.with(figures))}
         <div class="fleet-bar">
@@ -185,6 +183,8 @@ fn TextFilter(query: Memo<FleetQuery>) -> impl IntoView {
         let text = event_target_value(&event);
         let to = query.get_untracked().with_text(&text).address(&home);
         let options = leptos_router::NavigateOptions {
+            // The address already has the base path.
+            resolve: false,
             replace: true,
             scroll: false,
             ..Default::default()

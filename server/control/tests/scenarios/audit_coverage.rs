@@ -8,6 +8,7 @@ const READ_ONLY: &[&str] = &[
     "read_only",
     "monitor.fleet",
     "monitor.rows",
+    "monitor.search",
     "monitor.add_viewer",
     "monitor.problems",
     "monitor.console_findings",

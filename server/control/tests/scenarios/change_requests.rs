@@ -239,6 +239,8 @@ async fn checks_permission_first_per_cluster_and_tag() {
                 .is_err()
         );
         assert!(fixture.control.monitor.fleet(&stranger).is_empty());
+        let found = fixture.control.monitor.search(&stranger, 10, |_, _| 1);
+        assert!(found.is_empty());
     }
 }
 

@@ -147,6 +147,34 @@ async fn unwritable_store_does_not_delay_polls() {
 }
 
 #[tokio::test]
+async fn search_returns_the_best_clusters_by_keywords() {
+    let (blue, green) = (Cluster::healthy(3, 0), Cluster::healthy(3, 1));
+    let directory = tempfile::tempdir().unwrap();
+    let mut both = settings(directory.path(), &blue);
+    let mut second = settings(directory.path(), &green).clusters;
+    for setup in &mut second {
+        setup.registration.name = "green".into();
+    }
+    both.clusters.append(&mut second);
+    let control = Control::start(both).await.unwrap();
+    let ada = person("ada", AccessRole::Admin);
+    let address = until("the learner is seen", || async {
+        let view = control.monitor.view_now(&ada, "green").ok()?;
+        let learner = view.members.into_iter().find(|member| !member.votes())?;
+        Some(learner.address)
+    })
+    .await;
+    for word in [address.as_str(), "promote"] {
+        for (is_wanted, expected) in [(true, "green"), (false, CLUSTER)] {
+            let rank = |keywords: &str| keywords.contains(word) == is_wanted;
+            let found = control.monitor.search(&ada, 1, |_, it| rank(it));
+            let names: Vec<&str> = found.iter().map(|view| view.name.as_str()).collect();
+            assert_eq!(names, [expected], "{word}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn sorts_leaderless_cluster_before_intolerant_one() {
     let (brink, leaderless) = (Cluster::healthy(3, 0), Cluster::healthy(3, 0));
     leaderless.election_timeout(Duration::from_secs(600));

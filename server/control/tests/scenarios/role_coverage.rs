@@ -103,6 +103,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
         &[
             "monitor.fleet",
             "monitor.rows",
+            "monitor.search",
             "monitor.add_viewer",
             "monitor.view",
             "monitor.view_now",

@@ -31,6 +31,25 @@ impl Monitor {
         clusters.map(|monitor| monitor.row(now)).collect()
     }
 
+    /// The `limit` clusters that `operator` may see and that `rank` rates highest, by their name and
+    /// their keywords: backend, tags, members and addresses. Polls nothing.
+    #[must_use]
+    pub fn search<Rank: Ord>(
+        &self,
+        operator: &Operator,
+        limit: usize,
+        rank: impl Fn(&ClusterName, &str) -> Rank,
+    ) -> Vec<ClusterView> {
+        let now = self.core.now();
+        let mut ranked: Vec<_> = self
+            .visible_clusters(operator)
+            .map(|monitor| (rank(monitor.name(), &monitor.keywords(now)), monitor))
+            .collect();
+        ranked.sort_by(|(one, _), (other, _)| other.cmp(one));
+        let best = ranked.into_iter().take(limit);
+        best.map(|(_, monitor)| monitor.overview(now)).collect()
+    }
+
     /// The current view; polls first if the last poll is older than a second (bounded by one status
     /// call).
     ///

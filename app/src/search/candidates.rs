@@ -1,0 +1,277 @@
+//! Everything that the palette can list. The actions are those of a cluster's page.
+
+use quorate_domain::{
+    action::Verb,
+    cluster::{ClusterName, MemberId},
+    permission::{self, Grant, Permission},
+    plan::Goal,
+    preflight::Level,
+    text,
+    view::{ActionVerdict, ClusterView, MemberView},
+};
+
+use crate::{
+    api::palette::{Destination, PaletteEntry},
+    base::{cluster_path, path, with_query},
+    components::Subject,
+    pages::cluster::{action_button::action, menu::goals},
+    theme::Theme,
+    words::{self as common, search as words},
+};
+
+/// In the order that breaks a tie: places first, then actions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Category {
+    Page,
+    /// A part of a page.
+    Section,
+    Cluster,
+    Member,
+    ClusterAction,
+    MemberAction,
+    Setting,
+}
+
+pub struct Candidate {
+    pub entry: PaletteEntry,
+    pub category: Category,
+    /// What it is found by in addition to its label, separated by blanks.
+    pub keywords: String,
+    pub cluster: Option<ClusterName>,
+}
+
+impl Candidate {
+    fn new(category: Category, label: &str, keywords: &str, destination: Destination) -> Self {
+        let kind = match category {
+            Category::Page | Category::Section => words::PAGE,
+            Category::Cluster => words::CLUSTER,
+            Category::Member => words::MEMBER,
+            Category::ClusterAction | Category::MemberAction | Category::Setting => words::ACTION,
+        };
+        Self {
+            entry: PaletteEntry {
+                label: label.to_owned(),
+                detail: String::new(),
+                kind: kind.to_owned(),
+                destination,
+            },
+            category,
+            keywords: keywords.to_owned(),
+            cluster: None,
+        }
+    }
+
+    fn with_detail(mut self, detail: String) -> Self {
+        self.entry.detail = detail;
+        self
+    }
+}
+
+pub fn all(grants: &[Grant], views: &[ClusterView]) -> Vec<Candidate> {
+    let mut all = pages(grants);
+    for view in views {
+        let cluster = Cluster { grants, view };
+        let mut own = cluster.itself();
+        for member in &view.members {
+            own.extend(cluster.member(member));
+        }
+        own.extend(cluster.hosts());
+        all.extend(own.into_iter().map(|candidate| Candidate {
+            cluster: Some(view.name.clone()),
+            ..candidate
+        }));
+    }
+    all.extend(Theme::ALL.map(|theme| {
+        let (label, keywords) = words::theme(theme);
+        let destination = Destination::Theme(theme);
+        Candidate::new(Category::Setting, label, keywords, destination)
+    }));
+    let (label, keywords) = words::SHORTCUTS;
+    let destination = Destination::Shortcuts;
+    all.push(Candidate::new(
+        Category::Setting,
+        label,
+        keywords,
+        destination,
+    ));
+    all
+}
+
+fn pages(grants: &[Grant]) -> Vec<Candidate> {
+    use Category::{Page, Section};
+    use Permission::{Administer, ReadAudit};
+    let pages = [
+        (Page, "/", words::FLEET, None),
+        (Page, "/problems", words::ISSUES, None),
+        (Page, "/changes", words::CHANGES, None),
+        (Page, "/snapshots", words::SNAPSHOTS, None),
+        (Page, "/activity", words::ACTIVITY, None),
+        (Page, "/audit", words::AUDIT, Some(ReadAudit)),
+        (Page, "/access", words::ACCESS, None),
+        (
+            Section,
+            "/access?section=people",
+            words::PEOPLE,
+            Some(Administer),
+        ),
+        (
+            Section,
+            "/access?section=tokens",
+            words::TOKENS,
+            Some(Administer),
+        ),
+        (Section, "/access?section=sessions", words::SESSIONS, None),
+    ];
+    pages
+        .into_iter()
+        .filter(|(.., needed)| needed.is_none_or(|it| permission::allows(grants, it, None)))
+        .map(|(category, to, (label, keywords), _)| {
+            Candidate::new(category, label, keywords, Destination::Page(path(to)))
+        })
+        .collect()
+}
+
+/// A cluster, and the grants of the user who searches it.
+struct Cluster<'a> {
+    grants: &'a [Grant],
+    view: &'a ClusterView,
+}
+
+impl Cluster<'_> {
+    /// The cluster, and the actions on all of it.
+    fn itself(&self) -> Vec<Candidate> {
+        let (view, name) = (self.view, self.view.name.as_str());
+        let keywords = format!("{} {}", view.title, view.tags.join(" "));
+        let page = Destination::Page(cluster_path(name));
+        let cluster = Candidate::new(Category::Cluster, name, &keywords, page);
+        let mut all = vec![cluster.with_detail(words::detail(&[&view.title, &view.sentence]))];
+        all.extend(view.actions.iter().filter_map(|it| self.change(it, None)));
+        all.push(self.maintenance(None));
+        all.extend(goals(view).into_iter().map(|goal| self.plan(goal, None)));
+        all
+    }
+
+    /// The member, and the actions on it.
+    fn member(&self, member: &MemberView) -> Vec<Candidate> {
+        let (view, name) = (self.view, self.view.name.as_str());
+        let api_address = member.api_address.as_deref().unwrap_or_default();
+        let keywords = format!("{name} {} {api_address}", member.address);
+        let page = with_query(&cluster_path(name), &[("member", member.id.to_string())]);
+        let role = match view.is_led_by(&member.id) {
+            true => common::LEADER,
+            false => common::role(member.role),
+        };
+        let place = Candidate::new(
+            Category::Member,
+            &member.name,
+            &keywords,
+            Destination::Page(page),
+        );
+        let mut all = vec![place.with_detail(words::detail(&[name, role, &member.address]))];
+        let target = Some(Target {
+            id: &member.id,
+            name: &member.name,
+            address: &member.address,
+        });
+        // Moving leadership away from the leader is among the actions of the cluster.
+        let verdicts = member.actions.iter();
+        let verdicts =
+            verdicts.filter(|it| it.action != Verb::Transfer || !view.is_led_by(&member.id));
+        all.extend(verdicts.filter_map(|it| self.change(it, target)));
+        all.push(self.maintenance(target));
+        let replace = Goal::Replace {
+            member: member.id.to_string(),
+            with: Vec::new(),
+        };
+        all.push(self.plan(replace, target));
+        all
+    }
+
+    /// The hosts of a program with many groups, and their maintenance.
+    fn hosts(&self) -> Vec<Candidate> {
+        let name = self.view.name.as_str();
+        let mut all = Vec::new();
+        for host in self.view.groups.iter().flat_map(|groups| &groups.hosts) {
+            let keywords = format!("{name} {}", host.address);
+            let page = Destination::Page(cluster_path(name));
+            let place = Candidate::new(Category::Member, host.id.as_str(), &keywords, page);
+            all.push(place.with_detail(words::detail(&[name, &host.address])));
+            all.push(self.maintenance(Some(Target {
+                id: &host.id,
+                name: host.id.as_str(),
+                address: &host.address,
+            })));
+        }
+        all
+    }
+
+    fn change(&self, verdict: &ActionVerdict, target: Option<Target<'_>>) -> Option<Candidate> {
+        let verb = verdict.action;
+        let subject = Subject::Change(action(verb, target.map(|it| it.id), false)?);
+        let by_rules = verdict
+            .text
+            .clone()
+            .filter(|_| verdict.verdict == Level::Refuse);
+        let refusal = self.missing(Permission::Act(verb)).or(by_rules);
+        let text = words::change(verb, self.name_of(target), target.is_some());
+        Some(self.dialog(text, subject, target, refusal))
+    }
+
+    fn maintenance(&self, target: Option<Target<'_>>) -> Candidate {
+        let subject = Subject::Maintenance(target.map(|it| it.id.clone()));
+        let refusal = self.missing(Permission::Maintain);
+        let text = words::maintenance(self.name_of(target));
+        self.dialog(text, subject, target, refusal)
+    }
+
+    /// Only its preview knows the steps of a plan, so the dialog has the other refusals.
+    fn plan(&self, goal: Goal, target: Option<Target<'_>>) -> Candidate {
+        let least = match goal {
+            Goal::Replace { .. } | Goal::Evacuate { .. } => Verb::Remove,
+            _ => Verb::Transfer,
+        };
+        let refusal = self.missing(Permission::Act(least));
+        let refusal = refusal.or_else(|| self.view.read_only.then(text::read_only));
+        let text = words::plan(&goal, self.name_of(target), target.is_some());
+        self.dialog(text, Subject::Plan(goal), target, refusal)
+    }
+
+    fn dialog(
+        &self,
+        (label, synonyms): (String, &str),
+        subject: Subject,
+        target: Option<Target<'_>>,
+        refusal: Option<String>,
+    ) -> Candidate {
+        let name = self.view.name.as_str();
+        // The label of an action on a member does not name the cluster.
+        let (category, place, address) = match target {
+            Some(target) => (Category::MemberAction, name, target.address),
+            None => (Category::ClusterAction, "", ""),
+        };
+        let destination = match refusal {
+            Some(_) => Destination::Refused,
+            None => Destination::Dialog(name.to_owned(), subject),
+        };
+        let keywords = format!("{synonyms} {place} {address}");
+        let detail = words::detail(&[place, refusal.as_deref().unwrap_or_default()]);
+        Candidate::new(category, &label, &keywords, destination).with_detail(detail)
+    }
+
+    fn missing(&self, needed: Permission) -> Option<String> {
+        let cluster = (&self.view.name, self.view.tags.as_slice());
+        permission::missing(self.grants, needed, Some(cluster))
+    }
+
+    fn name_of<'a>(&'a self, target: Option<Target<'a>>) -> &'a str {
+        target.map_or(self.view.name.as_str(), |it| it.name)
+    }
+}
+
+/// The member or host that an action is about.
+#[derive(Clone, Copy)]
+struct Target<'a> {
+    id: &'a MemberId,
+    name: &'a str,
+    address: &'a str,
+}
