@@ -23,6 +23,14 @@ is_signed_in
 seconds=$(($(date +%s) - started))
 test "$seconds" -lt 60
 
+# `man` finds the pages, and bash completes commands.
+man quorate-ctl | grep 'maintenance' >/dev/null
+man quorate-ctl-promote | grep 'Reason for the audit log'
+bash -c '. /usr/share/bash-completion/completions/quorate
+COMP_WORDS=(quorate ctl prom) COMP_CWORD=2
+_quorate quorate prom ctl
+test "${COMPREPLY[*]}" = promote'
+
 # Only the service's user has access to its files, also to those that root's commands created.
 test -z "$(find /var/lib/quorate ! -user quorate)"
 test "$(stat --format %U:%G:%a /var/lib/quorate)" = quorate:quorate:700

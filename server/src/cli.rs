@@ -9,6 +9,7 @@ mod demo;
 pub mod exit;
 mod instance;
 mod logs;
+mod manual;
 mod notify;
 mod output;
 mod privileges;
@@ -29,6 +30,7 @@ use exit::Exit;
 /// One console for every Raft cluster.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, about, propagate_version = true)]
+#[command(styles = output::style::HELP, after_long_help = manual::CONVENTIONS)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -63,6 +65,11 @@ enum Command {
     Ctl(ctl::Ctl),
     /// Export, verify and manage the audit log
     Audit(audit::Audit),
+    /// Print the script that completes commands and options in a shell
+    Completions(manual::Completions),
+    /// Write the manual pages, for the packages
+    #[command(hide = true)]
+    ManualPages(manual::ManualPages),
 }
 
 /// Parses the arguments and runs the command.
@@ -87,6 +94,8 @@ pub fn run() -> Exit {
         Command::Recover(recover) => recover.run(),
         Command::Ctl(ctl) => ctl.run(),
         Command::Audit(audit) => audit.run(),
+        Command::Completions(completions) => completions.run(),
+        Command::ManualPages(pages) => pages.run(),
     }
 }
 

@@ -6,6 +6,7 @@
 mod archive;
 mod contents_check;
 mod debian;
+mod generated;
 mod image;
 mod installation_test;
 
@@ -77,6 +78,8 @@ struct Contents<'a> {
     program: Vec<u8>,
     /// The Debian packages with the shared libraries that the program needs.
     libraries: String,
+    /// Manual pages and scripts for completion.
+    generated: Vec<(String, Vec<u8>)>,
     /// Time of the commit, in seconds since 1970.
     time: u64,
 }
@@ -88,6 +91,7 @@ impl<'a> Contents<'a> {
             workspace,
             program: read(&program_path)?,
             libraries: debian::libraries(workspace, &program_path)?,
+            generated: generated::files(workspace, &program_path)?,
             program_path,
             time: commit_time(workspace),
         })
@@ -116,6 +120,9 @@ fn program_archive(contents: &Contents) -> anyhow::Result<Vec<u8>> {
             0o644,
             &contents.source(source)?,
         )?;
+    }
+    for (path, content) in &contents.generated {
+        archive.file(&format!("{folder}/{path}"), 0o644, content)?;
     }
     gzip(&archive.finish()?)
 }

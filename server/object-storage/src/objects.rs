@@ -80,10 +80,10 @@ impl Storage {
     /// # Errors
     /// `NotFound`, or errors of the storage.
     pub async fn digest(&self, name: &str) -> Result<Digest, StorageError> {
-        self.download(name, &mut tokio::io::sink()).await
+        self.download(name, &mut tokio::io::sink(), |_| {}).await
     }
 
-    /// Writes an object to `target`.
+    /// Writes an object to `target`. `on_progress` gets the number of bytes written so far.
     ///
     /// # Errors
     /// `NotFound`, `File`, or errors of the storage.
@@ -91,6 +91,7 @@ impl Storage {
         &self,
         name: &str,
         target: &mut (impl AsyncWrite + Unpin),
+        on_progress: impl Fn(u64),
     ) -> Result<Digest, StorageError> {
         let object = self.object(name);
         let size = self.store.head(&object).await?.size;
@@ -102,6 +103,7 @@ impl Storage {
             digester.update(&content);
             let written = target.write_all(&content).await;
             written.map_err(StorageError::file(std::path::Path::new(name)))?;
+            on_progress(end);
             start = end;
         }
         Ok(digester.finish())

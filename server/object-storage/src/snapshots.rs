@@ -171,6 +171,21 @@ impl Storage {
         identities: Option<&Path>,
         out: &Path,
     ) -> Result<(), StorageError> {
+        self.fetch_snapshot_with_progress(snapshot, identities, out, |_| {})
+            .await
+    }
+
+    /// Like [`Self::fetch_snapshot`]. `on_progress` gets the number of bytes received so far.
+    ///
+    /// # Errors
+    /// Those of [`Self::fetch_snapshot`].
+    pub async fn fetch_snapshot_with_progress(
+        &self,
+        snapshot: &StoredSnapshot,
+        identities: Option<&Path>,
+        out: &Path,
+        on_progress: impl Fn(u64),
+    ) -> Result<(), StorageError> {
         let manifest = &snapshot.manifest;
         if snapshot.signature == Signature::UnknownKey {
             let problem = "its manifest is not signed by a trusted key. If another installation took \
@@ -189,7 +204,8 @@ impl Storage {
         let mut received = temporary_file(out)?;
         let file = received.reopen().map_err(StorageError::file(out))?;
         let mut file = File::from_std(file);
-        let object = self.download(&self.object_of(manifest), &mut file).await?;
+        let name = self.object_of(manifest);
+        let object = self.download(&name, &mut file, on_progress).await?;
         check(manifest.object(), &object, "the stored snapshot")?;
         file.sync_all().await.map_err(StorageError::file(out))?;
         if let Some(identities) = identities {

@@ -92,7 +92,7 @@ pub(super) fn list(accounts: &[quorate_control::Account], json: bool) {
     let row = |account: &quorate_control::Account| {
         let state = match (account.disabled, account.has_password) {
             (true, _) => "disabled",
-            (false, true) => "",
+            (false, true) => "active",
             (false, false) => "no password yet",
         };
         vec![
@@ -101,5 +101,8 @@ pub(super) fn list(accounts: &[quorate_control::Account], json: bool) {
             state.to_owned(),
         ]
     };
-    output::table(&accounts.iter().map(row).collect::<Vec<_>>());
+    output::table_of(
+        ["name", "roles", "state"],
+        accounts.iter().map(row).collect(),
+    );
 }

@@ -112,11 +112,18 @@ struct ExportArgs {
 #[derive(Debug, Subcommand)]
 enum KeyCommand {
     /// Print the current public keys, which auditors need to verify the log
-    List,
+    List {
+        /// Print the keys as JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Add a signing key; the existing keys continue to sign
     Add,
     /// Retire a key; ID is its ID or its line from `list`
-    Retire { id: String },
+    Retire {
+        /// ID of the key
+        id: String,
+    },
     /// Replace lost keys with a new one. Give it to all auditors: no earlier key confirms it
     Renew,
 }
@@ -164,9 +171,11 @@ impl KeyCommand {
         let operator = control.access.command_line_operator();
         let administration = &control.audit_administration;
         match self {
-            Self::List => {
-                for key in administration.signing_keys(&operator).await? {
-                    output::print(key);
+            Self::List { json } => {
+                let keys = administration.signing_keys(&operator).await?;
+                match json {
+                    true => output::json(&keys),
+                    false => keys.iter().for_each(output::print),
                 }
             }
             Self::Add => output::print(administration.add_key(&operator).await?),

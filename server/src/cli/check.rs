@@ -45,22 +45,23 @@ async fn check(configuration: Configuration) -> anyhow::Result<Exit> {
     let mut problems = usize::from(!provider_is_reachable(&identity).await);
     for (destination, result) in copies::diagnose(&configuration.copies).await {
         match result {
-            Ok(()) => output::print(format!("ok    audit.copies  {destination} is reachable")),
+            Ok(()) => {
+                output::print_marked(format!("ok    audit.copies  {destination} is reachable"))
+            }
             Err(why) => {
                 problems += 1;
-                output::print(format!(
-                    "FAIL  audit.copies  {destination}: {why}\n      Until this is fixed, nothing is copied there."
-                ));
+                output::print_marked(format!("FAIL  audit.copies  {destination}: {why}"));
+                print_indented("Until this is fixed, nothing is copied there.");
             }
         }
     }
     for receiver in &receivers {
         let name = receiver.name();
         match receiver.diagnose().await {
-            Ok(()) => output::print(format!("ok    notify  {name} is reachable")),
+            Ok(()) => output::print_marked(format!("ok    notify  {name} is reachable")),
             Err(why) => {
                 problems += 1;
-                output::print(format!("FAIL  notify  {name}: {why}"));
+                output::print_marked(format!("FAIL  notify  {name}: {why}"));
             }
         }
     }
@@ -70,21 +71,24 @@ async fn check(configuration: Configuration) -> anyhow::Result<Exit> {
         copies::blind_to_restore(&configuration.copies, &configuration.data_dir).await
     {
         warnings += 1;
-        output::print(format!(
-            "warn  audit.copies  {name} cannot reveal a restore of the data directory: {why}.\n      That needs a copy in a file on another disk, or in object storage that Quorate can read."
+        output::print_marked(format!(
+            "warn  audit.copies  {name} cannot reveal a restore of the data directory: {why}."
         ));
+        print_indented(
+            "That needs a copy in a file on another disk, or in object storage that Quorate can read.",
+        );
     }
     match diagnoses.saved_state_error {
         Some(error @ ControlError::StoreDamaged { .. }) => {
             problems += 1;
-            output::print(output::plain(&format!("FAIL  server.data_dir  {error}")));
+            output::print_marked(format!("FAIL  server.data_dir  {error}"));
         }
         Some(error) => {
             warnings += 1;
             let why = anyhow::Error::from(error);
-            output::print(output::plain(&format!(
+            output::print_marked(format!(
                 "warn  server.data_dir  Cannot read the saved state ({why:#}), so this check can miss a split or a restore. Run it with sudo, and check the data directory."
-            )));
+            ));
         }
         None => {}
     }
@@ -95,7 +99,7 @@ async fn check(configuration: Configuration) -> anyhow::Result<Exit> {
         }
     }
     if configuration.clusters.is_empty() {
-        output::print("ok    no cluster is configured yet");
+        output::print_marked("ok    no cluster is configured yet");
     }
     output::print(summary(problems, warnings));
     Ok(if problems == 0 {
@@ -150,7 +154,7 @@ fn print_cluster(cluster: &Cluster, diagnosis: &ClusterDiagnosis) -> Vec<Mark> {
             Mark::Problem => "FAIL",
         };
         let line = format!("{shown}  {}  {code}: {text}", cluster.name());
-        output::print(output::plain(&line));
+        output::print_marked(line);
         marks.push(mark);
     };
     for line in &diagnosis.lines {
@@ -193,9 +197,9 @@ async fn provider_is_reachable(identity: &Identity) -> bool {
     };
     let issuer = oidc.issuer();
     match oidc.diagnose().await {
-        Ok(()) => output::print(format!("ok    identity  {issuer} is reachable")),
+        Ok(()) => output::print_marked(format!("ok    identity  {issuer} is reachable")),
         Err(refusal) => {
-            output::print(format!("FAIL  identity  {issuer}: {refusal}"));
+            output::print_marked(format!("FAIL  identity  {issuer}: {refusal}"));
             return false;
         }
     }
@@ -212,10 +216,10 @@ async fn unreachable_storages(configuration: &Configuration) -> usize {
                 Err(error) => Err(error),
             };
             let (name, url) = (&settings.name, &settings.url);
-            output::print(output::plain(&match &checked {
+            output::print_marked(match &checked {
                 Ok(()) => format!("ok    storage  {name}: {url} is reachable"),
                 Err(error) => format!("FAIL  storage  {name}: {url}: {error}"),
-            }));
+            });
             checked.is_ok()
         });
     let good = join_all(checks).await;

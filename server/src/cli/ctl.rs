@@ -9,6 +9,7 @@ mod maintenance;
 mod member_command;
 mod plans;
 mod policy;
+mod schedules;
 mod show;
 mod snapshots;
 mod wait;
@@ -165,7 +166,7 @@ enum Command {
     Transfer {
         /// Name of the cluster
         cluster: String,
-        /// Name or ID of the new leader; without it, the cluster chooses
+        /// Name or ID of the new leader; without it, the best successor
         member: Option<String>,
         #[command(flatten)]
         args: change::ChangeArgs,
@@ -194,7 +195,7 @@ enum Command {
     Schedules(ReadArgs),
     /// Run, pause or resume a snapshot schedule
     #[command(subcommand)]
-    Schedule(snapshots::ScheduleCommand),
+    Schedule(schedules::ScheduleCommand),
     /// List changes, running ones first
     Changes {
         /// Show only changes of this cluster
@@ -370,7 +371,7 @@ async fn execute(client: &Client, command: Command) -> Exit {
             read,
         } => snapshots::list(client, cluster, after, &read).await,
         Command::ReleaseSnapshots(args) => args.execute(client).await,
-        Command::Schedules(read) => snapshots::schedules(client, &read).await,
+        Command::Schedules(read) => schedules::list(client, &read).await,
         Command::Schedule(command) => command.execute(client).await,
         Command::Approve(args) => approval::decide(client, "approve", &args).await,
         Command::Deny(args) => approval::decide(client, "deny", &args).await,

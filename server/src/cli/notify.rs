@@ -56,10 +56,10 @@ async fn send_test(configured: Receiver) -> anyhow::Result<Exit> {
     for receiver in notifications::receivers(&[configured])? {
         let name = receiver.name();
         match receiver.send_test().await {
-            Ok(response) => output::print(output::plain(&format!("ok    {name}: {response}"))),
+            Ok(response) => output::print_marked(format!("ok    {name}: {response}")),
             Err(error) => {
                 exit = Exit::Failed;
-                output::print(output::plain(&format!("FAIL  {name}: {error}")));
+                output::print_marked(format!("FAIL  {name}: {error}"));
             }
         }
     }

@@ -1,21 +1,58 @@
 //! Output of commands: results on stdout, everything else on stderr.
 
-use std::io::Write as _;
+pub mod progress;
+pub mod style;
+mod table;
+
+use std::{
+    io::{ErrorKind, Write as _},
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use quorate_domain::control_chars::is_control_or_bidi;
 use rustix::process::getuid;
 
 use crate::{cli::exit::Exit, configuration::ConfigurationError};
+use style::Palette;
+
+static IS_CLOSED: AtomicBool = AtomicBool::new(false);
 
 /// Prints a line to stdout. A closed pipe (`| head`) is not an error.
 pub fn print(line: impl AsRef<str>) {
-    let mut out = std::io::stdout().lock();
-    let _ = writeln!(out, "{}", line.as_ref()).and_then(|()| out.flush());
+    let printed = progress::above(|| {
+        let mut out = std::io::stdout().lock();
+        writeln!(out, "{}", line.as_ref()).and_then(|()| out.flush())
+    });
+    if printed.is_err_and(|error| error.kind() == ErrorKind::BrokenPipe) {
+        IS_CLOSED.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Whether the reader of stdout has left. A command that only prints, without end, must stop then.
+pub fn is_closed() -> bool {
+    IS_CLOSED.load(Ordering::Relaxed)
 }
 
 /// Prints a line to stderr.
 pub fn print_error(line: impl AsRef<str>) {
-    let _ = writeln!(std::io::stderr().lock(), "{}", line.as_ref());
+    let _ = progress::above(|| writeln!(std::io::stderr().lock(), "{}", line.as_ref()));
+}
+
+/// Prints why a command has failed.
+pub fn print_failure(text: &str) {
+    let name = Palette::stderr().paint(style::BAD, "quorate:");
+    print_error(format!("{name} {text}"));
+}
+
+/// A state, a verdict or a severity for stdout, in its colour.
+pub fn status(word: &str) -> String {
+    Palette::stdout().status(word)
+}
+
+/// Prints a text that begins with a status such as `ok` or `FAIL`, without control characters.
+pub fn print_marked(text: impl AsRef<str>) {
+    let (mark, rest) = text.as_ref().split_once(' ').unwrap_or((text.as_ref(), ""));
+    print(format!("{} {}", status(mark), plain(rest)));
 }
 
 /// Untrusted text as one line without control characters, which could affect the terminal.
@@ -34,7 +71,7 @@ pub fn failed(error: &anyhow::Error) -> Exit {
     if let Some(error) = error.downcast_ref::<ConfigurationError>() {
         return misconfigured(error);
     }
-    print_error(format!("quorate: {error:#}"));
+    print_failure(&format!("{error:#}"));
     if let Some(quorate_control::ControlError::Invalid { hint, .. }) = error.downcast_ref() {
         print_error(format!("quorate: {}", plain(hint)));
     }
@@ -44,7 +81,7 @@ pub fn failed(error: &anyhow::Error) -> Exit {
 /// Prints all problems of an invalid configuration.
 pub fn misconfigured(error: &ConfigurationError) -> Exit {
     for problem in &error.problems {
-        print_error(format!("quorate: {problem}"));
+        print_failure(problem);
     }
     if let Some(hint) = hint(error) {
         print_error(format!("quorate: {hint}"));
@@ -71,25 +108,21 @@ fn hint(error: &ConfigurationError) -> Option<&'static str> {
 
 /// Prints a usage error that clap cannot detect.
 pub fn misused(text: &str) -> Exit {
-    print_error(format!("quorate: {text}"));
+    print_failure(text);
     Exit::Usage
 }
 
-/// Prints rows in aligned columns.
+/// Prints rows in aligned columns, without control characters. The first row is the heading.
 pub fn table(rows: &[Vec<String>]) {
-    let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
-    let width = |column: usize| {
-        let cells = rows.iter().filter_map(|row| row.get(column));
-        cells.map(|cell| cell.chars().count()).max().unwrap_or(0)
-    };
-    let widths: Vec<usize> = (0..columns).map(width).collect();
-    for row in rows {
-        let cells = row
-            .iter()
-            .zip(&widths)
-            .map(|(cell, width)| format!("{cell:width$}"));
-        print(cells.collect::<Vec<_>>().join("  ").trim_end());
+    for line in table::lines(rows, Palette::stdout()) {
+        print(line);
     }
+}
+
+/// Prints a [`table`] with this heading.
+pub fn table_of<const N: usize>(heading: [&str; N], mut rows: Vec<Vec<String>>) {
+    rows.insert(0, heading.map(str::to_owned).to_vec());
+    table(&rows);
 }
 
 /// Prints `value` as JSON to stdout.

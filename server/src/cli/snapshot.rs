@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use serde_json::json;
 
 use super::output;
 use crate::cli::exit::Exit;
@@ -24,6 +25,9 @@ enum Command {
     Verify {
         /// The snapshot file
         file: PathBuf,
+        /// Print the result as JSON
+        #[arg(long)]
+        json: bool,
     },
     /// List the stored snapshots, newest first, and check their signatures
     List(list::List),
@@ -36,7 +40,7 @@ enum Command {
 impl Snapshot {
     pub fn run(self) -> Exit {
         match self.command {
-            Command::Verify { file } => verify(&file),
+            Command::Verify { file, json } => verify(&file, json),
             Command::List(list) => super::wait_for(list.run()),
             Command::Fetch(fetch) => super::wait_for(fetch.run()),
             Command::Test(test) => super::wait_for(test.run()),
@@ -44,8 +48,20 @@ impl Snapshot {
     }
 }
 
-fn verify(file: &Path) -> Exit {
+fn verify(file: &Path, is_json: bool) -> Exit {
     match quorate_drivers::snapshot::verify(file) {
+        Ok(whole) if is_json => {
+            let members = whole.members.iter();
+            let members = members.map(|(id, votes)| json!({ "id": id, "role": role(*votes) }));
+            output::json(&json!({
+                "bytes": whole.bytes,
+                "sha256": whole.sha256,
+                "index": whole.index,
+                "term": whole.term,
+                "members": members.collect::<Vec<_>>(),
+            }));
+            Exit::Done
+        }
         Ok(whole) => {
             output::print(format!("ok: {}", file.display()));
             output::print(format!("  {} bytes, sha256 {}", whole.bytes, whole.sha256));
@@ -53,9 +69,10 @@ fn verify(file: &Path) -> Exit {
                 |number: Option<u64>| number.map_or("unknown".to_owned(), |it| it.to_string());
             let (index, term) = (number_text(whole.index), number_text(whole.term));
             output::print(format!("  index {index}, term {term}"));
-            for (member, votes) in &whole.members {
-                let role = if *votes { "voter" } else { "learner" };
-                output::print(format!("  {member}  {role}"));
+            if !whole.members.is_empty() {
+                let members = whole.members.iter();
+                let rows = members.map(|(id, votes)| vec![id.to_string(), role(*votes).to_owned()]);
+                output::table_of(["member", "role"], rows.collect());
             }
             Exit::Done
         }
@@ -64,4 +81,8 @@ fn verify(file: &Path) -> Exit {
             output::failed(&error)
         }
     }
+}
+
+const fn role(votes: bool) -> &'static str {
+    if votes { "voter" } else { "learner" }
 }

@@ -105,7 +105,8 @@ pub(super) fn list(tokens: &[quorate_control::Token], json: bool) {
             until,
         ]
     };
-    output::table(&tokens.iter().map(row).collect::<Vec<_>>());
+    let heading = ["id", "name", "roles", "valid"];
+    output::table_of(heading, tokens.iter().map(row).collect());
 }
 
 fn lifetime(text: &str) -> Result<Duration, String> {

@@ -132,7 +132,9 @@ async fn accounts_and_tokens_are_created_while_server_runs() {
     let response = button.header("sec-fetch-site", "same-origin").send().await;
     let response = response.unwrap();
     assert_eq!(response.headers()["location"], "/access?signed-in=link");
-    assert!(local(&["user", "list"]).contains("anna  operator on all clusters"));
+    let accounts = local(&["user", "list"]);
+    assert!(accounts.starts_with("NAME  ROLES  "), "{accounts}");
+    assert!(accounts.contains("anna  operator on all clusters"));
     let made = local(&["token", "create", "ci", "--role", "viewer"]);
     let token = made.lines().last().unwrap().to_owned();
     assert!(token.starts_with("qt_"));

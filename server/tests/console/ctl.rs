@@ -28,13 +28,27 @@ impl Ctl {
         self.start(command.stdin(Stdio::null()))
     }
 
+    /// For something that is not Quorate, and checks no token.
+    pub fn at(address: &str) -> Self {
+        Self {
+            address: address.to_owned(),
+            token: "qt_unchecked".to_owned(),
+        }
+    }
+
     /// The child's stdin is the keyboard, and its stdout the screen.
     pub fn spawn_in_terminal(&self, line: &str) -> Child {
-        let line = format!("exec \"$PROGRAM\" ctl {line}");
+        self.spawn_in_terminal_with("", line)
+    }
+
+    /// `variables` are assignments such as `NO_COLOR=1`.
+    pub fn spawn_in_terminal_with(&self, variables: &str, line: &str) -> Child {
+        let line = format!("exec env {variables} \"$PROGRAM\" ctl {line}");
         let mut command = Command::new("script");
         command
             .args(["--quiet", "--return", "--command", &line, "/dev/null"])
             .env("SHELL", "/bin/sh")
+            .env("TERM", "xterm")
             .env("PROGRAM", env!("CARGO_BIN_EXE_quorate"));
         self.start(command.stdin(Stdio::piped()))
     }
@@ -43,6 +57,9 @@ impl Ctl {
         command
             .env("QUORATE_URL", &self.address)
             .env("QUORATE_TOKEN", &self.token)
+            .env_remove("NO_COLOR")
+            .env_remove("CLICOLOR")
+            .env_remove("CLICOLOR_FORCE")
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .kill_on_drop(true)

@@ -345,7 +345,15 @@ async fn upload_accepts_only_the_awaited_snapshot() {
         fs::write(server.path("other"), vec![b'x'; length]).unwrap();
         admin.expect(2, &upload("other")).await;
     }
-    admin.expect(0, &upload("plain")).await;
+    admin.expect(0, &(upload("plain") + " --dry-run")).await;
+    assert_eq!(upload_state().await, "current");
+    let mut terminal = admin.spawn_in_terminal(&upload("plain"));
+    let _keyboard = terminal.stdin.take();
+    let screen = crate::ctl::exits_with(0, terminal).await;
+    assert!(
+        screen.contains("Uploading [") && screen.contains("B/s"),
+        "{screen}"
+    );
     until("the plan goes on", async || upload_state().await == "done").await;
 }
 

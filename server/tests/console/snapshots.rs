@@ -161,9 +161,13 @@ async fn ctl_runs_schedule_and_shows_where_snapshots_are() {
             String::from_utf8(output.stdout).unwrap()
         }
     };
-    let ended = ctl(&["schedule", "run", "nightly", "--reason", "a test", "--wait"]).await;
+    let ended = ctl(&[
+        "schedule", "run", "nightly", "--reason", "a test", "--yes", "--wait",
+    ])
+    .await;
     assert!(ended.starts_with("sim: change "), "{ended}");
     assert!(ended.contains("Stored in local."), "{ended}");
+    assert_eq!(ended.matches("change ").count(), 1, "{ended}");
     let snapshots = console.get("/api/v1/snapshots").bearer_auth(&token);
     let snapshots = json(snapshots.send().await.unwrap()).await;
     let result = serde_json::json!({
@@ -177,10 +181,20 @@ async fn ctl_runs_schedule_and_shows_where_snapshots_are() {
     let listed = ctl(&["snapshots", "sim"]).await;
     assert!(listed.contains("server, local  yes"), "{listed}");
     assert!(listed.contains("  decrypts  "), "{listed}");
-    let paused = ctl(&["schedule", "pause", "nightly"]).await;
+    let preview = ctl(&["schedule", "pause", "nightly", "--dry-run"]).await;
+    assert!(
+        preview.contains("nightly") && !preview.contains("paused"),
+        "{preview}"
+    );
+    let paused = ctl(&["schedule", "pause", "nightly", "--reason", "a full disk"]).await;
+    let admin = console.token(AccessRole::Admin).await;
+    let audit = console.get("/api/v1/audit?limit=1000").bearer_auth(admin);
+    let audit = json(audit.send().await.unwrap()).await.to_string();
+    assert!(audit.contains("a full disk"), "{audit}");
     assert_eq!(paused, "nightly: paused\n");
     let schedules = ctl(&["schedules"]).await;
-    let expected = "nightly: 30 2 * * * (Europe/Berlin), paused\n  stored in local\n  sim\n";
+    let expected = "SCHEDULE  CRON        TIME ZONE      NEXT    STORAGE  CLUSTERS\n\
+                    nightly   30 2 * * *  Europe/Berlin  paused  local    sim\n";
     assert_eq!(schedules, expected);
     let taken = ctl(&[
         "snapshot",

@@ -39,7 +39,22 @@ drwxr-xr-x 0/0 usr/share/quorate/
 -rw-r--r-- 0/0 usr/share/quorate/prometheus-alerts.yml
 -rw-r--r-- 0/0 usr/share/quorate/grafana-dashboard.json
 -rw-r--r-- 0/0 usr/share/doc/quorate/changelog.gz
+drwxr-xr-x 0/0 usr/share/bash-completion/
+drwxr-xr-x 0/0 usr/share/bash-completion/completions/
+-rw-r--r-- 0/0 usr/share/bash-completion/completions/quorate
+drwxr-xr-x 0/0 usr/share/fish/
+drwxr-xr-x 0/0 usr/share/fish/vendor_completions.d/
+-rw-r--r-- 0/0 usr/share/fish/vendor_completions.d/quorate.fish
+drwxr-xr-x 0/0 usr/share/man/
+drwxr-xr-x 0/0 usr/share/man/man1/
+-rw-r--r-- 0/0 usr/share/man/man1/quorate-ctl-maintenance-start.1.gz
+-rw-r--r-- 0/0 usr/share/man/man1/quorate.1.gz
+drwxr-xr-x 0/0 usr/share/zsh/
+drwxr-xr-x 0/0 usr/share/zsh/vendor-completions/
+-rw-r--r-- 0/0 usr/share/zsh/vendor-completions/_quorate
 ";
+/// Each command has a manual page. [`DEBIAN`] names only some of them.
+const MANUAL_PAGE: &str = "-rw-r--r-- 0/0 usr/share/man/man1/quorate-";
 /// Exposure level 2.0 of 10.
 const MAX_EXPOSURE: &str = "--threshold=20";
 /// Maximum size of the program in bytes.
@@ -68,7 +83,9 @@ fn debian_package(package: &Path, root: &Path) -> anyhow::Result<()> {
         [mode, owner, _, _, _, path] => format!("{mode} {owner} {path}\n"),
         _ => format!("{line}\n"),
     };
-    let contents: String = contents.lines().map(entry).collect();
+    let is_compared =
+        |line: &String| !line.starts_with(MANUAL_PAGE) || DEBIAN.contains(line.as_str());
+    let contents: String = contents.lines().map(entry).filter(is_compared).collect();
     ensure!(
         contents == DEBIAN,
         "the Debian package contains, with other modes or paths than expected:\n{contents}"
@@ -134,6 +151,11 @@ fn archive(archive: &Path, folder: &Path) -> anyhow::Result<()> {
         "grafana-dashboard.json",
         "prometheus-alerts.yml",
         "quorate.toml",
+        "share/bash-completion/completions/quorate",
+        "share/fish/vendor_completions.d/quorate.fish",
+        "share/man/man1/quorate-ctl-maintenance-start.1.gz",
+        "share/man/man1/quorate.1.gz",
+        "share/zsh/vendor-completions/_quorate",
     ] {
         ensure!(folder.join(name).is_file(), "the archive lacks {name}");
     }

@@ -88,6 +88,9 @@ pub fn package(contents: &Contents, version: &str) -> anyhow::Result<Vec<u8>> {
         0o644,
         &gzip(&contents.source("CHANGELOG.md")?)?,
     )?;
+    for (path, content) in &contents.generated {
+        data.file(&format!("usr/{path}"), 0o644, content)?;
+    }
     let data = data.finish()?;
 
     let mut control = Archive::new(contents.time);

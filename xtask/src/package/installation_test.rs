@@ -13,7 +13,7 @@ use super::{Packages, VERSION};
 use crate::{step, system, workspace::Workspace};
 
 /// Packages of the system in which Quorate is installed, in addition to the essential ones.
-const SYSTEM: &str = "systemd-sysv,ca-certificates,curl,etcd-server,etcd-client,bubblewrap";
+const SYSTEM: &str = "systemd-sysv,ca-certificates,curl,etcd-server,etcd-client,bubblewrap,man-db";
 /// How long the script in the system may take, in seconds.
 const TIMEOUT: &str = "600";
 

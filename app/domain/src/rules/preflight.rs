@@ -92,7 +92,8 @@ pub(crate) fn can_choose_leader(view: &ClusterView) -> bool {
 }
 
 /// The best way to move leadership: to the voter with the mildest checks, if it can be chosen.
-pub(crate) fn transfer_away(view: &ClusterView) -> Action {
+#[must_use]
+pub fn transfer_away(view: &ClusterView) -> Action {
     transfer_away_from(view, &[])
 }
 

@@ -3,12 +3,14 @@
 use quorate_domain::{
     action::Action,
     cluster::MemberId,
+    preflight,
     view::{ClusterView, MemberView},
 };
 
 use crate::{ControlError, Result};
 
-/// `action` with the member's id in place of its name.
+/// `action` with the member's id in place of its name. A transfer without a name gets the best successor,
+/// if the backend needs one.
 pub(crate) fn with_member_id(view: &ClusterView, action: Action) -> Result<Action> {
     Ok(match action {
         Action::Promote { member } => Action::Promote {
@@ -23,8 +25,11 @@ pub(crate) fn with_member_id(view: &ClusterView, action: Action) -> Result<Actio
         Action::Defragment { member } => Action::Defragment {
             member: member_id(view, member)?,
         },
-        Action::Transfer { member } => Action::Transfer {
-            member: member.map(|member| member_id(view, member)).transpose()?,
+        Action::Transfer { member: None } => preflight::transfer_away(view),
+        Action::Transfer {
+            member: Some(member),
+        } => Action::Transfer {
+            member: Some(member_id(view, member)?),
         },
         other @ (Action::AddLearner { .. }
         | Action::Snapshot

@@ -16,7 +16,7 @@ use serde::Serialize;
 use super::{ScheduleState, SnapshotPlan, store::ScheduleTable};
 use crate::{
     ChangeParameters, Changes, ControlError, Operator, Result, SnapshotSchedule, Snapshots,
-    monitor::ClusterMonitor,
+    changes::actions::request::optional_reason, monitor::ClusterMonitor,
 };
 
 mod background;
@@ -161,8 +161,14 @@ impl Schedules {
     ///
     /// # Errors
     /// `NotFound`, `NotAllowed` unless `operator` may take snapshots of all its clusters,
-    /// `AuditUnavailable`, `Store`.
-    pub async fn set_paused(&self, operator: &Operator, name: &str, is_paused: bool) -> Result<()> {
+    /// `Invalid` for a bad reason, `AuditUnavailable`, `Store`.
+    pub async fn set_paused(
+        &self,
+        operator: &Operator,
+        name: &str,
+        is_paused: bool,
+        reason: &str,
+    ) -> Result<()> {
         let (action, done) = match is_paused {
             true => ("schedule_paused", "Paused"),
             false => ("schedule_resumed", "Resumed"),
@@ -177,7 +183,8 @@ impl Schedules {
                 .await?;
         }
         let text = format!("{done} the snapshot schedule {name}.");
-        let draft = Draft::access(operator, action, text);
+        let mut draft = Draft::access(operator, action, text);
+        draft.reason = optional_reason(reason)?;
         let (schedules, name) = (self.clone(), name.to_owned());
         let act = async move {
             let edit = |state: &mut ScheduleState| state.is_paused = is_paused;

@@ -109,7 +109,7 @@ async fn only_test_of_recent_snapshot_ends_overdue_issue() {
     let fixture = Fixture::with(Cluster::healthy(3, 1), require_tests).await;
     // Otherwise, a scheduled snapshot would run next to that of the test. Pausing also saves the state.
     let schedules = &fixture.control.schedules;
-    let pause = || schedules.set_paused(&fixture.ada, "nightly", true);
+    let pause = || schedules.set_paused(&fixture.ada, "nightly", true, "");
     pause().await.unwrap();
     schedules.make_due_for_tests().await;
     pause().await.unwrap();

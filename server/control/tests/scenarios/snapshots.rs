@@ -348,9 +348,12 @@ async fn paused_schedule_runs_after_it_is_resumed() {
     let fixture = scheduled(folder.path()).await;
     let (schedules, ada) = (&fixture.control.schedules, &fixture.ada);
     let viewer = person("vera", AccessRole::Viewer);
-    let denied = schedules.set_paused(&viewer, "nightly", true).await;
+    let denied = schedules.set_paused(&viewer, "nightly", true, "").await;
     assert!(matches!(denied, Err(ControlError::NotAllowed { .. })));
-    schedules.set_paused(ada, "nightly", true).await.unwrap();
+    schedules
+        .set_paused(ada, "nightly", true, "")
+        .await
+        .unwrap();
     schedules.make_due_for_tests().await;
     assert!(schedules.list(ada).await.unwrap()[0].paused);
 
@@ -367,7 +370,10 @@ async fn paused_schedule_runs_after_it_is_resumed() {
         .unwrap();
     assert!(denied[0].change.is_none() && denied[0].error.is_some());
 
-    schedules.set_paused(ada, "nightly", false).await.unwrap();
+    schedules
+        .set_paused(ada, "nightly", false, "")
+        .await
+        .unwrap();
     until("the missed run is made up for", || async {
         (copies(&fixture).await.len() == 2).then_some(())
     })

@@ -11,6 +11,7 @@ use quorate_audit_verify::{
 };
 use quorate_control::{Control, Hold, audit_people};
 use quorate_domain::timestamp::Timestamp;
+use serde_json::json;
 
 use crate::cli::{exit::Exit, output, privileges, wait_for};
 
@@ -79,7 +80,11 @@ pub enum HoldCommand {
         reason: String,
     },
     /// List all holds with their reasons
-    List,
+    List {
+        /// Print the holds as JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Release a hold
     Release {
         /// ID of the hold, from `list`
@@ -99,11 +104,7 @@ impl HoldCommand {
                 let added = administration.add_hold(&operator, (from, to), &reason);
                 output::print(added.await?.id);
             }
-            Self::List => {
-                for held in administration.holds(&operator).await? {
-                    output::print(line(&held));
-                }
-            }
+            Self::List { json } => list(&administration.holds(&operator).await?, json),
             Self::Release { id, reason } => {
                 administration.release_hold(&operator, &id, &reason).await?;
                 output::print(format!("Released {id}"));
@@ -113,16 +114,18 @@ impl HoldCommand {
     }
 }
 
-fn line(held: &Hold) -> String {
+fn list(holds: &[Hold], is_json: bool) {
+    if is_json {
+        let item = |it: &Hold| json!({ "id": it.id, "from": it.from, "to": it.to, "since": it.since, "reason": it.reason });
+        return output::json(&holds.iter().map(item).collect::<Vec<_>>());
+    }
     let time = |time: Option<Timestamp>| time.map_or_else(|| "-".to_owned(), |it| it.to_string());
-    format!(
-        "{}  from {}  to {}  since {}  {}",
-        held.id,
-        time(held.from),
-        time(held.to),
-        held.since,
-        held.reason
-    )
+    let row = |it: &Hold| {
+        let (id, since, reason) = (it.id.clone(), it.since.to_string(), it.reason.clone());
+        vec![id, time(it.from), time(it.to), since, reason]
+    };
+    let heading = ["id", "from", "to", "since", "reason"];
+    output::table_of(heading, holds.iter().map(row).collect());
 }
 
 #[derive(Debug, Args)]

@@ -7,6 +7,7 @@ use super::{
     change,
     client::{Client, Failure},
     show,
+    wait::WaitLimit,
 };
 use crate::cli::{exit::Exit, output};
 
@@ -24,6 +25,14 @@ pub struct DecisionArgs {
     /// Wait until the change has ended or needs another approval
     #[arg(long)]
     wait: bool,
+    #[command(flatten)]
+    limit: WaitLimit,
+    /// Show the change, and decide nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Has no effect: this command never asks for confirmation
+    #[arg(long = "yes")]
+    _yes: bool,
     /// Print the response as JSON
     #[arg(long)]
     json: bool,
@@ -31,6 +40,16 @@ pub struct DecisionArgs {
 
 /// `decision` is `approve`, `deny` or `cancel`.
 pub async fn decide(client: &Client, decision: &str, args: &DecisionArgs) -> Result<Exit, Failure> {
+    if args.dry_run {
+        let change = client.get(&["changes", &args.id], &[]).await?;
+        if args.json {
+            output::json(&change);
+        } else {
+            output::print(show::text(&change, "/title"));
+            output::print(show::change_line(&change));
+        }
+        return Ok(change::unchanged());
+    }
     if decision == "deny" && args.reason.is_none() {
         let text = "a reason is required: add --reason TEXT".to_owned();
         return Err(Failure::Ended(Exit::Usage, text));
@@ -39,7 +58,7 @@ pub async fn decide(client: &Client, decision: &str, args: &DecisionArgs) -> Res
     let path = ["changes", &args.id, decision];
     let change = client.post(&path, &body, None).await?;
     if args.wait {
-        return change::wait_for_change(client, &args.id, args.json).await;
+        return change::wait_for_change(args.limit.waiter(client), &args.id, args.json).await;
     }
     if args.json {
         output::json(&change);

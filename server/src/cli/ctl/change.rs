@@ -12,12 +12,36 @@ use serde_json::{Value, json};
 use super::{
     client::{Client, Failure},
     show::{self, list},
-    wait::POLL_EVERY,
+    wait::{WaitLimit, Waiter},
 };
-use crate::cli::{exit::Exit, output};
+use crate::cli::{
+    exit::Exit,
+    output::{
+        self,
+        style::{BOLD, Palette},
+    },
+};
 
 /// The state of a change that needs approval by other people.
 const WAITING: &str = "waiting_approval";
+
+// For changes that ask nothing and end with their request, so that scripts can pass the same options
+// to every command.
+#[derive(Clone, Debug, Args)]
+pub struct ImmediateArgs {
+    /// Has no effect: this command never asks for confirmation
+    #[arg(long = "yes")]
+    _yes: bool,
+    /// Has no effect: this command takes effect at once
+    #[arg(long = "wait")]
+    _wait: bool,
+}
+
+/// The end of a dry run that has shown what it would change.
+pub fn unchanged() -> Exit {
+    output::print_error("quorate: nothing was changed");
+    Exit::Done
+}
 
 // Arguments of all commands that change a cluster.
 #[derive(Clone, Debug, Args)]
@@ -34,6 +58,8 @@ pub struct ChangeArgs {
     /// Wait until it has ended
     #[arg(long)]
     pub wait: bool,
+    #[command(flatten)]
+    pub limit: WaitLimit,
     /// Do not ask for confirmation
     #[arg(long)]
     pub yes: bool,
@@ -68,6 +94,10 @@ pub async fn request(
     if let Some(exit) = review(&preview, step_text, args)? {
         return Ok(exit);
     }
+    if action == "transfer" {
+        // Without a name, the preview has chosen the successor, and that is what the user confirmed.
+        body["member"] = preview["action"]["member"].clone();
+    }
     body["fingerprint"] = preview.pointer("/fingerprint").cloned().unwrap_or_default();
     body["reason"] = json!(args.reason);
     body["ticket"] = json!(args.ticket);
@@ -90,7 +120,7 @@ pub fn review(
         (false, _) => show_preview(preview, step_text),
     }
     if is_refused(preview) {
-        output::print_error("quorate: refused by a check; nothing was changed");
+        output::print_failure("refused by a check; nothing was changed");
         return Ok(Some(Exit::Refused));
     }
     if args.dry_run {
@@ -129,53 +159,63 @@ async fn submit(
         );
         return Ok(Exit::Done);
     }
-    wait_for_change(client, &id, args.json).await
+    wait_for_change(args.limit.waiter(client), &id, args.json).await
 }
 
 /// Waits until a change has ended or needs approval, and converts its state to an exit code.
 pub(super) async fn wait_for_change(
-    client: &Client,
+    mut waiter: Waiter<'_>,
     id: &str,
-    json: bool,
+    is_json: bool,
 ) -> Result<Exit, Failure> {
-    let change = wait_until_settled(client, id, json).await?;
-    if json {
+    if !is_json {
+        output::print(format!("change {}", output::plain(id)));
+    }
+    let change = wait_until_settled(&mut waiter, id, is_json).await?;
+    if is_json {
         output::json(&change);
     }
-    Ok(match show::text(&change, "/state").as_str() {
-        "succeeded" => Exit::Done,
-        "unknown" => Exit::OutcomeUnknown,
-        WAITING => Exit::WaitsForApproval,
-        _ => Exit::Failed,
-    })
+    Ok(exit_of(&change).unwrap_or(Exit::OutcomeUnknown))
+}
+
+/// `None` while the change goes on by itself.
+pub(super) fn exit_of(change: &Value) -> Option<Exit> {
+    match change["state"].as_str()? {
+        "succeeded" => Some(Exit::Done),
+        "unknown" => Some(Exit::OutcomeUnknown),
+        WAITING => Some(Exit::WaitsForApproval),
+        "failed" | "cancelled" | "denied" | "expired" => Some(Exit::Failed),
+        _ => None,
+    }
 }
 
 /// Polls a change until it has ended or needs approval; prints a line whenever its state changes.
-async fn wait_until_settled(client: &Client, id: &str, quiet: bool) -> Result<Value, Failure> {
+pub(super) async fn wait_until_settled(
+    waiter: &mut Waiter<'_>,
+    id: &str,
+    is_quiet: bool,
+) -> Result<Value, Failure> {
+    let unknown = |cause: &str| {
+        let text = format!(
+            "change {id} was accepted, but its result is unknown: {cause}; `quorate ctl changes` shows it"
+        );
+        Failure::Ended(Exit::OutcomeUnknown, output::plain(&text))
+    };
     let mut shown = String::new();
     loop {
-        let change = client
-            .get(&["changes", id], &[])
-            .await
-            .map_err(|failure| match failure {
-                Failure::NobodyAnswered(text) | Failure::NoAnswer(text) => Failure::Ended(
-                    Exit::OutcomeUnknown,
-                    format!("change {id} was accepted, but its result is unknown: {text}"),
-                ),
-                other => other,
-            })?;
-        let line = show::change_line(&change);
-        if line != shown && !quiet {
-            output::print(&line);
+        let change = waiter.get(&["changes", id]).await;
+        let change = change.map_err(|failure| failure.outage().map(&unknown).unwrap_or(failure))?;
+        let line = show::change_state(&change);
+        if line != shown && !is_quiet {
+            output::print(format!("  {line}"));
             shown = line;
         }
-        if matches!(
-            show::text(&change, "/state").as_str(),
-            "succeeded" | "failed" | "unknown" | "cancelled" | "denied" | "expired" | WAITING
-        ) {
+        if exit_of(&change).is_some() {
             return Ok(change);
         }
-        tokio::time::sleep(POLL_EVERY).await;
+        if !waiter.pause().await {
+            return Err(unknown("it still runs after the time of --timeout"));
+        }
     }
 }
 
@@ -195,7 +235,7 @@ pub fn show_preview(preview: &Value, step_text: fn(&Value) -> String) {
 /// Prints the title, the members before and after, and the checks.
 pub fn show_summary(preview: &Value) {
     let is_recovery = preview["goal"] == "recover";
-    output::print(show::text(preview, "/title"));
+    output::print(Palette::stdout().paint(BOLD, &show::text(preview, "/title")));
     for side in ["before", "after"] {
         output::print(format!(
             "  {side:6}  {}",
@@ -214,7 +254,8 @@ pub fn show_summary(preview: &Value) {
             Ok(Level::Refuse) if is_recovery => "not now",
             level => level.map_or("", words::level),
         };
-        output::print(format!("  {level:7}  {}", show::text(check, "/text")));
+        let level = output::status(&format!("{level:7}"));
+        output::print(format!("  {level}  {}", show::text(check, "/text")));
     }
 }
 

@@ -35,7 +35,7 @@ impl Failure {
         match self {
             Self::Problem(problem) => print_problem(problem),
             Self::NobodyAnswered(text) => {
-                output::print_error(format!("quorate: cannot connect: {text}"));
+                output::print_failure(&format!("cannot connect: {text}"));
                 output::print_error(if text.contains("UnknownIssuer") {
                     "quorate: set QUORATE_CA_FILE to the certificate of the authority that signed the server's certificate"
                 } else {
@@ -43,7 +43,7 @@ impl Failure {
                 });
             }
             Self::NoAnswer(text) | Self::NotUnderstood(text) | Self::Ended(_, text) => {
-                output::print_error(format!("quorate: {text}"));
+                output::print_failure(text);
             }
         }
         self.exit()
@@ -57,6 +57,20 @@ impl Failure {
                 format!("{text}; run `quorate ctl {list}` before you try again"),
             ),
             other => other,
+        }
+    }
+
+    /// The cause, if the server is away as it is during a restart. Every wait goes on then.
+    pub fn outage(&self) -> Option<&str> {
+        match self {
+            Self::NobodyAnswered(cause) | Self::NoAnswer(cause) => Some(cause.as_str()),
+            // A server that stops closes its database while it still answers.
+            Self::Problem(problem)
+                if problem.status == 504 || problem.code == "store-unavailable" =>
+            {
+                Some(problem.title.as_str())
+            }
+            Self::Problem(_) | Self::NotUnderstood(_) | Self::Ended(..) => None,
         }
     }
 
@@ -84,7 +98,8 @@ fn exit_of(problem: &Problem) -> Exit {
 fn print_problem(problem: &Problem) {
     // Parts of this text come from the backend.
     let print_line = |line: String| output::print_error(output::plain(&line));
-    print_line(format!("quorate: {} [{}]", problem.title, problem.code));
+    let title = format!("{} [{}]", problem.title, problem.code);
+    output::print_failure(&output::plain(&title));
     if let Some(detail) = &problem.detail {
         print_line(format!("  {detail}"));
     }

@@ -1,12 +1,13 @@
 //! `ctl watch`: follows the event stream and prints a line for each relevant change.
 
-use reqwest::Method;
+use reqwest::{Method, Response};
 use serde_json::Value;
 
 use super::{
     ReadArgs,
     client::{self, Client, Failure},
     show,
+    wait::Waiter,
 };
 use crate::cli::{exit::Exit, output};
 
@@ -14,21 +15,32 @@ use crate::cli::{exit::Exit, output};
 const LIMIT: usize = 16 * 1024 * 1024;
 
 pub async fn cluster(client: &Client, name: &str, read: &ReadArgs) -> Result<Exit, Failure> {
-    let call = client.call(Method::GET, &["clusters", name, "events"], &[]);
-    let mut response = client::send(call).await?;
-    let mut text = Vec::new();
-    let mut view = Value::Null;
+    let path = ["clusters", name, "events"];
+    let connect = async || client::send(client.call(Method::GET, &path, &[])).await;
+    let mut response = connect().await?;
     let mut shown = String::new();
     loop {
-        let chunk = response
-            .chunk()
-            .await
-            .map_err(|error| Failure::NoAnswer(error.to_string()))?;
-        let Some(chunk) = chunk else {
-            return Err(Failure::NobodyAnswered(
-                "the server closed the stream".to_owned(),
-            ));
-        };
+        print_events(response, read, &mut shown).await?;
+        if output::is_closed() {
+            return Ok(Exit::Done);
+        }
+        let mut waiter = Waiter::unlimited(client);
+        waiter.pause().await;
+        response = waiter.retry(&connect).await?;
+    }
+}
+
+/// Returns when the stream has ended, or when nobody reads the output.
+async fn print_events(
+    mut response: Response,
+    read: &ReadArgs,
+    shown: &mut String,
+) -> Result<(), Failure> {
+    let mut text = Vec::new();
+    let mut view = Value::Null;
+    while !output::is_closed()
+        && let Ok(Some(chunk)) = response.chunk().await
+    {
         text.extend_from_slice(&chunk);
         if text.len() > LIMIT {
             return Err(Failure::NotUnderstood("an event is too long".to_owned()));
@@ -43,9 +55,10 @@ pub async fn cluster(client: &Client, name: &str, read: &ReadArgs) -> Result<Exi
                 }
                 _ => continue,
             }
-            print(&view, read, &mut shown);
+            print(&view, read, shown);
         }
     }
+    Ok(())
 }
 
 fn print(view: &Value, read: &ReadArgs, shown: &mut String) {
@@ -54,7 +67,7 @@ fn print(view: &Value, read: &ReadArgs, shown: &mut String) {
     }
     let line = format!(
         "{}  {}  {}",
-        show::text(view, "/verdict"),
+        output::status(&show::text(view, "/verdict")),
         show::leader_name(view),
         show::text(view, "/sentence")
     );

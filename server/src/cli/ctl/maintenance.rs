@@ -251,12 +251,17 @@ fn print_warnings(maintenance: &Value) {
 
 fn print_preview(preview: &Value) {
     output::print(text(preview, "/sentence"));
-    for verdict in list(preview, "/clusters") {
-        let [cluster, label, state] = ["/cluster", "/label", "/text"].map(|it| text(verdict, it));
-        output::print(format!("  {cluster}  {label}  {state}"));
+    let verdicts = list(preview, "/clusters");
+    let rows = show::rows(verdicts, ["/cluster", "/label", "/text"]);
+    show::table(["cluster", "verdict", "summary"], rows);
+    for verdict in verdicts {
         let checks = list(verdict, "/checks").iter();
         for check in checks.filter(|check| check["level"] == "warn") {
-            output::print(format!("    warning: {}", text(check, "/text")));
+            let (cluster, warning) = (text(verdict, "/cluster"), text(check, "/text"));
+            output::print(format!(
+                "{}: {cluster}: {warning}",
+                output::status("warning")
+            ));
         }
     }
 }

@@ -17,6 +17,7 @@ use super::{
     change::{self, ChangeArgs},
     client::{Client, Failure},
     show::{self, list, text},
+    wait::WaitLimit,
 };
 use crate::cli::{exit::Exit, output};
 
@@ -125,7 +126,7 @@ pub async fn request(
                 .iter()
                 .any(|it| it.code == ReasonCode::NothingToDo) =>
         {
-            output::print_error(format!("quorate: {}", problem.title));
+            output::print_error(format!("quorate: {}", output::plain(&problem.title)));
             return Ok(Exit::Done);
         }
         other => other?,
@@ -170,7 +171,7 @@ async fn submit(
     let plan = submitted.map_err(|failure| failure.or_unknown("plans"))?;
     let id = text(&plan, "/id");
     if args.wait || exec.is_some() {
-        return progress::follow(client, &id, exec, args.json).await;
+        return progress::follow(args.limit.waiter(client), &id, exec, args.json).await;
     }
     print(&plan, args.json);
     if plan["state"] == "awaiting_approval" {
@@ -191,6 +192,8 @@ pub enum PlanCommand {
         /// Follow the plan until it has ended, is paused or needs an approval
         #[arg(long)]
         wait: bool,
+        #[command(flatten)]
+        limit: WaitLimit,
         #[command(flatten)]
         read: ReadArgs,
     },
@@ -217,7 +220,7 @@ pub enum PlanCommand {
     /// Approve a plan that another user requested
     Approve(PlanDecision),
     /// Deny a plan that waits for approval
-    #[command(mut_arg("reason", |arg| arg.required(true)))]
+    #[command(mut_arg("reason", |arg| arg.required_unless_present("dry_run")))]
     Deny(PlanDecision),
 }
 
@@ -234,6 +237,11 @@ pub struct PlanDecision {
     /// Follow the plan until it has ended, is paused or needs an approval
     #[arg(long)]
     wait: bool,
+    #[command(flatten)]
+    limit: WaitLimit,
+    /// Show the plan, and change nothing
+    #[arg(long)]
+    dry_run: bool,
     /// Do not ask before a proposed plan starts; nothing else asks for confirmation
     #[arg(long)]
     yes: bool,
@@ -245,8 +253,13 @@ impl PlanCommand {
     pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
         let mut body = json!({});
         let (verb, decision, exec) = match self {
-            Self::Show { id, wait, read } if wait => {
-                return progress::follow(client, &id, None, read.json).await;
+            Self::Show {
+                id,
+                wait,
+                limit,
+                read,
+            } if wait => {
+                return progress::follow(limit.waiter(client), &id, None, read.json).await;
             }
             Self::Show { id, read, .. } => {
                 let plan = client.get(&["plans", &id], &[]).await?;
@@ -263,6 +276,12 @@ impl PlanCommand {
             Self::Deny(decision) => ("deny", decision, None),
         };
         let (id, is_json) = (decision.id.as_str(), decision.read.json);
+        if decision.dry_run {
+            let plan = client.get(&["plans", id], &[]).await?;
+            show::print(&decision.read, &plan, print_details);
+            return Ok(change::unchanged());
+        }
+        let waiter = decision.limit.waiter(client);
         if matches!(verb, "confirm" | "resume") {
             let plan = client.get(&["plans", id], &[]).await?;
             if plan["state"] == "proposed" && body["step"].is_null() {
@@ -270,14 +289,14 @@ impl PlanCommand {
             }
             // `--exec` also takes over a plan that runs: after its approval, or after a lost terminal.
             if exec.is_some() && plan["state"] != "paused" {
-                return progress::follow(client, id, exec.as_deref(), is_json).await;
+                return progress::follow(waiter, id, exec.as_deref(), is_json).await;
             }
         }
         (body["reason"], body["digest"]) = (json!(decision.reason), json!(decision.digest));
         let plan = client.post(&["plans", id, verb], &body, None).await?;
         let goes_on = !matches!(verb, "pause" | "cancel" | "deny");
         if goes_on && (decision.wait || exec.is_some()) {
-            return progress::follow(client, id, exec.as_deref(), is_json).await;
+            return progress::follow(waiter, id, exec.as_deref(), is_json).await;
         }
         print(&plan, is_json);
         Ok(Exit::Done)
@@ -312,11 +331,15 @@ fn current(plan: &Value) -> Option<(usize, &Value)> {
 
 /// Prints the state of a plan, and how to go on if it has stopped.
 fn print(plan: &Value, is_json: bool) {
-    if is_json {
-        return output::json(plan);
+    match is_json {
+        true => output::json(plan),
+        false => print_state(plan, &format!("plan {}:", text(plan, "/id"))),
     }
-    let state = text(plan, "/state").replace('_', " ");
-    let mut line = format!("plan {}: {state}.", text(plan, "/id"));
+}
+
+fn print_state(plan: &Value, subject: &str) {
+    let state = output::status(&text(plan, "/state").replace('_', " "));
+    let mut line = format!("{subject} {state}.");
     if let Some(detail) = plan["outcome"].as_str().or(plan["waiting_for"].as_str()) {
         line = format!("{line} {}", output::plain(detail));
     }

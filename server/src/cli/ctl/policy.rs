@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::{
     ReadArgs,
+    change::{self, ImmediateArgs},
     client::{Client, Failure},
     show::{self, list, text},
 };
@@ -45,12 +46,8 @@ pub struct PolicyDecision {
     /// Show the current state, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Has no effect: this command never asks for confirmation
-    #[arg(long = "yes")]
-    _yes: bool,
-    /// Has no effect: this command takes effect at once
-    #[arg(long = "wait")]
-    _wait: bool,
+    #[command(flatten)]
+    _immediate: ImmediateArgs,
 }
 
 impl PolicyCommand {
@@ -62,9 +59,8 @@ impl PolicyCommand {
         };
         let target = &decision.target;
         if decision.dry_run {
-            let exit = target.show(client).await?;
-            output::print_error("quorate: nothing was changed");
-            return Ok(exit);
+            target.show(client).await?;
+            return Ok(change::unchanged());
         }
         let mut path = target.path();
         path.push(verb);

@@ -9,7 +9,14 @@ use super::{
     ReadArgs,
     client::{Client, Failure},
 };
-use crate::cli::{exit::Exit, output};
+pub use crate::cli::output::table_of as table;
+use crate::cli::{
+    exit::Exit,
+    output::{
+        self,
+        style::{self, Palette},
+    },
+};
 
 /// The maximum number of items that a list shows.
 const PAGE: &str = "1000";
@@ -53,6 +60,9 @@ pub fn print(read: &ReadArgs, answer: &Value, lines: impl FnOnce(&Value)) -> Exi
 /// Prints a cluster's view.
 fn lines(view: &Value) {
     let (name, sentence) = (text(view, "/name"), text(view, "/sentence"));
+    let palette = Palette::stdout();
+    let name = palette.paint(style::BOLD, &name);
+    let sentence = palette.paint(style::of_status(&text(view, "/verdict")), &sentence);
     output::print(format!("{name}: {sentence}"));
     if view.pointer("/classes").is_some() {
         hosts(view);
@@ -64,7 +74,7 @@ fn lines(view: &Value) {
     open_work(view);
     for finding in list(view, "/findings") {
         let (severity, sentence) = (text(finding, "/severity"), text(finding, "/text"));
-        output::print(format!("{severity}  {sentence}"));
+        output::print(format!("{}  {sentence}", palette.status(&severity)));
         next_steps(finding);
     }
 }
@@ -149,47 +159,52 @@ pub fn script(script: &str) {
     }
 }
 
+/// The heading and the field of each column of the members.
+const MEMBER_COLUMNS: [(&str, &str); 11] = [
+    ("member", "name"),
+    ("role", "role"),
+    ("state", "state"),
+    ("zone", "zone"),
+    ("version", "version"),
+    ("lag", "lag"),
+    ("term", "term"),
+    ("applied", "applied_index"),
+    ("req/s", "requests_per_second"),
+    ("address", "address"),
+    ("id", "id"),
+];
+
 fn members(view: &Value) {
-    let heading = [
-        "member", "role", "state", "lag", "term", "applied", "req/s", "address", "id",
-    ];
-    let fields = [
-        "/name",
-        "/role",
-        "/state",
-        "/lag",
-        "/term",
-        "/applied_index",
-        "/requests_per_second",
-        "/address",
-        "/id",
-    ];
     let members = list(view, "/members");
-    let mut rows = rows(members, fields);
-    let leader = view.pointer("/leader/member");
-    let has_ids = members.iter().any(|it| it["id"] != it["name"]);
-    for (row, member) in rows.iter_mut().zip(members) {
-        if let [name, _, state, ..] = row.as_mut_slice() {
-            if leader == member.pointer("/id") {
-                name.push_str(" (leader)");
-            }
-            *state = state_text(&member["state"]);
-        }
+    let mut columns = MEMBER_COLUMNS.to_vec();
+    columns.retain(|&(_, field)| match field {
+        "zone" | "version" | "requests_per_second" => members.iter().any(|it| !it[field].is_null()),
+        "id" => members.iter().any(|it| it["id"] != it["name"]),
+        _ => true,
+    });
+    let mut rows: Vec<Vec<String>> = Vec::new();
+    for member in members {
+        rows.push(
+            columns
+                .iter()
+                .map(|it| member_cell(view, member, it.1))
+                .collect(),
+        );
     }
     rows.sort();
-    rows.insert(0, heading.map(str::to_owned).to_vec());
-    let has_traffic = members
-        .iter()
-        .any(|it| it["requests_per_second"].is_number());
-    for row in &mut rows {
-        let mut columns = heading.into_iter();
-        row.retain(|_| match columns.next() {
-            Some("id") => has_ids,
-            Some("req/s") => has_traffic,
-            _ => true,
-        });
-    }
+    rows.insert(0, columns.iter().map(|it| it.0.to_owned()).collect());
     output::table(&rows);
+}
+
+fn member_cell(view: &Value, member: &Value, field: &str) -> String {
+    let value = text(&member[field], "");
+    match field {
+        "name" if view["leader"]["member"] == member["id"] => format!("{value} (leader)"),
+        "state" => state_text(&member["state"]),
+        // In an idle cluster, the leader's record of a dead member stays at a lag of 0.
+        "lag" if member["answering"] != true => "-".to_owned(),
+        _ => value,
+    }
 }
 
 /// The state of a member, as on the page.
@@ -342,11 +357,6 @@ pub fn rows<const N: usize>(items: &[Value], fields: [&str; N]) -> Vec<Vec<Strin
     items.iter().map(row).collect()
 }
 
-pub fn table<const N: usize>(heading: [&str; N], mut rows: Vec<Vec<String>>) {
-    rows.insert(0, heading.map(str::to_owned).to_vec());
-    output::table(&rows);
-}
-
 fn items(page: &Value) -> &[Value] {
     list(page, "/items")
 }
@@ -361,22 +371,21 @@ pub fn list<'a>(value: &'a Value, pointer: &str) -> &'a [Value] {
 
 /// `change 0193…: Succeeded. bao-3 is now the leader.`
 pub fn change_line(change: &Value) -> String {
-    let id = text(change, "/id");
+    format!("change {}: {}", text(change, "/id"), change_state(change))
+}
+
+/// `Succeeded. bao-3 is now the leader.`
+pub fn change_state(change: &Value) -> String {
     let Ok(state) = ChangeState::deserialize(&change["state"]) else {
-        return format!("change {id}: {}", text(change, "/state"));
+        return text(change, "/state");
     };
     let (outcome, waiting_for) = (text(change, "/outcome"), text(change, "/waiting_for"));
-    let shown = words::change_state(state);
+    let shown = output::status(words::change_state(state));
     match (outcome.as_str(), waiting_for.as_str()) {
-        ("-", "-") => format!("change {id}: {shown}"),
-        ("-", what) if state == ChangeState::WaitingApproval => {
-            format!("change {id}: {}", words::actions::waits(state, what))
-        }
-        ("-", what) => format!(
-            "change {id}: {shown}. {}",
-            words::actions::waits(state, what)
-        ),
-        (outcome, _) => format!("change {id}: {shown}. {outcome}"),
+        ("-", "-") => shown,
+        ("-", what) if state == ChangeState::WaitingApproval => words::actions::waits(state, what),
+        ("-", what) => format!("{shown}. {}", words::actions::waits(state, what)),
+        (outcome, _) => format!("{shown}. {outcome}"),
     }
 }
 

@@ -1,47 +1,16 @@
-//! `quorate ctl snapshots`, `schedules` and `schedule`.
+//! `quorate ctl snapshots` and `release-snapshots`.
 
-use clap::{Args, Subcommand};
-use quorate_domain::text::{self, listed, size};
+use clap::Args;
+use quorate_domain::text::{self, size};
 use serde_json::{Value, json};
 
 use super::{
     ReadArgs,
-    change::{confirmed, wait_for_change},
+    change::confirmed,
     client::{Client, Failure},
     show,
 };
 use crate::cli::{exit::Exit, output};
-
-#[derive(Debug, Subcommand)]
-pub enum ScheduleCommand {
-    /// Take the snapshots of a schedule now
-    Run(RunArgs),
-    /// Pause a schedule
-    Pause(NameArgs),
-    /// Resume a schedule; one run replaces all that were missed
-    Resume(NameArgs),
-}
-
-#[derive(Debug, Args)]
-pub struct RunArgs {
-    /// Name of the schedule
-    name: String,
-    /// Reason for the audit log
-    #[arg(long, value_name = "TEXT")]
-    reason: String,
-    /// Wait until the snapshots have ended
-    #[arg(long, conflicts_with = "json")]
-    wait: bool,
-    /// Print the response as JSON
-    #[arg(long)]
-    json: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct NameArgs {
-    /// Name of the schedule
-    name: String,
-}
 
 #[derive(Debug, Args)]
 pub struct ReleaseArgs {
@@ -58,6 +27,9 @@ pub struct ReleaseArgs {
     /// Do not ask for confirmation
     #[arg(long)]
     yes: bool,
+    /// Has no effect: this command takes effect at once
+    #[arg(long = "wait")]
+    _wait: bool,
 }
 
 impl ReleaseArgs {
@@ -108,51 +80,6 @@ async fn held(
             .then_some((history, sentence, command))
     });
     Ok(held.collect())
-}
-
-impl ScheduleCommand {
-    pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
-        let (name, command) = match self {
-            Self::Run(args) => return run(client, &args).await,
-            Self::Pause(NameArgs { name }) => (name, "pause"),
-            Self::Resume(NameArgs { name }) => (name, "resume"),
-        };
-        let path = ["schedules", &name, command];
-        client.post(&path, &json!({}), None).await?;
-        output::print(format!("{name}: {command}d"));
-        Ok(Exit::Done)
-    }
-}
-
-async fn run(client: &Client, args: &RunArgs) -> Result<Exit, Failure> {
-    let body = json!({ "reason": args.reason });
-    let runs = client
-        .post(&["schedules", &args.name, "run"], &body, None)
-        .await?;
-    let items = show::list(&runs, "/items");
-    if args.json {
-        output::json(&runs);
-    } else {
-        for run in items {
-            let cluster = show::text(run, "/cluster");
-            output::print(match run.pointer("/error").and_then(Value::as_str) {
-                Some(error) => format!("{cluster}: not started: {}", output::plain(error)),
-                None => format!("{cluster}: change {}", show::text(run, "/change")),
-            });
-        }
-    }
-    let mut exit = Exit::Done;
-    for run in items {
-        let ended = match run.pointer("/change").and_then(Value::as_str) {
-            Some(id) if args.wait => wait_for_change(client, id, false).await?,
-            Some(_) => Exit::Done,
-            None => Exit::Failed,
-        };
-        if ended != Exit::Done {
-            exit = ended;
-        }
-    }
-    Ok(exit)
 }
 
 pub async fn list(
@@ -246,41 +173,5 @@ fn places(snapshot: &Value) -> String {
         true if snapshot.pointer("/sha256").is_none_or(Value::is_null) => "cluster".to_owned(),
         true => "deleted".to_owned(),
         false => places.join(", "),
-    }
-}
-
-pub async fn schedules(client: &Client, read: &ReadArgs) -> Result<Exit, Failure> {
-    let all = client.get(&["schedules"], &[]).await?;
-    Ok(show::print(read, &all, |all| {
-        for schedule in show::list(all, "/items") {
-            schedule_lines(schedule);
-        }
-    }))
-}
-
-fn schedule_lines(schedule: &Value) {
-    let text = |field: &str| show::text(schedule, field);
-    let next = match text("/next").as_str() {
-        "-" => "paused".to_owned(),
-        next => format!("next {next}"),
-    };
-    let (name, cron, zone) = (text("/name"), text("/cron"), text("/time_zone"));
-    output::print(format!("{name}: {cron} ({zone}), {next}"));
-    let storages = show::list(schedule, "/storage").iter();
-    let storages: Vec<&str> = storages.filter_map(Value::as_str).collect();
-    if !storages.is_empty() {
-        output::print(format!("  stored in {}", listed(&storages)));
-    }
-    for cluster in show::list(schedule, "/clusters") {
-        let name = show::text(cluster, "/name");
-        let leaving = show::list(cluster, "/to_delete").len();
-        let mut line = format!("  {name}");
-        if let Some(error) = cluster.pointer("/error").and_then(Value::as_str) {
-            line = format!("{line}: failed: {}", output::plain(error));
-        }
-        if leaving > 0 {
-            line = format!("{line}; the next run deletes {leaving} old snapshots");
-        }
-        output::print(line);
     }
 }

@@ -1,8 +1,9 @@
-//! Polling that survives a restart of Quorate, and `quorate ctl wait`.
+//! Polling that survives a restart of Quorate, which every command that waits uses, and `quorate ctl wait`.
 
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use indicatif::ProgressBar;
 use quorate_domain::maintenance::STABLE_MS;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
@@ -17,15 +18,37 @@ use crate::{
     configuration::TimeSpan,
 };
 
-pub const POLL_EVERY: Duration = Duration::from_millis(300);
+const POLL_EVERY: Duration = Duration::from_millis(300);
+/// How long Quorate may be away during a wait that has no time limit of its own.
+const LONGEST_OUTAGE: Duration = Duration::from_secs(3_600);
+/// The time for a request near or after the end of a wait, such as the one that withdraws a maintenance.
+const LAST_REQUEST: Duration = Duration::from_secs(10);
+
+// For changes and plans, whose steps have time limits on the server.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct WaitLimit {
+    /// Stop waiting after this time; the work goes on
+    #[arg(long, value_name = "DURATION")]
+    timeout: Option<TimeSpan>,
+}
+
+impl WaitLimit {
+    pub fn waiter(self, client: &Client) -> Waiter<'_> {
+        Waiter {
+            timeout: self.timeout.map(TimeSpan::duration),
+            ..Waiter::unlimited(client)
+        }
+    }
+}
 
 /// One wait, with its time limit.
 pub struct Waiter<'a> {
     client: &'a Client,
     began: Instant,
-    timeout: Duration,
+    timeout: Option<Duration>,
     stop: CancellationToken,
     shown: String,
+    spinner: Option<ProgressBar>,
     /// When Quorate last failed to respond.
     last_outage: Option<Instant>,
 }
@@ -33,13 +56,26 @@ pub struct Waiter<'a> {
 impl<'a> Waiter<'a> {
     pub fn new(client: &'a Client, timeout: Duration) -> Self {
         Self {
+            timeout: Some(timeout),
+            ..Self::unlimited(client)
+        }
+    }
+
+    /// Gives up only if Quorate stays away.
+    pub fn unlimited(client: &'a Client) -> Self {
+        Self {
             client,
             began: Instant::now(),
-            timeout,
+            timeout: None,
             stop: CancellationToken::new(),
             shown: String::new(),
+            spinner: None,
             last_outage: None,
         }
+    }
+
+    pub const fn client(&self) -> &'a Client {
+        self.client
     }
 
     /// Also gives up when `stop` is cancelled.
@@ -48,10 +84,33 @@ impl<'a> Waiter<'a> {
         Self { stop, ..self }
     }
 
-    /// Sleeps until the next poll. Returns false if the wait is over.
-    pub async fn pause(&self) -> bool {
+    /// Sleeps until the next poll, with a spinner. Returns false if the wait is over.
+    pub async fn pause(&mut self) -> bool {
+        if self.spinner.is_none() {
+            self.spinner = Some(output::progress::spinner(self.began.elapsed()));
+        }
+        self.sleep().await
+    }
+
+    /// Like [`Self::pause`], but leaves the terminal to a user who types.
+    pub async fn pause_for_input(&mut self) -> bool {
+        self.hide_spinner();
+        self.sleep().await
+    }
+
+    /// Until the next pause.
+    pub fn hide_spinner(&mut self) {
+        self.spinner = None;
+    }
+
+    async fn sleep(&self) -> bool {
         tokio::time::sleep(POLL_EVERY).await;
-        self.began.elapsed() < self.timeout && !self.stop.is_cancelled()
+        !self.is_over()
+    }
+
+    fn is_over(&self) -> bool {
+        let is_late = self.timeout.is_some_and(|it| self.began.elapsed() >= it);
+        is_late || self.stop.is_cancelled()
     }
 
     /// Prints what it waits for, if that has changed.
@@ -74,23 +133,43 @@ impl<'a> Waiter<'a> {
             .await
     }
 
-    pub async fn retry(
+    /// Repeats `call` while Quorate is away, and says so once for each outage.
+    pub async fn retry<T>(
         &mut self,
-        call: impl AsyncFn() -> Result<Value, Failure>,
-    ) -> Result<Value, Failure> {
+        call: impl AsyncFn() -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let mut away_since: Option<Instant> = None;
         loop {
-            let result = call().await;
-            let cause = match &result {
-                Err(Failure::NobodyAnswered(cause) | Failure::NoAnswer(cause)) => cause,
-                Err(Failure::Problem(problem)) if problem.status == 504 => &problem.title,
-                _ => return result,
+            let result = self.in_time(call()).await;
+            let Some(cause) = result.as_ref().err().and_then(Failure::outage) else {
+                if away_since.is_some() {
+                    self.report("the server is back");
+                }
+                return result;
             };
-            self.report(&format!("waiting for the server: {cause}"));
-            if !self.pause().await {
+            if away_since.is_none() && !self.is_over() {
+                self.report(&format!("waiting for the server: {cause}"));
+            }
+            let away = away_since.get_or_insert_with(Instant::now).elapsed();
+            if (self.timeout.is_none() && away >= LONGEST_OUTAGE) || !self.pause().await {
                 return result;
             }
             self.last_outage = Some(Instant::now());
         }
+    }
+
+    /// A server that accepts the connection and never answers must not outlast the wait.
+    async fn in_time<T>(
+        &self,
+        call: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
+        // With a timeout of zero, the caller does not wait, and the request has its usual limit.
+        let Some(timeout) = self.timeout.filter(|it| !it.is_zero()) else {
+            return call.await;
+        };
+        let left = timeout.saturating_sub(self.began.elapsed());
+        let answer = tokio::time::timeout(left.max(LAST_REQUEST), call).await;
+        answer.unwrap_or_else(|_| Err(Failure::NoAnswer("no response in time".to_owned())))
     }
 }
 

@@ -53,7 +53,7 @@ impl Fetch {
             }
             let fetch = async {
                 let (stored, identity) = (stored?, self.identity.as_deref());
-                let fetched = listed.storage.fetch_snapshot(&stored, identity, &self.out);
+                let fetched = listed.fetch(&stored, identity, &self.out);
                 fetched.await.map(|()| stored)
             };
             let context =
@@ -101,7 +101,7 @@ impl Fetch {
             output::print(format!("{file}: encrypted; `age --decrypt` decrypts it"));
             return Exit::Done;
         }
-        super::verify(&self.out)
+        super::verify(&self.out, false)
     }
 }
 

@@ -111,7 +111,7 @@ fn print_table(read: &[Read<'_>], tests: &Tests) {
         "STORAGE",
         "ID",
     ];
-    let mut rows = vec![heading.map(str::to_owned).to_vec()];
+    let mut rows = Vec::new();
     for (listed, read) in read {
         let manifest = read.as_ref().ok().map(|it| &it.manifest);
         let signature = match read.as_ref().map(|it| it.signature) {
@@ -139,10 +139,10 @@ fn print_table(read: &[Read<'_>], tests: &Tests) {
             Some(listed.storage_name.clone()),
             Some(listed.name.id.clone()),
         ];
-        let cells = cells.map(|cell| output::plain(cell.as_deref().unwrap_or("-")));
+        let cells = cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned()));
         rows.push(cells.to_vec());
     }
-    output::table(&rows);
+    output::table_of(heading, rows);
     for (listed, read) in read {
         if let Err(error) = read {
             let (id, storage) = (&listed.name.id, &listed.storage_name);

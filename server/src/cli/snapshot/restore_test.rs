@@ -224,7 +224,7 @@ impl Test {
             return Err(RestoreError::new(RestoreFailure::WrongKey, text));
         }
         let identity = self.identity.as_deref();
-        let fetched = listed.storage.fetch_snapshot(&stored, identity, file);
+        let fetched = listed.fetch(&stored, identity, file);
         fetched.await.map_err(failed)?;
         Ok(stored.manifest)
     }

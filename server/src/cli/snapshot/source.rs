@@ -50,6 +50,22 @@ pub struct Listed {
     pub name: SnapshotName,
 }
 
+impl Listed {
+    /// Downloads the snapshot to `out`, with a progress bar.
+    pub async fn fetch(
+        &self,
+        stored: &StoredSnapshot,
+        identity: Option<&Path>,
+        out: &Path,
+    ) -> Result<(), StorageError> {
+        let bar = output::progress::transfer("Downloading", Some(stored.manifest.object().bytes));
+        let on_progress = move |bytes: u64| bar.set_position(bytes);
+        self.storage
+            .fetch_snapshot_with_progress(stored, identity, out, on_progress)
+            .await
+    }
+}
+
 /// What the storages have.
 pub struct Source {
     /// Newest first. A copy in the data directory follows those in storages.

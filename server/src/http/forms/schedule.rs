@@ -39,8 +39,8 @@ pub async fn by_form(
             let runs = schedules.start(&operator, &name, words::RUN_REASON);
             check_started(&runs.await?)?;
         }
-        ScheduleAction::Pause => schedules.set_paused(&operator, &name, true).await?,
-        ScheduleAction::Resume => schedules.set_paused(&operator, &name, false).await?,
+        ScheduleAction::Pause => schedules.set_paused(&operator, &name, true, "").await?,
+        ScheduleAction::Resume => schedules.set_paused(&operator, &name, false, "").await?,
     }
     Ok(see_other(&console, "/snapshots"))
 }

@@ -99,9 +99,15 @@ pub async fn set_paused(
     Extension(operator): Extension<Operator>,
     Extension(Paused(is_paused)): Extension<Paused>,
     Path(name): Path<String>,
+    request: Request,
 ) -> Result<Json<Value>, HttpError> {
+    let mut fields = Fields::of(request).await?;
+    let reason = fields.text("reason")?.unwrap_or_default();
+    fields.end(&["reason"])?;
     let schedules = &console.control.schedules;
-    schedules.set_paused(&operator, &name, is_paused).await?;
+    schedules
+        .set_paused(&operator, &name, is_paused, &reason)
+        .await?;
     Ok(Json(json!({ "paused": is_paused })))
 }
 

@@ -75,7 +75,7 @@ impl RunArgs {
             if self.no_restart {
                 return Ok(Exit::Failed);
             }
-            let proof = new_waiter(member_command::proof_timeout(status).min(timeout));
+            let mut proof = new_waiter(member_command::proof_timeout(status).min(timeout));
             while awaits_restart(&maintenance) {
                 waiter.report("waiting for the proof of a restart");
                 if !proof.pause().await {

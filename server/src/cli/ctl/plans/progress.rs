@@ -1,31 +1,28 @@
 //! Follows a plan: prints each step once, and runs the caller's command for each restart.
 
-use std::{io::IsTerminal as _, time::Duration};
+use std::io::IsTerminal as _;
 
 use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
 
-use super::{confirmation::Confirmation, current, print, print_manual_step, step_text};
+use super::{confirmation::Confirmation, current, print_manual_step, print_state, step_text};
 use crate::cli::{
     ctl::{
-        client::{Client, Failure},
+        client::Failure,
         member_command,
         show::{list, text},
-        wait::{POLL_EVERY, Waiter},
+        wait::Waiter,
     },
     exit::Exit,
     output,
 };
 
-/// How long Quorate may be unreachable. The plan itself has a time limit for each step.
-const LONGEST_OUTAGE: Duration = Duration::from_secs(3_600);
-
 const CLAIMED: &str = "If its command no longer runs, pause the plan, and resume it with --exec.";
 
 /// Returns when the plan has ended, is paused, or needs a person to start or to approve it.
 pub async fn follow(
-    client: &Client,
+    mut waiter: Waiter<'_>,
     id: &str,
     exec: Option<&str>,
     is_json: bool,
@@ -39,7 +36,7 @@ pub async fn follow(
         "quorate: following plan {id}; it goes on if you interrupt this command"
     ));
     loop {
-        let plan = get(client, id).await?;
+        let plan = waiter.get(&["plans", id]).await?;
         let manual = current(&plan).filter(|_| plan["state"] == "waiting");
         let exec_now = exec.filter(|_| manual.is_some_and(|it| it.1["task"]["task"] == "restart"));
         if !is_json {
@@ -54,29 +51,39 @@ pub async fn follow(
                     text(step, "/member")
                 ));
                 attended = Some(position);
-            } else if let Some(position) = claim_and_restart(client, id, script, is_json).await? {
+            } else if let Some(position) =
+                claim_and_restart(&mut waiter, id, script, is_json).await?
+            {
                 attended = Some(position);
             }
         }
-        if let Some((position, step)) = manual
-            && step["needs_confirmation"] == true
-            && can_ask
-        {
-            confirmation.offer(client, id, position + 1).await;
+        let question = manual.filter(|it| can_ask && it.1["needs_confirmation"] == true);
+        if let Some((position, _)) = question {
+            confirmation.offer(waiter.client(), id, position + 1).await;
         }
         if let Some(exit) = exit_of(&plan) {
-            print(&plan, is_json);
+            match is_json {
+                true => output::json(&plan),
+                false => print_state(&plan, "plan"),
+            }
             print_way_on(&plan, exec.is_some());
             return Ok(exit);
         }
-        tokio::time::sleep(POLL_EVERY).await;
+        let goes_on = match question {
+            Some(_) => waiter.pause_for_input().await,
+            None => waiter.pause().await,
+        };
+        if !goes_on {
+            let command = match exec {
+                Some(_) => format!("resume {id} --exec COMMAND"),
+                None => format!("show {id} --wait"),
+            };
+            let text = format!(
+                "the plan has not ended within --timeout, and goes on. To follow it, run: quorate ctl plan {command}"
+            );
+            return Err(Failure::Ended(Exit::Failed, text));
+        }
     }
-}
-
-async fn get(client: &Client, id: &str) -> Result<Value, Failure> {
-    Waiter::new(client, LONGEST_OUTAGE)
-        .get(&["plans", id])
-        .await
 }
 
 fn exit_of(plan: &Value) -> Option<Exit> {
@@ -104,45 +111,49 @@ fn print_way_on(plan: &Value, has_exec: bool) {
 
 /// Returns the position of the step; `None` if the plan has moved on, or another client was faster.
 async fn claim_and_restart(
-    client: &Client,
+    waiter: &mut Waiter<'_>,
     id: &str,
     script: &str,
     is_json: bool,
 ) -> Result<Option<usize>, Failure> {
+    let client = waiter.client();
     let plan = match client.post(&["plans", id, "claim"], &json!({}), None).await {
         Err(Failure::Problem(problem)) if problem.status == 409 => return Ok(None),
-        Err(Failure::NobodyAnswered(_) | Failure::NoAnswer(_)) => return Ok(None),
+        Err(failure) if failure.outage().is_some() => return Ok(None),
         other => other?,
     };
     let Some((position, step)) = current(&plan).filter(|it| it.1["task"]["task"] == "restart")
     else {
         return Ok(None);
     };
-    match restart(client, id, script, (position, step), is_json).await? {
+    match restart(waiter, id, script, (position, step), is_json).await? {
         Some(failure) => {
             output::print_error(format!("quorate: {failure}"));
             let body = json!({ "reason": "The restart command failed." });
-            client.post(&["plans", id, "pause"], &body, None).await?;
+            waiter.post(&["plans", id, "pause"], &body).await?;
         }
-        None if current(&get(client, id).await?).is_some_and(|it| it.0 == position) => {
-            output::print_error(format!(
-                "quorate: waiting for the proof of the restart; if Quorate has missed it, run: {}",
-                super::confirm_command(&plan)
-            ))
+        None => {
+            let now = waiter.get(&["plans", id]).await?;
+            if current(&now).is_some_and(|it| it.0 == position) {
+                output::print_error(format!(
+                    "quorate: waiting for the proof of the restart; if Quorate has missed it, run: {}",
+                    super::confirm_command(&plan)
+                ));
+            }
         }
-        None => {}
     }
     Ok(Some(position))
 }
 
 /// Runs the command for one step. Returns its failure, unless the member has restarted anyway.
 async fn restart(
-    client: &Client,
+    waiter: &mut Waiter<'_>,
     id: &str,
     script: &str,
     (position, step): (usize, &Value),
     is_json: bool,
 ) -> Result<Option<String>, Failure> {
+    waiter.hide_spinner();
     let mut command = Command::new("sh");
     command.args(["-c", script]);
     let member = (std::slice::from_ref(step), "member");
@@ -156,11 +167,11 @@ async fn restart(
         "the command failed for {} ({status})",
         text(step, "/member")
     );
-    let mut proof = Waiter::new(client, member_command::proof_timeout(status));
+    let mut proof = Waiter::new(waiter.client(), member_command::proof_timeout(status));
     proof.report(&format!("{failure}; waiting for the proof of a restart"));
     loop {
         let is_over = !proof.pause().await;
-        let plan = get(client, id).await?;
+        let plan = waiter.get(&["plans", id]).await?;
         if plan["state"] != "waiting" || current(&plan).is_none_or(|it| it.0 != position) {
             return Ok(None);
         }

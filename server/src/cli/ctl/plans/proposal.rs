@@ -32,7 +32,7 @@ pub async fn start(
     let started = client.post(&["plans", id, "confirm"], &body, None).await;
     let started = started.map_err(|failure| failure.or_unknown("plans"))?;
     if decision.wait {
-        return progress::follow(client, id, None, is_json).await;
+        return progress::follow(decision.limit.waiter(client), id, None, is_json).await;
     }
     print(&started, is_json);
     Ok(match started["state"].as_str() {

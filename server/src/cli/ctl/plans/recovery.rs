@@ -3,16 +3,18 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use futures::TryStreamExt as _;
 use quorate_domain::plan::Goal;
 use reqwest::{
-    Method,
+    Body, Method,
     header::{CONTENT_LENGTH, CONTENT_TYPE},
 };
+use tokio_util::io::ReaderStream;
 
 use super::{preview, runbook, submit};
 use crate::cli::{
     ctl::{
-        change::{self, ChangeArgs},
+        change::{self, ChangeArgs, ImmediateArgs},
         client::{self, Client, Failure},
     },
     exit::Exit,
@@ -84,6 +86,14 @@ pub struct UploadArgs {
     id: String,
     /// The decrypted snapshot, from `quorate snapshot fetch`
     file: PathBuf,
+    /// Only check that the snapshot and the file exist
+    #[arg(long)]
+    dry_run: bool,
+    /// Has no effect: the audit log has the reason of the recovery
+    #[arg(long = "reason", value_name = "TEXT")]
+    _reason: Option<String>,
+    #[command(flatten)]
+    _immediate: ImmediateArgs,
 }
 
 impl UploadArgs {
@@ -96,15 +106,26 @@ impl UploadArgs {
             .await
             .map_err(unreadable)?;
         let metadata = file.metadata().await.map_err(unreadable)?;
+        if self.dry_run {
+            client.get(&["snapshots", &self.id], &[]).await?;
+            return Ok(change::unchanged());
+        }
         // No timeout: a large file takes long, and the server ends an upload that stalls.
         let mut call = client
             .call(Method::PUT, &["snapshots", &self.id, "content"], &[])
             .header(CONTENT_TYPE, "application/octet-stream");
         // A pipe has no length.
-        if metadata.is_file() {
-            call = call.header(CONTENT_LENGTH, metadata.len());
+        let length = metadata.is_file().then_some(metadata.len());
+        if let Some(length) = length {
+            call = call.header(CONTENT_LENGTH, length);
         }
-        client::send(call.body(file)).await?;
+        let bar = output::progress::transfer("Uploading", length);
+        let counter = bar.clone();
+        let content = ReaderStream::new(file)
+            .inspect_ok(move |part| counter.inc(u64::try_from(part.len()).unwrap_or_default()));
+        let sent = client::send(call.body(Body::wrap_stream(content))).await;
+        bar.finish_and_clear();
+        sent?;
         output::print(format!("Uploaded snapshot {}.", self.id));
         Ok(Exit::Done)
     }

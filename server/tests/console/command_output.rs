@@ -1,0 +1,95 @@
+//! What `quorate ctl` prints, in a pipe and on a terminal. The simulated cluster has the voters n1 to n3
+//! and the learner n4.
+
+use std::time::Duration;
+
+use quorate_domain::permission::AccessRole;
+use quorate_test_support::console::{Running, until};
+
+use crate::ctl::{Ctl, exits_with};
+
+const ESCAPE: char = '\u{1b}';
+
+async fn start() -> (Running, Ctl) {
+    let console = Running::start().await;
+    let ctl = Ctl::new(&console, AccessRole::Admin).await;
+    (console, ctl)
+}
+
+async fn screen(ctl: &Ctl, code: i32, variables: &str, line: &str) -> String {
+    let mut terminal = ctl.spawn_in_terminal_with(variables, line);
+    let _keyboard = terminal.stdin.take();
+    exits_with(code, terminal).await
+}
+
+/// The first word in the row of `member` under `heading`.
+fn cell<'a>(shown: &'a str, member: &str, heading: &str) -> Option<&'a str> {
+    let headings = shown.lines().find(|line| line.starts_with("MEMBER "))?;
+    let row = shown
+        .lines()
+        .find(|line| line.starts_with(&format!("{member}  ")))?;
+    row.get(headings.find(heading)?..)?.split(' ').next()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn show_has_versions_and_no_lag_of_dead_member() {
+    let (console, ctl) = start().await;
+    console.cluster.set_version("n3", "9.9.9");
+    until("n2 is in sync, and n3 has its version", async || {
+        let shown = ctl.expect(0, "show sim").await;
+        cell(&shown, "n2", "LAG") == Some("0") && cell(&shown, "n3", "VERSION") == Some("9.9.9")
+    })
+    .await;
+    console.cluster.kill("n2");
+    ctl.advised_commands("member-unreachable").await;
+    let shown = ctl.expect(0, "show sim").await;
+    assert_eq!(cell(&shown, "n2", "LAG"), Some("-"), "{shown}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn transfer_without_name_chooses_a_working_successor() {
+    let (console, ctl) = start().await;
+    console.cluster.kill("n2");
+    ctl.advised_commands("member-unreachable").await;
+    let printed = ctl.expect(0, "transfer sim --reason x --yes --wait").await;
+    assert!(printed.lines().next().unwrap().contains("n3"), "{printed}");
+    assert_eq!(console.cluster.leader(), Some("n3".into()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_terminal_gets_colour() {
+    let (_console, ctl) = start().await;
+    let piped = ctl.expect(0, "clusters").await;
+    assert!(piped.starts_with("CLUSTER  STATUS"), "{piped}");
+    assert!(!piped.contains(ESCAPE), "{piped}");
+    let coloured = screen(&ctl, 0, "", "clusters").await;
+    assert!(coloured.contains("\u{1b}[1mCLUSTER"), "{coloured}");
+    let plain = screen(&ctl, 0, "NO_COLOR=1", "clusters").await;
+    assert!(
+        plain.contains("CLUSTER") && !plain.contains(ESCAPE),
+        "{plain}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_terminal_gets_a_spinner() {
+    let (_console, ctl) = start().await;
+    // A cluster counts as stable only after 10 s.
+    let wait = "wait sim --timeout 1s";
+    let (shown, piped) = tokio::join!(screen(&ctl, 1, "", wait), ctl.expect(1, wait));
+    assert!(shown.contains("Waiting 00:00:0"), "{shown}");
+    assert!(
+        !piped.contains("Waiting 00") && !piped.contains(ESCAPE),
+        "{piped}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn watch_ends_when_its_reader_leaves() {
+    let (console, ctl) = start().await;
+    let mut watch = ctl.spawn("watch sim");
+    drop(watch.stdout.take());
+    console.cluster.kill("n2");
+    let ended = tokio::time::timeout(Duration::from_secs(30), exits_with(0, watch));
+    assert_eq!(ended.await.unwrap(), "");
+}

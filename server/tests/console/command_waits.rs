@@ -1,0 +1,109 @@
+//! `quorate ctl` waits while the server is away, but not longer than its timeout.
+
+use std::{
+    net::Ipv4Addr,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use axum::{Json, Router, http::StatusCode};
+use quorate::configuration::Listen;
+use quorate_domain::permission::AccessRole;
+use quorate_test_support::{
+    console::{Running, until},
+    ports,
+};
+use serde_json::json;
+use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
+
+use crate::ctl::{Ctl, exits_with};
+
+const PROMOTE: &str = "promote sim n4 --reason x --yes --wait";
+const AWAY: &str = "waiting for the server";
+
+/// Reads lines until one contains `part`, and returns them all.
+async fn read_until(output: &mut (impl AsyncBufRead + Unpin), part: &str) -> String {
+    let mut text = String::new();
+    while !text.contains(part) {
+        let length = output.read_line(&mut text).await.unwrap();
+        assert!(length > 0, "no `{part}` in: {text}");
+    }
+    text
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn change_and_watch_survive_a_restart() {
+    let port = ports::reserve();
+    let listen = || Listen::Tcp((Ipv4Addr::LOCALHOST, port).into());
+    let console = Running::with(|settings| settings.listen = listen()).await;
+    let ctl = Ctl::new(&console, AccessRole::Admin).await;
+    let mut watch = ctl.spawn("watch sim");
+    let mut watched = BufReader::new(watch.stdout.take().unwrap());
+    read_until(&mut watched, "n1").await;
+    console.cluster.apply_after(Duration::from_secs(3_600));
+    let mut promote = ctl.spawn(PROMOTE);
+    let mut printed = BufReader::new(promote.stdout.take().unwrap());
+    let mut notes = BufReader::new(promote.stderr.take().unwrap());
+    let mut output = read_until(&mut printed, "  Running").await;
+    until("the change is sent", async || {
+        console.cluster.sent().len() == 1
+    })
+    .await;
+
+    let parts = console.stopped().await;
+    read_until(&mut notes, AWAY).await;
+    let console = Running::on(parts, |settings| settings.listen = listen()).await;
+    console.cluster.carry_out();
+    let mut later_notes = String::new();
+    notes.read_to_string(&mut later_notes).await.unwrap();
+    printed.read_to_string(&mut output).await.unwrap();
+    assert!(
+        promote.wait().await.unwrap().success(),
+        "{output}{later_notes}"
+    );
+    assert_eq!(later_notes, "quorate: the server is back\n");
+    let changes = ctl.json("changes").await;
+    let id = changes["items"][0]["id"].as_str().unwrap();
+    assert_eq!(output.matches(id).count(), 1, "{output}");
+    assert_eq!(console.cluster.sent().len(), 1);
+
+    console.cluster.elect("n3");
+    read_until(&mut watched, "  n3  ").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn timeout_ends_the_wait_for_a_running_change() {
+    let console = Running::start().await;
+    let ctl = Ctl::new(&console, AccessRole::Admin).await;
+    console.cluster.apply_after(Duration::from_secs(3_600));
+    let printed = ctl.expect(5, &format!("{PROMOTE} --timeout 1s")).await;
+    assert!(printed.contains("it still runs"), "{printed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn errors_of_a_proxy_are_one_outage_within_the_timeout() {
+    let requests = Arc::new(AtomicUsize::new(0));
+    let answer = move || {
+        let status = match requests.fetch_add(1, Ordering::Relaxed) {
+            1 => StatusCode::SERVICE_UNAVAILABLE,
+            3 => StatusCode::OK,
+            _ => StatusCode::BAD_GATEWAY,
+        };
+        std::future::ready((status, Json(json!({ "state": "succeeded" }))))
+    };
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = format!("http://{}", listener.local_addr().unwrap());
+    let proxy = Router::new().fallback(answer);
+    tokio::spawn(async move { axum::serve(listener, proxy).await });
+    let ctl = Ctl::at(&address);
+
+    let printed = ctl.expect(0, "plan show 1 --wait").await;
+    assert_eq!(printed.matches(AWAY).count(), 1, "{printed}");
+    for line in ["plan show 1 --wait", "maintenance end 1 --wait", "wait sim"] {
+        let printed = exits_with(6, ctl.spawn(&format!("{line} --timeout 1s"))).await;
+        assert_eq!(printed.matches(AWAY).count(), 1, "{line}: {printed}");
+    }
+}
