@@ -4,6 +4,7 @@ mod accounts;
 mod audit;
 mod break_glass;
 mod check;
+mod connect;
 mod ctl;
 mod demo;
 pub mod exit;
@@ -45,6 +46,8 @@ enum Command {
     /// One node of the demo's cluster
     #[command(hide = true)]
     DemoNode(demo::DemoNode),
+    /// Add a cluster: recognize its backend, test the connection, and print its configuration
+    Connect(Box<connect::Connect>),
     /// Check the configuration and the connection to each cluster, without changing anything
     Check(check::Check),
     /// Make the running server apply its configuration files, and show the result
@@ -84,6 +87,7 @@ pub fn run() -> Exit {
         Command::Serve(serve) => serve.run(),
         Command::Demo(demo) => demo.run(),
         Command::DemoNode(node) => node.run(),
+        Command::Connect(connect) => connect.run(),
         Command::Check(check) => check.run(),
         Command::Reload(reload) => reload.run(),
         Command::Notify(notify) => notify.run(),

@@ -19,32 +19,10 @@ pub fn groups(groups: &[String]) -> String {
 }
 
 pub const CONNECT: &str = "Connect the first cluster";
-pub const ADD: &str =
-    "Add it to /etc/quorate/quorate.toml. One member is enough: Quorate finds the others.";
-pub const CHECK: &str = "Check the connection. The command reports what is missing.";
-pub const RESTART: &str = "Restart Quorate. The cluster appears on this page.";
+pub const RUN: &str = "On Quorate's machine, run this with the address of one member. It recognizes the backend and finds the other members.";
+pub const FOLLOW: &str = "Follow what it prints: the commands that create a credential for Quorate, and the command to run next.";
+pub const APPEARS: &str = "Reload this page. Quorate needs no restart.";
 pub const TRY: &str = "No cluster to connect yet? This command starts a test cluster:";
 
-/// Backends with an example of their configuration.
-pub const EXAMPLES: [(&str, &str); 2] = [
-    (
-        "OpenBao",
-        r#"[[clusters]]
-name = "vault-eu"
-kind = "openbao"
-seeds = ["https://bao-1.example:8200"]
-token_file = "/etc/quorate/vault-eu.token""#,
-    ),
-    (
-        "etcd",
-        r#"[[clusters]]
-name = "etcd-eu"
-kind = "etcd"
-seeds = ["https://etcd-1.example:2379"]
-ca_file = "/etc/quorate/etcd-eu-ca.pem""#,
-    ),
-];
-
-pub const CHECK_COMMAND: &str = "sudo quorate check";
-pub const RESTART_COMMAND: &str = "sudo systemctl restart quorate";
+pub const CONNECT_COMMAND: &str = "sudo quorate connect https://bao-1.example:8200 --write";
 pub const TRY_COMMAND: &str = "quorate demo";

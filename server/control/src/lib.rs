@@ -65,7 +65,7 @@ pub use changes::{
 pub use monitor::{
     Monitor,
     clusters::ClusterSetup,
-    diagnosis::{ClusterDiagnosis, Diagnoses, diagnose},
+    diagnosis::{ClusterDiagnosis, Diagnoses, diagnose, saved_name_of},
     join_rules::{UnusualJoinRule, is_join_rule, unusual_join_rules},
     viewers::{Attention, Viewer},
     watch::PollIntervals,

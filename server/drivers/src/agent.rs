@@ -16,6 +16,7 @@ mod multi_group;
 mod poll_result;
 mod probe;
 mod progress;
+pub(crate) mod recognition;
 mod recovery;
 mod traffic;
 

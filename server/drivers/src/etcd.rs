@@ -17,6 +17,7 @@ mod maintenance;
 mod pages;
 mod probe;
 mod quota;
+pub(crate) mod recognition;
 mod recovery;
 mod replication;
 mod report;

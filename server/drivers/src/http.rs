@@ -36,6 +36,7 @@ use connections::{ConnectionFactory, IDLE_PER_MEMBER};
 pub use call::{Call, Reply, Stream};
 pub(crate) use connections::{Connections, IDLE_TIMEOUT, RequestKind};
 pub use error::HttpError;
+pub(crate) use handshake::read_certificate;
 pub(crate) use servers::{ServerFacts, ends_soon};
 pub use tls::TlsError;
 

@@ -28,12 +28,14 @@ use url::Url;
 pub mod agent;
 pub mod clock;
 mod common;
+pub mod credential_guide;
 pub mod discovery;
 pub mod etcd;
 pub mod http;
 pub mod openbao;
 pub mod openziti;
 pub mod raftadmin;
+pub mod recognition;
 pub mod restore_test;
 pub mod snapshot;
 

@@ -17,6 +17,7 @@ mod login;
 mod missing_evidence;
 mod permissions;
 mod probe;
+pub(crate) mod recognition;
 mod recovery;
 mod rejection;
 mod relayed;

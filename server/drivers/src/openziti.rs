@@ -20,6 +20,7 @@ mod notes;
 mod oidc;
 mod outcome;
 mod probe;
+pub(crate) mod recognition;
 mod report;
 mod sessions;
 mod sign_in;

@@ -19,6 +19,7 @@ mod operation;
 mod poll_result;
 mod poll_state;
 mod probe;
+pub(crate) mod recognition;
 mod replication;
 
 use std::{

@@ -93,7 +93,7 @@ async fn check(configuration: Configuration) -> anyhow::Result<Exit> {
         None => {}
     }
     for (cluster, diagnosis) in configuration.clusters.iter().zip(&diagnoses.clusters) {
-        for mark in print_cluster(cluster, diagnosis) {
+        for mark in print_cluster(cluster, diagnosis, output::print) {
             problems += usize::from(mark == Mark::Problem);
             warnings += usize::from(mark == Mark::Warning);
         }
@@ -125,7 +125,7 @@ fn summary(problems: usize, warnings: usize) -> String {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Mark {
+pub enum Mark {
     Fine,
     /// Does not change the exit code.
     Warning,
@@ -145,7 +145,12 @@ impl Mark {
 }
 
 /// Prints the results for a cluster, each with its next steps. Returns their marks.
-fn print_cluster(cluster: &Cluster, diagnosis: &ClusterDiagnosis) -> Vec<Mark> {
+pub fn print_cluster(
+    cluster: &Cluster,
+    diagnosis: &ClusterDiagnosis,
+    print_line: fn(String),
+) -> Vec<Mark> {
+    let print_indented = |text: &str| print_line(output::plain(&format!("      {text}")));
     let mut marks = Vec::new();
     let mut print = |mark: Mark, code: &str, text: &str| {
         let shown = match mark {
@@ -154,7 +159,7 @@ fn print_cluster(cluster: &Cluster, diagnosis: &ClusterDiagnosis) -> Vec<Mark> {
             Mark::Problem => "FAIL",
         };
         let line = format!("{shown}  {}  {code}: {text}", cluster.name());
-        output::print_marked(line);
+        print_line(output::plain(&line));
         marks.push(mark);
     };
     for line in &diagnosis.lines {
@@ -184,10 +189,6 @@ fn print_cluster(cluster: &Cluster, diagnosis: &ClusterDiagnosis) -> Vec<Mark> {
         }
     }
     marks
-}
-
-fn print_indented(text: &str) {
-    output::print(output::plain(&format!("      {text}")));
 }
 
 /// Checks that the OpenID provider is reachable, if there is one.

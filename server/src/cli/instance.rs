@@ -131,7 +131,7 @@ impl Instance {
 }
 
 /// What the server's last run wrote into this file of the data directory.
-fn last_run(data_dir: &Path, file: &str) -> Option<String> {
+pub fn last_run(data_dir: &Path, file: &str) -> Option<String> {
     let text = std::fs::read_to_string(data_dir.join(file)).ok()?;
     let text = text.trim();
     (!text.is_empty()).then(|| text.to_owned())

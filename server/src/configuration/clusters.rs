@@ -126,6 +126,13 @@ impl Cluster {
             && self.access.api_address_pattern == other.access.api_address_pattern
     }
 
+    /// Whether `address` is one of its seeds, in any spelling, and it allows changes.
+    #[must_use]
+    pub fn makes_changes_through(&self, address: &str) -> bool {
+        let seed = Seed::parse(address).map_err(|_| address);
+        self.seeds_for_changes().any(|it| it == seed)
+    }
+
     /// Whether both entries allow changes and have a seed in common.
     fn competes_with(&self, other: &Self) -> bool {
         self.seeds_for_changes()

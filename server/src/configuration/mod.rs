@@ -129,6 +129,8 @@ pub struct Configuration {
     /// Scheme, host, port and base path as browsers see them. `None`: taken from the listener.
     pub external_url: Option<Url>,
     pub data_dir: PathBuf,
+    /// The DNS server for the addresses of clusters; `None`: the system's.
+    pub resolver: Option<std::net::SocketAddr>,
     /// Proxies whose information about a request's origin is trusted.
     pub trusted_proxies: Option<TrustedProxies>,
     /// How long a page stays live before it reconnects through the sign-on proxy.
@@ -295,6 +297,7 @@ impl Configuration {
                 break_glass,
                 external_url,
                 data_dir: server.data_dir,
+                resolver,
                 trusted_proxies,
                 streams_renewed,
                 identity: mode,

@@ -360,15 +360,10 @@ fn exists(word: &str, functions: &BTreeSet<String>) -> bool {
 }
 
 #[test]
-fn first_cluster_page_shows_valid_configurations_and_commands() {
+fn first_cluster_page_shows_valid_commands() {
     use quorate_app::words::first_cluster;
 
-    for (backend, text) in first_cluster::EXAMPLES {
-        if let Err(error) = Configuration::parse(text, []) {
-            panic!("{backend}: {error}");
-        }
-    }
-    for line in [first_cluster::CHECK_COMMAND, first_cluster::TRY_COMMAND] {
+    for line in [first_cluster::CONNECT_COMMAND, first_cluster::TRY_COMMAND] {
         let line = line.strip_prefix("sudo ").unwrap_or(line);
         if let Err(error) = Cli::try_parse_from(arguments(line)) {
             panic!("{line}: {error}");

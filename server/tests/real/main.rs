@@ -7,6 +7,7 @@ mod advice;
 mod api_fuzzing;
 mod attacks;
 mod bad_day;
+mod connect;
 mod etcd;
 mod hashicorp_raft;
 mod login;

@@ -33,22 +33,11 @@ pub fn next_step(session: Option<&UserSession>) -> AnyView {
 }
 
 fn connect() -> AnyView {
-    let examples = words::EXAMPLES.map(|(backend, text)| {
-        view! {
-            <figure>
-                <figcaption>{backend}</figcaption>
-                <pre tabindex="0">{text}</pre>
-            </figure>
-        }
-    });
     view! {
         <ol class="connect">
-            <li>
-                <p>{words::ADD}</p>
-                <div class="connect-examples">{examples.into_iter().collect_view()}</div>
-            </li>
-            <li><p>{words::CHECK}</p> <pre tabindex="0">{words::CHECK_COMMAND}</pre></li>
-            <li><p>{words::RESTART}</p> <pre tabindex="0">{words::RESTART_COMMAND}</pre></li>
+            <li><p>{words::RUN}</p> <pre tabindex="0">{words::CONNECT_COMMAND}</pre></li>
+            <li><p>{words::FOLLOW}</p></li>
+            <li><p>{words::APPEARS}</p></li>
         </ol>
         <p class="connect-try">{words::TRY} " " <code>{words::TRY_COMMAND}</code></p>
     }
@@ -72,9 +61,7 @@ mod tests {
     fn administrator_learns_how_to_connect_a_cluster() {
         let (sentence, html) = page(sample::session(AccessRole::Admin));
         assert_eq!(sentence, words::NOTHING_CONNECTED);
-        for shown in ["kind = \"openbao\"", "kind = \"etcd\"", "quorate check"] {
-            assert!(html.contains(shown), "{shown}: {html}");
-        }
+        assert!(html.contains("quorate connect"), "{html}");
     }
 
     #[test]
@@ -88,7 +75,7 @@ mod tests {
             html.contains(words::ASK) && html.contains("Your groups: ops, dev."),
             "{html}"
         );
-        assert!(!html.contains("quorate check"), "{html}");
+        assert!(!html.contains("quorate connect"), "{html}");
     }
 
     #[test]

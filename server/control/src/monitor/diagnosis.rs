@@ -6,8 +6,9 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use quorate_domain::{
-    cluster::{Member, Membership},
+    cluster::{ClusterName, Member, Membership},
     health::{Finding, FindingCode, Severity},
+    identity::ClusterIdentity,
     observation::{NodeReport, Note, Observation},
     view::{ClusterView, MemberView},
 };
@@ -65,6 +66,23 @@ pub async fn diagnose(setups: &[ClusterSetup], data_dir: &Path) -> Diagnoses {
         clusters: join_all(clusters).await,
         saved_state_error,
     }
+}
+
+/// The first of `names` under which the server has saved this cluster in `data_dir`.
+///
+/// # Errors
+/// If the saved state cannot be read.
+pub async fn saved_name_of(
+    cluster: &ClusterIdentity,
+    names: &[&ClusterName],
+    data_dir: &Path,
+) -> Result<Option<ClusterName>, ControlError> {
+    let states = read_states(data_dir, names).await?;
+    Ok(names.iter().zip(states).find_map(|(name, saved)| {
+        let cluster_id = saved.summary.and_then(|summary| summary.cluster_id());
+        let known = ClusterIdentity::of_membership(cluster_id, &saved.membership?);
+        known.resembles(cluster).then(|| (*name).clone())
+    }))
 }
 
 /// Watches a cluster, and then one of its groups, as [`diagnose`] does. Without a saved state, `members` are

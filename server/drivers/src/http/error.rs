@@ -62,6 +62,10 @@ pub enum HttpError {
 }
 
 impl HttpError {
+    /// The reasons of [`Self::Untrusted`] that have a remedy of their own.
+    pub(crate) const UNKNOWN_AUTHORITY: &'static str = "signed by an unknown authority";
+    pub(crate) const OTHER_HOST_NAME: &'static str = "issued for another host name";
+
     /// Whether the peer may have received the request.
     #[must_use]
     pub const fn was_sent(&self) -> bool {
@@ -337,9 +341,9 @@ fn from_tls_error(error: &rustls::Error) -> HttpError {
     use rustls::{CertificateError as Certificate, Error as Tls};
     match error {
         Tls::InvalidCertificate(why) => HttpError::Untrusted(match why {
-            Certificate::UnknownIssuer => "signed by an unknown authority".to_owned(),
+            Certificate::UnknownIssuer => HttpError::UNKNOWN_AUTHORITY.to_owned(),
             Certificate::NotValidForName | Certificate::NotValidForNameContext { .. } => {
-                "issued for another host name".to_owned()
+                HttpError::OTHER_HOST_NAME.to_owned()
             }
             Certificate::Expired | Certificate::ExpiredContext { .. } => "expired".to_owned(),
             Certificate::NotValidYet | Certificate::NotValidYetContext { .. } => {

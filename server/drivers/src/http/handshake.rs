@@ -49,6 +49,15 @@ pub(super) async fn read_certificate_end(
 ) -> Option<Timestamp> {
     let host = url.host_str()?.trim_matches(['[', ']']);
     let stream = connect(resolver, url).await?;
+    certificate_end(&read_certificate(stream, host, protocol).await?)
+}
+
+/// The certificate (DER) that the server at the other end of `stream` shows for `host`.
+pub(crate) async fn read_certificate(
+    stream: TcpStream,
+    host: &str,
+    protocol: &str,
+) -> Option<Vec<u8>> {
     let reader = Arc::new(CertificateReader::default());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER));
     let builder = builder.with_safe_default_protocol_versions().ok()?;
@@ -61,12 +70,12 @@ pub(super) async fn read_certificate_end(
     let connector = TlsConnector::from(Arc::new(config));
     // It always fails: the reader accepts no certificate.
     drop(connector.connect(name, stream).await);
-    reader.0.get().copied().flatten()
+    reader.0.get().cloned()
 }
 
-/// Keeps the end of the server's certificate, and rejects it.
+/// Keeps the server's certificate, and rejects it.
 #[derive(Debug, Default)]
-struct CertificateReader(OnceLock<Option<Timestamp>>);
+struct CertificateReader(OnceLock<Vec<u8>>);
 
 fn rejection() -> Error {
     CertificateError::ApplicationVerificationFailure.into()
@@ -81,7 +90,7 @@ impl ServerCertVerifier for CertificateReader {
         _ocsp_response: &[u8],
         _now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.0.get_or_init(|| certificate_end(certificate));
+        self.0.get_or_init(|| certificate.to_vec());
         Err(rejection())
     }
 

@@ -4,11 +4,13 @@
 
 mod agent;
 mod bad_input;
+mod credential_guide;
 mod discovery;
 mod etcd;
 mod evidence;
 mod openbao;
 mod openziti;
 mod raftadmin;
+mod recognition;
 mod simulated;
 mod vault;

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::leader::{active_report, leader};
-use crate::types::{ClusterName, ClusterState, MemberId, Observation, Timestamp};
+use crate::types::{ClusterName, ClusterState, MemberId, Membership, Observation, Timestamp};
 
 /// A new leader may report an old index for this long, in milliseconds.
 const INDEX_SETTLES_MS: u64 = 3_000;
@@ -42,7 +42,7 @@ impl ClusterIdentity {
         {
             return None;
         }
-        let members = observation.membership.as_ref()?.members.iter();
+        let membership = observation.membership.as_ref()?;
         let leader = leader(observation, ended);
         let terms = memory.leader_term.zip(leader.term);
         let is_settled = (memory.leader.is_none() || memory.leader == leader.member)
@@ -53,18 +53,31 @@ impl ClusterIdentity {
         let mut nodes = observation.nodes.iter();
         let node = nodes.find(|node| is_settled && Some(&node.id) == leader.member.as_ref());
         Some(Self {
+            index: node.and_then(active_report).and_then(|it| it.commit_index),
+            began,
+            ended,
+            ..Self::of_membership(cluster_id, membership)
+        })
+    }
+
+    /// Without a position in the log, so that a clone cannot be distinguished.
+    #[must_use]
+    pub fn of_membership(cluster_id: Option<String>, membership: &Membership) -> Self {
+        let members = membership.members.iter();
+        Self {
             cluster_id,
             members: members
                 .map(|it| (it.id.clone(), it.address.clone()))
                 .collect(),
-            index: node.and_then(active_report).and_then(|it| it.commit_index),
-            began,
-            ended,
-        })
+            index: None,
+            began: Timestamp::from_unix_ms(0),
+            ended: Timestamp::from_unix_ms(0),
+        }
     }
 
     /// One common member is enough, because the membership may change between two polls.
-    fn resembles(&self, other: &Self) -> bool {
+    #[must_use]
+    pub fn resembles(&self, other: &Self) -> bool {
         self.cluster_id == other.cluster_id
             && self.members.iter().any(|it| other.members.contains(it))
     }

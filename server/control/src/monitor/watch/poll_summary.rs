@@ -71,6 +71,10 @@ impl FindingSummary {
 }
 
 impl PollSummary {
+    pub(crate) fn cluster_id(&self) -> Option<String> {
+        self.history.cluster_id.clone()
+    }
+
     pub(crate) fn of(view: &ClusterView, memory: &Memory, at: Timestamp) -> Self {
         // These have events of their own.
         let is_news = |it: &&Finding| {

@@ -1,0 +1,269 @@
+//! `quorate connect`: from the address of one member to a tested `[[clusters]]` block. Asks no questions:
+//! where something is missing, it stops with the steps to take and the command to run next.
+
+mod block;
+mod installation;
+mod options;
+mod preparation;
+mod stop;
+
+use std::path::{Path, PathBuf};
+
+use quorate_control::{ClusterDiagnosis, diagnose, saved_name_of};
+use quorate_domain::{cluster::Kind, health::FindingCode, identity::ClusterIdentity};
+use quorate_drivers::{
+    http::address_of,
+    recognition::{RecognitionFailure, RecognizedBackend, recognize},
+};
+use serde::Serialize;
+use url::Url;
+
+use super::{check, exit::Exit, output, privileges, serve};
+use block::Block;
+use installation::Installation;
+pub use options::Connect;
+use preparation::Preparation;
+use stop::Stop;
+
+/// Without an installation there is no saved state.
+const NO_DATA_DIR: &str = "/nonexistent";
+
+/// The result, as `--json` prints it.
+#[derive(Debug, Serialize)]
+struct Connected {
+    name: String,
+    kind: Kind,
+    seeds: Vec<String>,
+    toml: String,
+    /// The file that `--write` has created.
+    file: Option<PathBuf>,
+    /// The cluster's page, if a running server has read that file.
+    url: Option<String>,
+}
+
+impl Connect {
+    pub fn run(self) -> Exit {
+        let command = self.with_defaults();
+        let installation = match Installation::find(command.config.as_deref(), command.write) {
+            Ok(installation) => installation,
+            Err(error) => return output::misconfigured(&error),
+        };
+        let installation = installation.as_ref();
+        let work = async {
+            Ok(match command.connect(installation).await {
+                Ok(()) => Exit::Done,
+                Err(stop) => stop.print(command.json),
+            })
+        };
+        match installation {
+            // Root could read files that the service cannot read.
+            Some(it) => privileges::run_as_owner(it.data_dir(), privileges::Root::Kept, work),
+            None => super::wait_for(work),
+        }
+    }
+
+    async fn connect(&self, installation: Option<&Installation>) -> Result<(), Stop> {
+        let url = self.origin()?;
+        self.require_new(installation, &[address_of(&url)])?;
+        let resolver = installation.and_then(|it| it.configuration.resolver);
+        let transport = self.transport(resolver)?;
+        let recognized = recognize(&url, &transport).await;
+        let is_taken = |name: &str| installation.is_some_and(|it| it.has_cluster(name));
+        let name_for = |kind: Option<Kind>, reported: Option<&str>| match &self.name {
+            Some(name) => name.clone(),
+            None => block::default_name(reported, &url, kind, is_taken),
+        };
+        let backend = match (recognized, self.kind) {
+            (Ok(backend), _) => self.accept(&url, backend)?,
+            (Err(RecognitionFailure::UnknownProgram), Some(kind)) => assumed(kind),
+            (Err(RecognitionFailure::ClientCertificate { likely }), kind)
+                if self.cert_file.is_none() =>
+            {
+                let kind = kind.or(likely);
+                let name = name_for(kind, None);
+                let preparation = Preparation::new(self, &url, &name, installation)?;
+                return Err(preparation.for_client_certificate(kind));
+            }
+            (Err(failure), _) => return Err(self.explain(&url, failure)),
+        };
+        let name = name_for(Some(backend.kind), backend.cluster_name.as_deref());
+        Preparation::new(self, &url, &name, installation)?.require_files(&backend)?;
+        let block = Block {
+            options: self,
+            name,
+            kind: backend.kind,
+            seeds: vec![address_of(&url)],
+        };
+        let block = self.test(block, &url, installation).await?;
+        self.finish(block, installation).await
+    }
+
+    /// Two names for one cluster would allow two changes at the same time.
+    fn require_new(
+        &self,
+        installation: Option<&Installation>,
+        seeds: &[String],
+    ) -> Result<(), Stop> {
+        let Some(installation) = installation else {
+            return Ok(());
+        };
+        let mut clusters = installation.configuration.clusters.iter();
+        let same = clusters.find(|it| seeds.iter().any(|seed| it.makes_changes_through(seed)));
+        match (same.filter(|_| !self.read_only), &self.name) {
+            (Some(same), _) => Err(Stop::already_connected(same.name())),
+            (None, Some(name)) if installation.has_cluster(name) => {
+                let text = format!("Another cluster is already named {name}.");
+                Err(Stop::new(Exit::Usage, "name-taken", text).hint("Choose another --name."))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Runs the tests of `quorate check`. Returns the block with what they have found.
+    async fn test<'a>(
+        &self,
+        mut block: Block<'a>,
+        url: &Url,
+        installation: Option<&Installation>,
+    ) -> Result<Block<'a>, Stop> {
+        let configuration = block.parse(installation.and_then(|it| it.configuration.resolver))?;
+        let setups = serve::setups(&configuration)?;
+        output::print_error("Testing the connection. This takes about 10 seconds.");
+        let data_dir = installation.map_or(Path::new(NO_DATA_DIR), Installation::data_dir);
+        let diagnoses = diagnose(&setups, data_dir).await;
+        let tested = configuration.clusters.iter().zip(&setups);
+        for ((cluster, setup), diagnosis) in tested.zip(&diagnoses.clusters) {
+            check::print_cluster(cluster, diagnosis, output::print_error);
+            self.require_access(diagnosis, setup.driver.groups().is_some())?;
+            let observation = &diagnosis.observation;
+            block.kind = observation.kind;
+            block.seeds = block::seeds(url, observation);
+            self.require_new(installation, &block.seeds)?;
+            if let (Some(installation), Some(membership)) = (installation, &observation.membership)
+            {
+                let identity =
+                    ClusterIdentity::of_membership(setup.driver.cluster_id(), membership);
+                self.require_unknown(installation, &identity).await?;
+            }
+        }
+        Ok(block)
+    }
+
+    /// The issues of a cluster do not matter here: one in trouble needs a console most.
+    fn require_access(&self, diagnosis: &ClusterDiagnosis, has_groups: bool) -> Result<(), Stop> {
+        let has = |code: FindingCode| diagnosis.findings.iter().any(|it| it.code == code);
+        let failed = diagnosis.lines.iter().filter(|line| !line.ok);
+        let (rights, others): (Vec<_>, Vec<_>) = failed.partition(|it| it.code == "missing-right");
+        let observation = &diagnosis.observation;
+        let has_members = observation.membership.is_some() && !observation.membership_remembered;
+        let fix = "Follow the steps above, and run this command again.";
+        if has(FindingCode::ClusterReplaced) {
+            let text = "Quorate has the history of another cluster under this name.";
+            Err(Stop::new(Exit::Usage, "name-taken", text).hint("Choose another --name."))
+        } else if has(FindingCode::MemberDenied) || has(FindingCode::CredentialEnded) {
+            let text = "The cluster does not accept the credential.";
+            let hint = "Run this command without the credential to see how to create one.";
+            Err(Stop::new(Exit::NotAllowed, "credential-refused", text).hint(hint))
+        } else if !others.is_empty() || !(has_members || has_groups) {
+            Err(Stop::new(
+                Exit::Failed,
+                "test-failed",
+                "The test of the connection failed.",
+            )
+            .hint(fix))
+        } else if !self.read_only && (has(FindingCode::MissingPermission) || !rights.is_empty()) {
+            let text = "The credential lacks permissions.";
+            let hint = format!("{fix} To only watch the cluster, add --read-only.");
+            Err(Stop::new(Exit::NotAllowed, "missing-permission", text).hint(hint))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Finds the cluster even if Quorate reaches it through other addresses.
+    async fn require_unknown(
+        &self,
+        installation: &Installation,
+        identity: &ClusterIdentity,
+    ) -> Result<(), Stop> {
+        let registrations = installation.configuration.clusters.iter();
+        let names: Vec<_> = registrations
+            .map(|it| &it.registration)
+            .filter(|it| !it.read_only && !self.read_only)
+            .map(|it| &it.name)
+            .collect();
+        match saved_name_of(identity, &names, installation.data_dir()).await {
+            Ok(Some(name)) => return Err(Stop::already_connected(name.as_str())),
+            Ok(None) => {}
+            Err(error) => output::print_error(output::plain(&format!(
+                "warning: cannot check whether this cluster is already connected ({:#}). Run this command with sudo.",
+                anyhow::Error::from(error)
+            ))),
+        }
+        Ok(())
+    }
+
+    async fn finish(
+        &self,
+        block: Block<'_>,
+        installation: Option<&Installation>,
+    ) -> Result<(), Stop> {
+        let mut connected = Connected {
+            toml: block.to_toml(),
+            name: block.name,
+            kind: block.kind,
+            seeds: block.seeds,
+            file: None,
+            url: None,
+        };
+        let name = &connected.name;
+        let mut closing = Vec::new();
+        if self.join_allowed.is_empty() && !self.read_only {
+            closing.push("To add members later, list their addresses in join_allowed.".to_owned());
+        }
+        match installation.filter(|_| self.write) {
+            Some(installation) => {
+                let file = installation.add(name, &connected.toml)?;
+                closing.push(format!("Created {}.", file.display()));
+                match installation.reload(&file).await? {
+                    Some(reloaded) => {
+                        connected.url = installation.page_of(name);
+                        closing.push(reloaded);
+                        closing.push(match &connected.url {
+                            Some(url) => format!("{name} is connected: {url}"),
+                            None => format!("{name} is connected."),
+                        });
+                    }
+                    None => closing.push(format!(
+                        "Quorate is not running. It connects {name} when it starts."
+                    )),
+                }
+                connected.file = Some(file);
+            }
+            None if installation.is_some() => closing.push(format!(
+                "To add this block to the configuration, run:\n\n{}",
+                self.command(&self.address, &[("write", String::new())])
+            )),
+            None => closing.push("Add this block to Quorate's configuration.".to_owned()),
+        }
+        if self.json {
+            output::json(&connected);
+        } else {
+            output::print_error("");
+            output::print(connected.toml.trim_end());
+        }
+        output::print_error(format!("\n{}", closing.join("\n")));
+        Ok(())
+    }
+}
+
+/// For a backend that the user has named, because a proxy hides the pages that identify it.
+const fn assumed(kind: Kind) -> RecognizedBackend {
+    RecognizedBackend {
+        kind,
+        version: None,
+        cluster_name: None,
+        needs_credential: false,
+        obstacle: None,
+    }
+}

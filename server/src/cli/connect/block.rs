@@ -1,0 +1,197 @@
+//! The `[[clusters]]` block: its text, its default name and its seeds. No I/O.
+
+use std::net::SocketAddr;
+
+use quorate_domain::{
+    cluster::{Kind, Role},
+    observation::Observation,
+};
+use quorate_drivers::http::{address_of, is_loopback, may_follow, origin};
+use toml::Value;
+use url::Url;
+
+use super::{Connect, stop::Stop};
+use crate::{cli::exit::Exit, configuration::Configuration};
+
+/// Leaves room for a number.
+const DEFAULT_NAME_LENGTH: usize = 50;
+
+pub struct Block<'a> {
+    pub options: &'a Connect,
+    pub name: String,
+    pub kind: Kind,
+    pub seeds: Vec<String>,
+}
+
+impl Block<'_> {
+    pub fn to_toml(&self) -> String {
+        let options = self.options;
+        let line = |(key, value): (&str, &str)| format!("{key} = {}\n", Value::from(value));
+        let list = |key: &str, values: &[String]| match values {
+            [] => String::new(),
+            values => format!("{key} = {}\n", Value::from(values.to_vec())),
+        };
+        let mut text = "[[clusters]]\n".to_owned();
+        text += &line(("name", self.name.as_str()));
+        text += &line(("kind", self.kind.as_str()));
+        text += &list("seeds", &self.seeds);
+        for key in options.access_keys() {
+            text += &line(key);
+        }
+        text += &list("tags", &options.tags);
+        text += &list("join_allowed", &options.join_allowed);
+        if options.read_only {
+            text += "read_only = true\n";
+        }
+        let login = options.login_keys();
+        if !login.is_empty() {
+            text += "\n[clusters.login]\n";
+        }
+        for key in login {
+            text += &line(key);
+        }
+        text
+    }
+
+    /// A configuration with only this cluster, read from the same text that the user gets.
+    pub fn parse(&self, resolver: Option<SocketAddr>) -> Result<Configuration, Stop> {
+        let server = resolver.map(|it| format!("[server]\nresolver = \"{it}\"\n"));
+        parse(&format!("{}{}", server.unwrap_or_default(), self.to_toml()))
+    }
+}
+
+fn parse(text: &str) -> Result<Configuration, Stop> {
+    Configuration::parse(text, []).map_err(|error| {
+        let problems = error.problems.join("; ").replace("clusters[0].", "");
+        let text = format!("The options are not valid: {problems}.");
+        Stop::new(Exit::Usage, "invalid-option", text)
+    })
+}
+
+/// Applies the rule of the configuration, before the name becomes part of a path.
+pub fn require_valid_name(name: &str) -> Result<(), Stop> {
+    let name = Value::from(name);
+    parse(&format!(
+        "[[clusters]]\nname = {name}\nkind = \"simulated\"\n"
+    ))
+    .map(drop)
+}
+
+/// The name that the cluster reports, else the host without its domain and number, else the backend.
+pub fn default_name(
+    reported: Option<&str>,
+    url: &Url,
+    kind: Option<Kind>,
+    is_taken: impl Fn(&str) -> bool,
+) -> String {
+    let domain = url.domain().filter(|_| !is_loopback(url));
+    let host = domain.and_then(|domain| domain.split('.').next());
+    let host = host.map(|host| host.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-'));
+    let clean = |text: &str| {
+        let words = text.split(|c: char| !c.is_ascii_alphanumeric());
+        let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+        let name = words.join("-").to_ascii_lowercase();
+        name.chars().take(DEFAULT_NAME_LENGTH).collect::<String>()
+    };
+    let mut candidates = reported.into_iter().chain(host).map(clean);
+    let base = candidates.find(|name| name.len() > 1);
+    let base = base.unwrap_or_else(|| kind.map_or("cluster", Kind::as_str).to_owned());
+    let (mut name, mut number) = (base.clone(), 1);
+    while is_taken(&name) {
+        number += 1;
+        name = format!("{base}-{number}");
+    }
+    name
+}
+
+/// `first`, and the voters that have answered at an address which is as safe. Learners come and go, and
+/// those of some backends do not report the members.
+pub fn seeds(first: &Url, observation: &Observation) -> Vec<String> {
+    let membership = observation.membership.as_ref();
+    let mut others: Vec<String> = observation
+        .nodes
+        .iter()
+        .filter(|node| {
+            let member = membership.and_then(|it| it.member(&node.id));
+            node.answered() && member.is_some_and(|member| member.role == Role::Voter)
+        })
+        .filter_map(|node| origin(node.asked.as_deref()?).ok())
+        .filter(|url| url != first && may_follow(first, url))
+        .map(|url| address_of(&url))
+        .collect();
+    others.sort();
+    others.dedup();
+    others.insert(0, address_of(first));
+    others
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+    use crate::cli::connect::options::tests::parsed;
+
+    #[test]
+    fn default_name_is_short_and_free() {
+        for (reported, address, expected) in [
+            (Some("Prod EU/1"), "https://bao-1.example:8200", "prod-eu-1"),
+            (None, "https://bao-1.example:8200", "bao"),
+            (None, "https://taken03.example", "taken-2"),
+            (None, "https://n1.example:2379", "etcd"),
+            (Some("../"), "https://10.0.0.1:2379", "etcd"),
+            (None, "http://localhost:2379", "etcd"),
+        ] {
+            let url = address.parse().unwrap();
+            let name = default_name(reported, &url, Some(Kind::Etcd), |it| it == "taken");
+            assert_eq!(name, expected);
+            require_valid_name(&name).unwrap();
+        }
+        assert!(require_valid_name("../quorate").is_err());
+    }
+
+    fn block(options: &Connect) -> Block<'_> {
+        Block {
+            options,
+            name: "eu".to_owned(),
+            kind: Kind::Openbao,
+            seeds: vec!["https://a:1".to_owned()],
+        }
+    }
+
+    #[test]
+    fn block_has_absolute_and_escaped_paths() {
+        let options = parsed("https://a:1 --ca-file c\"a\\.pem --tag prod --read-only");
+        let configuration = block(&options).parse(None).unwrap();
+        let registration = &configuration.clusters[0].registration;
+        assert!(registration.read_only && registration.tags == ["prod"]);
+        let table: toml::Table = block(&options).to_toml().parse().unwrap();
+        let expected = std::env::current_dir().unwrap().join("c\"a\\.pem");
+        assert_eq!(table["clusters"][0]["ca_file"].as_str(), expected.to_str());
+    }
+
+    #[test]
+    fn block_of_each_login_is_valid() {
+        for (login, expected) in [
+            (
+                "approle --role-id-file /r --secret-id-file /s",
+                "secret_id_file = \"/s\"",
+            ),
+            (
+                "kubernetes --role quorate",
+                "jwt_file = \"/var/run/secrets/",
+            ),
+            (
+                "jwt --role quorate --jwt-file /j --mount ci",
+                "mount = \"ci\"",
+            ),
+            ("cert --cert-file /c --key-file /k", "method = \"cert\""),
+        ] {
+            let options = parsed(&format!("https://a:1 --tag prod --login {login}"));
+            let text = block(&options).to_toml();
+            let (_, table) = text.split_once("[clusters.login]").unwrap();
+            assert!(table.contains(expected), "{text}");
+            block(&options).parse(None).unwrap();
+        }
+    }
+}

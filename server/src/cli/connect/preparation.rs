@@ -1,0 +1,172 @@
+//! What the user has to do before the test: create a credential, and give its files to the service.
+
+use std::path::{Path, PathBuf};
+
+use quorate_domain::{cluster::Kind, text::quoted};
+use quorate_drivers::{
+    credential_guide::{CredentialGuide, CredentialMethod, GuideContext},
+    http::address_of,
+    recognition::RecognizedBackend,
+};
+use url::Url;
+
+use super::{
+    Connect, block,
+    installation::{Installation, service_group, sudo},
+    options::read_file,
+    stop::Stop,
+};
+use crate::cli::{exit::Exit, privileges};
+
+pub struct Preparation<'a> {
+    options: &'a Connect,
+    address: String,
+    name: &'a str,
+    installation: Option<&'a Installation>,
+    /// Where new files belong: next to the configuration, or else here.
+    folder: PathBuf,
+}
+
+impl<'a> Preparation<'a> {
+    pub fn new(
+        options: &'a Connect,
+        url: &Url,
+        name: &'a str,
+        installation: Option<&'a Installation>,
+    ) -> Result<Self, Stop> {
+        block::require_valid_name(name)?;
+        let folder = match installation {
+            Some(installation) => installation.folder().to_owned(),
+            None => std::env::current_dir().map_err(anyhow::Error::from)?,
+        };
+        Ok(Self {
+            options,
+            address: address_of(url),
+            name,
+            installation,
+            folder,
+        })
+    }
+
+    fn context(&self) -> GuideContext<'_> {
+        let options = self.options;
+        let permissions = match service_group() {
+            Some(group) => format!("-g {} -m 640", quoted(&group)),
+            None => "-m 600".to_owned(),
+        };
+        GuideContext {
+            address: &self.address,
+            ca_file: options.ca_file.as_deref(),
+            client_files: options
+                .cert_file
+                .as_deref()
+                .zip(options.key_file.as_deref()),
+            mount: options.mount.as_deref(),
+            stem: self.folder.join(self.name).display().to_string(),
+            install: format!("{}install {permissions}", sudo()),
+            sudo: sudo(),
+        }
+    }
+
+    /// For a port that reveals nothing without a client certificate.
+    pub fn for_client_certificate(&self, likely: Option<Kind>) -> Stop {
+        let mut guide = CredentialGuide::default();
+        guide.add_client_certificate(&self.context());
+        if let Err(stop) = self.add_file_steps(&mut guide) {
+            return stop;
+        }
+        let guess = likely.map(|kind| format!(" It is probably {}.", kind.title()));
+        let text = format!(
+            "{} requires a client certificate.{} If you have one, give it with --cert-file and --key-file.",
+            self.address,
+            guess.unwrap_or_default()
+        );
+        self.stop(
+            Stop::new(Exit::NotAllowed, "client-certificate-missing", text),
+            guide,
+        )
+    }
+
+    /// Passes if the options name a credential that suits the backend, in files that the service can read.
+    pub fn require_files(&self, backend: &RecognizedBackend) -> Result<(), Stop> {
+        let (methods, title) = (
+            CredentialMethod::of_backend(backend.kind),
+            backend.kind.title(),
+        );
+        let missing = match self.options.credential() {
+            Some((method, _)) if !methods.contains(&method) => {
+                let text = format!("{title} does not accept this type of credential.");
+                let hint = "Run this command without it to see what is needed.";
+                return Err(Stop::new(Exit::Usage, "wrong-credential", text).hint(hint));
+            }
+            Some((method, is_complete)) => (!is_complete).then_some(method),
+            None => methods
+                .first()
+                .copied()
+                .filter(|_| backend.needs_credential),
+        };
+        let mut guide = CredentialGuide::default();
+        if let Some(method) = missing {
+            guide.add_credential(backend.kind, method, &self.context());
+        }
+        self.add_file_steps(&mut guide)?;
+        let stop = match missing {
+            Some(_) => {
+                let text = "Quorate needs a credential for this cluster.";
+                Stop::new(Exit::NotAllowed, "credential-missing", text)
+            }
+            None if guide.steps.is_empty() => return Ok(()),
+            None => {
+                let text = "The service cannot read all files of this cluster.";
+                Stop::new(Exit::Usage, "unreadable-for-service", text)
+            }
+        };
+        Err(self.stop(stop, guide))
+    }
+
+    /// Adds a step for each file that the caller can read and the service cannot.
+    fn add_file_steps(&self, guide: &mut CredentialGuide) -> Result<(), Stop> {
+        let context = self.context();
+        for (key, path) in self.options.files() {
+            let read = privileges::as_caller(|| read_file(path));
+            read.map_err(|error| Stop::unreadable(key, path, &error))?;
+            let is_hidden = self
+                .installation
+                .is_some_and(|it| it.hides(Path::new(path)));
+            if read_file(path).is_ok() && !is_hidden {
+                continue;
+            }
+            let (target, source, sudo) = (context.file(key), quoted(path), sudo());
+            match service_group()
+                .filter(|_| Path::new(path).parent() == Some(self.folder.as_path()))
+            {
+                Some(group) => guide.add_step(
+                    format!("Let the service read {path}:"),
+                    Some(format!(
+                        "{sudo}chgrp {} {source} && {sudo}chmod 640 {source}",
+                        quoted(&group)
+                    )),
+                ),
+                None => {
+                    guide.add_step(
+                        format!(
+                            "The service cannot read {path}. Copy it next to the configuration:"
+                        ),
+                        Some(format!("{} {source} {}", context.install, quoted(&target))),
+                    );
+                    // The file that the user has named takes the place of a suggested one.
+                    guide.keys.retain(|(other, _)| *other != key);
+                    guide.keys.push((key, target));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The next command has the name, because the new files are named after it.
+    fn stop(&self, stop: Stop, mut guide: CredentialGuide) -> Stop {
+        guide.keys.insert(0, ("name", self.name.to_owned()));
+        let next = self.options.command(&self.address, &guide.keys);
+        stop.steps(guide.steps).next(next)
+    }
+}

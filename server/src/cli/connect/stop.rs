@@ -1,0 +1,231 @@
+//! Why `quorate connect` ends without a block, and what to do next.
+
+use std::io;
+
+use quorate_domain::text::{Endpoint, of_backend};
+use quorate_drivers::{
+    credential_guide::GuideStep,
+    http::{HttpError, address_of},
+    recognition::{NodeObstacle, RecognitionFailure, RecognizedBackend, ServerCertificate},
+};
+use serde::Serialize;
+use url::{Host, Url};
+
+use super::{Connect, options::option};
+use crate::cli::{exit::Exit, output};
+
+#[derive(Debug, Serialize)]
+pub struct Stop {
+    #[serde(skip)]
+    exit: Exit,
+    code: &'static str,
+    text: String,
+    steps: Vec<GuideStep>,
+    /// To run after the steps.
+    next_command: Option<String>,
+}
+
+impl Stop {
+    pub fn new(exit: Exit, code: &'static str, text: impl Into<String>) -> Self {
+        Self {
+            exit,
+            code,
+            text: text.into(),
+            steps: Vec::new(),
+            next_command: None,
+        }
+    }
+
+    pub fn hint(self, text: impl Into<String>) -> Self {
+        let (text, command) = (text.into(), None);
+        self.steps(vec![GuideStep { text, command }])
+    }
+
+    pub fn steps(mut self, steps: Vec<GuideStep>) -> Self {
+        self.steps.extend(steps);
+        self
+    }
+
+    pub fn next(mut self, command: String) -> Self {
+        self.next_command = Some(command);
+        self
+    }
+
+    pub fn already_connected(name: &str) -> Self {
+        let text = format!("This cluster is already connected as {name}.");
+        Self::new(Exit::Refused, "already-connected", text).hint(
+            "Changes under two names could cost the quorum. To watch it under a second name, add --read-only and another --name.",
+        )
+    }
+
+    pub fn unreadable(key: &str, path: &str, error: &io::Error) -> Self {
+        let text = format!("Cannot use {} {path}: {error}.", option(key));
+        let hint = match error.kind() {
+            io::ErrorKind::PermissionDenied => "Run this command with sudo.",
+            _ => "Check the path, and that the command which created the file has succeeded.",
+        };
+        Self::new(Exit::Usage, "unreadable-file", text).hint(hint)
+    }
+
+    /// Commands are not indented, so that a pasted here-document ends.
+    pub fn print(&self, as_json: bool) -> Exit {
+        if as_json {
+            output::json(self);
+            return self.exit;
+        }
+        output::print_error(format!("quorate: {}", output::plain(&self.text)));
+        for step in &self.steps {
+            output::print_error(format!("\n{}", output::plain(&step.text)));
+            if let Some(command) = &step.command {
+                output::print_error(format!("\n{command}"));
+            }
+        }
+        if let Some(command) = &self.next_command {
+            output::print_error(format!("\nRun next:\n\n{command}"));
+        }
+        self.exit
+    }
+}
+
+impl From<anyhow::Error> for Stop {
+    fn from(error: anyhow::Error) -> Self {
+        Self::new(Exit::Failed, "failed", format!("{error:#}"))
+    }
+}
+
+impl Connect {
+    /// Reports the backend, and passes if this node can be tested.
+    pub(super) fn accept(
+        &self,
+        url: &Url,
+        backend: RecognizedBackend,
+    ) -> Result<RecognizedBackend, Stop> {
+        let (address, title) = (address_of(url), backend.kind.title());
+        let version = backend.version.as_deref().unwrap_or_default();
+        let program = format!("{title} {version}");
+        output::print_error(output::plain(&format!(
+            "Found {} at {address}.",
+            program.trim_end()
+        )));
+        if let Some(kind) = self.kind.filter(|kind| *kind != backend.kind) {
+            let text = format!("The backend is {title}, not {}.", kind.title());
+            let hint = "Check the address, or leave out --kind.";
+            return Err(Stop::new(Exit::Usage, "other-kind", text).hint(hint));
+        }
+        let failed = |code: &'static str, text: String| Stop::new(Exit::Failed, code, text);
+        Err(match &backend.obstacle {
+            None => return Ok(backend),
+            Some(NodeObstacle::NotInitialized) => {
+                failed("not-initialized", format!("{address} is not initialized, so it belongs to no cluster."))
+                    .hint("Give the address of a member, or initialize this node first.")
+            }
+            Some(NodeObstacle::OtherStorage(storage)) => {
+                failed("not-raft", format!("{address} uses the storage \"{storage}\"."))
+                    .hint("Quorate needs integrated storage (Raft). To try Quorate without a cluster, run quorate demo.")
+            }
+            Some(NodeObstacle::Sealed { has_keys, migrates }) => {
+                let node = Endpoint {
+                    address: &address,
+                    ca_file: self.ca_file.as_deref(),
+                };
+                let step = match *has_keys {
+                    true => GuideStep {
+                        text: "Give the address of an unsealed member, or unseal this one. Run this once for each key:".to_owned(),
+                        command: of_backend(backend.kind).unseal_command(node, *migrates),
+                    },
+                    false => GuideStep {
+                        text: "Give the address of an unsealed member, or check in the log of this one why it cannot unseal itself.".to_owned(),
+                        command: None,
+                    },
+                };
+                failed("sealed", format!("{address} is sealed, so it cannot report its cluster."))
+                    .steps(vec![step])
+                    .next(self.command(&address, &[]))
+            }
+        })
+    }
+
+    /// The error for an address where no backend was recognized.
+    pub(super) fn explain(&self, url: &Url, failure: RecognitionFailure) -> Stop {
+        let address = address_of(url);
+        let wrong = |code: &'static str, text: String| Stop::new(Exit::Usage, code, text);
+        let at = |url: &Url| self.command(&address_of(url), &[]);
+        match failure {
+            RecognitionFailure::Transport(error) => {
+                let error = anyhow::Error::from(error);
+                wrong("invalid-certificate", format!("The connection cannot be set up: {error:#}."))
+                    .hint("Check that the files are in PEM format, and that the key belongs to the certificate.")
+            }
+            RecognitionFailure::UnknownAuthority(certificate) => {
+                let issuer = certificate.issuer.map(|it| format!(" ({it})"));
+                let issuer = issuer.unwrap_or_default();
+                let authority = match &self.ca_file {
+                    Some(file) => format!("an authority{issuer} that is not in {file}"),
+                    None => format!("an unknown authority{issuer}"),
+                };
+                wrong("unknown-authority", format!("The certificate of {address} is signed by {authority}."))
+                    .hint("Get the certificate of that authority from the cluster's operators, and give its file with --ca-file.")
+                    .next(self.command(&address, &[("ca_file", "FILE".to_owned())]))
+            }
+            RecognitionFailure::WrongHostName(certificate) => {
+                let host = url.host_str().unwrap_or_default();
+                let names = match certificate.host_names.as_slice() {
+                    [] => String::new(),
+                    names => format!(", only for {}", names.join(", ")),
+                };
+                let stop = wrong("wrong-host-name", format!("The certificate of {address} is not valid for {host}{names}."))
+                    .hint("Use a name from the certificate, or add this one to its subject alternative names.");
+                match with_certified_host(url, &certificate) {
+                    Some(url) => stop.next(at(&url)),
+                    None => stop,
+                }
+            }
+            RecognitionFailure::ClientCertificate { .. } => {
+                let text = format!("{address} does not accept the client certificate.");
+                Stop::new(Exit::NotAllowed, "client-certificate-refused", text).hint(
+                    "Check that it has not expired, allows client authentication, and is signed by the authority that the cluster trusts for clients.",
+                )
+            }
+            RecognitionFailure::WrongScheme(other) => match other.scheme() {
+                "https" => wrong("needs-tls", format!("{address} requires TLS.")),
+                _ => wrong("not-tls", format!("{address} does not use TLS."))
+                    .hint("With http://, others on the network can read the credential."),
+            }
+            .next(at(&other)),
+            RecognitionFailure::PeerPort { kind, api } => {
+                let text = format!("{address} is the port that members of {} use among themselves.", kind.title());
+                let stop = wrong("peer-port", text).hint("Use the port for clients.");
+                match api {
+                    Some(api) => stop.next(at(&api)),
+                    None => stop,
+                }
+            }
+            RecognitionFailure::Http(why) => {
+                let hint = match why {
+                    HttpError::Untrusted(_) => "Check the member's certificate and this machine's clock. If your own authority signed the certificate, give its file with --ca-file.",
+                    HttpError::Handshake(_) => "Check that this is the port for clients. If it requires a client certificate, give --cert-file and --key-file.",
+                    _ => why.hint(),
+                };
+                let text = format!("Cannot connect to {address}: {why}.");
+                Stop::new(Exit::NobodyAnswered, why.code(), text).hint(hint)
+            }
+            RecognitionFailure::UnknownProgram => {
+                wrong("unknown-backend", format!("No backend that Quorate knows responds at {address}."))
+                    .hint("Use the port of the API, not that of Raft or of the metrics. If a proxy hides the backend's status pages, name the backend with --kind.")
+            }
+        }
+    }
+}
+
+/// `url` with the first name in the certificate that is a host on the network.
+fn with_certified_host(url: &Url, certificate: &ServerCertificate) -> Option<Url> {
+    let is_remote = |name: &&String| match Host::parse(name) {
+        Ok(Host::Domain(name)) => name != "localhost" && !name.contains('*'),
+        Ok(Host::Ipv4(address)) => !address.is_loopback(),
+        Ok(Host::Ipv6(_)) | Err(_) => false,
+    };
+    let name = certificate.host_names.iter().find(is_remote)?;
+    let mut changed = url.clone();
+    changed.set_host(Some(name.as_str())).ok()?;
+    Some(changed)
+}
