@@ -25,7 +25,7 @@ export interface NodeView {
   membership: { revision: string; committed: boolean; members: { id: string; role: string }[]; configs: string[][] };
 }
 
-const NODE_LINE = /^(\S+)\s+(http:\/\/\S+)\s+pid (\d+)(\s+spare)?\s*$/;
+const NODE_LINE = /^(node-\d+)\s+\S+\s+(http:\/\/\S+)\s+pid (\d+)(\s+spare)?\s*$/;
 
 export class Demo {
   private constructor(
@@ -41,9 +41,9 @@ export class Demo {
     const data = join(folder, "data");
     const program = new Program(quorate(), ["demo", "--port", "0", "--data", data, ...args], { log: join(folder, "demo.log") });
     try {
-      const [address, link] = await program.until("address and link", (lines) => (lines.length >= 2 ? lines : undefined), 60_000);
+      const link = await program.until("its link", (lines) => lines.find((line) => line.includes("/sign-in/link/"))?.trim(), 60_000);
       await program.until("its nodes", (lines) => (readNodes(lines).size >= expectedNodes(args) ? true : undefined), 60_000);
-      const demo = new Demo(program, data, address!.replace(/\/$/, ""), link!);
+      const demo = new Demo(program, data, new URL(link).origin, link);
       await until("ready", async () => ((await answers(`${demo.address}/readyz`)) ? true : undefined));
       return demo;
     } catch (error) {

@@ -28,13 +28,16 @@ export class Etcd {
   private readonly running = new Map<string, Program>();
   private readonly commands = new Map<string, string[]>();
 
-  private constructor(private readonly folder: string, readonly addresses: Map<string, NodeAddresses>, readonly spare: NodeAddresses) {}
+  private constructor(private readonly folder: string, readonly addresses: Map<string, NodeAddresses>, readonly spare: NodeAddresses, private readonly prefix: string) {}
 
-  /** @param options more arguments for every member */
-  static async start(folder: string, options: string[] = []): Promise<Etcd> {
+  /**
+   * @param options more arguments for every member
+   * @param prefix the name of each member before its number
+   */
+  static async start(folder: string, options: string[] = [], prefix = "n"): Promise<Etcd> {
     mkdirSync(folder, { recursive: true });
     const [spare, ...addresses] = await Promise.all(Array.from({ length: 4 }, reserveAddresses));
-    const etcd = new Etcd(folder, new Map(addresses.map((address, at) => [`n${at + 1}`, address])), spare!);
+    const etcd = new Etcd(folder, new Map(addresses.map((address, at) => [`${prefix}${at + 1}`, address])), spare!, prefix);
     try {
       const all = [...etcd.addresses].map(([name, { peer }]) => `${name}=${peer}`).join(",");
       for (const [name, address] of etcd.addresses) etcd.run(name, [tool(PROGRAM), ...initialArguments(name, address, all), ...options]);
@@ -48,7 +51,7 @@ export class Etcd {
 
   /** The client address of one member; the console discovers the others through it. */
   get seed(): string {
-    return this.addresses.get("n1")!.client;
+    return this.addresses.get(`${this.prefix}1`)!.client;
   }
 
   /** The table for Quorate's configuration. */
@@ -68,13 +71,14 @@ join_allowed = [${JSON.stringify(this.spare.peer)}]`;
     this.run("new-member", ["/bin/sh", "-c", `exec "$0" ${rest} "$@"`, tool(PROGRAM), ...kept]);
   }
 
-  /** Adds the learner `n4` at the spare addresses through etcd's own API, and starts it. */
+  /** Adds a learner with the number 4 at the spare addresses through etcd's own API, and starts it. */
   async addLearner(): Promise<void> {
     // etcd refuses new members in its first seconds.
     await until("a new learner", () => call(this.seed, "cluster/member/add", { peerURLs: [this.spare.peer], isLearner: true }), { timeout: 60_000 });
     const peers = [...this.addresses].map(([name, { peer }]) => `${name}=${peer}`);
-    const all = [...peers, `n4=${this.spare.peer}`].join(",");
-    this.run("n4", [tool(PROGRAM), ...initialArguments("n4", this.spare, all, "existing")]);
+    const learner = `${this.prefix}4`;
+    const all = [...peers, `${learner}=${this.spare.peer}`].join(",");
+    this.run(learner, [tool(PROGRAM), ...initialArguments(learner, this.spare, all, "existing")]);
   }
 
   /** Kills a member's process. */

@@ -49,8 +49,9 @@ test("runs all changes on the demo cluster", async ({ ownDemo, signedIn }) => {
   expect(await demo.role(before.member)).toBe("gone");
   await expect(cluster.row(before.member)).toHaveCount(0);
 
+  const applied = (await demo.waitForLeader()).applied_index!;
   await change("Take snapshot", "snapshot", undefined);
-  expect((await demo.waitForLeader()).snapshot).not.toBeNull();
+  expect((await demo.waitForLeader()).snapshot?.index).toBeGreaterThanOrEqual(applied);
 
   await test.step("each change has an intent and an outcome in the audit log", async () => {
     await page.goto(`${demo.address}/audit`);

@@ -60,9 +60,9 @@ test.describe("reading", () => {
       tabs.push(await new ClusterPage(await context.newPage()).open(demo.address, "demo"));
     }
     // The dialog needs a connection of its own.
-    await tabs[0]!.change("Take snapshot");
+    await tabs[0]!.change("Promote", "node-4");
     for (const { page } of tabs) {
-      await expect(page.getByRole("region", { name: "Activity" })).toContainText(/snapshot/i);
+      await expect(page.getByRole("region", { name: "Activity" })).toContainText(/promot/i);
     }
     await signOut(tabs[0]!.page);
     for (const { page } of tabs.slice(1)) {

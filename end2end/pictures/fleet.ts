@@ -1,27 +1,21 @@
-// The clusters, people and changes in the pictures. The clusters are simulated, and all names are made up.
+// The clusters, people and changes in the pictures: real OpenBao and etcd on this machine, with made-up names.
 
 import { spawnSync } from "node:child_process";
+import { Etcd } from "../clusters/etcd.ts";
+import { OpenBao } from "../clusters/openbao.ts";
 import { until } from "../clusters/program.ts";
 import { folderOf } from "../console/fixtures.ts";
 import { Rest, quorate, run } from "../console/quorate.ts";
 import { ConsoleServer } from "../console/server.ts";
 
-/** Each cluster's members, the leader first, with their faults. */
-const CLUSTERS: { name: string; tags: string[]; members: string[] }[] = [
-  {
-    name: "vault-eu",
-    tags: ["prod", "eu"],
-    members: [
-      "bao-eu1-a", "bao-eu1-b", "bao-us1-a", "bao-eu2-a?lag=1870", "bao-eu2-b?dies",
-      "bao-us1-b?learner", "bao-ap1-a?learner&lag=52114",
-    ],
-  },
-  { name: "vault-us", tags: ["prod", "us"], members: ["bao-us1-a", "bao-us1-b", "bao-us2-a", "bao-us2-b", "bao-us3-a"] },
-  { name: "k8s-prod", tags: ["prod", "eu"], members: ["etcd-eu1-a", "etcd-eu2-a", "etcd-eu3-a?dies"] },
-  { name: "k8s-stage", tags: ["stage"], members: ["etcd-eu1-b", "etcd-eu2-b", "etcd-eu3-b"] },
-  { name: "orders", tags: ["prod", "us"], members: ["orders-us1-a", "orders-us2-a", "orders-us3-a"] },
-  { name: "payments", tags: ["prod", "pci"], members: ["pay-eu1-a", "pay-eu2-a", "pay-us1-a?learner"] },
-];
+const CLUSTERS = ["vault-eu", "k8s-prod", "k8s-stage", "payments"];
+const LONG = { timeout: 90_000, every: 500 };
+
+const POLICY = `[clusters.policy]
+mode = "propose"
+voters = 3
+replace_after = "10s"
+`;
 
 const APPROVALS = `[[approvals]]
 actions = ["transfer"]
@@ -41,48 +35,69 @@ storage = ["backups"]
 keep = { last = 4, daily = 7, weekly = 4, monthly = 12 }
 `;
 
-function table({ name, tags, members }: (typeof CLUSTERS)[number]): string {
-  const names = members.map((member) => member.split("?")[0]!);
-  const zones = names.map((member) => `"${member}" = "${member.split("-")[1]}"`);
-  return `[[clusters]]
-name = "${name}"
-kind = "simulated"
-seeds = ${JSON.stringify(members.map((member) => `member:${member}`))}
+/** More keys for a cluster whose members are named `prefix` and a number. The fourth one is a learner. */
+const keys = (tags: string[], prefix: string, service: string) => `
 tags = ${JSON.stringify(tags)}
-zones = { ${zones.join(", ")} }
-thresholds = { lost_after = "5s" }
-hosts = { stop = "systemctl stop ${name}", start = "systemctl start ${name}" }
+zones = { ${prefix}1 = "eu1", ${prefix}2 = "eu2", ${prefix}3 = "eu3", ${prefix}4 = "eu3" }
+hosts = { stop = "systemctl stop ${service}", start = "systemctl start ${service}" }
 `;
+
+export interface Fleet {
+  server: ConsoleServer;
+  stop(): Promise<void>;
 }
 
-/** Starts a console with these clusters, accounts for a team, and some changes of the last minute. */
-export async function startFleet(folder: string): Promise<ConsoleServer> {
+/**
+ * Starts the clusters and a console, with accounts for a team and some changes of the last minute. `etcd-3` of
+ * `k8s-prod` is dead, and the policy proposes its repair.
+ */
+export async function startFleet(folder: string): Promise<Fleet> {
+  const bao = await OpenBao.start(folderOf(folder, "vault-eu"));
+  const prod = await Etcd.start(folderOf(folder, "k8s-prod"), [], "etcd-");
+  const stage = await Etcd.start(folderOf(folder, "k8s-stage"), [], "stage-");
+  const payments = await Etcd.start(folderOf(folder, "payments"), [], "pay-");
+  await prod.addLearner();
+  const tables = [
+    bao.table("vault-eu") + keys(["prod", "eu"], "n", "openbao") + POLICY,
+    prod.table("k8s-prod") + keys(["prod", "eu"], "etcd-", "etcd") + POLICY,
+    stage.table("k8s-stage") + keys(["stage"], "stage-", "etcd"),
+    payments.table("payments") + keys(["prod", "pci"], "pay-", "etcd"),
+    APPROVALS,
+    schedule(folderOf(folder, "backups")),
+  ];
   // Browsers offer passkeys on localhost, but not on bare IP addresses.
-  const outside = (port: number) => `http://localhost:${port}`;
-  const tables = [...CLUSTERS.map(table), APPROVALS, schedule(folderOf(folder, "backups"))];
-  const server = await ConsoleServer.start(folder, tables.join("\n"), outside);
+  const server = await ConsoleServer.start(folder, tables.join("\n"), (port) => `http://localhost:${port}`);
   for (const [name, role] of [["operator-1", "operator"], ["approver-1", "approver"], ["auditor-1", "auditor"]]) {
     server.newLink(name!, role!);
   }
   const token = run("token", "create", "operator-1", "--role", "operator", "--config", server.config).at(-1)!;
   const rest = new Rest(server.address, token);
-  const hasLostMember = async () => (await rest.get("/clusters/vault-eu")).quorum.participating === 4;
-  await until("a member is lost", async () => (await hasLostMember()) || undefined);
+  const waitFor = (what: string, path: string, isReached: (response: any) => boolean) =>
+    until(what, async () => isReached(await rest.get(path)) || undefined, LONG);
+
+  for (const name of CLUSTERS) await waitFor(`${name} is whole`, `/clusters/${name}`, (view) => view.quorum.tolerates === 1);
   await rest.post("/schedules/every-6h/run", { reason: "First snapshots" });
   const isDone = ({ state }: { state: string }) => state === "succeeded";
-  const haveSnapshots = async () => (await rest.get("/changes")).items.filter(isDone).length === CLUSTERS.length;
-  await until("every cluster has a snapshot", async () => (await haveSnapshots()) || undefined);
-  for (const { id, cluster } of (await rest.get("/snapshots")).items) {
-    const result = { snapshot: id, passed: true, level: "decrypts", keys: 48_210, duration_ms: 3_200, text: "The snapshot loads and decrypts." };
-    if (cluster !== "k8s-stage") await rest.post(`/clusters/${cluster}/restore-tests`, result);
-  }
+  await waitFor("every cluster has a snapshot", "/changes", ({ items }) => items.filter(isDone).length === CLUSTERS.length);
+
   const change = (expected: Exit, ...args: string[]) => requestChange(server, token, expected, args);
-  change(Exit.Done, "snapshot", "vault-us", "--reason", "Before the upgrade", "--ticket", "CHG-2291");
-  change(Exit.Done, "transfer", "vault-us", "bao-us2-a", "--reason", "bao-us1-a is upgraded first", "--ticket", "CHG-2291");
-  change(Exit.NotAllowed, "remove", "k8s-prod", "etcd-eu3-a", "--reason", "Its disk is broken");
-  change(Exit.Done, "promote", "payments", "pay-us1-a", "--reason", "Third zone goes live", "--ticket", "CHG-2294");
-  change(Exit.WaitsForApproval, "transfer", "payments", "pay-eu2-a", "--reason", "Maintenance in eu1 tonight", "--ticket", "CHG-2297");
-  return server;
+  change(Exit.Done, "snapshot", "k8s-stage", "--reason", "Before the upgrade", "--ticket", "CHG-2291");
+  change(Exit.Done, "transfer", "k8s-stage", await follower(stage), "--reason", "The leader is upgraded last", "--ticket", "CHG-2291");
+  change(Exit.WaitsForApproval, "transfer", "payments", await follower(payments), "--reason", "Maintenance tonight", "--ticket", "CHG-2297");
+  await prod.kill("etcd-3");
+  await waitFor("the policy proposes a repair", "/clusters/k8s-prod", (view) => view.policy?.state === "proposed");
+  change(Exit.NotAllowed, "remove", "k8s-prod", "etcd-3", "--reason", "Its disk is broken");
+
+  const stop = async () => {
+    await server.stop();
+    await Promise.all([bao, prod, stage, payments].map((cluster) => cluster.stop()));
+  };
+  return { server, stop };
+}
+
+async function follower(etcd: Etcd): Promise<string> {
+  const leader = await etcd.leader();
+  return [...etcd.addresses.keys()].find((name) => name !== leader)!;
 }
 
 /** Exit codes of the command line. */

@@ -16,10 +16,10 @@ const FOLDER = fileURLToPath(new URL("../../docs/pictures/", import.meta.url));
 
 const PICTURES: { name: string; title: string; path: string; prepare?: (page: Page) => Promise<void> }[] = [
   { name: "fleet", title: "All clusters, the most at risk first", path: "/" },
-  { name: "cluster", title: "A cluster", path: "/clusters/vault-eu" },
+  { name: "cluster", title: "A cluster that has lost a voter", path: "/clusters/k8s-prod" },
   { name: "dialog", title: "A change before it is made", path: "/clusters/vault-eu", prepare: openDialog },
   { name: "maintenance", title: "May this member stop now?", path: "/clusters/k8s-prod", prepare: openMaintenance },
-  { name: "plan", title: "A plan that waits for a person", path: "/clusters/orders", prepare: startRestart },
+  { name: "plan", title: "A plan that waits for a person", path: "/clusters/k8s-stage", prepare: startRestart },
   { name: "changes", title: "Changes", path: "/changes" },
   { name: "snapshots", title: "Snapshots", path: "/snapshots" },
   { name: "activity", title: "What happened, and when", path: "/activity?range=1h" },
@@ -44,11 +44,11 @@ const test = base.extend<{}, { fleet: SignIn & { config: string } }>({
     async ({}, use, info) => {
       const folder = join(info.project.outputDir, `fleet-${info.workerIndex}`);
       mkdirSync(folder, { recursive: true });
-      const server = await startFleet(folder);
+      const { server, stop } = await startFleet(folder);
       await use({ address: server.outside, link: server.newLink("admin-1", "admin"), config: server.config });
-      await server.stop();
+      await stop();
     },
-    { scope: "worker", timeout: 120_000 },
+    { scope: "worker", timeout: 300_000 },
   ],
 });
 
@@ -59,13 +59,13 @@ async function showWholePage(page: Page, { width, height }: { width: number; hei
 }
 
 async function openDialog(page: Page) {
-  const dialog = await new ClusterPage(page).openDialog("Promote", "bao-us1-b");
-  await dialog.getByLabel(/^Reason/).fill("Second zone in the US");
+  const dialog = await new ClusterPage(page).openDialog("Promote", "n4");
+  await dialog.getByLabel(/^Reason/).fill("Another voter before the move");
   await expect(dialog.getByRole("button", { name: "Promote", exact: true })).toBeEnabled();
 }
 
 async function openMaintenance(page: Page) {
-  const dialog = await new ClusterPage(page).openDialog("Maintenance", "etcd-eu2-a");
+  const dialog = await new ClusterPage(page).openDialog("Maintenance", "etcd-2");
   await dialog.getByLabel(/^Reason/).fill("Kernel update");
   await expect(dialog.getByRole("button", { name: "Start when safe" })).toBeEnabled();
 }
@@ -125,6 +125,6 @@ test.afterAll(() => {
   );
   const pages = REPORT_PAGES.map(([name, title]) => `![${title}](${name}.png)`);
   sections.push(`## The PDF report for auditors\n\n${pages.join("\n")}\n`);
-  const intro = "# Pictures\n\nSimulated clusters with made-up names. `cargo xtask pictures` writes this folder.\n";
+  const intro = "# Pictures\n\nReal OpenBao and etcd clusters on one machine, with made-up names. `cargo xtask pictures` writes this folder.\n";
   writeFileSync(join(FOLDER, "README.md"), [intro, ...sections].join("\n"));
 });

@@ -17,7 +17,7 @@ use crate::{
 use results::Results;
 
 /// The measurements in `end2end/bench`, each in a file of this name.
-const IN_BROWSER: [(&str, &str); 10] = [
+const IN_BROWSER: [(&str, &str); 11] = [
     ("page", "bytes, requests and time to open a cluster's page"),
     ("leader", "time until a new leader is visible"),
     ("watching", "audit lines and processor time for OpenBao"),
@@ -26,9 +26,11 @@ const IN_BROWSER: [(&str, &str); 10] = [
     ("tabs", "live tabs of one browser over plain HTTP"),
     ("rest", "three clusters without a page, REST reads"),
     ("size", "size of the program"),
+    (DEMO, "processor time of the demo's idle nodes, unoptimized"),
     (ENDURANCE, "memory over an hour"),
     (SNAPSHOT, "a snapshot of 2 GB: time and memory"),
 ];
+const DEMO: &str = "demo";
 const ENDURANCE: &str = "endurance";
 const SNAPSHOT: &str = "snapshot";
 /// Measurements outside of the browser.
@@ -76,7 +78,7 @@ fn options<'a>(words: &[&'a str]) -> anyhow::Result<Options<'a>> {
     }
     if options.names.is_empty() {
         let names = IN_BROWSER.iter().map(|(name, _)| *name);
-        let is_short = |name: &&str| ![ENDURANCE, SNAPSHOT].contains(name);
+        let is_short = |name: &&str| ![DEMO, ENDURANCE, SNAPSHOT].contains(name);
         options.names = names.filter(is_short).collect();
     }
     Ok(options)
@@ -92,7 +94,7 @@ fn usage() -> String {
         .collect();
     format!(
         "usage: cargo xtask bench [NAME…] [--seconds N] [--runs N] [--program PATH]\n{names}\
-         Without a name: all but the last seven. --seconds sets the length of each observation, \
+         Without a name: all but the last eight. --seconds sets the length of each observation, \
          --runs the number of elections, --program measures a finished program."
     )
 }
@@ -130,28 +132,33 @@ fn measure(workspace: &Workspace, options: &Options, results: &Results) -> anyho
         let ended = test::run(workspace, &["--soak", "plans::benchmark"])?;
         ensure!(ended == ExitCode::SUCCESS, "the rolling restart has failed");
     }
-    let files: Vec<String> = IN_BROWSER
-        .iter()
-        .filter(|(name, _)| options.names.contains(name))
-        .map(|(name, _)| format!("bench/{name}.bench.ts"))
-        .collect();
-    if files.is_empty() {
+    let in_browser = IN_BROWSER.into_iter().map(|(name, _)| name);
+    let (unoptimized, optimized): (Vec<&str>, Vec<&str>) = in_browser
+        .filter(|name| options.names.contains(name))
+        .partition(|name| *name == DEMO);
+    // The demo is measured as `cargo xtask demo` builds it.
+    in_playwright(workspace, options, results, &unoptimized, compile::debug)?;
+    in_playwright(workspace, options, results, &optimized, compile::release)
+}
+
+fn in_playwright(
+    workspace: &Workspace,
+    options: &Options,
+    results: &Results,
+    names: &[&str],
+    build: fn(&Workspace) -> anyhow::Result<PathBuf>,
+) -> anyhow::Result<()> {
+    if names.is_empty() {
         return Ok(());
     }
     tools::ensure(workspace, Tier::Default)?;
-    step::run(
-        "compiling the launcher of OpenBao clusters",
-        toolchain::cargo()
-            .current_dir(workspace.root())
-            .args(["build", "--package", "quorate-test-support"])
-            .args(["--example", "fixture"]),
-    )?;
+    compile::fixture(workspace)?;
     let program = match &options.program {
         Some(program) => program.clone(),
-        None => compile::release(workspace)?,
+        None => build(workspace)?,
     };
     let mut playwright = journeys::playwright(workspace, &program);
-    if options.names.contains(&SNAPSHOT) {
+    if names.contains(&SNAPSHOT) {
         // The standard tools that Quorate's snapshots are compared with.
         system::require(&[("age", "age"), ("rclone", "rclone")])?;
     }
@@ -161,7 +168,7 @@ fn measure(workspace: &Workspace, options: &Options, results: &Results) -> anyho
             .env(results::FILE, &results.path)
             .envs(options.variables.iter().copied())
             .args(["--config", "bench.config.ts"])
-            .args(files),
+            .args(names.iter().map(|name| format!("bench/{name}.bench.ts"))),
     )
 }
 

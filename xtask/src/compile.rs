@@ -28,6 +28,20 @@ pub fn debug(workspace: &Workspace) -> anyhow::Result<PathBuf> {
     console(workspace, BuildProfile::Development)
 }
 
+/// Builds the example `fixture`, with which the browser tests start OpenBao clusters.
+///
+/// # Errors
+/// If the build fails.
+pub fn fixture(workspace: &Workspace) -> anyhow::Result<()> {
+    step::run(
+        "compiling the launcher of OpenBao clusters",
+        toolchain::cargo()
+            .current_dir(workspace.root())
+            .args(["build", "--package", "quorate-test-support"])
+            .args(["--example", "fixture"]),
+    )
+}
+
 fn console(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<PathBuf> {
     let (cargo_profile, folder) = match profile {
         BuildProfile::Release => ("release", "release"),

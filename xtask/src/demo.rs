@@ -19,7 +19,7 @@ pub fn run(workspace: &Workspace, arguments: &[String]) -> anyhow::Result<ExitCo
         step::log("the first build takes about ten minutes on two cores, later ones take seconds");
     }
     let program = compile::debug(workspace)?;
-    step::log("starting the demo: its address, a one-time sign-in link, then its nodes");
+    step::log("starting the demo");
     let error = Command::new(&program).arg("demo").args(arguments).exec();
     Err(error).with_context(|| format!("could not start {}", program.display()))
 }

@@ -20,6 +20,7 @@ use crate::{
 pub fn run(workspace: &Workspace, arguments: &[String]) -> anyhow::Result<()> {
     system::require(&[("pngquant", "pngquant"), ("pdftoppm", "poppler-utils")])?;
     tools::ensure(workspace, Tier::Default)?;
+    compile::fixture(workspace)?;
     let mut playwright = journeys::playwright(workspace, &compile::release(workspace)?);
     playwright.args(["--config", "pictures.config.ts"]);
     step::run("taking the pictures", playwright.args(arguments))?;

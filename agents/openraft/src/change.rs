@@ -85,6 +85,9 @@ where
                 Err(refusal)
                     if refusal.may_pass() && requested.elapsed() < self.options.retry_timeout =>
                 {
+                    // Only answers after the request count, and the next regular heartbeat may be
+                    // far away. If the core has stopped, the next poll reports it.
+                    let _ = self.request(self.raft.trigger().heartbeat()).await;
                     sleep(POLL_INTERVAL).await;
                 }
                 Err(refusal) => return Err(refusal),
@@ -267,7 +270,7 @@ where
     }
 
     /// Requests a snapshot and waits until it exists: the request itself proves nothing.
-    async fn take_snapshot(&self) -> Result<Receipt, Refusal> {
+    pub(crate) async fn take_snapshot(&self) -> Result<Receipt, Refusal> {
         let Ok(_guard) = self.snapshot_lock.try_lock() else {
             return Err(Refusal::in_progress("Another snapshot is being taken."));
         };

@@ -1,7 +1,10 @@
 //! What the host program must provide because openraft does not know it.
 
 use futures::future::BoxFuture;
-use openraft::{RaftTypeConfig, alias::CommittedLeaderIdOf};
+use openraft::{
+    RaftTypeConfig,
+    alias::{CommittedLeaderIdOf, SnapshotOf},
+};
 
 /// The program around a `Raft`, as its agent needs to know it.
 ///
@@ -40,7 +43,16 @@ pub trait Host<C: RaftTypeConfig>: Send + Sync + 'static {
     /// Asks the node at `address` for its identity before it is added as a learner. The host
     /// decides which addresses it contacts.
     fn contact(&self, address: String) -> BoxFuture<'_, Result<NewMember<C>, String>>;
+
+    /// Enables snapshot downloads. The future reads the newest snapshot, and must not begin before
+    /// it is polled: the agent takes the snapshot in between, or drops the future.
+    fn export_snapshot(&self) -> Option<SnapshotExport<'_, C>> {
+        None
+    }
 }
+
+/// The newest snapshot with its data in the program's own format, or why it cannot be read.
+pub type SnapshotExport<'a, C> = BoxFuture<'a, Result<SnapshotOf<C, Vec<u8>>, String>>;
 
 /// The response of a node that is to become a learner.
 #[derive(Clone, Debug)]

@@ -15,6 +15,7 @@
 //! [`Rights`] for mutual TLS).
 
 mod change;
+mod download;
 mod events;
 mod gate;
 mod host;
@@ -32,7 +33,7 @@ use std::{sync::Arc, time::Duration};
 
 use openraft::{Raft, RaftTypeConfig, storage::RaftStateMachine};
 
-pub use host::{Host, NewMember};
+pub use host::{Host, NewMember, SnapshotExport};
 pub use refusal::Refusal;
 pub use requests::RequestCounter;
 pub use rights::Rights;

@@ -7,7 +7,9 @@ use openraft::{Raft, RaftTypeConfig, storage::RaftStateMachine};
 use tokio::sync::{Mutex, mpsc};
 
 use crate::{
-    Host, Options, Refusal, Rights, events,
+    Host, Options, Refusal, Rights,
+    download::Part,
+    events,
     wire::{ChangeRequest, GroupView, Identity, Receipt},
 };
 
@@ -16,6 +18,8 @@ pub(crate) trait Node: Send + Sync + 'static {
     fn identity(&self, rights: Rights) -> Identity;
     fn view(&self) -> BoxFuture<'_, GroupView>;
     fn change(&self, request: ChangeRequest) -> BoxFuture<'_, Result<Receipt, Refusal>>;
+    /// A new snapshot as one part of a tar archive.
+    fn download(&self, part: Part) -> BoxFuture<'_, Result<Vec<u8>, Refusal>>;
     /// Sends the view at once and then whenever state, term, leader, roles or health change, until
     /// the receiver is dropped.
     fn follow(self: Arc<Self>, views: mpsc::Sender<GroupView>) -> BoxFuture<'static, ()>;
@@ -69,6 +73,10 @@ where
 
     fn change(&self, request: ChangeRequest) -> BoxFuture<'_, Result<Receipt, Refusal>> {
         self.run_change(request).boxed()
+    }
+
+    fn download(&self, part: Part) -> BoxFuture<'_, Result<Vec<u8>, Refusal>> {
+        self.archive_snapshot(part).boxed()
     }
 
     fn follow(self: Arc<Self>, views: mpsc::Sender<GroupView>) -> BoxFuture<'static, ()> {

@@ -99,6 +99,11 @@ impl Refusal {
         )
     }
 
+    pub(crate) fn export_failed(reason: impl std::fmt::Display) -> Self {
+        let text = format!("The snapshot cannot be read: {reason}.");
+        Self::new(500, "agent-fault", text)
+    }
+
     pub(crate) fn unknown(text: impl Into<String>) -> Self {
         Self::new(504, "unknown", text)
     }

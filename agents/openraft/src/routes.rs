@@ -5,6 +5,7 @@ use std::{convert::Infallible, panic::AssertUnwindSafe, sync::Arc, time::Duratio
 use axum::{
     Extension, Json, Router,
     extract::{DefaultBodyLimit, Path, Query, Request, State, rejection::JsonRejection},
+    http::header,
     middleware::{self, Next},
     response::{
         IntoResponse, Response,
@@ -19,6 +20,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use crate::{
     BASE, GROUP, Options, Refusal, Rights,
+    download::Part,
     node::{self, Node},
     rights, view,
     wire::{ChangeRequest, GroupView, Groups, Identity, Receipt},
@@ -36,6 +38,7 @@ pub(crate) fn router(node: Arc<dyn Node>, options: Arc<Options>) -> Router {
         .route("/groups", get(groups))
         .route("/groups/{group}", get(group))
         .route("/groups/{group}/changes", post(change))
+        .route("/snapshot", post(snapshot))
         .route("/events", get(events))
         .with_state(node)
         .layer(DefaultBodyLimit::max(BODY_LIMIT))
@@ -99,6 +102,29 @@ async fn change(
     check_group(&group)?;
     let Json(request) = request.map_err(|error| Refusal::malformed(error.body_text()))?;
     node::change_to_its_end(node, request).await.map(Json)
+}
+
+#[derive(Deserialize)]
+struct DownloadRequest {
+    #[serde(default)]
+    groups: Vec<String>,
+    part: Option<u64>,
+    parts: Option<u64>,
+}
+
+async fn snapshot(
+    State(node): State<Arc<dyn Node>>,
+    Extension(rights): Extension<Rights>,
+    request: Result<Json<DownloadRequest>, JsonRejection>,
+) -> Result<Response, Refusal> {
+    rights::require_change(rights)?;
+    let Json(request) = request.map_err(|error| Refusal::malformed(error.body_text()))?;
+    let part = Part::new(request.part.unwrap_or(1), request.parts.unwrap_or(1))?;
+    for group in &request.groups {
+        check_group(group)?;
+    }
+    let archive = node.download(part).await?;
+    Ok(([(header::CONTENT_TYPE, "application/x-tar")], archive).into_response())
 }
 
 fn check_group(group: &str) -> Result<(), Refusal> {

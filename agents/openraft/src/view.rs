@@ -38,7 +38,7 @@ where
             member: self.host.member_of(self.raft.node_id()),
             instance: self.host.instance(),
             rights: rights.names(),
-            capabilities: capabilities(),
+            capabilities: capabilities(self.host.export_snapshot().is_some()),
         }
     }
 
@@ -106,8 +106,7 @@ where
         }
     }
 
-    fn membership(&self, metrics: &RaftMetrics<C>) -> Membership {
-        let stored = &metrics.membership_config;
+    pub(crate) fn members(&self, stored: &StoredMembershipOf<C>) -> Vec<Member> {
         let voters: Vec<C::NodeId> = stored.voter_ids().collect();
         let member = |(id, node): (&C::NodeId, &C::Node)| Member {
             id: self.host.member_of(id),
@@ -120,10 +119,15 @@ where
                 Role::Learner
             },
         };
+        stored.nodes().map(member).collect()
+    }
+
+    fn membership(&self, metrics: &RaftMetrics<C>) -> Membership {
+        let stored = &metrics.membership_config;
         Membership {
             revision: revision::<C>(stored),
             committed: stored == &metrics.committed_membership_config,
-            members: stored.nodes().map(member).collect(),
+            members: self.members(stored),
             configs: stored
                 .get_joint_config()
                 .iter()
@@ -158,11 +162,12 @@ where
     }
 }
 
-fn capabilities() -> Vec<Capability> {
-    let can = |action, note: Option<&str>| Capability {
+fn capabilities(has_download: bool) -> Vec<Capability> {
+    let can = |action: Verb, note: Option<&str>| Capability {
         action,
         supported: true,
         target: true,
+        download: has_download && action == Verb::Snapshot,
         note: note.map(str::to_owned),
     };
     vec![
@@ -182,7 +187,8 @@ fn capabilities() -> Vec<Capability> {
         ),
         can(
             Verb::Snapshot,
-            Some("The node keeps the snapshot itself; there is no content to download."),
+            (!has_download)
+                .then_some("The node keeps the snapshot itself; there is no content to download."),
         ),
     ]
 }

@@ -35,6 +35,9 @@ pub struct Capability {
     pub supported: bool,
     /// Whether a request can specify the target of the action.
     pub target: bool,
+    /// Whether `POST snapshot` is served.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub download: bool,
     pub note: Option<String>,
 }
 

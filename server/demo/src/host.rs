@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::{FutureExt, future::BoxFuture};
 use openraft::{BasicNode, alias::CommittedLeaderIdOf, async_runtime::watch::WatchReceiver};
-use quorate_agent_openraft::{Host, NewMember};
+use quorate_agent_openraft::{Host, NewMember, SnapshotExport};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -79,6 +79,15 @@ impl Host<TypeConfig> for DemoHost {
 
     fn contact(&self, address: String) -> BoxFuture<'_, Result<NewMember<TypeConfig>, String>> {
         self.identify(address).boxed()
+    }
+
+    fn export_snapshot(&self) -> Option<SnapshotExport<'_, TypeConfig>> {
+        let read = async {
+            let newest = self.raft.get_snapshot().await;
+            let newest = newest.map_err(|error| error.to_string())?;
+            newest.ok_or_else(|| "this node has none".to_owned())
+        };
+        Some(read.boxed())
     }
 }
 

@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use quorate_agent_openraft::RequestCounter;
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::{
     machine::Machine,
     types::{Command, Raft},
 };
 
-/// Interval between batches of writes.
-const TICK: Duration = Duration::from_millis(50);
+/// Bounds of the interval between batches of writes. A node wakes up no more often than it writes.
+const SHORTEST_TICK: Duration = Duration::from_millis(50);
+const LONGEST_TICK: Duration = Duration::from_secs(1);
 /// Maximum writes per batch.
 const PORTION: u64 = 2_000;
 /// The load cycles through this many keys, so that the state stays small.
@@ -20,11 +21,10 @@ const KEYS: u64 = 1_000;
 
 /// Writes until the node stops.
 pub async fn run(raft: Raft, machine: Machine, requests: RequestCounter) {
-    let mut ticks = interval(TICK);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut last, mut owed_us, mut number) = (Instant::now(), 0_u64, 0_u64);
     loop {
-        ticks.tick().await;
+        let tick = LONGEST_TICK / machine.load().max(1);
+        sleep_until(last + tick.max(SHORTEST_TICK)).await;
         let passed = u64::try_from(last.elapsed().as_micros()).unwrap_or(0);
         last = Instant::now();
         if !raft.is_leader() {

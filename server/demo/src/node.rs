@@ -196,7 +196,7 @@ impl Node {
             if let Ok(Err(fatal)) = response {
                 return fatal.to_string();
             }
-            tokio::time::sleep(Duration::from_millis(200)).await;
+            tokio::time::sleep(Duration::from_secs(1)).await;
         }
     }
 
@@ -286,7 +286,8 @@ async fn bind(address: SocketAddr) -> Result<TcpListener, NodeError> {
 fn config(cluster_id: &str) -> Config {
     Config {
         cluster_name: cluster_id.to_owned(),
-        heartbeat_interval: 100,
+        // Most of an idle node's work: openraft wakes up five times in each interval.
+        heartbeat_interval: 250,
         election_timeout_min: 500,
         election_timeout_max: 1_000,
         enable_pre_vote: Some(true),

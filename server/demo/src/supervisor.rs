@@ -16,6 +16,7 @@ use std::{
     time::Duration,
 };
 
+use quorate_agent_openraft::wire::{GroupView, Role};
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
@@ -34,6 +35,8 @@ use roster::{NodeRole, Roster, RosterNode};
 
 /// Time limit for forming the whole cluster.
 const FORM_TIMEOUT: Duration = Duration::from_secs(60);
+/// Enough to see the log grow. Each write costs every member a sync and three transactions.
+const WRITES_PER_SECOND: u32 = 1;
 
 /// Options of a demo cluster.
 #[derive(Clone, Debug)]
@@ -97,6 +100,16 @@ impl fmt::Display for NodeLine {
     }
 }
 
+/// The leader, and the members that it reports.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Leadership {
+    pub node: NodeLine,
+    pub term: u64,
+    /// The other voters.
+    pub followers: Vec<String>,
+    pub learners: Vec<String>,
+}
+
 /// A running demo cluster. Stopping it ends its processes; if this process dies first, the system ends them.
 pub struct Demo {
     shared: Arc<Shared>,
@@ -113,6 +126,7 @@ struct Shared {
     roster: Mutex<Roster>,
     lines: Mutex<Vec<NodeLine>>,
     announce: mpsc::UnboundedSender<NodeLine>,
+    leadership: watch::Sender<Option<Leadership>>,
     stop: watch::Sender<bool>,
     /// Prevents a second supervisor, which would start each node twice and overwrite the roster.
     _lock: File,
@@ -175,6 +189,12 @@ impl Demo {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take()
+    }
+
+    /// Who leads, according to the nodes themselves; `None` while no leader has a majority.
+    #[must_use]
+    pub fn leadership(&self) -> watch::Receiver<Option<Leadership>> {
+        self.shared.leadership.subscribe()
     }
 
     /// The bearer token of every agent; also in the file [`Demo::token_file`].
@@ -243,6 +263,7 @@ impl Shared {
             roster: Mutex::new(roster),
             lines: Mutex::default(),
             announce,
+            leadership: watch::channel(None).0,
             stop: watch::channel(false).0,
             _lock: lock,
             options,
@@ -289,7 +310,41 @@ impl Shared {
             }
             self.change_roster(|roster| roster.formed = true)?;
         }
+        self.agents.set_load(&members, WRITES_PER_SECOND).await;
+        let leader = self.agents.wait_for_leader(&members).await;
+        self.publish_leader(Some(&leader));
         Ok(())
+    }
+
+    /// The leader's view. Asks the other nodes only if the last leader has lost leadership.
+    async fn poll_leader(&self) -> Option<GroupView> {
+        let last = self.leadership.borrow().clone();
+        let last: Vec<String> = last.into_iter().map(|it| it.node.url).collect();
+        let mut leader = self.agents.leader(&last).await;
+        if leader.is_none() {
+            let all: Vec<String> = self.lines().iter().map(|line| line.url.clone()).collect();
+            leader = self.agents.leader(&all).await;
+        }
+        self.publish_leader(leader.as_ref());
+        leader
+    }
+
+    fn publish_leader(&self, view: Option<&GroupView>) {
+        let leadership = view.and_then(|view| {
+            let others = |role: Role| -> Vec<String> {
+                let members = view.membership.members.iter();
+                let others = members.filter(|it| it.role == role && it.id != view.member);
+                others.map(|it| it.id.clone()).collect()
+            };
+            let node = self.lines().iter().find(|it| it.id == view.member).cloned();
+            Some(Leadership {
+                node: node?,
+                term: view.term,
+                followers: others(Role::Voter),
+                learners: others(Role::Learner),
+            })
+        });
+        self.leadership.send_replace(leadership);
     }
 
     fn url(&self, node: &RosterNode) -> String {

@@ -159,7 +159,7 @@ pub fn print_cluster(
             Mark::Problem => "FAIL",
         };
         let line = format!("{shown}  {}  {code}: {text}", cluster.name());
-        print_line(output::plain(&line));
+        print_line(output::marked(&line));
         marks.push(mark);
     };
     for line in &diagnosis.lines {

@@ -1,7 +1,10 @@
 //! `quorate demo`: a real cluster in separate processes, and Quorate for it.
 //!
-//! Stdout is for people and scripts: the address, the sign-in link, one line per node, then what
-//! to try. A node that starts later adds its line.
+//! Stdout has the sign-in link, the nodes, the leader and what to try. Then each node that starts
+//! and each new leader adds a line.
+
+mod guide;
+mod setup;
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
@@ -11,20 +14,17 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use quorate_control::{ClusterSetup, Control, PollIntervals, everywhere};
+use quorate_control::{Control, everywhere};
 use quorate_demo::{
     node::{self, NodeOptions},
-    supervisor::{self, ANY_SPARE, NodeLine, Request},
+    supervisor::{self, Leadership, NodeLine},
 };
-use quorate_domain::{
-    cluster::{ClusterName, Kind, Thresholds},
-    health::Registration,
-    maintenance::HostCommands,
-    permission::AccessRole,
-    text::quoted,
+use quorate_domain::permission::AccessRole;
+use quorate_drivers::Secret;
+use tokio::{
+    net::TcpListener,
+    sync::{mpsc, watch},
 };
-use quorate_drivers::{Connection, Secret};
-use tokio::{net::TcpListener, sync::mpsc};
 use tokio_util::sync::CancellationToken;
 
 use super::{output, privileges, signals};
@@ -33,6 +33,7 @@ use crate::{
     configuration::{Listen, TimeSpan},
     console::{Application, Settings},
 };
+use guide::Guide;
 
 const CLUSTER: &str = "demo";
 const ACCOUNT: &str = "admin";
@@ -68,7 +69,8 @@ pub struct Demo {
 
 impl Demo {
     pub fn run(self) -> Exit {
-        logs::start(self.log_format);
+        // Routine messages would bury the link.
+        logs::start_at("warn", self.log_format);
         let data_dir = self.data.clone();
         privileges::run_as_owner(&data_dir, privileges::Root::GivenUp, self.start())
     }
@@ -85,8 +87,13 @@ impl Demo {
             cluster = starting => cluster?,
             () = stop.cancelled() => return Ok(Exit::Done),
         };
+        let guide = Guide {
+            folder: cluster.folder().to_owned(),
+            restart_after: self.restart_after,
+        };
+        let settings = Settings::new(data, listen);
         let ended = tokio::select! {
-            ended = with_console(&cluster, &data, listen, &stop) => ended,
+            ended = with_console(&cluster, &guide, settings, &stop) => ended,
             () = after(&stop, CONSOLE_ENDS_WITHIN) => Ok(()),
         };
         if tokio::time::timeout(NODES_END_WITHIN, cluster.stop())
@@ -130,91 +137,57 @@ async fn listen(port: Option<u16>) -> anyhow::Result<Listen> {
 
 async fn with_console(
     cluster: &supervisor::Demo,
-    data: &Path,
-    listen: Listen,
+    guide: &Guide,
+    mut settings: Settings,
     stop: &CancellationToken,
 ) -> anyhow::Result<()> {
-    let mut settings = Settings::new(data.to_owned(), listen);
-    settings.clusters = vec![setup(cluster)?];
+    setup::configure(&mut settings, cluster, guide)?;
     // The sign-in link works once: a user who only watches for an hour must not be locked out.
     settings.session_idle = settings.session_absolute;
     let application = Application::build(settings).await?;
-    let address = application.address();
-    let secret = first_link(application.control()).await?;
-    output::print(&address);
-    // The demo's account needs no password: each start prints another link.
-    output::print(format!("{address}sign-in/link/{}?next=/", secret.reveal()));
-    for line in cluster.lines() {
-        output::print(line.to_string());
+    if let Err(error) = setup::take_first_snapshot(application.control()).await {
+        tracing::warn!("the demo starts without a snapshot: {error:#}");
     }
-    output::print(suggestions(cluster));
-    let news = tokio::spawn(print_news(cluster.announcements()));
+    // The demo's account needs no password: each start prints another link.
+    let secret = first_link(application.control()).await?;
+    let link = format!(
+        "{}sign-in/link/{}?next=/clusters/{CLUSTER}",
+        application.address(),
+        secret.reveal()
+    );
+    let leadership = cluster.leadership();
+    let leader = leadership.borrow().clone();
+    output::print(guide.welcome(&link, &cluster.lines(), leader.as_ref()));
+    let tasks = [
+        tokio::spawn(print_started_nodes(cluster.announcements())),
+        tokio::spawn(print_leaders(leadership, leader)),
+    ];
     let ran = application.run_until_stopped(stop.clone()).await;
-    news.abort();
+    for task in tasks {
+        task.abort();
+    }
     ran
 }
 
-fn suggestions(cluster: &supervisor::Demo) -> String {
-    let stop = request_command(cluster, Request::Stop, "NAME");
-    let start = request_command(cluster, Request::Start, "NAME");
-    let spare = cluster.lines().into_iter().find(|line| line.spare);
-    let replacement = spare.map_or_else(
-        || "a learner".to_owned(),
-        |line| format!("the spare node {}", line.url),
-    );
-    format!(
-        "
-Open the sign-in link. On the page of the cluster, try this:
-  - Start a maintenance of a member. Stop and start the member, then end the maintenance.
-  - Stop a member without a maintenance, and replace it with {replacement}
-  - Restart all members: paste each command that the plan shows into a second terminal.
-Stop a node:   {stop}
-Start a node:  {start}
-"
-    )
-}
-
-/// The shell command that asks the supervisor to stop or start a node.
-fn request_command(cluster: &supervisor::Demo, request: Request, member: &str) -> String {
-    let folder = quoted(&cluster.folder().to_string_lossy());
-    format!("touch {folder}/{}", request.file_name(member))
-}
-
-async fn print_news(news: Option<mpsc::UnboundedReceiver<NodeLine>>) {
-    let Some(mut news) = news else { return };
-    while let Some(line) = news.recv().await {
-        output::print(line.to_string());
+async fn print_started_nodes(started: Option<mpsc::UnboundedReceiver<NodeLine>>) {
+    let Some(mut started) = started else { return };
+    while let Some(node) = started.recv().await {
+        output::print(guide::node_line(&node));
     }
 }
 
-fn setup(cluster: &supervisor::Demo) -> anyhow::Result<ClusterSetup> {
-    let connection = Connection {
-        token: Some(Secret::new(cluster.token())),
-        ..Connection::new(CLUSTER, Kind::Agent, cluster.seeds())
-    };
-    Ok(ClusterSetup {
-        registration: Registration {
-            name: ClusterName::from(CLUSTER),
-            kind: Kind::Agent,
-            tags: vec!["demo".to_owned()],
-            zones: Default::default(),
-            thresholds: Thresholds::default(),
-            read_only: false,
-            ca_file: None,
-            config_file: None,
-            policy: None,
-            hosts: HostCommands {
-                stop: Some(request_command(cluster, Request::Stop, "{name}")),
-                start: Some(request_command(cluster, Request::Start, "{name}")),
-                join: Some(request_command(cluster, Request::Start, ANY_SPARE)),
-                data_dir: Some(format!("{}/{{name}}", cluster.folder().display())),
-                namespace: None,
-            },
-        },
-        driver: quorate_drivers::connect(connection)?,
-        join_allowed: vec!["http://127.0.0.0/8:*".to_owned()],
-        polling: PollIntervals::default(),
-    })
+async fn print_leaders(
+    mut leadership: watch::Receiver<Option<Leadership>>,
+    first: Option<Leadership>,
+) {
+    let mut printed = guide::leader_line(first.as_ref());
+    while leadership.changed().await.is_ok() {
+        let line = guide::leader_line(leadership.borrow_and_update().as_ref());
+        if line != printed {
+            output::print(&line);
+            printed = line;
+        }
+    }
 }
 
 /// A sign-in link for the first account, which is created if it does not exist.

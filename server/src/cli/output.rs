@@ -51,8 +51,13 @@ pub fn status(word: &str) -> String {
 
 /// Prints a text that begins with a status such as `ok` or `FAIL`, without control characters.
 pub fn print_marked(text: impl AsRef<str>) {
-    let (mark, rest) = text.as_ref().split_once(' ').unwrap_or((text.as_ref(), ""));
-    print(format!("{} {}", status(mark), plain(rest)));
+    print(marked(text.as_ref()));
+}
+
+/// The line that [`print_marked`] prints.
+pub fn marked(text: &str) -> String {
+    let (mark, rest) = text.split_once(' ').unwrap_or((text, ""));
+    format!("{} {}", status(mark), plain(rest))
 }
 
 /// Untrusted text as one line without control characters, which could affect the terminal.

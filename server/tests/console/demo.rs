@@ -3,7 +3,8 @@
 use std::{
     io::{BufRead as _, BufReader},
     path::Path,
-    process::{Child, ChildStdout, Command, Stdio},
+    process::{Child, Command, Stdio},
+    sync::mpsc,
     time::{Duration, Instant},
 };
 
@@ -16,14 +17,20 @@ use serde_json::{Value, json};
 
 struct Demo {
     child: Child,
-    out: BufReader<ChildStdout>,
+    lines: mpsc::Receiver<String>,
+    /// What it prints at its start.
+    welcome: String,
 }
 
 impl Demo {
     fn start(data: &Path) -> Self {
+        Self::restarting_after("0", data)
+    }
+
+    fn restarting_after(delay: &str, data: &Path) -> Self {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
         command
-            .args(["demo", "--port", "0", "--restart-after", "0", "--data"])
+            .args(["demo", "--port", "0", "--restart-after", delay, "--data"])
             .arg(data);
         command
             .stdout(Stdio::piped())
@@ -31,26 +38,48 @@ impl Demo {
             .stdin(Stdio::null());
         let mut child = command.spawn().unwrap();
         let out = BufReader::new(child.stdout.take().unwrap());
-        Self { child, out }
+        let (printed, lines) = mpsc::channel();
+        std::thread::spawn(move || {
+            for line in out.lines().map_while(Result::ok) {
+                let _ = printed.send(line);
+            }
+        });
+        let mut demo = Self {
+            child,
+            lines,
+            welcome: String::new(),
+        };
+        while !demo.welcome.contains("Ctrl+C") {
+            let line = demo.line();
+            demo.welcome += &format!("{}\n", line.trim());
+        }
+        demo
     }
 
-    fn line(&mut self) -> String {
-        let mut line = String::new();
-        self.out.read_line(&mut line).unwrap();
-        line.trim_end().to_owned()
+    fn line(&self) -> String {
+        self.lines.recv_timeout(Duration::from_secs(60)).unwrap()
     }
 
-    /// The words of the five lines that follow the link.
-    fn nodes(&mut self) -> Vec<Vec<String>> {
-        (0..5)
-            .map(|_| self.line().split_whitespace().map(str::to_owned).collect())
-            .collect()
-    }
-
-    /// The rest of the next line that contains `text`.
-    fn after(&mut self, text: &str) -> String {
-        let found = (0..10).find_map(|_| Some(self.line().split_once(text)?.1.trim().to_owned()));
+    /// The first line of the welcome that contains `text`.
+    fn printed(&self, text: &str) -> &str {
+        let found = self.welcome.lines().find(|line| line.contains(text));
         found.unwrap_or_else(|| panic!("not printed: {text}"))
+    }
+
+    fn link(&self) -> String {
+        self.printed("/sign-in/link/").to_owned()
+    }
+
+    fn address(&self) -> String {
+        self.link().split_once("sign-in/").unwrap().0.to_owned()
+    }
+
+    /// The words of each node's line: name, zone, address, `pid`, process ID, and perhaps `spare`.
+    fn nodes(&self) -> Vec<Vec<String>> {
+        let lines = self.welcome.lines().filter(|it| it.starts_with("node-"));
+        lines
+            .map(|line| line.split_whitespace().map(str::to_owned).collect())
+            .collect()
     }
 
     fn interrupt(&mut self) -> Duration {
@@ -92,6 +121,11 @@ impl Administrator {
 
     async fn send(&self, request: reqwest::RequestBuilder) -> Value {
         console::json(request.bearer_auth(&self.token).send().await.unwrap()).await
+    }
+
+    async fn get(&self, path: &str) -> Value {
+        let url = format!("{}api/v1/{path}", self.address);
+        self.send(self.http.get(url)).await
     }
 
     /// Runs a plan to its end. Returns the tasks whose commands it had to paste.
@@ -171,23 +205,16 @@ async fn demo_prints_link_and_stops_all_nodes() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("demo");
     let mut demo = Demo::start(&data);
-    let address = demo.line();
-    assert!(
-        address.starts_with("http://127.0.0.1:") && address.ends_with('/'),
-        "{address}"
-    );
-    let link = demo.line();
-    assert!(
-        link.starts_with(&format!("{address}sign-in/link/")),
-        "{link}"
-    );
-    let nodes = demo.nodes();
+    let (address, link, nodes) = (demo.address(), demo.link(), demo.nodes());
+    assert!(address.starts_with("http://127.0.0.1:"), "{address}");
+    assert_eq!(demo.welcome.matches(&address).count(), 1);
+    assert_eq!(nodes.len(), 5);
     for (number, node) in nodes.iter().enumerate() {
         assert_eq!(node[0], format!("node-{}", number + 1), "{node:?}");
-        assert!(node[1].starts_with("http://127.0.0.1:"), "{node:?}");
-        assert_eq!(node[2], "pid", "{node:?}");
+        assert!(node[2].starts_with("http://127.0.0.1:"), "{node:?}");
+        assert_eq!(node[3], "pid", "{node:?}");
         assert_eq!(
-            node.get(4).map(String::as_str),
+            node.get(5).map(String::as_str),
             (number == 4).then_some("spare"),
             "{node:?}"
         );
@@ -201,11 +228,11 @@ async fn demo_prints_link_and_stops_all_nodes() {
         .header("cookie", cookie);
     let html = page.send().await.unwrap().text().await.unwrap();
     assert!(html.contains("node-4"));
-    signal("-STOP", &nodes[0][3]);
+    signal("-STOP", &nodes[0][4]);
     let took = demo.interrupt();
     assert!(took < Duration::from_secs(10), "{took:?}");
     for node in &nodes {
-        assert!(!runs(&node[3]), "{node:?} still runs");
+        assert!(!runs(&node[4]), "{node:?} still runs");
     }
 }
 
@@ -216,7 +243,7 @@ async fn restarted_demo_keeps_cluster_with_new_link() {
     let links: Vec<String> = (0..2)
         .map(|_| {
             let mut demo = Demo::start(&data);
-            let (_, link) = (demo.line(), demo.line());
+            let link = demo.link();
             demo.interrupt();
             link
         })
@@ -236,36 +263,102 @@ async fn restarted_demo_keeps_cluster_with_new_link() {
 async fn demo_replaces_member_with_shown_commands() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("it's a demo");
-    let mut demo = Demo::start(&data);
-    let (address, _link, nodes) = (demo.line(), demo.line(), demo.nodes());
-    let spare = demo.after("the spare node ");
-    assert_eq!(spare, nodes[4][1]);
+    let demo = Demo::start(&data);
+    let (address, nodes) = (demo.address(), demo.nodes());
+    let spare = demo.printed("the spare node ").rsplit(' ').next().unwrap();
+    assert_eq!(spare, nodes[4][2]);
     // A spare that runs would need no command.
-    paste(&demo.after("Stop a node:").replace("/NAME.", "/node-5."));
-    console::until("the spare has stopped", async || !runs(&nodes[4][3])).await;
+    let (folder_of_requests, _) = demo.printed(".stop").rsplit_once('/').unwrap();
+    paste(&format!("{folder_of_requests}/node-5.stop"));
+    console::until("the spare has stopped", async || !runs(&nodes[4][4])).await;
 
     let goal = json!({ "goal": "replace", "member": "node-2", "with": [spare] });
     let pasted = Administrator::of(address, &data).run_plan(goal).await;
 
     assert_eq!(pasted[0], "start_node", "{pasted:?}");
-    console::until("node-2 has stopped", async || !runs(&nodes[1][3])).await;
+    console::until("node-2 has stopped", async || !runs(&nodes[1][4])).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn demo_has_zones_policy_and_stored_snapshot() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("demo");
+    let demo = Demo::start(&data);
+    let administrator = Administrator::of(demo.address(), &data);
+
+    let view = wait::for_value(
+        "the policy is satisfied",
+        30,
+        || administrator.get("clusters/demo"),
+        |view| view["policy"]["state"] == "satisfied",
+    )
+    .await;
+
+    let zones: Vec<String> = demo.nodes().into_iter().map(|it| it[1].clone()).collect();
+    assert_eq!(zones, ["zone-a", "zone-b", "zone-c", "zone-a", "zone-b"]);
+    let members = view["members"].as_array().unwrap();
+    for node in &demo.nodes()[..4] {
+        let member = members.iter().find(|it| it["id"] == node[0]).unwrap();
+        assert_eq!(member["zone"], node[1]);
+    }
+    let snapshots = administrator.get("snapshots").await;
+    assert_eq!(snapshots["items"].as_array().unwrap().len(), 1);
+    let is_stored = || data.join("backups").read_dir().unwrap().next().is_some();
+    console::until("the storage has a copy", async || is_stored()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn demo_prints_new_leader_after_suggested_kill() {
+    let folder = tempfile::tempdir().unwrap();
+    let demo = Demo::start(&folder.path().join("demo"));
+    let leader_in = |line: &str| {
+        let name = line.strip_prefix("Leader: ")?.split(' ').next();
+        name.map(str::to_owned)
+    };
+    let first = leader_in(demo.printed("Leader: ")).unwrap();
+
+    paste(demo.printed("kill -9"));
+
+    let mut leaders = std::iter::repeat_with(|| demo.line()).filter_map(|line| leader_in(&line));
+    let next = leaders.find(|name| *name != first).unwrap();
+    for node in demo.nodes() {
+        assert_eq!(runs(&node[4]), node[0] != first, "{node:?}, led by {next}");
+    }
 }
 
 mod full {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
+    async fn demo_policy_proposes_repair_after_suggested_stop() {
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path().join("demo");
+        let demo = Demo::restarting_after("1s", &data);
+        let administrator = Administrator::of(demo.address(), &data);
+
+        paste(demo.printed(".stop"));
+
+        wait::for_value(
+            "a proposal",
+            60,
+            || administrator.get("clusters/demo"),
+            |view| view["policy"]["state"] == "proposed",
+        )
+        .await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
     async fn demo_restarts_members_with_shown_commands() {
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path().join("demo");
-        let mut demo = Demo::start(&data);
-        let (address, _link, nodes) = (demo.line(), demo.line(), demo.nodes());
+        let demo = Demo::start(&data);
+        let (address, nodes) = (demo.address(), demo.nodes());
 
         let goal = json!({ "goal": "restart" });
         let pasted = Administrator::of(address, &data).run_plan(goal).await;
 
         assert_eq!(pasted, ["restart"; 4]);
-        let first_processes: Vec<bool> = nodes.iter().map(|node| runs(&node[3])).collect();
+        let first_processes: Vec<bool> = nodes.iter().map(|node| runs(&node[4])).collect();
         assert_eq!(first_processes, [false, false, false, false, true]);
     }
 }

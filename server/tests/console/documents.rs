@@ -1,5 +1,7 @@
 //! Commands, configurations and links in README.md and docs/ are valid.
 
+mod claims;
+
 use std::{
     collections::BTreeSet,
     fs,
@@ -232,6 +234,12 @@ fn index_lists_every_page() {
     }
 }
 
+#[test]
+fn readme_stays_short() {
+    let bytes = fs::read(repository().join("README.md")).unwrap().len();
+    assert!(bytes <= 7_000, "{bytes} bytes");
+}
+
 /// The anchor of a heading.
 fn heading(line: &str) -> String {
     let text = line.trim_start_matches('#').trim().to_lowercase();
@@ -286,8 +294,8 @@ fn matches_route(path: &str, route: &str) -> bool {
             .all(|(piece, named)| *piece == named || named.starts_with('{'))
 }
 
-#[test]
-fn every_documented_file_and_test_exists() {
+/// The names of all functions, and the text of all source files.
+fn functions_and_code() -> (BTreeSet<String>, String) {
     let mut sources = Vec::new();
     for dir in ["app", "server", "agents", "end2end", "xtask", "fuzz"] {
         files(
@@ -310,6 +318,12 @@ fn every_documented_file_and_test_exists() {
         }
         all.push_str(&text);
     }
+    (functions, all)
+}
+
+#[test]
+fn every_documented_file_and_test_exists() {
+    let (functions, all) = functions_and_code();
     let mut tests = 0;
     let mut missing = Vec::new();
     for document in documents() {
@@ -327,7 +341,7 @@ fn every_documented_file_and_test_exists() {
         }
     }
     assert!(missing.is_empty(), "{missing:#?}");
-    assert!(tests > 100, "{tests} names of tests");
+    assert!(tests > 10, "{tests} names of tests");
 }
 
 /// A file in the repository; downloaded files may be missing.

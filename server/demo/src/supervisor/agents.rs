@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures::future::join_all;
 use quorate_agent_openraft::wire::{ChangeRequest, GroupView, Verb};
+use serde_json::json;
 use tokio::time::sleep;
 
 use crate::types::member_of;
@@ -83,6 +84,20 @@ impl Agents {
             return Ok(());
         }
         Err(response.text().await.unwrap_or_default())
+    }
+
+    /// Sets the leader's own writes per second.
+    pub async fn set_load(&self, members: &[String], per_second: u32) {
+        let load = json!({ "per_second": per_second });
+        // Only the leader accepts it, and leadership can move at any time.
+        for url in members.iter().cycle() {
+            let request = self.http.post(format!("{url}/demo/load"));
+            let sent = request.bearer_auth(&self.token).json(&load).send().await;
+            if sent.is_ok_and(|response| response.status().is_success()) {
+                return;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Adds a learner through the leader's agent. Succeeds if it is one already.

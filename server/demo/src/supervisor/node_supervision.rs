@@ -185,8 +185,7 @@ pub async fn recycle_removed(shared: Arc<Shared>) {
 
 /// The members reported by the leader, unless a change is in progress.
 async fn members(shared: &Shared) -> Option<Vec<String>> {
-    let urls: Vec<String> = shared.lines().iter().map(|line| line.url.clone()).collect();
-    let membership = shared.agents.leader(&urls).await?.membership;
+    let membership = shared.poll_leader().await?.membership;
     let settled = membership.committed && membership.configs.len() == 1;
     settled.then(|| {
         membership

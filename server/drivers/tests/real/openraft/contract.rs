@@ -81,7 +81,9 @@ async fn runs_every_verb() {
         .await
         .snapshot
         .unwrap();
-    assert!(snapshot.file.is_none() && snapshot.index.is_some());
+    assert!(snapshot.index.is_some() && snapshot.sha256.is_some());
+    let written = std::fs::metadata(snapshot.file.unwrap()).unwrap().len();
+    assert_eq!(snapshot.bytes, Some(written));
     checks::rejects_unknown_member(&driver, dir.path()).await;
 }
 
