@@ -51,7 +51,7 @@ async fn check(configuration: Configuration) -> anyhow::Result<Exit> {
             Err(why) => {
                 problems += 1;
                 output::print_marked(format!("FAIL  audit.copies  {destination}: {why}"));
-                print_indented("Until this is fixed, nothing is copied there.");
+                output::print("      Until this is fixed, nothing is copied there.");
             }
         }
     }
@@ -74,8 +74,8 @@ async fn check(configuration: Configuration) -> anyhow::Result<Exit> {
         output::print_marked(format!(
             "warn  audit.copies  {name} cannot reveal a restore of the data directory: {why}."
         ));
-        print_indented(
-            "That needs a copy in a file on another disk, or in object storage that Quorate can read.",
+        output::print(
+            "      That needs a copy in a file on another disk, or in object storage that Quorate can read.",
         );
     }
     match diagnoses.saved_state_error {

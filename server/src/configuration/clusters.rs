@@ -8,7 +8,9 @@ use quorate_domain::{
     health::Registration,
     policy::Policy,
 };
-use quorate_drivers::{Connection, Driver, Login, Lookups, Secret, discovery::Seed, openbao::TokenLogin};
+use quorate_drivers::{
+    Connection, Driver, Login, Lookups, Secret, discovery::Seed, openbao::TokenLogin,
+};
 use serde::Deserialize;
 
 use super::{

@@ -299,7 +299,9 @@ fn has_same_secrets(one: &Connection, other: &Connection) -> bool {
         )
     };
     let user = |connection: &Connection| connection.login.as_ref().map(|it| it.username.clone());
-    secrets(one) == secrets(other) && user(one) == user(other) && one.token_login == other.token_login
+    secrets(one) == secrets(other)
+        && user(one) == user(other)
+        && one.token_login == other.token_login
 }
 
 #[cfg(test)]

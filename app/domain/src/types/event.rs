@@ -79,19 +79,23 @@ pub enum EventKind {
         #[serde(rename = "change")]
         id: ChangeId,
         state: ChangeState,
+        #[serde(rename = "text")]
         title: String,
         outcome: Option<String>,
+        #[serde(flatten)]
         cause: EventCause,
         is_snapshot: bool,
         /// It is part of a plan or a maintenance.
         is_step: bool,
     },
     Plan {
+        #[serde(rename = "text")]
         title: String,
         state: PlanState,
         was_paused: bool,
         /// How it ended, or why it is paused.
         outcome: Option<String>,
+        #[serde(flatten)]
         cause: EventCause,
         /// Since its first step began.
         lasted_ms: u64,
@@ -99,6 +103,7 @@ pub enum EventKind {
     MaintenanceStarted {
         members: Vec<String>,
         expected_ms: u64,
+        #[serde(flatten)]
         cause: EventCause,
     },
     MaintenanceEnded {

@@ -1,12 +1,12 @@
 //! What happened, as a user may see it, and the record of when Quorate itself ran.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
-use quorate_audit_log::{DeletionPermit, LogFinding};
+use quorate_audit_log::{DeletionPermit, LogFinding, MAX_PAGE_SIZE};
 use quorate_domain::{
     activity::{self, ActivityItem, ActivityOverview, ActivityQuery, LaneState},
     cluster::ClusterName,
-    event::EventKind,
+    event::{Event, EventKind},
     text,
     timestamp::Timestamp,
 };
@@ -47,6 +47,28 @@ impl Monitor {
         };
         let page = self.events.page(&timelines, query).await?;
         Ok(page.map(|event| text::activity_item(&event)))
+    }
+
+    /// The events of one cluster or group as data: after the event `after`, between two times (both included),
+    /// oldest first.
+    ///
+    /// # Errors
+    /// As [`Monitor::activity`].
+    pub async fn history(
+        &self,
+        operator: &Operator,
+        (cluster, group): (&str, Option<&str>),
+        between: (Option<Timestamp>, Option<Timestamp>),
+        after: u64,
+        limit: u32,
+    ) -> Result<Page<Event>> {
+        let key = match group {
+            Some(group) => self.group_timeline(operator, cluster, group).await?,
+            None => self.visible(operator, cluster)?.key(),
+        };
+        let limit = limit.clamp(1, MAX_PAGE_SIZE);
+        let items = self.events.table.between(&key, between, after, limit + 1);
+        Ok(Page::of(items.await?, limit, |event| event.id))
     }
 
     /// The sentence and the lanes of a period; without `to`, it ends now. A group has the lane of its
@@ -108,7 +130,7 @@ impl Monitor {
         cluster: &str,
         group: &str,
     ) -> Result<ClusterName> {
-        let program = Arc::clone(self.visible(operator, cluster)?);
+        let program = self.visible(operator, cluster)?;
         if program.age(self.core.now()).is_none() {
             program.mark_viewed();
             program.refresh(POLL_TIMEOUT).await;

@@ -8,6 +8,7 @@ use quorate_domain::{
     activity::{ActivityKind, ActivityQuery, RETENTION_MS},
     cluster::{ClusterName, Membership},
     event::Event,
+    timestamp::Timestamp,
 };
 use sqlx::{Connection as _, FromRow, sqlite::SqliteRow};
 
@@ -189,6 +190,29 @@ impl EventTable {
         .bind(query.from.map(|at| at.to_string()))
         .bind(query.to.map(|at| at.to_string()))
         .bind(Json(kinds))
+        .bind(limit);
+        self.0.documents("reading events", events).await
+    }
+
+    /// Events after the event `after`, between two times (both included), oldest first.
+    pub(crate) async fn between(
+        &self,
+        cluster: &ClusterName,
+        (from, to): (Option<Timestamp>, Option<Timestamp>),
+        after: u64,
+        limit: u32,
+    ) -> Result<Vec<Event>> {
+        // Stored times have a fixed number of digits, so they sort as text.
+        let events = sqlx::query_as(
+            "SELECT document FROM events WHERE cluster = ?1 AND id > ?2
+                 AND (?3 IS NULL OR at >= ?3)
+                 AND (?4 IS NULL OR at <= ?4)
+             ORDER BY id LIMIT ?5",
+        )
+        .bind(cluster.as_str())
+        .bind(signed(after))
+        .bind(from.map(|at| at.to_string()))
+        .bind(to.map(|at| at.to_string()))
         .bind(limit);
         self.0.documents("reading events", events).await
     }

@@ -17,6 +17,7 @@ const READ_ONLY: &[&str] = &[
     "monitor.refresh",
     "monitor.ticks",
     "monitor.events",
+    "monitor.history",
     "monitor.activity",
     "monitor.activity_overview",
     "changes.preview",

@@ -110,6 +110,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "monitor.refresh",
             "monitor.ticks",
             "monitor.events",
+            "monitor.history",
             "monitor.activity",
             "monitor.activity_overview",
             "monitor.groups",

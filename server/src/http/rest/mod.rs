@@ -10,6 +10,7 @@ mod clusters;
 mod events;
 mod eviction;
 mod groups;
+mod history;
 mod maintenance;
 mod openapi;
 mod page;
@@ -56,6 +57,7 @@ fn authenticated_routes() -> Vec<Route> {
         Route::get("/clusters/{name}/groups", get(groups::list)),
         Route::get("/clusters/{name}/groups/{group}", get(groups::view)),
         Route::get("/clusters/{name}/events", get(events::stream)),
+        Route::get("/clusters/{name}/history", get(history::list)),
         Route::post("/clusters/{name}/preview", post(changes::preview)),
         Route::post("/clusters/{name}/changes", post(changes::submit)),
         Route::post("/clusters/{name}/plans", post(plans::submit)),

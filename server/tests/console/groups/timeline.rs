@@ -38,6 +38,8 @@ async fn group_stream_is_live_and_continues_its_timeline() {
         page.matches("class=\"history-line\"").count() >= 2
     })
     .await;
+    let history = groups_setup.get("many/history?group=group-00007").await;
+    assert!(history["items"][0]["event"].is_string(), "{history}");
     let (_, known) = activity(&groups_setup, "group-00007").await;
     assert!(known["items"].is_array(), "{known}");
     let (unknown, _) = activity(&groups_setup, "group-00099").await;
