@@ -87,6 +87,9 @@ pub trait NotificationReceiver: Send + Sync {
     fn send<'a>(&'a self, notification: &'a Notification) -> BoxFuture<'a, Result<(), String>>;
 }
 
+/// Hands the loop of a receiver its present settings.
+type ReceiverSlot = watch::Sender<Arc<dyn NotificationReceiver>>;
+
 /// Delivers notifications.
 #[derive(Clone)]
 pub struct Notifications {
@@ -94,7 +97,7 @@ pub struct Notifications {
     monitor: Monitor,
     table: NotificationTable,
     /// By name. Removing one ends its loop.
-    receivers: Arc<Mutex<BTreeMap<String, watch::Sender<Arc<dyn NotificationReceiver>>>>>,
+    receivers: Arc<Mutex<BTreeMap<String, ReceiverSlot>>>,
     findings: watch::Sender<Arc<CurrentFindings>>,
     /// From then on, a finding that is missing has ended.
     pub(crate) complete_at: Arc<Mutex<Instant>>,
