@@ -164,7 +164,9 @@ impl<'a> Checks<'a> {
         let Action::Remove { member } = self.action else {
             return false;
         };
-        let is_missing = self.view.member(member).is_some_and(|it| !it.takes_part());
+        // A member in maintenance is expected back.
+        let stopped = self.view.member(member).filter(|it| !it.takes_part());
+        let is_missing = stopped.is_some_and(|it| it.maintenance.is_none());
         is_missing || self.view.is_unsafe(member)
     }
 

@@ -62,6 +62,7 @@ fn advised_removal_has_no_warnings_against_it() {
     let zoned = TestCluster::voters(3).zone("n1", "a").zone("n3", "c");
     let warnings =
         |cluster: TestCluster| codes(&check(&cluster.view(), &remove("n3")), Level::Warn);
+    let in_maintenance = warnings(zoned.clone().silent("n3").in_maintenance("n3"));
     let (healthy, dead) = (warnings(zoned.clone()), warnings(zoned.silent("n3")));
     for code in [
         ReasonCode::EvenVoters,
@@ -69,6 +70,7 @@ fn advised_removal_has_no_warnings_against_it() {
         ReasonCode::LastVoterOfZone,
     ] {
         assert!(healthy.contains(&code) && !dead.contains(&code), "{code:?}");
+        assert!(in_maintenance.contains(&code), "{code:?}");
     }
 }
 
