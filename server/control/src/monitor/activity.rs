@@ -12,15 +12,13 @@ use quorate_domain::{
 };
 use quorate_limits::{ACTIVITY_EVENTS, ACTIVITY_STATES};
 
-use super::{groups::split_group, states::STATES, watch::POLL_TIMEOUT};
+use super::{groups::split_group, problems::is_same_issue, states::STATES, watch::POLL_TIMEOUT};
 use crate::{ControlError, Monitor, Operator, Page, Result};
 
 /// How often new states are written, all in one transaction.
 const SAVE_EVERY: Duration = Duration::from_secs(1);
 /// After a crash, the gap begins at most this long before it.
 const HEARTBEAT_MS: u64 = 10_000;
-/// After a longer pause, the process or its machine was suspended.
-const SUSPENDED_MS: u64 = 60_000;
 
 impl Monitor {
     /// The events of the visible clusters and of Quorate itself, newest first. For a group that nobody
@@ -183,14 +181,10 @@ impl Monitor {
     pub(crate) async fn save_states(self) {
         let mut last_heartbeat = self.core.now();
         loop {
-            let before = self.core.now();
             if !self.core.wait_unless_stopping(SAVE_EVERY).await {
                 return;
             }
             let now = self.core.now();
-            if now.since(before) > SUSPENDED_MS {
-                self.states.close_all(before);
-            }
             let is_due = now < last_heartbeat || now.since(last_heartbeat) >= HEARTBEAT_MS;
             if is_due {
                 last_heartbeat = now;
@@ -210,15 +204,15 @@ impl Monitor {
     }
 
     /// Records the issues of Quorate itself that have started or ended. Each has its start time.
+    /// They belong to one run: the stop ends them, and the next run reports those that it finds.
     pub(super) fn record_own_issues(
         &self,
         before: &[(Timestamp, LogFinding)],
         after: &[(Timestamp, LogFinding)],
     ) {
         let now = self.core.now();
-        // By code, because a text may count time.
         let lacks = |all: &[(Timestamp, LogFinding)], one: &LogFinding| {
-            all.iter().all(|(_, it)| it.code != one.code)
+            all.iter().all(|(_, it)| !is_same_issue(it, one))
         };
         let ended = before.iter().filter(|(_, it)| lacks(after, it));
         let ended = ended.map(|(since, it)| EventKind::FindingCleared {

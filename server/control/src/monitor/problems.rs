@@ -31,9 +31,7 @@ impl KnownProblems {
     fn update(&self, findings: Vec<LogFinding>, now: Timestamp) -> Vec<(Timestamp, LogFinding)> {
         let mut known = self.0.lock();
         let since = |finding: &LogFinding| {
-            let same = |(_, it): &&(Timestamp, LogFinding)| {
-                it.code == finding.code && it.text == finding.text
-            };
+            let same = |(_, it): &&(Timestamp, LogFinding)| is_same_issue(it, finding);
             known
                 .iter()
                 .find(same)
@@ -43,6 +41,11 @@ impl KnownProblems {
         known.clone_from(&renewed);
         renewed
     }
+}
+
+/// Only the text names the receiver, the copy or the file.
+pub(super) fn is_same_issue(one: &LogFinding, other: &LogFinding) -> bool {
+    one.code == other.code && one.text == other.text
 }
 
 /// Why receivers cannot be reached, by their names.

@@ -3,7 +3,7 @@
 //! Only changes are written. A state lasts until the next one, or until the last heartbeat of a Quorate
 //! that has crashed. So calm clusters cost no writes, however many there are.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorate_audit_log::DeletionPermit;
@@ -15,11 +15,13 @@ use quorate_domain::{
 };
 
 use super::events::is_group;
-use crate::{ControlError, Database, Json, Result, base::list::List};
+use crate::{ControlError, Database, Json, Result, base::list::List, milliseconds};
 
 const DAY_MS: u64 = 24 * 3_600_000;
 /// Samples that wait for a store that fails. The oldest are dropped.
 const MAX_UNSAVED: usize = 20_000;
+/// If a poll is later than this, Quorate has not watched: its machine was suspended, for example.
+const OVERDUE_MS: u64 = 30_000;
 const READING: &str = "reading the states of clusters";
 
 /// Only for the names of its clusters.
@@ -45,12 +47,19 @@ struct RecentStates {
     /// Oldest first.
     days: BTreeMap<ClusterName, Vec<StateSample>>,
     unsaved: Vec<(ClusterName, StateSample)>,
+    /// When the next poll is due, unless a gap has begun.
+    due: BTreeMap<ClusterName, Timestamp>,
     /// False for commands next to the server, which must not write its heartbeat.
     is_watching: bool,
 }
 
 impl RecentStates {
     fn add(&mut self, key: &ClusterName, sample: StateSample) -> &[StateSample] {
+        if let Some(due) = self.due.remove(key)
+            && sample.at > due.plus_ms(OVERDUE_MS)
+        {
+            self.add(key, StateSample::gap(due));
+        }
         let day = self.days.entry(key.clone()).or_default();
         // A group is watched only while somebody views it.
         if add_sample(day, sample) && !is_group(key) {
@@ -88,8 +97,18 @@ impl StateLog {
         &self,
         key: &ClusterName,
         sample: StateSample,
+        next_within: Duration,
     ) -> Vec<(Timestamp, Option<i64>)> {
-        tolerance_history(self.recent.lock().add(key, sample))
+        let mut recent = self.recent.lock();
+        let history = tolerance_history(recent.add(key, sample));
+        let due = sample.at.plus_ms(milliseconds(next_within));
+        recent.due.insert(key.clone(), due);
+        history
+    }
+
+    /// Begins a gap, because a poll has no result.
+    pub(super) fn record_failure(&self, key: &ClusterName, at: Timestamp) {
+        self.recent.lock().add(key, StateSample::gap(at));
     }
 
     /// Begins a gap, because the polling of this cluster or group has ended.
@@ -97,6 +116,7 @@ impl StateLog {
         let mut recent = self.recent.lock();
         if is_group(key) {
             recent.days.remove(key);
+            recent.due.remove(key);
         } else {
             recent.add(key, StateSample::gap(at));
         }
@@ -140,6 +160,13 @@ impl StateLog {
     ) -> sqlx::Result<()> {
         let mut transaction = self.database.begin().await?;
         for (cluster, sample) in samples {
+            // The clock may have been set back. One that is years behind must not delete all states.
+            sqlx::query("DELETE FROM cluster_states WHERE cluster = ? AND at > ? AND at <= ?")
+                .bind(cluster.as_str())
+                .bind(sample.at.unix_ms())
+                .bind(sample.at.plus_ms(RETENTION_MS).unix_ms())
+                .execute(&mut *transaction)
+                .await?;
             sqlx::query(
                 "INSERT INTO cluster_states (cluster, at, state, tolerates) VALUES (?, ?, ?, ?)",
             )

@@ -39,11 +39,13 @@ pub fn sample_of(view: &ClusterView, at: Timestamp) -> StateSample {
 }
 
 /// Adds `sample` to those of the last day, unless it repeats the newest. Returns whether it is new.
+/// A sample that replaces later ones always is.
 pub fn add_sample(day: &mut Vec<StateSample>, sample: StateSample) -> bool {
     // The clock may have been set back.
+    let has_later = day.last().is_some_and(|it| it.at > sample.at);
     day.retain(|it| it.at <= sample.at);
     let value = |it: &StateSample| (it.state, it.tolerates);
-    let is_new = day.last().map(value) != Some(value(&sample));
+    let is_new = has_later || day.last().map(value) != Some(value(&sample));
     if is_new {
         day.push(sample);
     }

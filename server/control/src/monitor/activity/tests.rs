@@ -3,6 +3,7 @@
 use quorate_domain::{
     activity::StateSample,
     event::{Event, EventContext},
+    health::{FindingCode, Severity},
 };
 
 use super::*;
@@ -37,6 +38,10 @@ async fn events_are_deleted_by_age_and_count() {
     table.delete_old(&permit, 2).await.unwrap();
     let kept = table.newest(&name, 9).await.unwrap();
     assert_eq!(kept.iter().map(|it| it.id).collect::<Vec<_>>(), [104, 103]);
+
+    table.insert(&[event((105, 31))]).await.unwrap();
+    control.monitor.delete_old_activity(&permit).await.unwrap();
+    assert_eq!(table.last_id().await.unwrap(), 105);
 }
 
 #[tokio::test]
@@ -61,6 +66,7 @@ async fn old_state_stays_while_it_lasts() {
                 state,
                 tolerates,
             },
+            Duration::from_millis(50 * DAY_MS),
         );
     }
     states.save((now, false), true).await.unwrap();
@@ -79,4 +85,77 @@ async fn old_state_stays_while_it_lasts() {
     assert_eq!(saved().await, [Healthy, Maintenance]);
     states.delete_old(&permit, 1).await.unwrap();
     assert_eq!(saved().await, [Maintenance]);
+}
+
+/// Takes polls that are 15 s apart at most, as (second, state); `None` has failed. Returns the saved rows.
+async fn saved_after(polls: &[(u64, Option<LaneState>)]) -> Vec<(u64, LaneState)> {
+    let (_directory, control, permit) = console().await;
+    let (states, now) = (&control.monitor.states, permit.now());
+    let (names, start) = ([ClusterName::from("a")], now.minus_ms(DAY_MS));
+    for &(second, state) in polls {
+        let at = start.plus_ms(second * 1_000);
+        if let Some(state) = state {
+            let sample = StateSample {
+                state,
+                ..StateSample::gap(at)
+            };
+            states.record(&names[0], sample, Duration::from_secs(15));
+        } else {
+            states.record_failure(&names[0], at);
+        }
+        states.save((now, false), false).await.unwrap();
+    }
+    let saved = states.between(&names, start, now).await.unwrap();
+    let rows = saved.values().flatten();
+    rows.map(|it| (it.at.since(start) / 1_000, it.state))
+        .collect()
+}
+
+#[tokio::test]
+async fn clock_that_is_set_back_replaces_later_states() {
+    use LaneState::{Healthy, NoQuorum};
+    let polls = [
+        (0, Some(Healthy)),
+        (15, Some(NoQuorum)),
+        (10, Some(Healthy)),
+    ];
+    assert_eq!(saved_after(&polls).await, [(0, Healthy), (10, Healthy)]);
+}
+
+#[tokio::test]
+async fn overdue_and_failed_polls_leave_gaps() {
+    use LaneState::{Healthy, NotWatched};
+    let healthy = Some(Healthy);
+    let polls = [(0, healthy), (20, healthy), (600, healthy), (615, None)];
+    let expected = [
+        (0, Healthy),
+        (35, NotWatched),
+        (600, Healthy),
+        (615, NotWatched),
+    ];
+    assert_eq!(saved_after(&polls).await, expected);
+}
+
+#[tokio::test]
+async fn own_issues_with_one_code_end_separately() {
+    let (_directory, control, permit) = console().await;
+    let failing = ["chat", "pager"].map(|name| {
+        let finding = LogFinding {
+            code: FindingCode::NotificationFails,
+            severity: Severity::Warning,
+            text: name.to_owned(),
+            why: String::new(),
+        };
+        (permit.now(), finding)
+    });
+    let monitor = &control.monitor;
+    monitor.record_own_issues(&failing, &failing[1..]);
+    monitor.events.flush(Duration::from_secs(120)).await;
+    let own = ClusterName::default();
+    let events = monitor.events.table.newest(&own, 9).await.unwrap();
+    let ended = events.iter().filter_map(|event| match &event.what {
+        EventKind::FindingCleared { text, .. } => Some(text.as_str()),
+        _ => None,
+    });
+    assert_eq!(ended.collect::<Vec<_>>(), ["chat"]);
 }

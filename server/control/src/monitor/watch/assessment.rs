@@ -47,7 +47,8 @@ pub(super) fn apply_observation(
         cluster_metrics::update(&view);
         cluster_metrics::update_restore_tests(&view, &monitor.state.read().memory.restore_tests);
     }
-    let history = service.states.record(&monitor.key(), sample_of(&view, now));
+    let (sample, next_within) = (sample_of(&view, now), monitor.intervals().longest());
+    let history = service.states.record(&monitor.key(), sample, next_within);
     monitor.state.write().memory.tolerance_history = history;
     report_changes(service, monitor, &view, membership, has_new_addresses, now);
     groups::record_bulk_events(service, monitor, now);

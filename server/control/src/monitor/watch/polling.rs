@@ -74,6 +74,9 @@ async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
         let poll = slot.run(poll(service, monitor, (began, depth), discovery_ends));
         if AssertUnwindSafe(poll).catch_unwind().await.is_err() {
             tracing::error!(cluster = %monitor.name(), "evaluating a poll panicked");
+            service
+                .states
+                .record_failure(&monitor.key(), service.core.now());
             tokio::time::sleep(monitor.intervals().active).await;
         }
         let pause = pause(monitor);
@@ -150,6 +153,9 @@ async fn poll(
         }
     } else {
         monitor.schedule.lock().record_failure(began);
+        service
+            .states
+            .record_failure(&monitor.key(), service.core.now());
     }
     monitor.tick();
     service.core.tick();
