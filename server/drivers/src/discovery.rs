@@ -307,6 +307,10 @@ impl Driver for DiscoveringDriver {
         self.driver.probe(api_address, deadline).await
     }
 
+    async fn log_in_at(&self, api_address: &str, deadline: Duration) {
+        self.driver.log_in_at(api_address, deadline).await;
+    }
+
     fn credential_created_at(&self) -> Option<Timestamp> {
         self.driver.credential_created_at()
     }

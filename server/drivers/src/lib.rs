@@ -102,11 +102,14 @@ pub trait Driver: Send + Sync {
     }
 
     /// What the node at `api_address` reports now, whichever cluster it belongs to. Addresses are refused
-    /// as for members. Polls do not call this, and it changes nothing that they remember, except that it
-    /// may log in at the leader of the polled cluster.
+    /// as for members. Polls do not call this, and it changes nothing that they remember.
     async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
         common::recovery::complete_probe(self, api_address, None, deadline).await
     }
+
+    /// For a member of a running recovery only: if it leads the polled cluster and rejects Quorate's token,
+    /// sends it the credentials for a new one.
+    async fn log_in_at(&self, _api_address: &str, _deadline: Duration) {}
 
     /// When Quorate's credential was created, by the cluster's clock, if a poll has read that. A snapshot
     /// from before does not contain it.

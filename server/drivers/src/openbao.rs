@@ -193,6 +193,10 @@ impl Backend for Openbao {
         self.inspect_node(url, wait).await
     }
 
+    async fn log_in_at(&self, url: &Url, wait: Duration) {
+        self.log_in_at_recovered(url, wait).await;
+    }
+
     fn credential_created_at(&self) -> Option<Timestamp> {
         self.cluster.state().memory.permissions.as_ref()?.created
     }

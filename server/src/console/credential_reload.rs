@@ -201,6 +201,10 @@ impl Driver for ReloadingDriver {
         self.current().probe(api_address, deadline).await
     }
 
+    async fn log_in_at(&self, api_address: &str, deadline: Duration) {
+        self.current().log_in_at(api_address, deadline).await;
+    }
+
     fn credential_created_at(&self) -> Option<Timestamp> {
         self.current().credential_created_at()
     }

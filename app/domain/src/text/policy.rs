@@ -135,11 +135,6 @@ pub(crate) fn policy_delay(aim: &str, delay: &Delay) -> String {
                 "The policy leaves {name} as it is until the leader reports it as failed."
             );
         }
-        Delay::NotAllowed => {
-            return format!(
-                "The policy does not {aim}, because join_allowed does not permit that address."
-            );
-        }
         Delay::MayReturn(_) => format!("and waits for a return until {until}"),
         Delay::Settling(_) => format!("and waits until {until} to see that nothing else changes"),
         Delay::NoLearner => "and waits for enough learners that are in sync".to_owned(),

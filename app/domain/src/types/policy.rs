@@ -188,8 +188,6 @@ pub enum Delay {
     Settling(Timestamp),
     NoLearner,
     CannotDemote,
-    /// `join_allowed` does not permit the node.
-    NotAllowed,
     NoVoterInZone,
     /// A check refuses the plan, with this text.
     Refused(String),
@@ -215,7 +213,6 @@ impl Delay {
             Self::Unconfirmed(_)
             | Self::NoLearner
             | Self::CannotDemote
-            | Self::NotAllowed
             | Self::NoVoterInZone
             | Self::Refused(_)
             | Self::OtherRepairs => None,

@@ -124,6 +124,11 @@ impl ClusterClient {
         self.driver.probe(api_address, deadline).await
     }
 
+    /// See [`Driver::log_in_at`].
+    pub(crate) async fn log_in_at(&self, api_address: &str, deadline: Duration) {
+        self.driver.log_in_at(api_address, deadline).await;
+    }
+
     pub(crate) fn credential_created_at(&self) -> Option<Timestamp> {
         self.driver.credential_created_at()
     }

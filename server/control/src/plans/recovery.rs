@@ -82,7 +82,12 @@ pub(super) async fn probes(plan: &Plan, monitor: &ClusterMonitor) -> Vec<NodePro
         .iter()
         .flat_map(|it| it.members.iter().chain(&it.retired));
     let addresses = nodes.filter_map(|it| it.api_address.as_deref());
-    join_all(addresses.map(|it| monitor.client.probe(it, PROBE_WITHIN))).await
+    let probes = join_all(addresses.map(|it| monitor.client.probe(it, PROBE_WITHIN)));
+    // Retired nodes must not get the credentials.
+    let members = plan.recovery.iter().flat_map(|it| &it.members);
+    let addresses = members.filter_map(|it| it.api_address.as_deref());
+    let logins = join_all(addresses.map(|it| monitor.client.log_in_at(it, PROBE_WITHIN)));
+    tokio::join!(probes, logins).0
 }
 
 impl Plans {

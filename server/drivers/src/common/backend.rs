@@ -19,7 +19,7 @@ use url::Url;
 
 use super::{
     cluster::{Cluster, ClusterState},
-    history::{former_urls, listening_former_voters},
+    history::{former_urls, listening_former_voters, retired_urls},
     metrics_page::is_same_start,
     node::{NodeResponse, NodeStatus, membership_source},
     observation::Poll,
@@ -150,6 +150,9 @@ pub(crate) trait Backend: Sized + Send + Sync {
     async fn inspect(&self, _url: &Url, _wait: Duration) -> Option<NodeProbe> {
         None
     }
+
+    /// As [`Driver::log_in_at`].
+    async fn log_in_at(&self, _url: &Url, _wait: Duration) {}
 
     /// As [`Driver::credential_created_at`].
     fn credential_created_at(&self) -> Option<Timestamp> {
@@ -334,17 +337,19 @@ impl<B: Backend> Driver for PolledDriver<B> {
     }
 
     async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
-        let url = {
-            let state = self.backend.cluster().state();
-            state
-                .address_book
-                .allowed(api_address, state.membership.as_ref())
-        };
+        let url = self.backend.cluster().state().allowed(api_address);
         let reported = match url {
             Some(url) => self.backend.inspect(&url, status_wait(deadline)).await,
             None => None,
         };
         complete_probe(self, api_address, reported, deadline).await
+    }
+
+    async fn log_in_at(&self, api_address: &str, deadline: Duration) {
+        let url = self.backend.cluster().state().allowed(api_address);
+        if let Some(url) = url {
+            self.backend.log_in_at(&url, status_wait(deadline)).await;
+        }
     }
 
     fn credential_created_at(&self) -> Option<Timestamp> {
@@ -359,6 +364,7 @@ impl<B: Backend> Driver for PolledDriver<B> {
         let mut state = self.backend.cluster().state();
         state.cluster_id = state.cluster_id.take().or(history.cluster_id.clone());
         state.address_book.recall(addresses);
+        state.retired = retired_urls(history);
         if state
             .address_book
             .set_former(former_urls(history), history.former_cluster_id())

@@ -38,6 +38,8 @@ pub(crate) struct ClusterState<M> {
     pub cluster_id: Option<String>,
     /// Another cluster that answers in place of the polled one.
     pub replacement: Replacement,
+    /// Where voters were before a forced recovery. Unlike [`AddressBook::former`], never the recovered side.
+    pub retired: Vec<Url>,
     /// The last leader.
     pub leader: Option<MemberId>,
     /// Addresses that answered the last poll.
@@ -58,6 +60,7 @@ impl<M> Cluster<M> {
             membership: None,
             cluster_id: connection.cluster_id.clone(),
             replacement: Replacement::default(),
+            retired: Vec::new(),
             leader: None,
             answered: BTreeSet::new(),
             memory,
@@ -90,6 +93,11 @@ impl<M> ClusterState<M> {
         self.membership = None;
         self.leader = None;
         self.address_book.forget_members(successor.addresses);
+    }
+
+    /// See [`AddressBook::allowed`].
+    pub(crate) fn allowed(&self, address: &str) -> Option<Url> {
+        self.address_book.allowed(address, self.membership.as_ref())
     }
 
     /// The API address of a member.

@@ -20,7 +20,14 @@ pub(crate) fn former_urls(history: &History) -> Vec<Url> {
     let is_reversed = history.recovery.as_ref().is_some_and(|it| it.is_reversed);
     let recovered = history.voters.iter().filter(|_| is_reversed);
     let recovered = recovered.filter_map(|it| it.api_address.as_deref());
-    let addresses = history.former_addresses().into_iter().chain(recovered);
+    let mut urls = retired_urls(history);
+    urls.extend(recovered.filter_map(|it| origin(it).ok()));
+    urls
+}
+
+/// The addresses of former voters alone.
+pub(crate) fn retired_urls(history: &History) -> Vec<Url> {
+    let addresses = history.former_addresses().into_iter();
     addresses.filter_map(|it| origin(it).ok()).collect()
 }
 

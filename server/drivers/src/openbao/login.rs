@@ -18,12 +18,13 @@ use url::Url;
 
 use super::{
     Openbao,
-    probe::{NodeResponse, ServerStatus},
+    probe::{NodeResponse, ServerStatus, probe_node},
     rejection::rejects_token,
 };
 use crate::{
     Connection, Diagnosis, Secret, clock,
     common::{
+        backend::State,
         check::{fine, problem},
         node::{NodeStatus as _, cluster_id},
     },
@@ -90,7 +91,25 @@ impl Openbao {
         session.maintain(target, wait).await;
     }
 
-    /// The same within a complete poll. Returns the nodes that a new token may satisfy.
+    /// Logs in at `url` if the recovered cluster has its leader there, which polls may not know yet.
+    pub(super) async fn log_in_at_recovered(&self, url: &Url, wait: Duration) {
+        if self.token.session().is_none() {
+            return;
+        }
+        let node = probe_node(self.node(url, wait), None, true).await;
+        if node.claims_leadership() && self.awaits_login(&node) {
+            self.maintain_token(url, true, wait / 4).await;
+        }
+    }
+
+    /// Whether the node rejects a token that Quorate replaces by itself, so that no person has to act.
+    pub(super) fn awaits_login(&self, node: &NodeResponse) -> bool {
+        let known = self.cluster.state().cluster_id.clone();
+        let is_own = known.is_some() && node.cluster_id == known;
+        is_own && rejects_token(node) && self.token.session().is_some()
+    }
+
+    /// Renews the token or logs in within a complete poll. Returns the nodes that a new token may satisfy.
     pub(super) async fn maintain_token_in_poll(
         &self,
         responses: &[NodeResponse],
@@ -100,12 +119,12 @@ impl Openbao {
             return Vec::new();
         };
         let logins = session.state().logins();
-        let (known, polled_with) = {
+        let (target, polled_with) = {
             let mut state = self.cluster.state();
             let polled_with = mem::replace(&mut state.memory.logins, logins);
-            (state.cluster_id.clone(), polled_with)
+            (choose_target(responses, &state), polled_with)
         };
-        if let Some(target) = choose_target(responses, known.as_deref()) {
+        if let Some(target) = target {
             // The rest of the poll needs time too.
             session.maintain(target, wait / 2).await;
         }
@@ -128,12 +147,13 @@ impl Openbao {
 
 /// The leader of the polled cluster, else a standby that can forward to one. A standby with lag does not
 /// know a new token, so those that accept it come first.
-fn choose_target(responses: &[NodeResponse], known: Option<&str>) -> Option<Target> {
-    let cluster_id = cluster_id(responses, known);
+fn choose_target(responses: &[NodeResponse], state: &State<Openbao>) -> Option<Target> {
+    let cluster_id = cluster_id(responses, state.cluster_id.as_deref());
     // A listener may hide the leader's address, so only an attempt shows whether a standby has one.
     let own = responses
         .iter()
-        .filter(|node| node.cluster_id == cluster_id && node.reported.sys_leader.is_some());
+        .filter(|node| node.cluster_id == cluster_id && node.reported.sys_leader.is_some())
+        .filter(|node| !has_left(node, state));
     // A removed leader may still claim to lead, but the others do not name it.
     let agreeing = |node: &NodeResponse| {
         let named = ServerStatus::names_leader(node);
@@ -150,6 +170,14 @@ fn choose_target(responses: &[NodeResponse], known: Option<&str>) -> Option<Targ
         cluster_id: cluster_id.clone(),
         has_rejected,
     })
+}
+
+/// Retired voters and removed members still report the ID of the cluster, and may claim to lead it.
+fn has_left(node: &NodeResponse, state: &State<Openbao>) -> bool {
+    let own_address = ServerStatus::names_leader(node).filter(|_| node.claims_leadership());
+    let by_address = own_address.and_then(|it| state.memory.addresses.former(&it));
+    let known = node.id().or(by_address).zip(state.membership.as_ref());
+    state.retired.contains(&node.url) || known.is_some_and(|(id, all)| all.member(id).is_none())
 }
 
 impl Session {

@@ -16,7 +16,6 @@ use super::{
     Openbao,
     answers::{membership, raft_address},
     probe::{NodeResponse, TOKEN, api_url, probe_node, without_forwarding},
-    rejection::rejects_token,
 };
 use crate::{
     Applied, Exchange, Receipt, Secret, SnapshotTarget,
@@ -63,7 +62,8 @@ impl Openbao {
     pub(super) async fn inspect_node(&self, url: &Url, wait: Duration) -> Option<NodeProbe> {
         let response = probe_node(self.node(url, wait), None, true).await;
         let mut probe = recovery::node_probe(&response)?;
-        if self.awaits_login(&response, wait / 4).await {
+        let has_failed = self.token.session().is_some_and(|it| it.has_failed());
+        if self.awaits_login(&response) && !has_failed {
             probe.state = NodeState::Running;
         }
         let sys_leader = response.reported.sys_leader.as_ref();
@@ -77,22 +77,6 @@ impl Openbao {
             probe.members = membership(servers).members;
         }
         Some(probe)
-    }
-
-    /// Whether the node rejects a token that Quorate replaces by itself, so that no person has to act.
-    /// Polls do not know the addresses of a rebuilt cluster yet, so this logs in at its leader.
-    async fn awaits_login(&self, node: &NodeResponse, wait: Duration) -> bool {
-        let Some(session) = self.token.session() else {
-            return false;
-        };
-        let known = self.cluster.state().cluster_id.clone();
-        if !rejects_token(node) || known.is_none() || node.cluster_id != known {
-            return false;
-        }
-        if node.claims_leadership() {
-            self.maintain_token(&node.url, true, wait).await;
-        }
-        !session.has_failed()
     }
 
     /// Without its own configuration, a node names the leader only by its Raft address.

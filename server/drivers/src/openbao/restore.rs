@@ -59,12 +59,6 @@ struct Marker {
     token_expires: Option<Instant>,
 }
 
-impl Marker {
-    fn is_readable(&self) -> bool {
-        self.token_expires.is_none_or(|at| Instant::now() < at)
-    }
-}
-
 impl Openbao {
     pub(super) async fn restore(&self, step: &Step, file: &Path) -> Result<Applied, Applied> {
         let unreadable = |why: std::io::Error| {
@@ -199,9 +193,17 @@ impl Openbao {
         wait: Duration,
     ) -> Result<(), String> {
         let until = Instant::now() + wait;
+        let mut expires = marker.token_expires;
         loop {
+            // Polls renew the token meanwhile.
+            let (token, end) = self.token.current_with_end();
+            if token == marker.token {
+                expires = end;
+            }
             let state = match self.read_marker(marker).await {
-                Ok(reply) if reply.status == 403 && !marker.is_readable() => {
+                Ok(reply)
+                    if reply.status == 403 && expires.is_some_and(|at| at <= Instant::now()) =>
+                {
                     return Err("the token that could prove it has expired meanwhile".to_owned());
                 }
                 Ok(reply) if is_gone(&reply, value) => return Ok(()),

@@ -48,12 +48,10 @@ pub struct Situation<'a> {
     pub other_repairs: usize,
 }
 
-/// A discovered node that runs, and belongs to no cluster.
+/// A discovered node that runs at an address in `join_allowed`, and belongs to no cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewNode {
     pub address: String,
-    /// By `join_allowed`.
-    pub is_allowed: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -274,11 +272,9 @@ fn prepare(situation: &Situation<'_>, need: &Need, now: Timestamp) -> Result<Pla
 
 fn delayed(aim: &str, delay: &Delay) -> Decision {
     let state = match delay {
-        Delay::Unconfirmed(_)
-        | Delay::MayReturn(_)
-        | Delay::Settling(_)
-        | Delay::Moved(_)
-        | Delay::NotAllowed => PolicyState::Waiting,
+        Delay::Unconfirmed(_) | Delay::MayReturn(_) | Delay::Settling(_) | Delay::Moved(_) => {
+            PolicyState::Waiting
+        }
         Delay::OtherRepairs
         | Delay::NoLearner
         | Delay::CannotDemote

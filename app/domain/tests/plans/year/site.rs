@@ -141,7 +141,6 @@ impl Site {
     pub fn new_nodes(&self) -> Vec<NewNode> {
         let new = |at: usize| NewNode {
             address: self.cluster.nodes[at].address(),
-            is_allowed: true,
         };
         self.empty_nodes().map(new).collect()
     }

@@ -40,6 +40,7 @@ impl NewNodes {
             .map(|it| it.address)
             .collect();
         addresses.retain(|address| !view.members.iter().any(|it| it.is_at(address)));
+        addresses.retain(|address| monitor.may_join_at(address).is_ok());
         let members = view.members.len();
         let mut last = self.probed.iter();
         if last.any(|it| it.0 == addresses && it.1 == members && it.2.elapsed() < PROBE_EVERY) {
@@ -56,7 +57,6 @@ impl NewNodes {
                 && it.id.as_ref().is_none_or(|id| view.member(id).is_none())
         };
         let node = |address: &String| NewNode {
-            is_allowed: monitor.may_join_at(address).is_ok(),
             address: address.clone(),
         };
         self.empty = probes

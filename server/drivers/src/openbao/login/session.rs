@@ -150,9 +150,12 @@ impl Session {
             Ok(response) => self.state().record_renewal(response.auth.lease(), sent),
             Err(why) => {
                 tracing::debug!(cluster = %self.cluster, %why, "cannot renew the token");
-                match is_unavailable(&why) {
-                    true => self.state().record_unavailable(Instant::now()),
-                    false => self.state().record_failed_renewal(),
+                if is_rejection(&why) {
+                    self.state().record_refused_renewal();
+                } else if is_unavailable(&why) {
+                    self.state().record_unavailable(Instant::now());
+                } else {
+                    self.state().record_renewal_error(Instant::now());
                 }
             }
         }

@@ -13,6 +13,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 /// attempts leave some for `quorate check` and for a corrected file.
 const SECOND_ATTEMPT: Duration = Duration::from_secs(30);
 const LOCKOUT_ENDS: Duration = Duration::from_secs(16 * 60);
+/// With any credentials: the lockout counts by role.
+const MOST_REJECTIONS: u32 = 4;
 /// A token that the cluster rejects within this time after the login has ended early.
 const EARLY: Duration = Duration::from_secs(60);
 /// From this many in a row, the role is the reason, and more logins do not help.
@@ -75,6 +77,15 @@ struct FailedAttempts {
     pause_ends: Option<Instant>,
     /// The digest of the credentials that caused the pause. Others need not wait.
     credentials: Option<[u8; 32]>,
+    /// The rejections that count towards a lockout, and when the cluster forgets them.
+    lockout: Option<(u32, Instant)>,
+}
+
+impl FailedAttempts {
+    fn towards_lockout(&self, now: Instant) -> u32 {
+        let counted = self.lockout.filter(|(_, ends)| now < *ends);
+        counted.map_or(0, |(count, _)| count)
+    }
 }
 
 impl LoginState {
@@ -114,7 +125,8 @@ impl LoginState {
 
     pub fn may_log_in(&self, credentials: [u8; 32], now: Instant) -> bool {
         let failed = self.attempts.credentials;
-        !self.is_paused(now) || failed.is_some_and(|failed| failed != credentials)
+        let is_due = !self.is_paused(now) || failed.is_some_and(|failed| failed != credentials);
+        is_due && self.attempts.towards_lockout(now) < MOST_REJECTIONS
     }
 
     /// What an operator has to know. A single error is usual around an election.
@@ -155,7 +167,16 @@ impl LoginState {
         }
     }
 
-    pub fn record_failed_renewal(&mut self) {
+    /// A rate limit or a fault that may pass. Near the end of the token, a login is the better chance.
+    pub fn record_renewal_error(&mut self, now: Instant) {
+        let has_time = |it: &HeldToken| it.expires.is_none_or(|at| now + it.lifetime / 4 < at);
+        match self.token.as_ref().is_some_and(has_time) {
+            true => self.pause(now + SHORTEST_PAUSE, None),
+            false => self.record_refused_renewal(),
+        }
+    }
+
+    pub fn record_refused_renewal(&mut self) {
         if let Some(token) = &mut self.token {
             token.is_renewable = false;
         }
@@ -207,6 +228,8 @@ impl LoginState {
         let rejections = self.attempts.rejections.saturating_add(1);
         self.attempts.rejections = rejections;
         self.attempts.last = Some(Failure::Rejected(why));
+        let count = self.attempts.towards_lockout(now) + 1;
+        self.attempts.lockout = has_lockout.then(|| (count, now + LOCKOUT_ENDS));
         let pause = match has_lockout {
             true if rejections == 1 => SECOND_ATTEMPT,
             true => LOCKOUT_ENDS,

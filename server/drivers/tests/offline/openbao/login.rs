@@ -5,11 +5,13 @@ use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 use quorate_domain::{
     action::Action,
     cluster::Kind,
+    health::{ForcedRecovery, History},
     observation::{Note, Observation},
     recovery::{NodeState, RecoveryOperation},
 };
 use quorate_drivers::{
-    Applied, Connection, Driver, connect,
+    Applied, Connection, Driver, clock, connect,
+    discovery::MemberAddresses,
     openbao::{TokenLogin, TokenLoginMethod},
 };
 use quorate_test_support::{
@@ -29,6 +31,8 @@ const NODES: [&str; 4] = ["n1", "n2", "n3", "n4"];
 const LOGIN: &str = "POST /v1/auth/approle/login";
 const LOOKUP: &str = "GET /v1/auth/token/lookup-self";
 const CONFIGURATION: &str = "GET /v1/sys/storage/raft/configuration";
+const READ: &str = "GET /v1/cubbyhole/quorate-recovery";
+const RESTORE: &str = "POST /v1/sys/storage/raft/snapshot";
 const INVALID_TOKEN: &str = r#"{"errors":["permission denied"]}"#;
 const NO_PERMISSION: &str = r#"{"errors":["1 error occurred:\n\t* permission denied\n\n"]}"#;
 
@@ -197,15 +201,42 @@ async fn ended_token_does_not_mask_a_missing_leader() {
 }
 
 #[tokio::test]
-async fn probe_logs_in_at_a_recovered_leader() {
+async fn only_a_recovery_logs_in_at_a_probed_leader() {
     let site = Site::logged_in().await;
     site.reply(CONFIGURATION, 403, INVALID_TOKEN);
     site.reply(LOOKUP, 403, INVALID_TOKEN);
     let leader = site.replay.address("n1");
     let node = site.driver.probe(&leader, DEADLINE).await;
     assert_eq!(node.state, NodeState::Running);
+    assert_eq!(site.count(LOGIN), 1);
+    site.driver.log_in_at(&leader, DEADLINE).await;
     let logins = || async { site.count(LOGIN) };
     wait::for_value("a second login", 30, logins, |count| *count == 2).await;
+}
+
+#[tokio::test]
+async fn retired_leader_gets_no_credentials() {
+    let site = Site::logged_in().await;
+    let mut former_voters = site.poll_often().await.membership.unwrap().members;
+    former_voters.truncate(1);
+    former_voters[0].api_address = Some(site.replay.address("n1"));
+    let history = History {
+        recovery: Some(ForcedRecovery {
+            at: clock::now(),
+            former_voters,
+            cluster_id: None,
+            is_reversed: false,
+        }),
+        ..History::default()
+    };
+    site.driver.recall(&history, &MemberAddresses::default());
+    site.reply(CONFIGURATION, 403, INVALID_TOKEN);
+    site.reply(LOOKUP, 403, INVALID_TOKEN);
+    site.issue("second", 3_600);
+    site.poll_until_it_uses("second").await;
+    let requests = site.replay.requests();
+    let mut later = requests.iter().filter(|it| it.line == LOGIN).skip(1);
+    assert!(later.all(|it| it.node != "n1"));
 }
 
 #[tokio::test]
@@ -216,6 +247,7 @@ async fn other_cluster_gets_no_credentials() {
     let leader = site.replay.address("n1");
     let node = site.driver.probe(&leader, DEADLINE).await;
     assert_eq!(node.state, NodeState::Denied);
+    site.driver.log_in_at(&leader, DEADLINE).await;
     assert_eq!(site.count(LOGIN), 0);
 }
 
@@ -263,8 +295,6 @@ async fn change_with_a_rejected_token_is_sent_once() {
 
 #[tokio::test]
 async fn expired_token_proves_no_restore() {
-    const READ: &str = "GET /v1/cubbyhole/quorate-recovery";
-    const RESTORE: &str = "POST /v1/sys/storage/raft/snapshot";
     let site = Site::start(None).await;
     site.issue("short", 2);
     site.poll_until_it_uses("short").await;
@@ -282,4 +312,31 @@ async fn expired_token_proves_no_restore() {
     let (applied, ()) = tokio::join!(restore, expire);
     let is_unknown = matches!(&applied, Applied::Unknown { text, .. } if text.contains("expired"));
     assert!(is_unknown, "{applied:?}");
+}
+
+#[tokio::test]
+async fn renewed_token_proves_a_restore() {
+    const RENEW: &str = "POST /v1/auth/token/renew-self";
+    let lease = |seconds: u32| {
+        let auth = json!({ "client_token": "short", "lease_duration": seconds, "renewable": true });
+        json!({ "auth": auth }).to_string()
+    };
+    let site = Site::start(None).await;
+    site.reply(LOGIN, 200, &lease(6));
+    site.reply(RENEW, 200, &lease(3_600));
+    site.poll_until_it_uses("short").await;
+    let first_lease = tokio::time::sleep(Duration::from_secs(6));
+    site.reply("POST /v1/cubbyhole/quorate-recovery", 204, "");
+    site.reply(READ, 200, r#"{"data":{"value":1}}"#);
+    site.reply(RESTORE, 204, "");
+    let finish = async {
+        site.poll_until("a renewal", |_| site.count(RENEW) > 0)
+            .await;
+        first_lease.await;
+        site.reply(READ, 403, INVALID_TOKEN);
+    };
+    let snapshot = "a".to_owned();
+    let restore = recover(&site.driver, RecoveryOperation::Restore { snapshot }, "n1");
+    let (applied, ()) = tokio::join!(restore, finish);
+    assert!(matches!(applied, Applied::Accepted(_)), "{applied:?}");
 }

@@ -229,17 +229,12 @@ impl<'a> Needs<'a> {
             self.policy.join_discovered && view.kind.membership_rules().adds_running_nodes();
         let mut nodes: Vec<_> = nodes.filter(|_| is_enabled).collect();
         nodes.retain(|node| !view.members.iter().any(|it| it.is_at(&node.address)));
-        nodes.sort_by_key(|it| !it.is_allowed);
         let need = |node: &super::NewNode| {
             let change = ShapeChange {
                 join: vec![node.address.clone()],
                 ..ShapeChange::default()
             };
-            Need::new(
-                Purpose::Join,
-                change,
-                (!node.is_allowed).then_some(Delay::NotAllowed),
-            )
+            Need::new(Purpose::Join, change, None)
         };
         nodes.into_iter().map(need).collect()
     }

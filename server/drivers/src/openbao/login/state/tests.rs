@@ -55,8 +55,20 @@ fn logs_in_before_the_maximum_ttl() {
 #[test]
 fn logs_in_after_a_refused_renewal() {
     let (mut state, start) = logged_in(lease(60, true));
-    state.record_failed_renewal();
+    state.record_refused_renewal();
     assert_eq!(state.need(start + seconds(30)), Some(Need::Login));
+}
+
+#[test]
+fn renewal_is_repeated_after_an_error_while_time_is_left() {
+    let (mut state, start) = logged_in(lease(60, true));
+    state.record_renewal_error(start + seconds(30));
+    assert!(state.is_paused(start + seconds(30)));
+    assert_eq!(state.need(start + seconds(31)), Some(Need::Renewal));
+    let late = start + seconds(45);
+    state.record_renewal_error(late);
+    assert_eq!(state.need(late), Some(Need::Login));
+    assert!(state.may_log_in(FIRST, late));
 }
 
 #[test]
@@ -91,6 +103,20 @@ fn wrong_secret_id_never_causes_a_lockout() {
     let attempts = rejected_attempts(true);
     assert_eq!(attempts[..3], [0, 30, 990]);
     assert!(attempts[1..].windows(2).all(|it| it[1] - it[0] > 15 * 60));
+}
+
+#[test]
+fn changing_secret_ids_never_cause_a_lockout() {
+    let (mut state, start) = (LoginState::default(), Instant::now());
+    let mut attempts = Vec::new();
+    for minute in 0..24_u8 {
+        let now = start + seconds(60 * u64::from(minute));
+        if state.may_log_in([minute; 32], now) {
+            state.record_rejection("wrong".to_owned(), [minute; 32], true, now);
+            attempts.push(minute);
+        }
+    }
+    assert_eq!(attempts, [0, 1, 2, 3, 19, 20, 21, 22]);
 }
 
 #[test]
