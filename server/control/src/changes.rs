@@ -33,6 +33,9 @@ pub(crate) trait SnapshotKeeper: Send + Sync {
     /// The storages that receive a copy: the requested ones, or those of the cluster's schedules.
     fn storages(&self, cluster: Scope<'_>, requested: Option<&[String]>) -> Vec<String>;
 
+    /// The keys that snapshots of the cluster are encrypted to now.
+    fn keys(&self, cluster: Scope<'_>) -> Vec<String>;
+
     /// Where the driver writes the snapshot.
     fn target(&self, job: &Job) -> SnapshotTarget;
 

@@ -47,9 +47,9 @@ impl Control {
     /// Applies a configuration. Calls must not overlap, and must run to their end.
     ///
     /// # Errors
-    /// `WrongState` if it removes or redirects a cluster with open work; `Invalid`, `Store`,
-    /// `AuditUnavailable`. Nothing has changed then, and the caller reports that with
-    /// [`Control::reject_configuration`].
+    /// `WrongState` if it removes or redirects a cluster with open work, or may give a read-only one with open
+    /// work a second name; `Invalid`, `Store`, `AuditUnavailable`. Nothing has changed then, and the caller
+    /// reports that with [`Control::reject_configuration`].
     pub async fn reload(&self, reload: Reload) -> Result<()> {
         let setups = clusters::check(reload.clusters, self.read_only)?;
         let is_kept = |monitor: &ClusterMonitor, setup: &CheckedSetup| {
@@ -61,7 +61,10 @@ impl Control {
             .collect();
         let _no_requests = leaving
             .iter()
-            .map(|monitor| self.require_idle(monitor))
+            .map(|monitor| {
+                self.require_idle(monitor)
+                    .map_err(|work| cannot_leave(monitor, &work))
+            })
             .collect::<Result<Vec<_>>>()?;
         let (mut kept, mut arriving) = (Vec::new(), Vec::new());
         for setup in setups {
@@ -74,6 +77,7 @@ impl Control {
                 }
             }
         }
+        let _no_requests_either = self.require_no_takeover(&kept, &arriving)?;
 
         let mut entry = Draft::console(ACTION, reload.summary.to_string());
         entry.outcome = Some(Outcome::Succeeded);
@@ -113,8 +117,41 @@ impl Control {
         self.core.tick();
     }
 
-    /// Requires that no work is open on the cluster, and keeps it so until the result is dropped.
-    fn require_idle(&self, monitor: &ClusterMonitor) -> Result<OwnedRwLockWriteGuard<()>> {
+    /// A read-only cluster is not compared with other names. So while it has open work, no name may begin to
+    /// allow changes: it could be the same cluster, and would know nothing of that work.
+    fn require_no_takeover(
+        &self,
+        kept: &[(Arc<ClusterMonitor>, CheckedSetup)],
+        arriving: &[(CheckedSetup, SavedClusterState)],
+    ) -> Result<Vec<OwnedRwLockWriteGuard<()>>> {
+        let were_read_only = kept.iter().filter(|it| it.0.registration().read_only);
+        let mut candidates = arriving
+            .iter()
+            .map(|it| &it.0)
+            .chain(were_read_only.map(|it| &it.1));
+        let Some(writable) = candidates.find(|it| !it.registration.read_only) else {
+            return Ok(Vec::new());
+        };
+        let require_idle = |monitor: &ClusterMonitor| {
+            self.require_idle(monitor).map_err(|work| ControlError::WrongState {
+                what: format!(
+                    "cluster {} cannot begin to allow changes while {work} is open on the read-only cluster {}, which may be the same one",
+                    writable.registration.name,
+                    monitor.name()
+                ),
+                hint: "Wait for its end or cancel it, or set `read_only` for both.",
+            })
+        };
+        let read_only = kept.iter().filter(|it| it.1.registration.read_only);
+        read_only.map(|it| require_idle(&it.0)).collect()
+    }
+
+    /// Requires that no work is open on the cluster, and keeps it so until the result is dropped. The error
+    /// names the work.
+    fn require_idle(
+        &self,
+        monitor: &ClusterMonitor,
+    ) -> std::result::Result<OwnedRwLockWriteGuard<()>, String> {
         let name = monitor.name();
         // The first check spares the open work a moment without leases.
         let mut work = self.open_work(name);
@@ -126,11 +163,7 @@ impl Control {
                 return Ok(no_requests);
             }
         }
-        let work = work.unwrap_or_else(|| "a request for a change".to_owned());
-        Err(ControlError::WrongState {
-            what: format!("cluster {name} cannot be removed or redirected while {work} is open"),
-            hint: "Wait for its end or cancel it, or keep the cluster's kind and addresses.",
-        })
+        Err(work.unwrap_or_else(|| "a request for a change".to_owned()))
     }
 
     /// A proposal does not count: its policy withdraws it.
@@ -173,5 +206,13 @@ impl Control {
             self.maintenance.show_in(&monitor);
             service.start_polling(&monitor);
         }
+    }
+}
+
+fn cannot_leave(monitor: &ClusterMonitor, work: &str) -> ControlError {
+    let name = monitor.name();
+    ControlError::WrongState {
+        what: format!("cluster {name} cannot be removed or redirected while {work} is open"),
+        hint: "Wait for its end or cancel it, or keep the cluster's kind and addresses.",
     }
 }

@@ -19,7 +19,7 @@ use tokio::sync::{Notify, OwnedMutexGuard};
 use crate::{
     ControlError, Core, Current, Monitor, Operator, Result, StepUp,
     auth::step_up::{ProofId, ProtectedAction, add_evidence},
-    monitor::ClusterMonitor,
+    monitor::{ClusterMonitor, clusters::ClusterScope},
 };
 
 mod copies;
@@ -108,6 +108,13 @@ enum Occasion {
     Routine,
 }
 
+/// What applies to the snapshots of one cluster at one moment. A reload must not change it halfway through a
+/// comparison: other rules would decide about what was listed.
+struct Rules {
+    plan: Arc<SnapshotPlan>,
+    scope: ClusterScope,
+}
+
 impl Snapshots {
     pub(crate) fn new(
         monitor: Monitor,
@@ -130,7 +137,7 @@ impl Snapshots {
         }
     }
 
-    /// Snapshots that are being taken or copied finish where they were meant to go.
+    /// Copies that have not begun look up their storage in the new plan. Deletions under the old one end.
     pub(crate) fn set_plan(
         &self,
         storages: Vec<StorageSettings>,
@@ -204,26 +211,44 @@ impl Snapshots {
         lock.lock_owned().await
     }
 
+    fn rules(&self, monitor: &ClusterMonitor) -> Rules {
+        Rules {
+            plan: self.plan.get(),
+            scope: monitor.scope(),
+        }
+    }
+
+    /// Whether no reload has come since `rules` were read.
+    fn still_apply(&self, rules: &Rules, monitor: &ClusterMonitor) -> bool {
+        Arc::ptr_eq(&rules.plan, &self.plan.get())
+            && rules.scope.get() == monitor.scope().get()
+            && !monitor.evicted.is_cancelled()
+    }
+
     /// Compares the rows with each storage, then deletes what no rule keeps. Nothing is deleted from a storage
     /// that could not be listed.
     async fn compare_and_delete(&self, monitor: &ClusterMonitor, occasion: Occasion) -> Result<()> {
         let (cluster, table) = (monitor.name(), &self.snapshot_table);
+        let rules = self.rules(monitor);
         let _one = self.lock(cluster).await;
         // The snapshots that a recovery saves must not displace the one that it restores.
         let permit = || {
             self.core
                 .log
                 .deletion_permit()
-                .filter(|_| !monitor.is_being_recovered())
+                .filter(|_| !monitor.is_being_recovered() && self.still_apply(&rules, monitor))
         };
-        for settings in self.plan.get().storages_for(monitor.scope().get()) {
+        for settings in rules.plan.storages_for(rules.scope.get()) {
+            if !self.still_apply(&rules, monitor) {
+                break;
+            }
             let compared = self
-                .take_inventory(cluster, settings, Reading::Changed)
+                .take_inventory(&rules, settings, Reading::Changed)
                 .await?;
             if let Some(storage) = compared.filter(|_| occasion == Occasion::NewSnapshot)
                 && let Some(permit) = permit()
             {
-                self.delete_expired(cluster, (settings, &storage), &permit)
+                self.delete_expired((monitor, &rules), (settings, &storage), &permit)
                     .await?;
             }
         }

@@ -14,6 +14,7 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use quorate_control::{Control, Reloaded};
+use rustix::process::{Pid, kill_process};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     time::Instant,
@@ -38,6 +39,9 @@ pub struct Reload {
     /// Print what has changed as JSON
     #[arg(long)]
     json: bool,
+    /// Send SIGHUP to this process if no server runs in the configured data directory
+    #[arg(long, value_name = "PID", value_parser = clap::value_parser!(i32).range(1..))]
+    pid: Option<i32>,
 }
 
 impl Reload {
@@ -47,6 +51,18 @@ impl Reload {
             Err(error) => return output::misconfigured(&error),
         };
         privileges::run_as_owner(&data_dir, privileges::Root::Kept, async {
+            if let Some(pid) = self.pid.and_then(Pid::from_raw)
+                && !quorate_control::is_running(&data_dir).unwrap_or(false)
+            {
+                kill_process(pid, rustix::process::Signal::HUP)
+                    .context("cannot send SIGHUP to the process of --pid")?;
+                output::print_error(format!(
+                    "No server runs in {}, so the process of --pid got SIGHUP. Its log has the result.",
+                    data_dir.display()
+                ));
+                Configuration::read(&self.config)?;
+                return Ok(Exit::Done);
+            }
             let response = ask_server(&data_dir).await;
             // Invalid files have the same message and exit code as in other commands.
             if !matches!(response, Ok(Some(_))) {
@@ -54,7 +70,7 @@ impl Reload {
             }
             let reloaded = response?.with_context(|| {
                 let shown = data_dir.display();
-                format!("no server runs in {shown}. It reads the configuration when it starts")
+                format!("no server runs in {shown}. It reads the configuration when it starts. If one runs with an earlier server.data_dir, send it SIGHUP")
             })?;
             match self.json {
                 true => output::json(&reloaded),

@@ -61,7 +61,7 @@ pub struct Cluster {
     access: ClusterSection,
     token_login: Option<TokenLogin>,
     /// The DNS server of `server.resolver`.
-    resolver: Option<SocketAddr>,
+    pub resolver: Option<SocketAddr>,
 }
 
 impl Cluster {

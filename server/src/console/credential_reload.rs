@@ -48,7 +48,7 @@ pub struct ReloadingDriver {
     /// Member addresses for the next driver, because no seed may respond to it.
     known: Mutex<MemberAddressCache>,
     pushed: watch::Sender<u64>,
-    files: Mutex<Files>,
+    files: Arc<Mutex<Files>>,
     /// Wakes the task that passes on what the current driver pushes.
     replaced: Arc<Notify>,
 }
@@ -99,7 +99,7 @@ impl ReloadingDriver {
             seeds: seeds.to_vec(),
             known: Mutex::default(),
             pushed: watch::Sender::new(0),
-            files: Mutex::new(files),
+            files: Arc::new(Mutex::new(files)),
             replaced: Arc::default(),
         });
         tokio::spawn(watch_files(Arc::downgrade(&reloading), every));
@@ -235,7 +235,8 @@ impl Driver for ReloadingDriver {
     }
 
     fn group(&self, group: &str) -> Option<Arc<dyn Driver>> {
-        GroupDriver::new(&self.current, group).map(|driver| -> Arc<dyn Driver> { Arc::new(driver) })
+        GroupDriver::new(&self.current, &self.files, group)
+            .map(|driver| -> Arc<dyn Driver> { Arc::new(driver) })
     }
 
     async fn diagnose(&self) -> Vec<Diagnosis> {

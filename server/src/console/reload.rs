@@ -58,7 +58,11 @@ impl Reloader {
     }
 
     async fn apply(&mut self, control: &Control, site: &Url) -> Result<Reloaded, String> {
-        let new = Configuration::read(&self.file).map_err(|error| error.to_string())?;
+        let mut new = Configuration::read(&self.file).map_err(|error| error.to_string())?;
+        // Like all keys of `server`, it changes only with a restart.
+        for cluster in &mut new.clusters {
+            cluster.resolver = self.started.resolver;
+        }
         let receivers = notifications::receivers(&new.notify).map_err(|error| error.to_string())?;
         let kept = |cluster: &Cluster| {
             let (name, mut running) = (cluster.name(), self.running.clusters.iter());

@@ -41,6 +41,8 @@ pub(crate) struct Job {
     pub(crate) changes: Changes,
     pub(crate) monitor: Arc<ClusterMonitor>,
     pub(crate) id: ChangeId,
+    /// The keys for snapshots at its start. A reload that removes them must not expose its snapshot.
+    pub(crate) snapshot_keys: Vec<String>,
 }
 
 /// Takes the slot and runs the change. Its intent is already durable, so a store that can no longer
@@ -100,6 +102,7 @@ impl Job {
             changes: changes.clone(),
             monitor: Arc::clone(monitor),
             id: change.id.clone(),
+            snapshot_keys: changes.snapshots.keys(monitor.scope().get()),
         }
     }
 

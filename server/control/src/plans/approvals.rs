@@ -147,6 +147,15 @@ impl Plans {
                 )
                 .await;
         };
+        if let Some(demanded) = self.stricter_demand(&plan) {
+            let outcome = format!("The rules now require {demanded} approvals.");
+            self.end(&run, &requester, (PlanState::Cancelled, outcome), None)
+                .await?;
+            return Err(ControlError::WrongState {
+                what: format!("this plan is cancelled: the rules now require {demanded} approvals"),
+                hint: "Request it again.",
+            });
+        }
         let facts = self.read_facts(&mut plan).await?;
         let is_reliable = |it: &&Facts| it.view.leader.member.is_some();
         if facts
@@ -188,6 +197,13 @@ impl Plans {
         self.update(&run, plan.clone(), &updated, None).await?;
         *requester = updated;
         Ok(plan)
+    }
+
+    /// How many approvals the rules require now, if that is more than when the plan was requested.
+    fn stricter_demand(&self, plan: &Plan) -> Option<u32> {
+        let monitor = self.monitor.clusters.get(&plan.cluster)?;
+        let demanded = self.approval_demand(&monitor, plan)?.approvals;
+        (demanded > plan.approvals.as_ref()?.needed).then_some(demanded)
     }
 
     async fn check_voter(

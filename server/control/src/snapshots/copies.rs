@@ -63,7 +63,7 @@ impl Snapshots {
                 Some(_) => None,
                 None => Some(self.lock(monitor.name()).await),
             };
-            let encrypted = self.encrypt_file(&mut snapshot).await;
+            let encrypted = self.encrypt_file(&mut snapshot, &[]).await;
             drop(replacing);
             if let Err(error) = encrypted {
                 tracing::warn!(%error, id = snapshot.id, "cannot encrypt a snapshot");

@@ -8,27 +8,28 @@ use std::collections::BTreeSet;
 use quorate_audit_log::{DeletionPermit, Draft};
 use quorate_domain::{
     audit::Outcome,
-    cluster::ClusterName,
     snapshots::{PastSnapshot, expired},
     timestamp::Timestamp,
 };
 use quorate_object_storage::{SnapshotName, Storage, StorageSettings};
 use serde_json::json;
 
-use super::Reading;
-use crate::{CopyState, Result, Snapshot, SnapshotCopy, SnapshotSchedule, Snapshots};
+use super::{Reading, Rules};
+use crate::{
+    CopyState, Result, Snapshot, SnapshotCopy, SnapshotSchedule, Snapshots, monitor::ClusterMonitor,
+};
 
 /// How long to wait after the storage refused a deletion, for example because the snapshot is locked.
 const REFUSED_PAUSE_MS: u64 = 24 * 3_600_000;
 
-impl Snapshots {
+impl Rules {
     /// The IDs of those of a cluster's `snapshots` that the next run of a schedule deletes from its storages.
     pub(super) fn deleted_by_next_run(
         &self,
         schedule: &SnapshotSchedule,
         snapshots: &[Snapshot],
+        now: Timestamp,
     ) -> Vec<String> {
-        let now = self.core.now();
         let Some(newest) = snapshots.iter().find_map(|it| it.past(None)) else {
             return Vec::new();
         };
@@ -55,15 +56,9 @@ impl Snapshots {
         now: Timestamp,
         next: Option<PastSnapshot<'a>>,
     ) -> Vec<&'a Snapshot> {
-        let Some(newest) = snapshots.first() else {
-            return Vec::new();
-        };
         let past = snapshots.iter().filter_map(|it| it.past(Some(storage)));
         let past: Vec<_> = past.chain(next).collect();
-        let scope = self.monitor.scope(&newest.cluster);
-        let cluster = scope.get();
-        let plan = self.plan.get();
-        let rules = plan.keep_rules(cluster, storage);
+        let rules = self.plan.keep_rules(self.scope.get(), storage);
         let expired = BTreeSet::from_iter(expired(&past, &rules, u64::MAX, now));
         let is_leaving = |snapshot: &&Snapshot| {
             snapshot.has_copy(storage, CopyState::Deleting)
@@ -71,31 +66,37 @@ impl Snapshots {
         };
         snapshots.iter().rev().filter(is_leaving).collect()
     }
+}
 
+impl Snapshots {
     /// Call it right after a comparison with this storage.
     pub(super) async fn delete_expired(
         &self,
-        cluster: &ClusterName,
+        (monitor, rules): (&ClusterMonitor, &Rules),
         (settings, storage): (&StorageSettings, &Storage),
         permit: &DeletionPermit,
     ) -> Result<()> {
         let (name, table) = (settings.name.as_str(), &self.snapshot_table);
+        let cluster = monitor.name();
         let mut snapshots = table.of_cluster(cluster).await?;
         let is_unread =
             |it: &Snapshot| !it.foreign && it.copy(name).is_some_and(|copy| copy.unread);
         // A copy displaces others only after its content was read.
         if snapshots.iter().any(is_unread)
-            && !self
+            && !rules
                 .leaving(&snapshots, name, permit.now(), None)
                 .is_empty()
         {
-            let compared = self.take_inventory(cluster, settings, Reading::AlsoUnread);
+            let compared = self.take_inventory(rules, settings, Reading::AlsoUnread);
             if compared.await?.is_none() {
                 return Ok(());
             }
             snapshots = table.of_cluster(cluster).await?;
         }
-        for snapshot in self.leaving(&snapshots, name, permit.now(), None) {
+        for snapshot in rules.leaving(&snapshots, name, permit.now(), None) {
+            if !self.still_apply(rules, monitor) {
+                break;
+            }
             self.delete_copy(snapshot, name, storage).await?;
         }
         Ok(())

@@ -13,6 +13,7 @@ use quorate_object_storage::{
 use serde_json::json;
 use uuid::Uuid;
 
+use super::Rules;
 use crate::{CopyState, Result, Snapshot, SnapshotCopy, Snapshots};
 
 /// Manifests that are read at the same time.
@@ -53,10 +54,11 @@ impl Snapshots {
     /// Returns the storage if the rows now show all that it has of the cluster.
     pub(super) async fn take_inventory(
         &self,
-        cluster: &ClusterName,
+        rules: &Rules,
         settings: &StorageSettings,
         reading: Reading,
     ) -> Result<Option<Storage>> {
+        let (cluster, _) = rules.scope.get();
         // Before the listing: a copy that is stored in between must not seem to be missing.
         let rows = self.snapshot_table.of_cluster(cluster).await?;
         let listing = async {
@@ -81,9 +83,8 @@ impl Snapshots {
             reading,
         };
         let mut differences = inventory.compare(&rows, &listed).await;
-        let (plan, scope) = (self.plan.get(), self.monitor.scope(cluster));
-        let rules = plan.keep_rules(scope.get(), inventory.name);
-        inventory.add_missing(&rows, &listed, rules.is_empty(), &mut differences);
+        let keep = rules.plan.keep_rules(rules.scope.get(), inventory.name);
+        inventory.add_missing(&rows, &listed, keep.is_empty(), &mut differences);
         let table = &self.snapshot_table;
         for found in std::mem::take(&mut differences.found) {
             // A planted manifest may have the ID of another cluster's snapshot.

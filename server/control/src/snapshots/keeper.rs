@@ -41,6 +41,10 @@ impl SnapshotKeeper for Snapshots {
         requested.map_or_else(|| self.plan.get().storages_of(cluster), distinct_names)
     }
 
+    fn keys(&self, cluster: Scope<'_>) -> Vec<String> {
+        self.plan.get().encrypt_to(cluster)
+    }
+
     fn target(&self, job: &Job) -> SnapshotTarget {
         SnapshotTarget {
             most_bytes: self.local.largest_snapshot(),
@@ -122,7 +126,7 @@ impl Snapshots {
             Some(listed) => (listed, false),
             None => self.add_row(job, receipt).await?,
         };
-        self.encrypt_file(&mut snapshot).await?;
+        self.encrypt_file(&mut snapshot, &job.snapshot_keys).await?;
         self.write_manifest(&snapshot).await;
         let storages = snapshot.copies.iter().map(|copy| copy.storage.as_str());
         let storages: Vec<&str> = storages.collect();

@@ -16,7 +16,7 @@ use quorate_object_storage::{Digest, Recipients, SnapshotName, Storage};
 use serde_json::json;
 use uuid::fmt::Hyphenated;
 
-use super::{DIRECTORY, digest};
+use super::{DIRECTORY, digest, plan::distinct_names};
 use crate::{ControlError, CopyState, Result, Snapshot, Snapshots};
 
 /// How long the list shows a snapshot that no longer exists. The audit log has it for longer.
@@ -123,7 +123,7 @@ impl Snapshots {
                 let content = digest(file.clone())
                     .await
                     .map_err(ControlError::file(&file))?;
-                self.write_encrypted(monitor.name(), &file, &content)
+                self.write_encrypted(monitor.name(), &file, &content, &[])
                     .await?;
                 tokio::fs::remove_file(&file)
                     .await
@@ -134,19 +134,24 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Writes `FILE.age`, unless the cluster has no keys.
+    /// Writes `FILE.age`, unless there are no keys: neither those of the cluster, nor `earlier_keys`.
     async fn write_encrypted(
         &self,
         cluster: &ClusterName,
         file: &Path,
         content: &Digest,
+        earlier_keys: &[String],
     ) -> Result<Option<(PathBuf, Digest)>> {
         let failed = |why: String| ControlError::file(file)(std::io::Error::other(why));
         let keys = self
             .plan
             .get()
             .encrypt_to(self.monitor.scope(cluster).get());
-        let Some(recipients) = Recipients::parse(keys).map_err(failed)? else {
+        let all = distinct_names(keys.iter().chain(earlier_keys));
+        // Post-quantum keys cannot be combined with the others that they may have replaced.
+        let recipients =
+            Recipients::parse(all).or_else(|why| Recipients::parse(keys)?.ok_or(why).map(Some));
+        let Some(recipients) = recipients.map_err(failed)? else {
             return Ok(None);
         };
         let target = file.with_extension("snap.age");
@@ -167,16 +172,20 @@ impl Snapshots {
         snapshot.file.as_deref().filter(|_| is_allowed)
     }
 
-    /// Replaces the file of a listed snapshot with an encrypted one, if a schedule of its cluster has keys.
-    /// Completes an interrupted attempt.
-    pub(super) async fn encrypt_file(&self, snapshot: &mut Snapshot) -> Result<()> {
+    /// Replaces the file of a listed snapshot with an encrypted one, if a schedule of its cluster has keys,
+    /// or there are `earlier_keys`. Completes an interrupted attempt.
+    pub(super) async fn encrypt_file(
+        &self,
+        snapshot: &mut Snapshot,
+        earlier_keys: &[String],
+    ) -> Result<()> {
         let Some(content) = snapshot.content().filter(|_| snapshot.file.is_some()) else {
             return Ok(());
         };
         let plain = self.file_named(&snapshot.cluster, &snapshot.id);
         if snapshot.encrypted.is_none() {
             let Some(written) = self
-                .write_encrypted(&snapshot.cluster, &plain, &content)
+                .write_encrypted(&snapshot.cluster, &plain, &content, earlier_keys)
                 .await?
             else {
                 return Ok(());

@@ -68,10 +68,14 @@ impl Snapshots {
             storages.extend(copies.map(|copy| copy.storage.clone()));
             status.failure = storages.iter().find_map(|it| failed_copy(&snapshots, it));
         }
-        let (plan, scope) = (self.plan.get(), monitor.scope());
-        let schedules = plan.covering(scope.get());
-        let to_delete =
-            schedules.map(|it| (it.name.clone(), self.deleted_by_next_run(it, &snapshots)));
+        let rules = self.rules(monitor);
+        let schedules = rules.plan.covering(rules.scope.get());
+        let to_delete = schedules.map(|it| {
+            (
+                it.name.clone(),
+                rules.deleted_by_next_run(it, &snapshots, now),
+            )
+        });
         let summary = Summary {
             recent: snapshots
                 .iter()

@@ -234,3 +234,69 @@ async fn rejection_is_recorded_and_an_issue_until_corrected() {
     test.reload(|_| {}).await.unwrap();
     assert_eq!(codes(), []);
 }
+
+#[tokio::test]
+async fn running_snapshot_keeps_removed_keys() {
+    const KEY: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+    let (test, folder) = (Reloading::start().await, tempfile::tempdir().unwrap());
+    let fixture = &test.fixture;
+    let with_storage = |it: &mut Reload| it.storage = vec![storage("backups", folder.path())];
+    let with_keys = |it: &mut Reload| {
+        with_storage(it);
+        it.schedules = vec![schedule("nightly", "backups")];
+        it.schedules[0].encrypt_to = vec![KEY.to_owned()];
+    };
+    test.reload(with_keys).await.unwrap();
+    fixture.cluster.next_change(Fault::Held);
+    let change = fixture.ask(&fixture.ada, &Action::Snapshot).await.unwrap();
+    until("the request is sent", || async {
+        fixture.cluster.sent().pop()
+    })
+    .await;
+    test.reload(with_storage).await.unwrap();
+    fixture.cluster.carry_out();
+    let outcome = fixture.ended(&change).await.outcome.unwrap();
+    assert!(outcome.contains("backups (encrypted)"), "{outcome}");
+}
+
+#[tokio::test]
+async fn stricter_rule_cancels_plan_that_awaits_approval() {
+    let test = Reloading::start().await;
+    let fixture = &test.fixture;
+    test.reload(|it| it.approvals.rules = vec![rule(1)])
+        .await
+        .unwrap();
+    let plan = submit(fixture, &replace("n3")).await;
+    test.reload(|it| it.approvals.rules = vec![rule(2)])
+        .await
+        .unwrap();
+    let (bob, reason) = (
+        crate::approvals::approver("bob"),
+        crate::approvals::because("checked"),
+    );
+    let refused = fixture.control.plans.approve(&bob, &plan.id, &reason).await;
+    let refused = refused.unwrap_err().to_string();
+    assert!(refused.contains("require 2 approvals"), "{refused}");
+    wait_for_state(fixture, &plan, PlanState::Cancelled).await;
+}
+
+#[tokio::test]
+async fn read_only_does_not_hand_open_work_to_another_name() {
+    let test = Reloading::start().await;
+    let plan = submit(&test.fixture, &replace("n3")).await;
+    let brake = |it: &mut Reload| it.clusters[0].registration.read_only = true;
+    let second_name = |it: &mut Reload| {
+        let (directory, driver) = (test.fixture.directory.path(), test.fixture.cluster.driver());
+        it.clusters
+            .extend(settings_with(directory, driver).clusters);
+        it.clusters[1].registration.name = "green".into();
+        brake(it);
+    };
+    // In one reload, and then in two.
+    for _ in 0..2 {
+        let refused = test.reload(second_name).await.unwrap_err().to_string();
+        assert!(refused.contains(&plan.id), "{refused}");
+        test.reload(brake).await.unwrap();
+    }
+    test.reload(|_| {}).await.unwrap();
+}

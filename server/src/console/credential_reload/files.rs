@@ -67,10 +67,14 @@ impl Files {
         connected.map_err(|why| self.fail(why)).ok()?
     }
 
+    pub const fn is_connected(&self) -> bool {
+        self.in_use.is_some()
+    }
+
     /// A single failure is no issue while a credential is in use: a key may be written before its certificate.
     pub fn note(&self) -> Option<Note> {
         let (why, is_repeated) = self.problem.clone()?;
-        let has_earlier = self.in_use.is_some();
+        let has_earlier = self.is_connected();
         (is_repeated || !has_earlier).then_some(Note::CredentialUnreadable { why, has_earlier })
     }
 

@@ -14,10 +14,14 @@ use quorate_domain::{
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
 use tokio::sync::watch;
+use url::Url;
+
+use super::files::Files;
 
 /// Delegates to the group's driver, which is created again when the program's driver was replaced.
 pub struct GroupDriver {
     current: Arc<RwLock<Arc<dyn Driver>>>,
+    files: Arc<Mutex<Files>>,
     group: String,
     connected: Mutex<Connected>,
 }
@@ -29,11 +33,16 @@ struct Connected {
 }
 
 impl GroupDriver {
-    pub fn new(current: &Arc<RwLock<Arc<dyn Driver>>>, group: &str) -> Option<Self> {
+    pub fn new(
+        current: &Arc<RwLock<Arc<dyn Driver>>>,
+        files: &Arc<Mutex<Files>>,
+        group: &str,
+    ) -> Option<Self> {
         let program = Arc::clone(&current.read());
         let driver = program.group(group)?;
         Some(Self {
             current: Arc::clone(current),
+            files: Arc::clone(files),
             group: group.to_owned(),
             connected: Mutex::new(Connected { program, driver }),
         })
@@ -58,7 +67,18 @@ impl Driver for GroupDriver {
     }
 
     async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
-        self.driver().poll(depth, deadline).await
+        // Under one lock, so that the note describes this driver. It explains an empty poll; other
+        // problems of the files are issues of the program only.
+        let (driver, note) = {
+            let files = self.files.lock();
+            (
+                self.driver(),
+                files.note().filter(|_| !files.is_connected()),
+            )
+        };
+        let mut observation = driver.poll(depth, deadline).await;
+        observation.notes.extend(note);
+        observation
     }
 
     async fn apply(&self, step: &Step, place: &SnapshotTarget) -> Applied {
@@ -75,6 +95,10 @@ impl Driver for GroupDriver {
 
     fn seeds(&self) -> Vec<String> {
         self.driver().seeds()
+    }
+
+    fn set_fallback_addresses(&self, addresses: &[Url]) {
+        self.driver().set_fallback_addresses(addresses);
     }
 
     fn pushes(&self) -> Option<watch::Receiver<u64>> {

@@ -166,3 +166,22 @@ async fn reloads_valid_token_and_ignores_invalid_one() {
     *file.lock() = Ok("third".to_owned());
     uses(&*driver, "third").await;
 }
+
+#[tokio::test]
+async fn group_waits_for_first_readable_token() {
+    let file = Arc::new(Mutex::new(Err("it is gone".to_owned())));
+    let shared = Arc::clone(&file);
+    let read: Read = Box::new(move || shared.lock().clone().map(connection));
+    let every = Duration::from_millis(2);
+    let driver =
+        ReloadingDriver::every(every, Files::new(read, test_driver), Kind::Agent, &[]).unwrap();
+    let group = driver.group("7").unwrap();
+    let note = quorate_domain::observation::Note::CredentialUnreadable {
+        why: "it is gone".to_owned(),
+        has_earlier: false,
+    };
+    assert_eq!(group.poll(Depth::Complete, every).await.notes, [note]);
+    *file.lock() = Ok("first");
+    driver.read_files();
+    uses(&*group, "first in 7").await;
+}

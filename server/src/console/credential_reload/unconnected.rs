@@ -1,6 +1,6 @@
 //! The driver of a cluster whose credentials have never been readable. It sends nothing.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use quorate_domain::{
@@ -43,6 +43,14 @@ impl Driver for Unconnected {
 
     async fn confirm_replication(&self, _: &[MemberId], _: Duration) -> Option<Vec<MemberId>> {
         Some(Vec::new())
+    }
+
+    /// Without a driver, open work on a group would end as if its cluster were no longer configured.
+    fn group(&self, _: &str) -> Option<Arc<dyn Driver>> {
+        match self.0 {
+            Kind::Agent => Some(Arc::new(Self(self.0))),
+            _ => None,
+        }
     }
 
     async fn diagnose(&self) -> Vec<Diagnosis> {

@@ -143,3 +143,24 @@ async fn missing_credential_is_the_issue_of_its_cluster() {
     until("the missing file is an issue", 30, issue).await;
     program.wait_for_view("a", "a leader", is_led).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn server_with_earlier_data_dir_gets_sighup() {
+    let program = Program::start(&simulated("blue"), &[]).await;
+    let (file, data) = (program.path("quorate.toml"), program.path("data"));
+    let text = fs::read_to_string(&file).unwrap();
+    fs::write(&file, text.replace(&data, &program.path("moved"))).unwrap();
+    let (code, output) = program.reload().await;
+    assert!(code == 1 && output.contains("SIGHUP"), "{output}");
+
+    let pid = program.pid().to_string();
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let output = command
+        .args(["reload", "--config", &file, "--pid", &pid])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let issue = async || advice(&program, "restart-needed").await;
+    let found = until("the server has reloaded", 30, issue).await;
+    assert!(found.contains("server.data_dir"), "{found}");
+}

@@ -9,9 +9,10 @@ use quorate_domain::{
     approval::{self, Act, Stage},
     audit::EntryKind,
     change::{self, PreviewBasis},
+    health::{FindingCode, Severity},
     job::{Change, ChangeState, StepState},
     permission::Permission,
-    preflight::{self, Check, Level, ReasonCode},
+    preflight::{self, Axis, Check, Level, ReasonCode},
     view::ClusterView,
 };
 use serde_json::Value;
@@ -197,6 +198,15 @@ pub(super) fn missing_status(view: &ClusterView, action: &Action) -> Vec<Check> 
             ReasonCode::NotPolledYet | ReasonCode::PollTooOld
         )
     });
+    // Without any credential, a poll asks no member.
+    let unreadable = view.finding(FindingCode::CredentialUnreadable);
+    let unpolled = unreadable.filter(|it| it.severity == Severity::Critical);
+    checks.extend(unpolled.map(|it| Check {
+        code: ReasonCode::NotPolledYet,
+        level: Level::Refuse,
+        axis: Axis::Availability,
+        text: it.text.clone(),
+    }));
     checks
 }
 

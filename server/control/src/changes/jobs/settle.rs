@@ -65,6 +65,7 @@ async fn run(changes: Changes, change: Change) {
             changes: changes.clone(),
             monitor,
             id: change.id.clone(),
+            snapshot_keys: Vec::new(),
         };
         let view = tokio::select! {
             view = job.next_view_with_result(&change) => view,

@@ -55,12 +55,15 @@ impl EventLog {
         let most = u32::try_from(IN_MEMORY).unwrap_or(u32::MAX);
         let known = self.table.newest(group, most).await;
         let mut recent = self.recent.lock();
-        let mut list: VecDeque<Event> = recent.opening.remove(group).unwrap_or_default();
-        let known = known?;
-        let oldest = list.back().map_or(u64::MAX, |event| event.id);
-        list.extend(known.into_iter().filter(|event| event.id < oldest));
+        let arrived = recent.opening.remove(group).unwrap_or_default();
+        let mut list = known?;
+        list.extend(arrived);
+        // An event after the removal of a cluster begins a timeline without the stored ones.
+        list.extend(recent.by_cluster.remove(group).unwrap_or_default());
+        list.sort_by_key(|event| std::cmp::Reverse(event.id));
+        list.dedup_by_key(|event| event.id);
         list.truncate(IN_MEMORY);
-        recent.by_cluster.entry(group.clone()).or_insert(list);
+        recent.by_cluster.insert(group.clone(), list.into());
         Ok(())
     }
 
@@ -164,6 +167,21 @@ mod tests {
         for name in &others {
             assert_eq!(stored.newest(name, 9).await.unwrap().len(), 1, "{name}");
         }
+    }
+
+    #[tokio::test]
+    async fn event_after_removal_does_not_hide_earlier_ones() {
+        let (_folder, _stored, log, mut waiting) = log().await;
+        let (name, (_, at, what)) = (ClusterName::from("many"), agreed(0));
+        log.add(&name, at, vec![what.clone()]);
+        log.close(&name);
+        log.add(&name, at, vec![what]);
+        write(&log, &mut waiting).await;
+        // Nobody would answer a flush.
+        drop(waiting);
+        log.open(&name).await.unwrap();
+        let events = log.newest(&[name], 9).await.unwrap();
+        assert_eq!(events.iter().map(|it| it.id).collect::<Vec<_>>(), [2, 1]);
     }
 
     #[tokio::test]
