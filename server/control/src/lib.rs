@@ -23,6 +23,7 @@ mod monitor;
 mod notify;
 mod plans;
 mod reload;
+mod reloaded;
 mod settings;
 mod snapshots;
 #[cfg(feature = "test-hooks")]
@@ -98,7 +99,8 @@ pub use quorate_audit_report::Language;
 pub use quorate_domain::operator::Operator;
 pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;
-pub use reload::{Reload, Reloaded};
+pub use reload::Reload;
+pub use reloaded::Reloaded;
 pub use settings::Settings;
 pub use snapshots::{
     DIRECTORY as SNAPSHOT_DIRECTORY, HeldSnapshots, SnapshotLimits, SnapshotSchedule, Snapshots,

@@ -13,7 +13,7 @@ use tokio::sync::OwnedRwLockWriteGuard;
 
 use crate::{
     ApprovalPolicy, ClusterSetup, Control, ControlError, DefragmentSchedule, NotificationReceiver,
-    Result, SnapshotLimits, SnapshotSchedule,
+    Reloaded, Result, SnapshotLimits, SnapshotSchedule,
     monitor::{
         ClusterMonitor,
         clusters::{self, CheckedSetup},
@@ -21,10 +21,6 @@ use crate::{
         store::SavedClusterState,
     },
 };
-
-mod summary;
-
-pub use summary::Reloaded;
 
 const ACTION: &str = "configuration_reloaded";
 

@@ -25,6 +25,17 @@ const NAMED: [(&str, &str); 4] = [
     ("storage", "storage"),
 ];
 
+/// All keys that are set, to compare configurations.
+#[derive(Clone)]
+pub struct Keys(pub Table);
+
+/// The other fields of a configuration show their effect.
+impl std::fmt::Debug for Keys {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str("Keys")
+    }
+}
+
 impl Configuration {
     /// What differs from the configuration of the last reload, and from that of the start.
     #[must_use]
@@ -53,7 +64,7 @@ impl Configuration {
     /// The keys and named blocks that a reload applies, or those that it does not.
     fn items(&self, are_reloaded: bool) -> BTreeMap<String, &Value> {
         let mut items = BTreeMap::new();
-        for (name, value) in &self.keys {
+        for (name, value) in &self.keys.0 {
             if RELOADED.contains(&name.as_str()) == are_reloaded {
                 add_items(&mut items, name.clone(), value);
             }

@@ -154,8 +154,7 @@ pub struct Configuration {
     pub notify: Vec<Receiver>,
     /// Start of the digest of all keys that are set, for the audit entry of a start.
     pub version: String,
-    /// All keys that are set, to compare configurations.
-    keys: Table,
+    keys: difference::Keys,
 }
 
 impl Configuration {
@@ -313,7 +312,7 @@ impl Configuration {
                 approvals,
                 notify,
                 version: version(&keys),
-                keys,
+                keys: difference::Keys(keys),
             }),
             _ => Err(problems.into_error()),
         }

@@ -163,7 +163,7 @@ async fn unreadable_rows_are_skipped_and_reported() {
         let rows = format!(
             "INSERT OR REPLACE INTO clusters (cluster, membership, summary, addresses)
                  VALUES ('sim', {value}, {value}, {value});
-             INSERT INTO events (cluster, document) VALUES ('sim', {value});
+             INSERT INTO events (cluster, kind, document) VALUES ('sim', 'issue', {value});
              INSERT INTO changes (id, cluster, final, slot, document)
                  VALUES ('open', 'sim', 0, 0, {value}), ('ended', 'sim', 1, 0, {value});
              INSERT INTO maintenance (id, cluster, open, document, requester)
