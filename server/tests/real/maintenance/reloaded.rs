@@ -41,7 +41,7 @@ fn additions(number: usize, folder: &str) -> String {
          [[storage]]\nname = \"{name}\"\nurl = \"file://{folder}/{name}\"\n\
          [[snapshots.schedules]]\nname = \"{name}\"\nclusters = [\"real\"]\ncron = \"0 0 29 2 *\"\n\
          storage = [\"{name}\"]\n\
-         [[notify]]\nname = \"{name}\"\nkind = \"webhook\"\nurl = \"http://127.0.0.1:1/\"\n",
+         [[notify]]\nname = \"{name}\"\nto = \"webhook\"\nurl = \"http://127.0.0.1:1/\"\n",
         seconds = 10 + number % 7,
     )
 }
