@@ -39,7 +39,7 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
   const served = await ownConsole(NAMES.map((name) => clusters[name].table(name)).join("\n\n"));
   const page = await signedIn(served, { viewport: { width: 1440, height: 900 } });
   const cluster = new ClusterPage(page);
-  const banner = page.locator(".banner");
+  const banner = page.locator(".banner:not(dialog *)");
 
   const openHealthy = async (name: Name) => {
     await cluster.open(served.address, name);
