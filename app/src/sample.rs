@@ -272,6 +272,7 @@ pub fn summary(name: &str, view: &ClusterView) -> ClusterSummary {
             .get(3)
             .map(|m| m.lag_history.clone())
             .unwrap_or_default(),
+        work: None,
     }
 }
 

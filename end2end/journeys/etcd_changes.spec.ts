@@ -42,7 +42,7 @@ test("runs all changes on etcd", async ({ etcd, ownConsole, signedIn }) => {
   expect(added.name).toBe("");
 
   await test.step("the added member shows as not started", async () => {
-    await expect(cluster.row(added.id)).toContainText("Not started", LONG);
+    await expect(cluster.row(new URL(etcd.spare.peer).host)).toContainText("Not started", LONG);
     await checkAccessibility(page, "etcd-not-started");
   });
 

@@ -26,7 +26,7 @@ test("one voter at a time is in maintenance, until it replicates again", { tag: 
     await expect(cluster.dialog).toBeHidden(LONG);
     expect((await demo.waitForLeader()).member).not.toBe(first);
     await expect(cluster.row(first)).toContainText("In maintenance");
-    await expect(banners).toContainText(/admin until .* UTC: Kernel update/);
+    await expect(banners).toContainText(/Kernel update · requested by \S*admin · until .* UTC/);
   });
 
   await test.step("its stop raises no alarm", async () => {

@@ -48,7 +48,7 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
   };
 
   /** Starts on the cluster's page, and ends on the fleet's. */
-  const checkPages = async (name: Name, tone: string, tag: RegExp) => {
+  const checkPages = async (name: Name, tone: string, tag: RegExp, issue: string) => {
     await expectTone(tone, page.locator("header .ring"), cluster.summary.locator("strong"));
     await expect(banner).toHaveCount(1);
     const tops = await page.locator("header .head-actions .act > .button").evaluateAll((all) => all.map((it) => it.getBoundingClientRect().top));
@@ -59,6 +59,7 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
     await expect(liveStatus(page)).toBeVisible();
     const row = page.locator(`tr[data-cluster="${name}"]`);
     await expect(row.locator(".tag")).toHaveText(tag, LONG);
+    await expect(row.locator(".fleet-issue")).toContainText(issue, LONG);
     await expectTone(tone, row.locator(".ring"), row.locator(".tag"));
     await checkAccessibility(page, `trouble-${name}-fleet`);
   };
@@ -75,13 +76,13 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
     await expect(dialog.getByText("Ready", { exact: true })).toBeVisible(LONG);
     await dialog.getByLabel(/^Reason/).fill("Kernel update");
     await dialog.getByRole("button", { name: "Start", exact: true }).click();
-    await expect(banner).toContainText("In maintenance", LONG);
+    await expect(banner).toContainText("In maintenance: n2.", LONG);
     await clusters["in-maintenance"].kill("n2");
     await expect(cluster.row("n2")).toContainText("Unreachable", LONG);
     await expectTone("tone-plain", banner);
     await expect(page.locator(":is(.issues, .cluster-main) .tone-bad")).toHaveCount(0);
     await expectTableOnFirstScreen();
-    await checkPages("in-maintenance", "tone-warn", /0 failures/);
+    await checkPages("in-maintenance", "tone-warn", /0 failures/, "In maintenance: n2.");
   });
 
   await test.step("during a plan", async () => {
@@ -96,8 +97,9 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
     await expect(page.getByRole("region", { name: "Issues" })).not.toContainText("Add a member");
     await expect(cluster.button("Add learner")).toHaveAccessibleDescription(/is running/);
     await expect(page.getByText("Wait for it, or pause it").filter({ visible: true })).toHaveCount(1);
+    await expect(cluster.row(new URL(etcd.spare.peer).host)).toContainText("Not started", LONG);
     await expectTableOnFirstScreen();
-    await checkPages("in-plan", "tone-warn", /0 failures/);
+    await checkPages("in-plan", "tone-warn", /0 failures/, "Replace n2");
   });
 
   await test.step("without a quorum", async () => {
@@ -109,7 +111,7 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
     await expect(cluster.row("n1")).toContainText("Running, no leader", LONG);
     await expect(cluster.row("n1").locator(".tone-bad")).toHaveCount(0);
     await expect(page.locator("header .ring .arc-silent")).toHaveCount(2);
-    await checkPages("no-quorum", "tone-bad", /No quorum/);
+    await checkPages("no-quorum", "tone-bad", /No quorum/, "n2 and n3 do not respond");
   });
 
   await test.step("split", async () => {
@@ -117,7 +119,8 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
     await clusters.split.restoreEachAlone();
     await expect(banner).toContainText("3 separate clusters take writes", LONG);
     await expect(cluster.summary).toContainText("The cluster has split");
+    await expect(page.getByText("Each side may have its own leader.")).toBeVisible(LONG);
     await expectTone("tone-bad", banner);
-    await checkPages("split", "tone-bad", /Split/);
+    await checkPages("split", "tone-bad", /Split/, "The cluster has split");
   });
 });

@@ -88,6 +88,9 @@ pub async fn page_state(
             state.changes = json(&changes);
             state.events =
                 activity::digest(&control.monitor.events(operator, Some(name), 30).await?);
+            for item in &mut state.events {
+                item.title = without_cluster(&item.title, name).to_owned();
+            }
         }
         Topic::Changes => {
             state.changes = json(&control.changes.list(operator, None, None, 100).await?.items);
@@ -134,7 +137,18 @@ fn maintenance_of(control: &Control, operator: &Operator, view: &ClusterView) ->
     let mut open = control.maintenance.open(operator);
     open.retain(|it| it.members.iter().any(|member| member.cluster == view.name));
     open.retain(|it| plan.is_none() || it.plan.as_ref() != plan);
+    for maintenance in &mut open {
+        maintenance.title = without_cluster(&maintenance.title, view.name.as_str()).to_owned();
+    }
     open
+}
+
+/// A title for the cluster's own page: "n2 is unreachable" for "keys: n2 is unreachable", and "n2" for
+/// "n2 in keys".
+fn without_cluster<'a>(title: &'a str, cluster: &str) -> &'a str {
+    let rest = title.strip_prefix(&format!("{cluster}: "));
+    rest.or_else(|| title.strip_suffix(&format!(" in {cluster}")))
+        .unwrap_or(title)
 }
 
 /// Removes what the banners of a plan and of `shown` already say.
@@ -245,6 +259,11 @@ fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
         finding.next_steps.clear();
         finding.restriction = None;
     }
+    // The cause instead of its symptom, as in the cluster's banner.
+    let symptom = row.findings.first_mut().filter(|it| it.muted);
+    if let Some((symptom, cause)) = symptom.zip(row.work.take()) {
+        symptom.text = cause;
+    }
     row
 }
 
@@ -295,6 +314,8 @@ async fn view_of(
         view.leader_sentence.clear();
     }
     for member in &mut view.members {
+        // Pages refer to members by ID, so the name is only displayed.
+        member.name = member.label().to_owned();
         member.lag_history = chart_points(&member.lag_history);
     }
     Ok(view)
@@ -325,5 +346,30 @@ mod tests {
         let row = list_row(&cluster);
         assert_eq!((row.age_ms, row.name.as_str()), (None, "blue"));
         assert!(row.findings.len() <= 1 && row.leader.votes.is_empty());
+    }
+
+    #[test]
+    fn row_shows_the_cause_of_a_muted_finding() {
+        const CAUSE: &str = "In maintenance: n2.";
+        let mut cluster = sample::summary("blue", &sample::view());
+        cluster.work = Some(CAUSE.to_owned());
+        assert_eq!(
+            list_row(&cluster).findings[0].text,
+            cluster.findings[0].text
+        );
+        cluster.findings[0].muted = true;
+        assert_eq!(list_row(&cluster).findings[0].text, CAUSE);
+    }
+
+    #[test]
+    fn titles_do_not_repeat_the_cluster_on_its_page() {
+        for (title, shown) in [
+            ("keys: n2 is unreachable", "n2 is unreachable"),
+            ("zone a in keys", "zone a"),
+            ("keys lost its quorum", "keys lost its quorum"),
+            ("keys/7: No leader", "keys/7: No leader"),
+        ] {
+            assert_eq!(without_cluster(title, "keys"), shown);
+        }
     }
 }

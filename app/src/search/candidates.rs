@@ -155,7 +155,7 @@ impl Cluster<'_> {
     fn member(&self, member: &MemberView) -> Vec<Candidate> {
         let (view, name) = (self.view, self.view.name.as_str());
         let api_address = member.api_address.as_deref().unwrap_or_default();
-        let keywords = format!("{name} {} {api_address}", member.address);
+        let keywords = format!("{name} {} {api_address} {}", member.address, member.name);
         let page = with_query(&cluster_path(name), &[("member", member.id.to_string())]);
         let role = match view.is_led_by(&member.id) {
             true => common::LEADER,
@@ -163,14 +163,14 @@ impl Cluster<'_> {
         };
         let place = Candidate::new(
             Category::Member,
-            &member.name,
+            member.label(),
             &keywords,
             Destination::Page(page),
         );
         let mut all = vec![place.with_detail(words::detail(&[name, role, &member.address]))];
         let target = Some(Target {
             id: &member.id,
-            name: &member.name,
+            name: member.label(),
             address: &member.address,
         });
         // Moving leadership away from the leader is among the actions of the cluster.

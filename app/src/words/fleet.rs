@@ -196,7 +196,7 @@ pub fn highest_lag(fleet: &[ClusterSummary]) -> (String, String) {
     let known = fleet.iter().filter_map(|row| Some((row.worst_lag?, row)));
     match known.max_by_key(|(lag, _)| *lag) {
         None => (LAG_UNKNOWN.to_owned(), "no leader reports it".to_owned()),
-        Some((0, _)) => ("0".to_owned(), "all members are in sync".to_owned()),
+        Some((0, _)) => ("0".to_owned(), "no member is known to lag".to_owned()),
         Some((lag, row)) => (number(lag), format!("entries in {}", row.name)),
     }
 }
@@ -349,6 +349,8 @@ mod tests {
     fn highest_lag_names_its_cluster() {
         let mut fleet = vec![with(Verdict::Ok, 1), with(Verdict::Ok, 1)];
         assert_eq!(highest_lag(&fleet).0, "0");
+        fleet[1].worst_lag = None;
+        assert_eq!(highest_lag(&fleet).1, "no member is known to lag");
         fleet[1].worst_lag = Some(1_870);
         assert_eq!(
             highest_lag(&fleet),

@@ -116,17 +116,20 @@ pub fn without_commands(text: &str) -> String {
 #[must_use]
 pub fn requested(maintenance: &Maintenance) -> String {
     let (by, request) = (&maintenance.requested_by.name, &maintenance.request);
-    let verb = if request.force { "Forced" } else { "Requested" };
-    let who = who_and_why(by, &request.reason, maintenance.until);
-    format!("{verb} by {who}")
+    let verb = if request.force { "forced" } else { "requested" };
+    who_and_why(
+        &format!("{verb} by {by}"),
+        &request.reason,
+        maintenance.until,
+    )
 }
 
-/// "operator-1 until 2026-11-21 14:02:52 UTC: Kernel update"
+/// "Kernel update · operator-1 · until 2026-11-21 14:02:52 UTC"
 #[must_use]
 pub fn who_and_why(by: &str, reason: &str, until: Option<Timestamp>) -> String {
     match until {
-        Some(until) => format!("{by} until {}: {reason}", until.in_words()),
-        None => format!("{by}: {reason}"),
+        Some(until) => format!("{reason} · {by} · until {}", until.in_words()),
+        None => format!("{reason} · {by}"),
     }
 }
 

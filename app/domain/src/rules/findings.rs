@@ -27,17 +27,7 @@ pub(crate) mod work;
 /// All findings, most urgent first.
 pub(crate) fn findings(status: &ClusterStatus<'_>) -> Vec<Finding> {
     let mut found = Vec::new();
-    // A poll that asked no member is no evidence about them.
-    let is_unpolled = |it: &Note| {
-        matches!(
-            it,
-            Note::CredentialUnreadable {
-                has_earlier: false,
-                ..
-            }
-        )
-    };
-    if !status.observation.notes.iter().any(is_unpolled) {
+    if !is_unpolled(status) {
         cluster_findings(status, &mut found);
         for member in &status.members {
             member::member_findings(status, member, &mut found);
@@ -61,14 +51,33 @@ pub(crate) fn findings(status: &ClusterStatus<'_>) -> Vec<Finding> {
     let nodes = status.observation.nodes.iter();
     let causes: Vec<FindingCode> = nodes.filter_map(|it| access::cause(status, it)).collect();
     let is_symptom = |finding: &Finding| !causes.contains(&finding.code);
+    let place = |finding: &Finding| {
+        let mut members = status.members.iter();
+        members.position(|it| Some(&it.member.id) == finding.member.as_ref())
+    };
     found.sort_by(|a, b| {
         b.severity
             .cmp(&a.severity)
             .then(is_symptom(a).cmp(&is_symptom(b)))
             .then(a.code.cmp(&b.code))
+            .then_with(|| place(a).cmp(&place(b)))
             .then(a.member.cmp(&b.member))
     });
     found
+}
+
+/// A poll that asked no member is no evidence about them.
+pub(crate) fn is_unpolled(status: &ClusterStatus<'_>) -> bool {
+    let mut notes = status.observation.notes.iter();
+    notes.any(|it| {
+        matches!(
+            it,
+            Note::CredentialUnreadable {
+                has_earlier: false,
+                ..
+            }
+        )
+    })
 }
 
 /// When each current finding began, by [`finding_key`].

@@ -4,7 +4,7 @@
 use crate::rules::{
     findings,
     observe::{
-        leader::CLAIM_HOLDS_MS,
+        leader::{self, CLAIM_HOLDS_MS},
         readiness::{self, Evidence},
         status::{ClusterStatus, MemberStatus},
         traffic::zone_round_trips,
@@ -69,6 +69,7 @@ pub fn summary(view: &ClusterView) -> ClusterSummary {
             .map(|member| PictureMember::of(member, false))
             .collect(),
         lag_history: worst_lag_history(view),
+        work: text::open_work(view),
     }
 }
 
@@ -168,7 +169,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
         let names: Vec<&str> = reserved.map(|it| it.member.name.as_str()).collect();
         text::with_maintenance(text::cluster_sentence(&view.quorum), &names)
     };
-    view.leader_sentence = leader_sentence(status);
+    view.leader_sentence = leader_sentence(status, &found);
     view.verdict = findings::verdict(status, &found);
     view.leader = status.leader.clone();
     view.members = status
@@ -207,9 +208,41 @@ fn title(observation: &Observation) -> String {
     }
 }
 
-fn leader_sentence(status: &ClusterStatus<'_>) -> String {
+fn why_leader_is_unknown(status: &ClusterStatus<'_>, found: &[Finding]) -> text::WhyUnknown {
+    let is_split = |it: &Finding| it.code == FindingCode::ClusterSplit && it.member.is_none();
+    let is_silent = |it: &MemberStatus<'_>| {
+        matches!(
+            it.report.map(|report| &report.answer),
+            Some(Answer::Silent(_))
+        )
+    };
+    let voters = status.members.iter().filter(|it| it.member.role.votes());
+    let may_respond = voters.filter(|it| !is_silent(it)).count();
+    let majority = status.quorum.majority;
+    if found.iter().any(is_split) {
+        text::WhyUnknown::Split
+    } else if found
+        .iter()
+        .any(|it| it.code == FindingCode::ClusterReplaced)
+    {
+        text::WhyUnknown::Replaced
+    } else if findings::is_unpolled(status) {
+        text::WhyUnknown::NoCredential
+    } else if status.members.is_empty() {
+        text::WhyUnknown::NoMembership
+    } else if u32::try_from(may_respond).is_ok_and(|count| count < majority) {
+        text::WhyUnknown::Silent
+    } else if status.quorum.answering >= majority {
+        text::WhyUnknown::Slow
+    } else {
+        text::WhyUnknown::Unreported
+    }
+}
+
+fn leader_sentence(status: &ClusterStatus<'_>, found: &[Finding]) -> String {
+    let polled = leader::leader(status.observation, status.observation.taken_at).member;
     let leader = &status.leader;
-    let last = leader.member.as_ref().or(status.memory.leader.as_ref());
+    let last = leader.member.as_ref().or(polled.as_ref());
     text::leader_sentence(&text::Leading {
         leader,
         name: last.map(|id| status.name(id)),
@@ -223,6 +256,7 @@ fn leader_sentence(status: &ClusterStatus<'_>) -> String {
         names: &findings::named_leaders(status),
         age_ms: status.age_ms(),
         is_old: status.age_ms() > CLAIM_HOLDS_MS,
+        why_unknown: why_leader_is_unknown(status, found),
     })
 }
 

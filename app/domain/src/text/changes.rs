@@ -42,32 +42,32 @@ pub fn change_title(view: &ClusterView, action: &Action) -> String {
             format!("Add {id} at {address} as a learner to {cluster}")
         }
         Action::Promote { member } => {
-            format!("Promote {} to voter in {cluster}", view.name_of(member))
+            format!("Promote {} to voter in {cluster}", view.label_of(member))
         }
         Action::Demote { member } => {
-            format!("Demote {} to learner in {cluster}", view.name_of(member))
+            format!("Demote {} to learner in {cluster}", view.label_of(member))
         }
-        Action::Remove { member } => format!("Remove {} from {cluster}", view.name_of(member)),
+        Action::Remove { member } => format!("Remove {} from {cluster}", view.label_of(member)),
         Action::Transfer {
             member: Some(member),
         } => {
             format!(
                 "Transfer leadership of {cluster} to {}",
-                view.name_of(member)
+                view.label_of(member)
             )
         }
         Action::Transfer { member: None } => match &view.leader.member {
             Some(leader) => {
                 format!(
                     "Transfer leadership of {cluster} away from {}",
-                    view.name_of(leader)
+                    view.label_of(leader)
                 )
             }
             None => format!("Transfer leadership of {cluster}"),
         },
         Action::Snapshot => format!("Take a snapshot of {cluster}"),
         Action::Defragment { member } => {
-            format!("Defragment {} of {cluster}", view.name_of(member))
+            format!("Defragment {} of {cluster}", view.label_of(member))
         }
         Action::CheckIntegrity => format!("Check the integrity of {cluster}"),
         Action::Compact => format!("Compact old revisions of {cluster}"),
@@ -85,24 +85,24 @@ pub fn request(view: &ClusterView, action: &Action) -> String {
     }
     match action {
         Action::AddLearner { address, .. } => format!("to add {address} as a learner"),
-        Action::Promote { member } => format!("to make {} a voter", view.name_of(member)),
-        Action::Demote { member } => format!("to make {} a learner", view.name_of(member)),
+        Action::Promote { member } => format!("to make {} a voter", view.label_of(member)),
+        Action::Demote { member } => format!("to make {} a learner", view.label_of(member)),
         Action::Remove { member } => {
             format!(
                 "to remove {} from the Raft configuration",
-                view.name_of(member)
+                view.label_of(member)
             )
         }
         Action::Transfer {
             member: Some(member),
         } => {
-            format!("to transfer leadership to {}", view.name_of(member))
+            format!("to transfer leadership to {}", view.label_of(member))
         }
         Action::Transfer { member: None } => "to make the leader step down".to_owned(),
         Action::Snapshot if view.groups.is_some() => "for a snapshot of every group".to_owned(),
         Action::Snapshot => "for a snapshot of the leader's state".to_owned(),
         Action::Defragment { member } => {
-            format!("at {} to defragment its store", view.name_of(member))
+            format!("at {} to defragment its store", view.label_of(member))
         }
         Action::CheckIntegrity => "to check the leader's data model for inconsistencies".to_owned(),
         Action::Compact => "to delete all revisions before the current one".to_owned(),

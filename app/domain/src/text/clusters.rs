@@ -1,7 +1,7 @@
 //! A cluster in a sentence: whether it may lose another node, and who leads.
 
 use super::{duration, listed};
-use crate::types::{Leader, LeaderStatus, Quorum};
+use crate::types::{ClusterView, Leader, LeaderStatus, Quorum};
 
 /// Before the first poll.
 #[must_use]
@@ -85,6 +85,17 @@ pub fn sentence_replaced() -> String {
     "A different cluster responds. The known one does not.".to_owned()
 }
 
+/// The running plan or else the maintenance, like the cluster's banner.
+#[must_use]
+pub fn open_work(view: &ClusterView) -> Option<String> {
+    if let Some(plan) = view.plan.as_ref().filter(|it| it.state.is_active()) {
+        return Some(format!("The plan \"{}\" is running.", plan.title));
+    }
+    let reserved = view.maintenance.iter();
+    let names: Vec<&str> = reserved.map(|it| view.label_of(&it.member)).collect();
+    (!names.is_empty()).then(|| format!("In maintenance: {}.", listed(&names)))
+}
+
 /// "1 of 3 voters is replicating; 2 are needed."
 #[must_use]
 pub fn sentence_no_quorum(quorum: &Quorum) -> String {
@@ -118,11 +129,38 @@ fn voters(count: u32) -> String {
     }
 }
 
+/// Why a recent poll shows no leader, and does not prove that there is none.
+#[derive(Clone, Copy, Debug)]
+pub enum WhyUnknown {
+    Split,
+    Replaced,
+    NoCredential,
+    NoMembership,
+    Silent,
+    Slow,
+    /// Voters respond without their state, for example because they reject the credential.
+    Unreported,
+}
+
+impl WhyUnknown {
+    const fn sentence(self) -> &'static str {
+        match self {
+            Self::Split => "Each side may have its own leader.",
+            Self::Replaced => "A different cluster responds.",
+            Self::NoCredential => "Quorate cannot read its credential.",
+            Self::NoMembership => "No node reports the membership.",
+            Self::Silent => "Too few voters respond.",
+            Self::Slow => "Too few voters respond in time.",
+            Self::Unreported => "Too few voters report their state.",
+        }
+    }
+}
+
 /// The input of [`leader_sentence`].
 #[derive(Clone, Copy, Debug)]
 pub struct Leading<'a> {
     pub leader: &'a Leader,
-    /// The display name of the agreed leader, or else of the last known one.
+    /// The display name of the agreed leader, or else of the one at the time of the poll.
     pub name: Option<&'a str>,
     /// How long the agreed leader has led, if known.
     pub for_ms: Option<u64>,
@@ -135,6 +173,7 @@ pub struct Leading<'a> {
     pub age_ms: u64,
     /// The poll is too old for a claim in it to count.
     pub is_old: bool,
+    pub why_unknown: WhyUnknown,
 }
 
 /// "bao-eu1-a has been the leader for 3 d 4 h, confirmed by 4 of 4 responding voters."
@@ -174,7 +213,7 @@ pub fn leader_sentence(leading: &Leading<'_>) -> String {
             ),
             None => "Leader unknown.".to_owned(),
         },
-        LeaderStatus::Unknown => "Leader unknown. Too few voters respond.".to_owned(),
+        LeaderStatus::Unknown => format!("Leader unknown. {}", leading.why_unknown.sentence()),
     }
 }
 

@@ -150,16 +150,24 @@ pub struct Member {
 }
 
 impl Member {
-    /// For sentences: the address instead of a generated ID, which is the name of an etcd member until
-    /// it starts.
+    /// Its name for people, never for commands.
     #[must_use]
     pub fn label(&self) -> &str {
-        let id = self.id.as_str();
-        let is_generated = id.len() >= 12 && id.bytes().all(|it| it.is_ascii_hexdigit());
-        if is_generated && self.name == id {
-            &self.address
+        self.id.label(&self.name, &self.address)
+    }
+}
+
+impl MemberId {
+    /// The member's `name`, or the host and port of its `address` if that name is only a generated ID,
+    /// like that of an etcd member until it starts.
+    pub(crate) fn label<'a>(&self, name: &'a str, address: &'a str) -> &'a str {
+        let is_generated = name.len() >= 12 && name.bytes().all(|it| it.is_ascii_hexdigit());
+        let first = address.split(',').next().unwrap_or_default();
+        let place = first.split_once("://").map_or(first, |(_, rest)| rest);
+        if is_generated && name == self.as_str() && !place.is_empty() {
+            place.trim_end_matches('/')
         } else {
-            &self.name
+            name
         }
     }
 }

@@ -148,6 +148,9 @@ pub struct ClusterSummary {
     /// The members for the small ring.
     pub members: Vec<PictureMember>,
     pub lag_history: Vec<u64>,
+    /// The running plan or the maintenance in a sentence: the cause of muted findings.
+    #[serde(skip)]
+    pub work: Option<String>,
 }
 
 impl ClusterSummary {
@@ -165,7 +168,7 @@ impl PictureMember {
     pub fn of(member: &MemberView, changed: bool) -> Self {
         Self {
             id: member.id.clone(),
-            name: member.name.clone(),
+            name: member.label().to_owned(),
             role: member.role,
             state: member.state,
             zone: member.zone.clone(),
@@ -176,6 +179,12 @@ impl PictureMember {
 }
 
 impl MemberView {
+    /// Its name for people, never for commands.
+    #[must_use]
+    pub fn label(&self) -> &str {
+        self.id.label(&self.name, &self.address)
+    }
+
     /// Age of its own last answer; `None` if it never answered or was not started, even if
     /// something else answered at its address before.
     #[must_use]
@@ -247,7 +256,7 @@ impl ClusterView {
         };
         let by_id = find(|member, text| member.id.as_str() == text);
         match by_id.is_empty() {
-            true => find(|member, text| member.name == text),
+            true => find(|member, text| member.name == text || member.label() == text),
             false => by_id,
         }
     }
@@ -257,6 +266,12 @@ impl ClusterView {
     pub fn name_of<'a>(&'a self, id: &'a MemberId) -> &'a str {
         self.member(id)
             .map_or(id.as_str(), |member| member.name.as_str())
+    }
+
+    /// Like [`Self::name_of`], for text that only people read.
+    #[must_use]
+    pub fn label_of<'a>(&'a self, id: &'a MemberId) -> &'a str {
+        self.member(id).map_or(id.as_str(), MemberView::label)
     }
 
     /// Whether this member is the agreed leader.

@@ -51,11 +51,8 @@ async fn assert_one_start_suffices(console: &Console, survivor: &str, dead: &str
     );
     assert_eq!(member(&view, dead)["state"], "unreachable");
     let hint = text(&view["findings"][0]["hint"]);
-    let starts = [
-        "Start n2 or n3. Leave n1 running. Only if",
-        "Start n3 or n2. Leave n1 running.",
-    ];
-    assert!(starts.iter().any(|start| hint.starts_with(start)), "{hint}");
+    let start = "Start n2 or n3. Leave n1 running. Only if";
+    assert!(hint.starts_with(start), "{hint}");
 }
 
 fn holds_quorum(view: &Value) -> bool {

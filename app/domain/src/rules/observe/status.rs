@@ -93,9 +93,9 @@ impl<'a> ClusterStatus<'a> {
                 .iter()
                 .map(|member| status.member_status(member))
                 .collect();
-            status
-                .members
-                .sort_by_cached_key(|status| natural_key(&status.member.id));
+            status.members.sort_by_cached_key(|status| {
+                (natural_key(&status.member.name), status.member.id.clone())
+            });
             status.quorum = status.quorum_of(membership);
             if status.lacks_leader() {
                 // It is unknown whether the members are electing one.
@@ -410,8 +410,7 @@ fn answers(node: &NodeReport, now: Timestamp) -> bool {
 }
 
 /// Sorts `node-2` before `node-10`.
-fn natural_key(id: &MemberId) -> (String, u64, String) {
-    let text = id.as_str();
+fn natural_key(text: &str) -> (String, u64, String) {
     let head = text.trim_end_matches(|c: char| c.is_ascii_digit());
     let number = text
         .get(head.len()..)

@@ -196,6 +196,22 @@ fn leader_sentence_describes_each_status() {
             "Leader unknown. Too few voters respond.",
         ),
         (
+            TestCluster::voters(3)
+                .answer("n2", Answer::Denied("403".to_owned()))
+                .answer("n3", Answer::Denied("403".to_owned()))
+                .view(),
+            "Leader unknown. Too few voters report their state.",
+        ),
+        (
+            TestCluster::voters(3)
+                .poll()
+                .later(60_000)
+                .silent("n2")
+                .silent("n3")
+                .view_after(4_000),
+            "Leader unknown.",
+        ),
+        (
             TestCluster::voters(3).view_after(4_000),
             "Leader unknown. n1 was the leader 4 s ago.",
         ),
@@ -371,4 +387,39 @@ fn invalid_response_is_one_finding() {
         .iter()
         .filter(|finding| finding.code == FindingCode::MemberMisread);
     assert_eq!(misread.count(), 1);
+}
+
+#[test]
+fn members_are_listed_by_name() {
+    let view = TestCluster::voters(3)
+        .member("n2", |it| it.name = "z".to_owned())
+        .silent("n2")
+        .silent("n3")
+        .view();
+    assert_eq!(text::quorum_loss(&view), "n3 and z are unavailable");
+}
+
+#[test]
+fn member_without_name_is_shown_by_host_and_port() {
+    const ID: &str = "92eb067c17223c8f";
+    let view = TestCluster::voters(3)
+        .learner(ID)
+        .member(ID, |it| {
+            it.name = ID.to_owned();
+            it.address = "http://10.0.0.4:2380,http://10.1.0.4:2380".to_owned();
+        })
+        .view();
+    assert_eq!(view.name_of(&ID.into()), ID);
+    assert_eq!(summary(&view).name_of(&ID.into()), "10.0.0.4:2380");
+    for text in [ID, "10.0.0.4:2380"] {
+        assert_eq!(view.members_matching(text).len(), 1, "{text}");
+    }
+}
+
+#[test]
+fn summary_names_the_maintenance() {
+    let work = |cluster: TestCluster| summary(&cluster.view()).work;
+    assert_eq!(work(TestCluster::voters(3)), None);
+    let planned = work(TestCluster::voters(3).in_maintenance("n2"));
+    assert_eq!(planned.as_deref(), Some("In maintenance: n2."));
 }

@@ -295,14 +295,16 @@ pub(super) fn describe_result(change: &Change, view: &ClusterView) -> String {
                         })
             });
             match (shown, member) {
-                (Some(shown), _) => format!("{} is now {}.", shown.name, wording::role(shown.role)),
+                (Some(shown), _) => {
+                    format!("{} is now {}.", shown.label(), wording::role(shown.role))
+                }
                 (None, Some(id)) => format!("{id} is not a member."),
                 (None, None) => "The new member is not in the cluster.".to_owned(),
             }
         }
         Expectation::MemberGone { member } => {
             match view.members.iter().find(|shown| shown.id == *member) {
-                Some(shown) => format!("{} is still {}.", shown.name, wording::role(shown.role)),
+                Some(shown) => format!("{} is still {}.", shown.label(), wording::role(shown.role)),
                 None => {
                     let mut before = change.before.members.iter();
                     let was = before.find(|shown| shown.id == *member);

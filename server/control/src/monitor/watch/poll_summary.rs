@@ -45,10 +45,15 @@ impl PartialEq for FindingSummary {
 impl FindingSummary {
     fn of(finding: &Finding, since: Timestamp) -> (String, Self) {
         let member = finding.member.as_ref().map_or("", MemberId::as_str);
+        // The grace period of an outage only delays the alarm. In the history, it must not look planned.
+        let least = match finding.code {
+            FindingCode::MemberUnreachable if !finding.muted => Severity::Warning,
+            _ => Severity::Info,
+        };
         let kept = Self {
             code: finding.code,
             member: finding.member.clone(),
-            severity: finding.severity,
+            severity: finding.severity.max(least),
             text: finding.text.clone(),
             since,
         };
@@ -288,5 +293,25 @@ mod tests {
             first.until(&PollSummary::default(), AT).as_slice(),
             [EventKind::FindingCleared { .. }]
         ));
+    }
+
+    #[test]
+    fn outage_is_recorded_as_warning_unless_it_is_planned() {
+        let recorded = |muted: bool| {
+            let finding = Finding {
+                code: FindingCode::MemberUnreachable,
+                member: Some("n1".into()),
+                since: AT,
+                severity: Severity::Info,
+                muted,
+                text: "n1 is unreachable.".to_owned(),
+                hint: None,
+                next_steps: Vec::new(),
+                restriction: None,
+            };
+            FindingSummary::of(&finding, AT).1.severity
+        };
+        assert_eq!(recorded(false), Severity::Warning);
+        assert_eq!(recorded(true), Severity::Info);
     }
 }

@@ -261,8 +261,9 @@ fn joiners(
         };
         let address = address.trim_end_matches('/');
         let mut staying = view.members.iter().filter(stays);
-        let known =
-            staying.find(|it| it.id.as_str() == entry || it.name == *entry || it.is_at(address));
+        let known = staying.find(|it| {
+            it.id.as_str() == entry || it.name == *entry || it.label() == entry || it.is_at(address)
+        });
         let key = known.map_or(address, |it| it.id.as_str());
         if seen.contains(&key) {
             return Err(invalid(text::named_twice(entry)));
