@@ -22,6 +22,7 @@ use crate::{Core, Monitor, Result};
 
 mod activity;
 mod receiver_state;
+mod relevant;
 pub(crate) mod store;
 
 pub(crate) use receiver_state::ReceiverState;
@@ -107,6 +108,8 @@ pub struct Notifications {
 #[derive(Default)]
 struct CurrentFindings {
     of_clusters: Vec<Arc<ClusterSummary>>,
+    /// The clusters with an open recovery.
+    recovering: Vec<ClusterName>,
     of_quorate: Vec<Finding>,
     is_complete: bool,
 }
@@ -170,7 +173,10 @@ impl Notifications {
             }
             let now = self.core.now();
             let clusters = self.monitor.clusters.values();
+            let recovering = self.monitor.clusters.values();
+            let recovering = recovering.filter(|it| it.is_being_recovered());
             let current = CurrentFindings {
+                recovering: recovering.map(|it| it.name().clone()).collect(),
                 of_clusters: clusters.map(|cluster| cluster.row(now)).collect(),
                 of_quorate: self.monitor.own_findings(false),
                 is_complete: Instant::now() >= *self.complete_at.lock(),
@@ -178,20 +184,6 @@ impl Notifications {
             self.findings.send_replace(Arc::new(current));
         }
     }
-}
-
-/// A muted finding starts no issue. It does not end one either: the member is still down.
-fn unmuted(finding: &Finding, cluster: &ClusterName, open: &[NotifiedIssue]) -> Option<Finding> {
-    if !finding.muted {
-        return Some(finding.clone());
-    }
-    let mut known = open
-        .iter()
-        .filter(|it| it.cluster.as_ref() == Some(cluster))
-        .map(|it| &it.finding);
-    known
-        .find(|it| (it.code, &it.member) == (finding.code, &finding.member))
-        .cloned()
 }
 
 /// The loop of one receiver.
@@ -264,10 +256,14 @@ impl Delivery {
         let (clusters, open) = (current.of_clusters.iter(), self.state.open());
         let clusters = clusters.filter(|it| settings.selector.covers(&it.name, &it.tags));
         let of_clusters = clusters.flat_map(|cluster| {
-            let findings = cluster
-                .findings
+            let known = open
                 .iter()
-                .filter_map(|it| unmuted(it, &cluster.name, &open));
+                .filter(|it| it.cluster.as_ref() == Some(&cluster.name));
+            let known: Vec<&Finding> = known.map(|it| &it.finding).collect();
+            let is_recovering = current.recovering.contains(&cluster.name);
+            let findings =
+                relevant::findings(&cluster.findings, cluster.verdict, is_recovering, &known);
+            let findings = findings.into_iter();
             findings.map(|finding| (Some(cluster.name.clone()), finding))
         });
         let of_quorate = current.of_quorate.iter().cloned();
@@ -341,40 +337,5 @@ impl Delivery {
                 self.failed_attempts = self.failed_attempts.saturating_add(1);
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use quorate_domain::{health::FindingCode, next_step::Statement};
-
-    use super::*;
-
-    #[test]
-    fn muting_neither_starts_nor_ends_an_issue() {
-        let (code, cluster) = (FindingCode::MemberUnreachable, ClusterName::from("a"));
-        let statement = Statement::new("n2 is unreachable.", Vec::new());
-        let finding = Finding::new(
-            code,
-            Some("n2".into()),
-            Timestamp::default(),
-            Severity::Warning,
-            statement,
-        );
-        let muted = Finding {
-            muted: true,
-            severity: Severity::Info,
-            ..finding.clone()
-        };
-        assert_eq!(unmuted(&muted, &cluster, &[]), None);
-        let open = [NotifiedIssue {
-            id: "1".to_owned(),
-            cluster: Some(cluster.clone()),
-            finding: finding.clone(),
-            ended_at: None,
-            is_resolved: false,
-        }];
-        assert_eq!(unmuted(&muted, &cluster, &open), Some(finding));
-        assert_eq!(unmuted(&muted, &"b".into(), &open), None);
     }
 }

@@ -9,6 +9,11 @@ use crate::ctl::Ctl;
 async fn ctl_lists_activity_with_date_and_seconds() {
     let console = Running::start().await;
     let ctl = Ctl::new(&console, AccessRole::Viewer).await;
+    until("the first leader is listed", async || {
+        let table = ctl.expect(0, "activity").await;
+        table.contains("Quorate found n1 as leader of sim")
+    })
+    .await;
     console.cluster.elect("n2");
     let title = "n2 became leader of sim";
     until("the election is listed", async || {

@@ -328,6 +328,10 @@ async fn activity_is_sorted_paged_and_filtered() {
         assert_eq!(status, 200, "{list}");
         list
     };
+    until("the first leader is reported", async || {
+        activity("").await.to_string().contains("Quorate found n1")
+    })
+    .await;
     console.cluster.elect("n2");
     let mut first_page = Value::Null;
     until("the election is reported", async || {

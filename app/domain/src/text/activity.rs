@@ -14,7 +14,11 @@ type Words = (Tone, String, Vec<String>);
 
 #[must_use]
 pub fn activity_item(event: &Event) -> ActivityItem {
-    let (tone, title, details) = words(event);
+    let (mut tone, title, mut details) = words(event);
+    if event.what.is_planned_issue() {
+        tone = Tone::Planned;
+        details.insert(0, "Planned".to_owned());
+    }
     let details = details.iter().map(|it| clause(it));
     let details: Vec<&str> = details.filter(|it| !it.is_empty()).collect();
     ActivityItem {
@@ -44,6 +48,11 @@ fn words(event: &Event) -> Words {
         EventKind::LeaderAgreed { member, term } => (
             Tone::Neutral,
             format!("{} became leader of {cluster}", name(member)),
+            term.iter().map(|term| format!("Term {term}")).collect(),
+        ),
+        EventKind::LeaderFound { member, term } => (
+            Tone::Neutral,
+            format!("Quorate found {} as leader of {cluster}", name(member)),
             term.iter().map(|term| format!("Term {term}")).collect(),
         ),
         EventKind::LeaderLost { member } => (

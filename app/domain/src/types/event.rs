@@ -45,6 +45,11 @@ pub enum EventKind {
         member: MemberId,
         term: Option<Term>,
     },
+    /// It led already when Quorate first saw the cluster.
+    LeaderFound {
+        member: MemberId,
+        term: Option<Term>,
+    },
     LeaderLost {
         member: MemberId,
     },
@@ -58,12 +63,18 @@ pub enum EventKind {
         code: FindingCode,
         member: Option<MemberId>,
         severity: Severity,
+        /// A maintenance or a plan explains it.
+        #[serde(default)]
+        is_planned: bool,
         text: String,
     },
     FindingCleared {
         code: FindingCode,
         member: Option<MemberId>,
         severity: Severity,
+        /// A maintenance or a plan explains it.
+        #[serde(default)]
+        is_planned: bool,
         text: String,
         lasted_ms: u64,
     },
@@ -134,7 +145,9 @@ impl EventKind {
     #[must_use]
     pub const fn activity_kind(&self) -> ActivityKind {
         match self {
-            Self::LeaderAgreed { .. } | Self::LeaderLost { .. } => ActivityKind::Leader,
+            Self::LeaderAgreed { .. } | Self::LeaderFound { .. } | Self::LeaderLost { .. } => {
+                ActivityKind::Leader
+            }
             Self::QuorumLost { .. }
             | Self::QuorumRegained { .. }
             | Self::FindingRaised { .. }
@@ -156,11 +169,24 @@ impl EventKind {
     #[must_use]
     pub const fn member(&self) -> Option<&MemberId> {
         match self {
-            Self::LeaderAgreed { member, .. } | Self::LeaderLost { member } => Some(member),
+            Self::LeaderAgreed { member, .. }
+            | Self::LeaderFound { member, .. }
+            | Self::LeaderLost { member } => Some(member),
             Self::FindingRaised { member, .. } | Self::FindingCleared { member, .. } => {
                 member.as_ref()
             }
             _ => None,
+        }
+    }
+
+    /// Whether it is the start or the end of an issue that a maintenance or a plan explains.
+    #[must_use]
+    pub const fn is_planned_issue(&self) -> bool {
+        match self {
+            Self::FindingRaised { is_planned, .. } | Self::FindingCleared { is_planned, .. } => {
+                *is_planned
+            }
+            _ => false,
         }
     }
 
@@ -201,12 +227,14 @@ mod tests {
                 code: FindingCode::MemberUnreachable,
                 member: Some(member.clone()),
                 severity: Severity::Warning,
+                is_planned: false,
                 text: "n1 does not respond.".to_owned(),
             },
             EventKind::FindingCleared {
                 code: FindingCode::MemberUnreachable,
                 member: Some(member),
                 severity: Severity::Warning,
+                is_planned: false,
                 text: "n1 does not respond.".to_owned(),
                 lasted_ms: 4_000,
             },

@@ -206,6 +206,12 @@ impl FindingCode {
         }
     }
 
+    /// Whether it says that the cluster does not serve. One outage often passes through several of these.
+    #[must_use]
+    pub const fn is_outage(self) -> bool {
+        matches!(self, Self::NoQuorum | Self::NobodyAnswers | Self::NoLeader)
+    }
+
     /// Whether it concerns the cluster's own state. All others are about Quorate and its access to
     /// the cluster, about cleanup, or remarks. They do not reduce availability and do not affect
     /// the verdict.

@@ -1,7 +1,7 @@
 //! The sentences in audit entries, changes and events.
 
 use quorate_domain::{
-    cluster::{ClusterName, Membership, Role},
+    cluster::{ClusterName, Member, Membership, Role},
     job::ChangeState,
     permission::{Grant, Permission, roles_with},
 };
@@ -84,17 +84,31 @@ pub(crate) fn outside_change(difference: &str) -> String {
     format!("{difference} This Quorate did not request that.")
 }
 
+pub(crate) fn part_of_plan(difference: &str, title: &str) -> String {
+    format!("{difference} Part of the plan “{title}”.")
+}
+
+/// The member of `other` with the name of `member`, if its ID is not in `own`. A restore of etcd gives
+/// every member a new ID.
+fn namesake<'a>(member: &Member, own: &Membership, other: &'a Membership) -> Option<&'a Member> {
+    let mut members = other.members.iter();
+    members.find(|it| it.label() == member.label() && own.member(&it.id).is_none())
+}
+
 /// Describes the difference between two memberships in one sentence; `None` if there is none that
 /// matters.
 pub(crate) fn membership_changed(before: &Membership, after: &Membership) -> Option<String> {
     let mut parts: Vec<String> = Vec::new();
     for member in &after.members {
         match before.member(&member.id) {
-            None => parts.push(format!(
-                "{} joined as {}",
-                member.label(),
-                role(member.role)
-            )),
+            None => {
+                let (name, role) = (member.label(), role(member.role));
+                parts.push(match namesake(member, after, before) {
+                    Some(old) if old.role == member.role => format!("{name} has a new ID"),
+                    Some(_) => format!("{name} has a new ID and is now {role}"),
+                    None => format!("{name} joined as {role}"),
+                });
+            }
             Some(old) if old.role != member.role => {
                 parts.push(format!("{} is now {}", member.label(), role(member.role)));
             }
@@ -105,7 +119,7 @@ pub(crate) fn membership_changed(before: &Membership, after: &Membership) -> Opt
         }
     }
     for member in &before.members {
-        if after.member(&member.id).is_none() {
+        if after.member(&member.id).is_none() && namesake(member, before, after).is_none() {
             parts.push(format!("{} is no longer a member", member.label()));
         }
     }

@@ -219,6 +219,7 @@ impl Monitor {
             code: it.code,
             member: None,
             severity: it.severity,
+            is_planned: false,
             text: it.text.clone(),
             lasted_ms: now.since(*since),
         });
@@ -227,6 +228,7 @@ impl Monitor {
             code: it.code,
             member: None,
             severity: it.severity,
+            is_planned: false,
             text: it.text.clone(),
         });
         self.events

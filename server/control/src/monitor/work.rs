@@ -7,7 +7,7 @@ use quorate_domain::{
     groups::Fleet,
     health::OpenWork,
     maintenance::Reservation,
-    plan::OpenPlan,
+    plan::{OpenPlan, PlanState},
     policy::{PolicyAction, PolicyStatus},
     view::ClusterView,
 };
@@ -62,6 +62,13 @@ impl ClusterMonitor {
             .as_ref()
             .is_some_and(|it| it.is_recovery);
         own || self.groups.plans.lock().values().any(|it| it.is_recovery)
+    }
+
+    /// The title of its recovery, once that has started.
+    pub(super) fn started_recovery(&self) -> Option<String> {
+        let plan = self.state.read().work.plan.clone()?;
+        let has_started = plan.state.is_active() || plan.state == PlanState::Paused;
+        (plan.is_recovery && has_started).then_some(plan.title)
     }
 
     /// Under the lock of the monitors, so that a new one misses nothing.

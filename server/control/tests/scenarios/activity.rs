@@ -103,6 +103,25 @@ async fn lost_quorum_is_one_story_across_a_restart() {
 }
 
 #[tokio::test]
+async fn not_knowing_the_leader_is_no_election() {
+    let fixture = Fixture::of(Cluster::healthy(3, 0)).await;
+    let found = item(&fixture, "Quorate found n1 as leader").await;
+    for name in ["n1", "n2", "n3"] {
+        fixture.cluster.hide(name);
+    }
+    item(&fixture, "blue: No ").await;
+    for name in ["n1", "n2", "n3"] {
+        fixture.cluster.show(name);
+    }
+    item(&fixture, "blue responds again").await;
+    let leaders = ActivityQuery {
+        kinds: vec![ActivityKind::Leader],
+        ..everything()
+    };
+    assert_eq!(items(&fixture, &leaders).await, [found]);
+}
+
+#[tokio::test]
 async fn crash_leaves_a_gap_and_an_event() {
     let (cluster, directory) = (Cluster::healthy(3, 1), tempfile::tempdir().unwrap());
     let doomed = CrashingServer::new();
@@ -141,14 +160,14 @@ async fn cluster_that_was_not_configured_has_a_gap() {
     };
     assert_eq!(
         items(&fixture, &own).await[0].title,
-        "n1 became leader of blue"
+        "Quorate found n1 as leader of blue"
     );
 }
 
 #[tokio::test]
 async fn activity_of_hidden_clusters_is_not_listed() {
     let fixture = Fixture::small().await;
-    item(&fixture, "n1 became leader").await;
+    item(&fixture, "Quorate found n1 as leader").await;
     let elsewhere = Grant {
         role: AccessRole::Admin,
         selector: ClusterSelector {

@@ -248,7 +248,7 @@ async fn shutdown_waits_for_audit_entries_and_events_persist() {
         })
         .await;
     // More events than the cache holds, so they are read from the store.
-    until("the election is in the store", || async {
+    until("the leader is in the store", || async {
         let events = fixture
             .control
             .monitor
@@ -260,7 +260,7 @@ async fn shutdown_waits_for_audit_entries_and_events_persist() {
             .any(|event| {
                 matches!(
                     event.what,
-                    quorate_domain::event::EventKind::LeaderAgreed { .. }
+                    quorate_domain::event::EventKind::LeaderFound { .. }
                 )
             })
             .then_some(())
@@ -300,10 +300,7 @@ async fn shutdown_waits_for_audit_entries_and_events_persist() {
         .await
         .unwrap();
     let elections = events.iter().filter(|event| {
-        matches!(
-            event.what,
-            quorate_domain::event::EventKind::LeaderAgreed { .. }
-        )
+        event.what.activity_kind() == quorate_domain::activity::ActivityKind::Leader
     });
     assert_eq!(
         elections.count(),

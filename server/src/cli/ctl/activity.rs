@@ -3,7 +3,7 @@
 use clap::{Args, builder::PossibleValuesParser};
 use quorate_control::Clock;
 use quorate_domain::{
-    activity::{ActivityItem, ActivityKind, without_earlier_states},
+    activity::{ActivityItem, ActivityKind, rows, without_earlier_states},
     timestamp::Timestamp,
 };
 use serde::Deserialize as _;
@@ -23,7 +23,7 @@ use crate::{
 pub struct ActivityArgs {
     /// Show only this cluster, or one group as CLUSTER/GROUP
     cluster: Option<String>,
-    /// Start of the period: a duration before now, such as 12h, or a time, such as 2026-11-21T03:00:00Z
+    /// Start of the period: a duration before now, such as 12h, or a time in UTC, such as 03:00 or '2026-11-21 03:00:00'
     #[arg(long, value_name = "WHEN", default_value = "24h", value_parser = moment)]
     since: Timestamp,
     /// End of the period, in the same form; without it, now
@@ -36,16 +36,35 @@ pub struct ActivityArgs {
         value_parser = PossibleValuesParser::new(ActivityKind::ALL.map(ActivityKind::as_str))
     )]
     kind: Vec<String>,
+    /// Show each event of a plan, not one row for the plan
+    #[arg(long)]
+    all: bool,
     #[command(flatten)]
     read: ReadArgs,
 }
 
 fn moment(text: &str) -> Result<Timestamp, String> {
-    let ago = text.parse::<TimeSpan>().ok();
-    let moment = ago.map(|ago| Clock::new().now().minus_ms(ago.ms));
-    moment.or_else(|| Timestamp::parse(text)).ok_or_else(|| {
-        "expected a duration such as 12h, or a time such as 2026-11-21T03:00:00Z".to_owned()
+    moment_at(text, Clock::new().now()).ok_or_else(|| {
+        "expected a duration such as 12h, or a time in UTC such as 03:00, \
+         '2026-11-21 03:00:00' or 2026-11-21T03:00:00Z"
+            .to_owned()
     })
+}
+
+fn moment_at(text: &str, now: Timestamp) -> Option<Timestamp> {
+    const DAY_MS: u64 = 24 * 3_600_000;
+    let on = |day: &str, clock: &str| {
+        Timestamp::parse(&format!("{day}T{clock}Z"))
+            .or_else(|| Timestamp::parse(&format!("{day}T{clock}:00Z")))
+    };
+    let utc = text.strip_suffix(" UTC").unwrap_or(text);
+    if let Some(today) = on(&now.day(), utc) {
+        return Some(today.minus_ms(if today > now { DAY_MS } else { 0 }));
+    }
+    let (day, clock) = utc.split_once(' ').unwrap_or((utc, "00:00"));
+    on(day, clock)
+        .or_else(|| Timestamp::parse(text))
+        .or_else(|| Some(now.minus_ms(text.parse::<TimeSpan>().ok()?.ms)))
 }
 
 impl ActivityArgs {
@@ -77,30 +96,102 @@ impl ActivityArgs {
             }
         }
         let all = json!({ "items": items, "next": null });
-        Ok(show::print(&self.read, &all, print_table))
+        let shows_all = self.all;
+        Ok(show::print(&self.read, &all, |page| {
+            print_table(page, shows_all)
+        }))
     }
 }
 
-fn print_table(all: &Value) {
-    let items = show::list(all, "/items").iter();
+fn print_table(page: &Value, shows_all: bool) {
+    let items = show::list(page, "/items").iter();
     let items = items.filter_map(|it| ActivityItem::deserialize(it).ok());
-    let items = without_earlier_states(items.collect());
-    if items.is_empty() {
+    let lines = lines(items.collect(), shows_all);
+    if lines.is_empty() {
         return output::print("Nothing happened in this period. To go back further, use --since.");
     }
-    let row = |item: &ActivityItem| {
-        let what = match item.detail.as_str() {
-            "" => item.title.clone(),
-            detail => format!("{} · {detail}", item.title),
+    show::table(["time", "cluster", "kind", "event"], lines);
+}
+
+/// `items` are newest first, the result is oldest first.
+fn lines(items: Vec<ActivityItem>, shows_all: bool) -> Vec<Vec<String>> {
+    let line = |item: &ActivityItem, parts: usize| {
+        let more = match parts {
+            0 => String::new(),
+            _ => format!("{parts} events, see --all"),
         };
+        let mut what = vec![item.title.as_str(), item.detail.as_str(), more.as_str()];
+        what.retain(|it| !it.is_empty());
         let cluster = item.cluster.as_ref().map_or("-", |it| it.as_str());
         vec![
             item.at.in_words(),
             output::plain(cluster),
             item.kind.as_str().to_owned(),
-            output::plain(&what),
+            output::plain(&what.join(" · ")),
         ]
     };
-    let rows = items.iter().rev().map(row).collect();
-    show::table(["time", "cluster", "kind", "event"], rows);
+    if shows_all {
+        let items = without_earlier_states(items);
+        return items.iter().rev().map(|it| line(it, 0)).collect();
+    }
+    let oldest_first = rows(items).into_iter().rev();
+    oldest_first
+        .map(|it| line(&it.item, it.parts.len()))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use quorate_domain::activity::ActivityTone;
+
+    use super::*;
+
+    #[test]
+    fn moment_accepts_the_time_of_the_table_and_a_time_of_day() {
+        let now = Timestamp::parse("2026-12-29T02:00:00Z").unwrap();
+        let cases = [
+            ("2026-12-29 01:44:41 UTC", "2026-12-29T01:44:41Z"),
+            ("2026-12-28 01:44", "2026-12-28T01:44:00Z"),
+            ("2026-12-28", "2026-12-28T00:00:00Z"),
+            ("2026-12-29T02:30:00+01:00", "2026-12-29T01:30:00Z"),
+            ("01:30:05", "2026-12-29T01:30:05Z"),
+            ("03:00", "2026-12-28T03:00:00Z"),
+            ("2h", "2026-12-29T00:00:00Z"),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(moment_at(text, now), Timestamp::parse(expected), "{text}");
+        }
+        assert_eq!(moment_at("25:00", now), None);
+    }
+
+    #[test]
+    fn plan_is_one_line_unless_all_are_asked_for() {
+        let item = |id: u64, kind: ActivityKind, title: &str| ActivityItem {
+            id,
+            at: Timestamp::default(),
+            cluster: None,
+            kind,
+            tone: ActivityTone::Planned,
+            title: title.to_owned(),
+            detail: String::new(),
+            change: None,
+            plan: Some("p-1".to_owned()),
+        };
+        let items = vec![
+            item(3, ActivityKind::Plan, "It finished"),
+            item(2, ActivityKind::Issue, "n1 is unreachable"),
+            item(1, ActivityKind::Plan, "It started"),
+        ];
+        let events = |shows_all: bool| -> Vec<String> {
+            let lines = lines(items.clone(), shows_all).into_iter();
+            lines.map(|mut it| it.pop().unwrap()).collect()
+        };
+        assert_eq!(events(false), ["It finished · 3 events, see --all"]);
+        assert_eq!(
+            events(true),
+            ["It started", "n1 is unreachable", "It finished"]
+        );
+    }
 }

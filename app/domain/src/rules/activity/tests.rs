@@ -226,6 +226,7 @@ fn cleared(code: FindingCode, text: &str) -> EventKind {
         code,
         member: Some(MemberId::from("fefd5b352dc7e517")),
         severity: Severity::Warning,
+        is_planned: false,
         text: text.to_owned(),
         lasted_ms: 300_000,
     }
@@ -263,6 +264,17 @@ fn plan_is_one_row_and_trouble_stays_outside() {
 #[test]
 fn events_read_as_sentences() {
     let table = [
+        (
+            EventKind::FindingRaised {
+                code: FindingCode::MemberUnreachable,
+                member: None,
+                severity: Severity::Info,
+                is_planned: true,
+                text: "etcd-2 is unreachable.".to_owned(),
+            },
+            "demo: etcd-2 is unreachable",
+            "Planned",
+        ),
         (
             change(ChangeState::Succeeded),
             "ada removed n4 from demo",
@@ -326,6 +338,7 @@ fn digest_omits_issue_of_a_moment() {
         code,
         member: Some(MemberId::from("fefd5b352dc7e517")),
         severity: Severity::Warning,
+        is_planned: false,
         text: text.to_owned(),
     };
     let ended = || cleared(code, text);

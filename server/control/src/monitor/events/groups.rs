@@ -86,7 +86,9 @@ impl EventLog {
         let recent = self.recent.lock();
         let list = recent.by_cluster.get(group)?;
         list.iter().find_map(|event| match &event.what {
-            EventKind::LeaderAgreed { member, term } => Some(Some((member.clone(), *term))),
+            EventKind::LeaderAgreed { member, term } | EventKind::LeaderFound { member, term } => {
+                Some(Some((member.clone(), *term)))
+            }
             EventKind::LeaderLost { .. } => Some(None),
             _ => None,
         })

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, sync::PoisonError};
 
 use quorate_domain::{
-    activity::sample_of,
+    activity::{LaneState, sample_of},
     cluster::Membership,
     event::EventKind,
     health::remember,
@@ -47,7 +47,12 @@ pub(super) fn apply_observation(
         cluster_metrics::update(&view);
         cluster_metrics::update_restore_tests(&view, &monitor.state.read().memory.restore_tests);
     }
-    let (sample, next_within) = (sample_of(&view, now), monitor.intervals().longest());
+    let (mut sample, next_within) = (sample_of(&view, now), monitor.intervals().longest());
+    // The lane and the events must agree on how long the quorum was lost.
+    let lacks_quorum = |it: &PollSummary| it.still_lacks_quorum(view.verdict);
+    if monitor.summary.lock().as_ref().is_some_and(lacks_quorum) {
+        sample.state = LaneState::NoQuorum;
+    }
     let history = service.states.record(&monitor.key(), sample, next_within);
     monitor.state.write().memory.tolerance_history = history;
     report_changes(service, monitor, &view, membership, has_new_addresses, now);
@@ -184,9 +189,11 @@ fn report_changes(
     if let (Some(old), Some(new)) = (&old, &membership)
         && let Some(text) = wording::membership_changed(old, new)
     {
-        let text = match monitor.record_outside_change(old, new) {
-            true => wording::outside_change(&text),
-            false => text,
+        // A recovery rewrites the membership on the machines, without any request to the cluster.
+        let text = match monitor.started_recovery() {
+            Some(title) => wording::part_of_plan(&text, &title),
+            None if monitor.record_outside_change(old, new) => wording::outside_change(&text),
+            None => text,
         };
         happened.push(EventKind::MembershipChanged { text });
     }

@@ -6,9 +6,10 @@ use quorate_domain::{
     cluster::MemberId,
     event::EventKind,
     health::{Finding, FindingCode, History, Memory, Severity, Trends, Verdict},
+    observation::ResponseStatus,
     text,
     timestamp::Timestamp,
-    view::ClusterView,
+    view::{ClusterView, MemberView},
 };
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +18,10 @@ use crate::monitor::events::LeaderAndTerm;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct PollSummary {
     pub(crate) verdict: Option<Verdict>,
+    /// It stays until there is evidence of its loss.
     leader: LeaderAndTerm,
+    /// The last leader, while there is none.
+    lost_leader: LeaderAndTerm,
     findings: BTreeMap<String, FindingSummary>,
     /// When and why the quorum was lost, until a poll shows that it is back.
     quorum_loss: Option<(Timestamp, String)>,
@@ -31,7 +35,10 @@ pub(crate) struct PollSummary {
 struct FindingSummary {
     code: FindingCode,
     member: Option<MemberId>,
+    /// The highest so far.
     severity: Severity,
+    #[serde(default)]
+    is_planned: bool,
     text: String,
     since: Timestamp,
 }
@@ -54,10 +61,17 @@ impl FindingSummary {
             code: finding.code,
             member: finding.member.clone(),
             severity: finding.severity.max(least),
+            is_planned: finding.muted,
             text: finding.text.clone(),
             since,
         };
         (format!("{:?} {member}", finding.code), kept)
+    }
+
+    /// Whether it has become worse in a way that deserves another event. An outage starts only once.
+    fn is_worse_than(&self, earlier: &Self) -> bool {
+        self.severity > earlier.severity
+            && (earlier.severity == Severity::Info || self.code != FindingCode::MemberUnreachable)
     }
 
     /// Whether `view`, which no longer has this finding, lacks the evidence that it has ended.
@@ -65,6 +79,10 @@ impl FindingSummary {
         match self.code {
             FindingCode::NobodyAnswers => view.is_silent(),
             _ if view.verdict == Verdict::Unknown => true,
+            FindingCode::MemberNotReplicating => {
+                let mut findings = view.findings.iter();
+                findings.any(|it| it.code == self.code && it.member == self.member)
+            }
             FindingCode::ToleranceNone => view.quorum.tolerates.is_some_and(|it| it <= 0),
             FindingCode::MemberUnreachable => {
                 let member = self.member.as_ref().and_then(|id| view.member(id));
@@ -91,8 +109,13 @@ impl PollSummary {
                 InMaintenance | NoLeader | NoQuorum | PlanPaused | PolicyActs | PolicyWaits
             )
         };
+        // Followers seem cut off for a moment after each election.
+        let is_passing = |it: &Finding| {
+            it.code == FindingCode::MemberNotReplicating && it.severity == Severity::Info
+        };
         Self {
             verdict: Some(view.verdict),
+            lost_leader: None,
             leader: view
                 .leader
                 .member
@@ -102,6 +125,7 @@ impl PollSummary {
                 .findings
                 .iter()
                 .filter(is_news)
+                .filter(|it| !is_passing(it))
                 .map(|it| FindingSummary::of(it, at))
                 .collect(),
             quorum_loss: None,
@@ -115,16 +139,29 @@ impl PollSummary {
         for (key, earlier) in &before.findings {
             if let Some(finding) = self.findings.get_mut(key) {
                 finding.since = earlier.since;
+                finding.severity = finding.severity.max(earlier.severity);
+                finding.is_planned = earlier.is_planned && finding.severity == Severity::Info;
             } else if earlier.may_last(view) {
                 self.findings.insert(key.clone(), earlier.clone());
             }
         }
-        let loss = before.quorum_loss.clone();
-        self.quorum_loss = match view.verdict {
-            Verdict::NoQuorum => loss.or_else(|| Some((at, text::quorum_loss(view)))),
-            Verdict::Unknown => loss,
-            Verdict::Ok | Verdict::AtRisk => None,
+        if self.leader.is_none() {
+            match &before.leader {
+                Some((id, _)) if !shows_loss_of(id, view) => self.leader.clone_from(&before.leader),
+                Some(_) => self.lost_leader.clone_from(&before.leader),
+                None => self.lost_leader.clone_from(&before.lost_leader),
+            }
+        }
+        self.quorum_loss = if before.still_lacks_quorum(view.verdict) {
+            before.quorum_loss.clone()
+        } else {
+            (view.verdict == Verdict::NoQuorum).then(|| (at, text::quorum_loss(view)))
         };
+    }
+
+    /// Whether the quorum was lost, and the verdict of the next poll does not show that it is back.
+    pub(super) fn still_lacks_quorum(&self, next: Verdict) -> bool {
+        self.quorum_loss.is_some() && matches!(next, Verdict::NoQuorum | Verdict::Unknown)
     }
 
     /// Equal except for the highest position, which moves with every write to the cluster. That is saved
@@ -143,25 +180,31 @@ impl PollSummary {
     /// Sets the leader, because the events in between were reported elsewhere.
     pub(super) fn set_leader(&mut self, leader: LeaderAndTerm) {
         self.leader = leader;
+        self.lost_leader = None;
+    }
+
+    fn leader_event(&self, now: &Self) -> Option<EventKind> {
+        let Some((member, term)) = now.leader.clone() else {
+            let (member, _) = self.leader.clone()?;
+            return Some(EventKind::LeaderLost { member });
+        };
+        let is_election = match self.leader.as_ref().or(self.lost_leader.as_ref()) {
+            None if matches!(self.verdict, None | Some(Verdict::Unknown)) => {
+                return Some(EventKind::LeaderFound { member, term });
+            }
+            Some((last, last_term)) if *last == member => match last_term.zip(term) {
+                Some((last_term, term)) => last_term != term,
+                None => self.leader.is_none(),
+            },
+            _ => true,
+        };
+        is_election.then_some(EventKind::LeaderAgreed { member, term })
     }
 
     /// The events between this state and `now`, in the order in which people would report them.
     pub(crate) fn until(&self, now: &Self, at: Timestamp) -> Vec<EventKind> {
         let mut happened = Vec::new();
-        if self.leader != now.leader {
-            match (&self.leader, &now.leader) {
-                (_, Some((member, term))) => {
-                    let (member, term) = (member.clone(), *term);
-                    happened.push(EventKind::LeaderAgreed { member, term });
-                }
-                (Some((member, _)), None) => {
-                    happened.push(EventKind::LeaderLost {
-                        member: member.clone(),
-                    });
-                }
-                (None, None) => {}
-            }
-        }
+        happened.extend(self.leader_event(now));
         if let (Some((since, _)), None) = (&self.quorum_loss, &now.quorum_loss) {
             let lasted_ms = at.since(*since);
             happened.push(EventKind::QuorumRegained { lasted_ms });
@@ -177,17 +220,20 @@ impl PollSummary {
                     code: finding.code,
                     member: finding.member.clone(),
                     severity: finding.severity,
+                    is_planned: finding.is_planned,
                     text: first_sentence(&finding.text).to_owned(),
                     lasted_ms: at.since(finding.since),
                 });
             }
         }
         for (key, finding) in &now.findings {
-            if self.findings.get(key) != Some(finding) {
+            let earlier = self.findings.get(key);
+            if earlier.is_none_or(|it| finding.is_worse_than(it)) {
                 happened.push(EventKind::FindingRaised {
                     code: finding.code,
                     member: finding.member.clone(),
                     severity: finding.severity,
+                    is_planned: finding.is_planned,
                     text: finding.text.clone(),
                 });
             }
@@ -199,6 +245,20 @@ impl PollSummary {
     }
 }
 
+/// Whether a view without an agreed leader has evidence that `leader` no longer leads. If no voter
+/// responds, the fault may be Quorate's own.
+fn shows_loss_of(leader: &MemberId, view: &ClusterView) -> bool {
+    use ResponseStatus::{Refused, Timeout};
+    let is_dead = view
+        .member(leader)
+        .is_none_or(|it| !it.answering && matches!(it.response, Some(Refused | Timeout)));
+    let follows = |it: &MemberView| {
+        it.names_leader.as_ref() == Some(leader) || it.id == *leader && it.claims_leadership
+    };
+    let mut voters = view.members.iter().filter(|it| it.votes() && it.answering);
+    view.verdict == Verdict::NoQuorum || voters.any(|it| is_dead || !follows(it))
+}
+
 /// The problem without its consequences.
 fn first_sentence(text: &str) -> &str {
     match text.find(". ") {
@@ -208,110 +268,4 @@ fn first_sentence(text: &str) -> &str {
 }
 
 #[cfg(test)]
-mod tests {
-    use quorate_domain::cluster::Term;
-
-    use super::*;
-
-    const AT: Timestamp = Timestamp::from_unix_ms(9_000);
-
-    fn led_by(member: &str, term: u64) -> PollSummary {
-        PollSummary {
-            leader: Some((member.into(), Some(Term(term)))),
-            ..PollSummary::default()
-        }
-    }
-
-    fn with(code: FindingCode, text: &str) -> PollSummary {
-        let finding = FindingSummary {
-            code,
-            member: None,
-            severity: Severity::Warning,
-            text: text.to_owned(),
-            since: Timestamp::from_unix_ms(2_000),
-        };
-        PollSummary {
-            findings: BTreeMap::from([(format!("{code:?} "), finding)]),
-            ..PollSummary::default()
-        }
-    }
-
-    #[test]
-    fn elections_are_reported_once() {
-        let none = PollSummary::default();
-        assert!(matches!(
-            none.until(&led_by("n1", 3), AT).as_slice(),
-            [EventKind::LeaderAgreed { .. }]
-        ));
-        assert!(led_by("n1", 3).until(&led_by("n1", 3), AT).is_empty());
-        assert!(matches!(
-            led_by("n1", 3).until(&none, AT).as_slice(),
-            [EventKind::LeaderLost { .. }]
-        ));
-        assert!(matches!(
-            led_by("n1", 3).until(&led_by("n2", 4), AT).as_slice(),
-            [EventKind::LeaderAgreed { .. }]
-        ));
-    }
-
-    #[test]
-    fn cleared_finding_shows_only_its_first_sentence() {
-        let wrong = with(
-            FindingCode::NoLeader,
-            "No leader. Writes fail until the members elect one.",
-        );
-        let happened = wrong.until(&PollSummary::default(), AT);
-        assert!(
-            matches!(
-                happened.as_slice(),
-                [EventKind::FindingCleared { text, lasted_ms: 7_000, .. }] if text == "No leader."
-            ),
-            "{happened:?}"
-        );
-    }
-
-    #[test]
-    fn split_does_not_resolve_what_it_hides() {
-        let before = with(FindingCode::NoLeader, "No leader.");
-        let happened = before.until(&with(FindingCode::ClusterSplit, "It has split."), AT);
-        let is_raised = matches!(happened.as_slice(), [EventKind::FindingRaised { .. }]);
-        assert!(is_raised, "{happened:?}");
-    }
-
-    #[test]
-    fn finding_with_changing_text_is_reported_once() {
-        let first = with(
-            FindingCode::MemberUnreachable,
-            "n5 is unreachable. No response for 5 s",
-        );
-        let later = with(
-            FindingCode::MemberUnreachable,
-            "n5 is unreachable. No response for 9 s",
-        );
-        assert!(first.until(&later, AT).is_empty());
-        assert!(matches!(
-            first.until(&PollSummary::default(), AT).as_slice(),
-            [EventKind::FindingCleared { .. }]
-        ));
-    }
-
-    #[test]
-    fn outage_is_recorded_as_warning_unless_it_is_planned() {
-        let recorded = |muted: bool| {
-            let finding = Finding {
-                code: FindingCode::MemberUnreachable,
-                member: Some("n1".into()),
-                since: AT,
-                severity: Severity::Info,
-                muted,
-                text: "n1 is unreachable.".to_owned(),
-                hint: None,
-                next_steps: Vec::new(),
-                restriction: None,
-            };
-            FindingSummary::of(&finding, AT).1.severity
-        };
-        assert_eq!(recorded(false), Severity::Warning);
-        assert_eq!(recorded(true), Severity::Info);
-    }
-}
+mod tests;

@@ -5,8 +5,7 @@ use std::cmp::Reverse;
 use super::{Situation, has_leader, survivors, survivors::Survivor};
 use crate::text;
 use crate::types::{
-    FindingCode, RecoveryOptions, RecoverySource, RestorableSnapshot, RestoreFailure, Role,
-    SourceKind,
+    RecoveryOptions, RecoverySource, RestorableSnapshot, RestoreFailure, Role, SourceKind,
 };
 
 /// What can be done for the cluster, and from which sources.
@@ -47,11 +46,7 @@ pub fn options(situation: &Situation<'_>) -> RecoveryOptions {
             Reverse(it.at),
         )
     });
-    let is_outage = |code| {
-        use FindingCode::{NoLeader, NoQuorum, NobodyAnswers};
-        matches!(code, NoQuorum | NobodyAnswers | NoLeader)
-    };
-    let outage = view.findings.iter().find(|it| is_outage(it.code));
+    let outage = view.findings.iter().find(|it| it.code.is_outage());
     let remedies = outage.iter().flat_map(|it| &it.next_steps);
     let has_leader = has_leader(view);
     RecoveryOptions {
