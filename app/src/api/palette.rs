@@ -14,6 +14,8 @@ use crate::{components::Subject, theme::Theme};
 pub enum Destination {
     /// With the base path.
     Page(String),
+    /// Like `Page`, for one that only the server renders.
+    ServerPage(String),
     /// Opens the page of the cluster, and the dialog on it.
     Dialog(String, Subject),
     Theme(Theme),

@@ -12,7 +12,7 @@ use quorate_domain::{
 
 use crate::{
     api::palette::{Destination, PaletteEntry},
-    base::{cluster_path, path, with_query},
+    base::{cluster_path, path, recovery_path, with_query},
     components::Subject,
     pages::cluster::{action_button::action, menu::goals},
     theme::Theme,
@@ -148,7 +148,15 @@ impl Cluster<'_> {
         all.extend(view.actions.iter().filter_map(|it| self.change(it, None)));
         all.push(self.maintenance(None));
         all.extend(goals(view).into_iter().map(|goal| self.plan(goal, None)));
+        all.push(self.recovery());
         all
+    }
+
+    /// Whoever sees the cluster may read this page. It says what prevents a recovery.
+    fn recovery(&self) -> Candidate {
+        let (label, keywords) = words::change(Verb::Recover, self.view.name.as_str(), false);
+        let page = Destination::ServerPage(recovery_path(&self.view.place(), &[]));
+        Candidate::new(Category::ClusterAction, &label, keywords, page)
     }
 
     /// The member, and the actions on it.

@@ -152,3 +152,13 @@ fn results_are_bounded_and_say_so() {
     let fewer = matches(&Query::new("prod", None), &grants, &views[1..]);
     assert_eq!((fewer.entries.len(), fewer.has_more), (MOST_ENTRIES, false));
 }
+
+#[test]
+fn recovery_leads_to_its_page() {
+    let page = Destination::ServerPage("/clusters/vault-eu/recovery".to_owned());
+    for text in ["recover", "recovery vault", "restore"] {
+        let found = found_by(AccessRole::Viewer, text);
+        assert_eq!(labels(&found), ["Recover vault-eu"], "{text}");
+        assert_eq!(found[0].destination, page);
+    }
+}

@@ -72,7 +72,7 @@ pub fn tolerates(tolerates: Option<i64>) -> String {
         Some(0) => "no failures".to_owned(),
         Some(1) => "1 failure".to_owned(),
         Some(more) if more > 0 => format!("{more} failures"),
-        Some(missing) => format!("no quorum, {} missing", missing.unsigned_abs()),
+        Some(_) => "no quorum".to_owned(),
     }
 }
 
@@ -270,7 +270,7 @@ mod tests {
     fn lost_majority_is_not_shown_as_tolerance() {
         assert_eq!(tolerates(Some(1)), "1 failure");
         assert_eq!(tolerates(Some(0)), "no failures");
-        assert_eq!(tolerates(Some(-2)), "no quorum, 2 missing");
+        assert_eq!(tolerates(Some(-2)), "no quorum");
         assert_eq!(tolerates(None), "unknown");
     }
 }

@@ -47,7 +47,7 @@ pub fn change(verb: Verb, name: &str, is_member: bool) -> (String, &'static str)
         Verb::Compact => (format!("Compact old revisions of {name}"), ""),
         Verb::Disarm => (format!("Disarm all alarms of {name}"), ""),
         Verb::AcceptCluster => (format!("Accept the cluster {name}"), ""),
-        Verb::Recover => (format!("Recover {name}"), ""),
+        Verb::Recover => (format!("Recover {name}"), "recovery restore quorum"),
     }
 }
 

@@ -67,7 +67,7 @@ pub use monitor::{
     Monitor,
     clusters::ClusterSetup,
     diagnosis::{ClusterDiagnosis, Diagnoses, diagnose, saved_name_of},
-    join_rules::{UnusualJoinRule, is_join_rule, unusual_join_rules},
+    join_rules::{UnusualJoinRule, is_join_rule, suggested_join_rules, unusual_join_rules},
     viewers::{Attention, Viewer},
     watch::PollIntervals,
 };

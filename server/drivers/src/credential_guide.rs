@@ -19,6 +19,9 @@ path "sys/storage/raft/remove-peer"             { capabilities = ["update"] }
 path "sys/step-down"                            { capabilities = ["update", "sudo"] }
 "#;
 
+/// The tokens of a role. A login needs a leader, so they must outlast an outage.
+const ROLE_TOKENS: &str = "token_policies=quorate token_ttl=24h token_max_ttl=768h";
+
 /// Where Kubernetes puts the token of a pod's service account.
 pub const SERVICE_ACCOUNT_TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
@@ -208,7 +211,8 @@ impl CredentialGuide {
             quoted(&format!("auth/{}/{rest}", context.mount.unwrap_or(default)))
         };
         let write = |path: String, fields: &str| {
-            format!("{program} write {path} {fields}token_policies=quorate token_period=1h")
+            let next_line = if fields.is_empty() { "" } else { " \\\n  " };
+            format!("{program} write {path} {ROLE_TOKENS}{next_line}{fields}")
         };
         match method {
             CredentialMethod::Token | CredentialMethod::Password => {
@@ -242,7 +246,7 @@ impl CredentialGuide {
                 self.use_file(context, "secret_id_file");
             }
             CredentialMethod::KubernetesLogin => {
-                let bounds = "bound_service_account_names=\"${SERVICE_ACCOUNT:?}\" bound_service_account_namespaces=\"${NAMESPACE:?}\" ";
+                let bounds = "bound_service_account_names=\"${SERVICE_ACCOUNT:?}\" bound_service_account_namespaces=\"${NAMESPACE:?}\"";
                 self.add_step(
                     "Create a role in your Kubernetes auth method. Set SERVICE_ACCOUNT and NAMESPACE to those of Quorate's pod:",
                     Some(write(path("kubernetes", "role/quorate"), bounds)),
@@ -250,7 +254,7 @@ impl CredentialGuide {
                 self.keys.push(("role", "quorate".to_owned()));
             }
             CredentialMethod::JwtLogin => {
-                let bounds = "role_type=jwt user_claim=sub bound_subject=\"${SUBJECT:?}\" bound_audiences=\"${AUDIENCE:?}\" ";
+                let bounds = "role_type=jwt user_claim=sub bound_subject=\"${SUBJECT:?}\" bound_audiences=\"${AUDIENCE:?}\"";
                 self.add_step(
                     "Create a role in your JWT auth method. Set SUBJECT and AUDIENCE to the claims of Quorate's JWT:",
                     Some(write(path("jwt", "role/quorate"), bounds)),
@@ -265,7 +269,7 @@ impl CredentialGuide {
             }
             CredentialMethod::CertificateLogin => {
                 self.add_client_certificate(context);
-                let trusted = "certificate=@\"${CA_CERT:?}\" allowed_common_names=quorate ";
+                let trusted = "certificate=@\"${CA_CERT:?}\" allowed_common_names=quorate";
                 self.add_step(
                     "Create a role in your certificate auth method:",
                     Some(write(path("cert", "certs/quorate"), trusted)),

@@ -9,7 +9,7 @@ mod stop;
 
 use std::path::{Path, PathBuf};
 
-use quorate_control::{ClusterDiagnosis, diagnose, saved_name_of};
+use quorate_control::{ClusterDiagnosis, diagnose, saved_name_of, suggested_join_rules};
 use quorate_domain::{cluster::Kind, health::FindingCode, identity::ClusterIdentity};
 use quorate_drivers::{
     http::address_of,
@@ -93,6 +93,7 @@ impl Connect {
             name,
             kind: backend.kind,
             seeds: vec![address_of(&url)],
+            suggested_rules: Vec::new(),
         };
         let block = self.test(block, &url, installation).await?;
         self.finish(block, installation).await
@@ -138,6 +139,9 @@ impl Connect {
             let observation = &diagnosis.observation;
             block.kind = observation.kind;
             block.seeds = block::seeds(url, observation);
+            if self.lacks_join_rules() {
+                block.suggested_rules = suggested_join_rules(observation);
+            }
             self.require_new(installation, &block.seeds)?;
             if let (Some(installation), Some(membership)) = (installation, &observation.membership)
             {
@@ -203,6 +207,10 @@ impl Connect {
         Ok(())
     }
 
+    fn lacks_join_rules(&self) -> bool {
+        self.join_allowed.is_empty() && !self.read_only
+    }
+
     async fn finish(
         &self,
         block: Block<'_>,
@@ -218,8 +226,14 @@ impl Connect {
         };
         let name = &connected.name;
         let mut closing = Vec::new();
-        if self.join_allowed.is_empty() && !self.read_only {
-            closing.push("To add members later, list their addresses in join_allowed.".to_owned());
+        if self.lacks_join_rules() {
+            let step = match block.suggested_rules.is_empty() {
+                true => "list their addresses in join_allowed",
+                false => "check the suggested join_allowed, remove its #",
+            };
+            closing.push(format!(
+                "Before you add or replace members, {step}, and reload the configuration."
+            ));
         }
         match installation.filter(|_| self.write) {
             Some(installation) => {

@@ -27,6 +27,7 @@ use crate::{configuration::Configuration, console::reload::Reloader};
 
 /// The folder of the requests in the data directory.
 const FOLDER: &str = "reload-requests";
+const KEPT: &str = "the previous configuration stays in use";
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 /// Shorter than systemd's timeout for a reload.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -65,8 +66,14 @@ impl Reload {
             }
             let response = ask_server(&data_dir).await;
             // Invalid files have the same message and exit code as in other commands.
-            if !matches!(response, Ok(Some(_))) {
-                Configuration::read(&self.config)?;
+            if !matches!(response, Ok(Some(_)))
+                && let Err(error) = Configuration::read(&self.config)
+            {
+                let exit = output::misconfigured(&error);
+                if quorate_control::is_running(&data_dir).unwrap_or(false) {
+                    output::print_error(format!("quorate: {KEPT}"));
+                }
+                return Ok(exit);
             }
             let reloaded = response?.with_context(|| {
                 let shown = data_dir.display();
@@ -116,7 +123,7 @@ pub async fn ask_server(data_dir: &Path) -> anyhow::Result<Option<Reloaded>> {
     let result: Result<Reloaded, String> = serde_json::from_str(&response).context(
         "the server could not write its response. Its log shows whether it has reloaded",
     )?;
-    let kept = |why| anyhow::anyhow!("the previous configuration stays in use. {why}");
+    let kept = |why| anyhow::anyhow!("{KEPT}. {why}");
     result.map(Some).map_err(kept)
 }
 

@@ -49,12 +49,12 @@ fn unique<T>(
     name: impl Fn(&T) -> &str,
     problems: &mut Problems,
 ) -> Vec<T> {
-    let mut valid: Vec<T> = Vec::new();
+    let blocks: Vec<_> = blocks.collect();
+    let names = blocks.iter().map(|it| it.as_ref().map_or("", &name));
+    problems.check_unique(key, names);
+    let mut valid = Vec::new();
     for block in blocks {
         match block {
-            Ok(block) if valid.iter().any(|it| name(it) == name(&block)) => {
-                problems.add(key, format!("\"{}\" is listed twice", name(&block)));
-            }
             Ok(block) => valid.push(block),
             Err(problem) => problems.add(key, problem),
         }

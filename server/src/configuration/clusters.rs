@@ -196,16 +196,16 @@ pub fn read(
     polling: PollIntervals,
     problems: &mut Problems,
 ) -> Vec<Cluster> {
+    let names = sections
+        .iter()
+        .map(|it| it.name.as_deref().unwrap_or_default());
+    problems.check_unique("clusters", names);
     let mut clusters: Vec<Cluster> = Vec::new();
     for (index, section) in sections.into_iter().enumerate() {
         let path = format!("clusters[{index}]");
         let Some(cluster) = section.cluster(&path, resolver, polling, problems) else {
             continue;
         };
-        if clusters.iter().any(|other| other.name() == cluster.name()) {
-            let problem = format!("\"{}\" is listed twice", cluster.name());
-            problems.add(format_args!("{path}.name"), problem);
-        }
         if let Some(other) = clusters.iter().find(|other| cluster.competes_with(other)) {
             let problem = format!(
                 "cluster \"{}\" has one of these seeds too, and changes under two names could cost \

@@ -7,7 +7,7 @@ use std::{
 
 use toml::{Table, Value};
 
-use super::{ConfigurationError, Problems};
+use super::{ConfigurationError, Problems, problems::ALSO_IN};
 
 /// The folder whose `*.toml` files are read after `file`.
 #[must_use]
@@ -107,10 +107,19 @@ impl Origins {
                     .then(|| format!("{origin}{rest}"))
             });
             if let Some(located) = located {
-                *problem = located;
+                *problem = self.locate_other(&located).unwrap_or(located);
             }
         }
         error
+    }
+
+    /// Names the file of the earlier block too, if the problem is about two.
+    fn locate_other(&self, problem: &str) -> Option<String> {
+        let (start, other) = problem.rsplit_once(ALSO_IN)?;
+        Some(match self.0.iter().find(|(path, _)| path == other) {
+            Some((_, origin)) => format!("{start}{ALSO_IN}{origin}"),
+            None => format!("{problem} of the main file"),
+        })
     }
 }
 

@@ -108,14 +108,10 @@ pub fn read(
     clusters: &[Cluster],
     problems: &mut Problems,
 ) -> Vec<Receiver> {
-    let names: Vec<String> = sections.iter().map(|it| it.name.clone()).collect();
+    problems.check_unique("notify", sections.iter().map(|it| it.name.as_str()));
     let mut receivers = Vec::new();
     for (index, section) in sections.into_iter().enumerate() {
         let path = format!("notify[{index}]");
-        if names.iter().take(index).any(|name| *name == section.name) {
-            let problem = format!("\"{}\" is listed twice", section.name);
-            problems.add(format_args!("{path}.name"), problem);
-        }
         receivers.extend(section.receiver(&path, clusters, problems));
     }
     receivers

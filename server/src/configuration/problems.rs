@@ -1,8 +1,11 @@
 //! Collects the problems of a configuration, so that all of them are reported at once.
 
-use std::{fmt::Display, ops::RangeInclusive, time::Duration};
+use std::{collections::BTreeMap, fmt::Display, ops::RangeInclusive, time::Duration};
 
 use super::{ConfigurationError, TimeSpan};
+
+/// Precedes the key of the other block at the end of a problem.
+pub const ALSO_IN: &str = ", also in ";
 
 #[derive(Default)]
 pub struct Problems(Vec<String>);
@@ -11,6 +14,18 @@ impl Problems {
     /// Adds one line: the key, and what it should be.
     pub fn add(&mut self, key: impl Display, problem: impl Display) {
         self.0.push(format!("{key}: {problem}"));
+    }
+
+    /// Reports each block of the list `key` that has the name of an earlier one.
+    pub fn check_unique<'a>(&mut self, key: &str, names: impl Iterator<Item = &'a str>) {
+        let mut firsts = BTreeMap::new();
+        for (index, name) in names.enumerate().filter(|(_, name)| !name.is_empty()) {
+            let first = *firsts.entry(name).or_insert(index);
+            if first != index {
+                let problem = format!("\"{name}\" is listed twice{ALSO_IN}{key}[{first}]");
+                self.add(format_args!("{key}[{index}].name"), problem);
+            }
+        }
     }
 
     pub fn check_range(&mut self, key: impl Display, value: u64, allowed: RangeInclusive<u64>) {

@@ -56,15 +56,13 @@ impl SnapshotsSection {
         storages: &[StorageSettings],
         problems: &mut Problems,
     ) -> Vec<SnapshotSchedule> {
+        let names = self.schedules.iter().map(|it| it.name.as_str());
+        problems.check_unique("snapshots.schedules", names);
         let mut schedules: Vec<SnapshotSchedule> = Vec::new();
         for (index, section) in self.schedules.into_iter().enumerate() {
             let path = format!("snapshots.schedules[{index}]");
             if !is_plain_name(&section.name) {
                 let problem = "expected letters, digits, - and _, like \"every-6h\"";
-                problems.add(format_args!("{path}.name"), problem);
-            }
-            if schedules.iter().any(|it| it.name == section.name) {
-                let problem = format!("\"{}\" is listed twice", section.name);
                 problems.add(format_args!("{path}.name"), problem);
             }
             schedules.extend(section.schedule(&path, clusters, storages, problems));

@@ -32,15 +32,12 @@ pub fn read(
     clusters: &[Cluster],
     problems: &mut Problems,
 ) -> Vec<StorageSettings> {
+    problems.check_unique("storage", sections.iter().map(|it| it.name.as_str()));
     let mut storages: Vec<StorageSettings> = Vec::new();
     for (index, section) in sections.into_iter().enumerate() {
         let path = format!("storage[{index}]");
         if !is_plain_name(&section.name) {
             let problem = "expected letters, digits, - and _, like \"backups\"";
-            problems.add(format_args!("{path}.name"), problem);
-        }
-        if storages.iter().any(|it| it.name == section.name) {
-            let problem = format!("\"{}\" is listed twice", section.name);
             problems.add(format_args!("{path}.name"), problem);
         }
         storages.extend(section.settings(&path, clusters, problems));

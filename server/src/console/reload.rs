@@ -89,10 +89,10 @@ impl Reloader {
             version: new.version.clone(),
             summary: summary.clone(),
         };
-        control.reload(reload).await.map_err(|error| {
-            let problem = error.problem();
-            format!("{} {}", problem.title, problem.hint)
-        })?;
+        control
+            .reload(reload)
+            .await
+            .map_err(|error| error.problem().with_hint())?;
         for cluster in &new.clusters {
             if let Some(driver) = drivers.get(cluster.name()) {
                 driver.read_files_of(cluster);

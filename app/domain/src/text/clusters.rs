@@ -108,6 +108,18 @@ pub fn sentence_no_quorum(quorum: &Quorum) -> String {
     format!("{state}; {} {verb} needed.", quorum.majority)
 }
 
+/// "no quorum: 1 of 3 voters is running, 2 needed"
+#[must_use]
+pub fn lost_quorum(quorum: &Quorum) -> String {
+    // Survivors count as replicating for as long as an election of their backend may take, and then
+    // no longer. The number of those that run does not depend on that.
+    let state = match quorum.answering < quorum.majority {
+        true => counted(quorum.answering, quorum, "running"),
+        false => replicating(quorum),
+    };
+    format!("no quorum: {state}, {} needed", quorum.majority)
+}
+
 fn replicating(quorum: &Quorum) -> String {
     counted(quorum.participating, quorum, "replicating")
 }
@@ -238,6 +250,27 @@ mod tests {
     use super::*;
     use crate::rules::observe::quorum::of_configs;
     use crate::types::MemberId;
+
+    #[test]
+    fn lost_quorum_counts_survivors_during_and_after_an_election() {
+        for (answering, participating, state) in [
+            (1, 1, "1 of 3 voters is running"),
+            (1, 0, "1 of 3 voters is running"),
+            (3, 1, "1 of 3 voters is replicating"),
+        ] {
+            let quorum = Quorum {
+                voters: 3,
+                answering,
+                participating,
+                majority: 2,
+                ..Quorum::default()
+            };
+            assert_eq!(
+                lost_quorum(&quorum),
+                format!("no quorum: {state}, 2 needed")
+            );
+        }
+    }
 
     #[test]
     fn sentence_states_tolerance_and_replicating_voters() {

@@ -51,4 +51,23 @@ impl Problem {
             step_up: None,
         }
     }
+
+    /// The title and the hint on one line. Not every title ends with a full stop.
+    #[must_use]
+    pub fn with_hint(&self) -> String {
+        format!("{}. {}", self.title.trim_end_matches('.'), self.hint)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_full_stop_separates_title_and_hint() {
+        for title in ["A plan is open", "A plan is open."] {
+            let problem = Problem::new(409, "busy", title, "Wait.");
+            assert_eq!(problem.with_hint(), "A plan is open. Wait.");
+        }
+    }
 }

@@ -175,6 +175,10 @@ fn go(palette: Palette, base: BasePath) -> Callback<Destination> {
                 palette.close();
                 navigate(&page, options);
             }
+            Destination::ServerPage(page) => {
+                palette.close();
+                let _elsewhere = window().location().set_href(&page);
+            }
             Destination::Dialog(name, subject) => {
                 palette.close();
                 let page = base.path(&format!("/clusters/{}", segment(&name)));

@@ -13,7 +13,7 @@ use quorate_drivers::Driver;
 use super::{
     ClusterMonitor,
     cluster_client::ClusterClient,
-    join_rules::{Address, JoinRule, correction},
+    join_rules::{Address, JoinRule, correction, peer_url_instead},
     registry::Registry,
     store::{ClusterTable, SavedClusterState},
 };
@@ -128,9 +128,11 @@ impl ClusterMonitor {
         if Address::parse(address).is_some_and(allows) {
             return Ok(());
         }
+        let members = self.membership().map(|it| it.members).unwrap_or_default();
+        let wrong_port = peer_url_instead(address, self.registration().kind, &members);
         Err(ControlError::AddressNotAllowed {
             address: address.to_owned(),
-            hint: correction(address, rules),
+            hint: wrong_port.unwrap_or_else(|| correction(address, rules)),
         })
     }
 }

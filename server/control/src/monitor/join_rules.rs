@@ -6,9 +6,12 @@ use ipnet::IpNet;
 use quorate_domain::{cluster::Member, observation::Observation};
 
 mod address;
+mod suggestions;
 
 pub(crate) use address::Address;
 use address::{Port, is_known, split_port, split_scheme, written};
+pub(crate) use suggestions::peer_url_instead;
+pub use suggestions::suggested_join_rules;
 
 /// Quorate reads its configuration once.
 const RELOAD: &str = "Then run `sudo quorate reload`.";

@@ -12,8 +12,13 @@ fn page(name: &str) -> String {
     fs::read_to_string(folder.join(name)).unwrap()
 }
 
-/// The commands for the usual credential, on a machine with the package.
+/// The commands for the usual credential.
 fn commands(kind: Kind, name: &str) -> Vec<String> {
+    commands_for(kind, CredentialMethod::of_backend(kind)[0], name)
+}
+
+/// On a machine with the package.
+fn commands_for(kind: Kind, method: CredentialMethod, name: &str) -> Vec<String> {
     let context = GuideContext {
         address: "https://member.example",
         ca_file: None,
@@ -24,7 +29,7 @@ fn commands(kind: Kind, name: &str) -> Vec<String> {
         sudo: "sudo ",
     };
     let mut guide = CredentialGuide::default();
-    guide.add_credential(kind, CredentialMethod::of_backend(kind)[0], &context);
+    guide.add_credential(kind, method, &context);
     let steps = guide.steps.into_iter();
     steps.filter_map(|step| step.command).collect()
 }
@@ -43,5 +48,25 @@ fn etcd_page_has_printed_commands() {
     let commands = commands(Kind::Etcd, "etcd-eu").join("\n");
     for line in commands.lines().filter(|it| !it.starts_with("export ")) {
         assert!(page.contains(line.trim()), "{line}");
+    }
+}
+
+#[test]
+fn openbao_page_has_printed_role_of_each_login() {
+    let page = page("openbao.md");
+    for method in &CredentialMethod::of_backend(Kind::Openbao)[1..] {
+        let commands = commands_for(Kind::Openbao, *method, "vault-eu");
+        let mut role = commands.last().unwrap().clone();
+        assert!(role.starts_with("bao write auth/"), "{role}");
+        for (variable, example) in [
+            ("SERVICE_ACCOUNT", "quorate"),
+            ("NAMESPACE", "quorate"),
+            ("SUBJECT", "quorate"),
+            ("AUDIENCE", "vault-eu"),
+            ("CA_CERT", "client-ca.pem"),
+        ] {
+            role = role.replace(&format!("\"${{{variable}:?}}\""), example);
+        }
+        assert!(page.contains(&format!("\n{role}\n```")), "{role}");
     }
 }

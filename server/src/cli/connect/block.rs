@@ -21,6 +21,8 @@ pub struct Block<'a> {
     pub name: String,
     pub kind: Kind,
     pub seeds: Vec<String>,
+    /// For `join_allowed`. Only a comment: the user decides where Quorate may send its credential.
+    pub suggested_rules: Vec<String>,
 }
 
 impl Block<'_> {
@@ -40,6 +42,9 @@ impl Block<'_> {
         }
         text += &list("tags", &options.tags);
         text += &list("join_allowed", &options.join_allowed);
+        if !self.suggested_rules.is_empty() {
+            text += &list("#join_allowed", &self.suggested_rules);
+        }
         if options.read_only {
             text += "read_only = true\n";
         }
@@ -156,7 +161,22 @@ mod tests {
             name: "eu".to_owned(),
             kind: Kind::Openbao,
             seeds: vec!["https://a:1".to_owned()],
+            suggested_rules: Vec::new(),
         }
+    }
+
+    #[test]
+    fn suggested_rules_apply_only_without_the_comment_sign() {
+        let options = parsed("https://a:1 --login kubernetes --role quorate");
+        let mut block = block(&options);
+        block.suggested_rules = vec!["https://10.0.3.0/24:8200".to_owned()];
+        assert!(
+            block.parse(None).unwrap().clusters[0]
+                .join_allowed
+                .is_empty()
+        );
+        let edited = parse(&block.to_toml().replace("#join_allowed", "join_allowed")).unwrap();
+        assert_eq!(edited.clusters[0].join_allowed, block.suggested_rules);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
 use clap::Args;
 use quorate_app::words::actions as words;
-use quorate_domain::preflight::Level;
+use quorate_domain::{preflight::Level, quorum::Quorum, text};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -286,6 +286,13 @@ fn picture(picture: Option<&Value>) -> String {
         names => format!(", learners {names}"),
     };
     let tolerates = picture.pointer("/quorum/tolerates").and_then(Value::as_i64);
+    let quorum = picture
+        .get("quorum")
+        .and_then(|it| Quorum::deserialize(it).ok());
+    if let Some(quorum) = quorum.filter(|_| tolerates.is_some_and(|it| it < 0)) {
+        let lost = text::lost_quorum(&quorum);
+        return format!("voters {}{learners}; {lost}", named("voter"));
+    }
     format!(
         "voters {}{learners}; majority {}, {}",
         named("voter"),
@@ -296,7 +303,7 @@ fn picture(picture: Option<&Value>) -> String {
 
 fn tolerance(failures: Option<i64>) -> String {
     match failures {
-        Some(missing) if missing < 0 => format!("no quorum: {} missing", missing.abs()),
+        Some(..0) => "no quorum".to_owned(),
         Some(0) => "tolerates no failures".to_owned(),
         Some(1) => "tolerates 1 failure".to_owned(),
         Some(more) => format!("tolerates {more} failures"),

@@ -215,6 +215,6 @@ fn denial(error: ControlError) -> String {
     let refusal = problem.checks.iter().find(|it| it.level == Level::Refuse);
     match refusal {
         Some(check) => check.text.clone(),
-        None => format!("{} {}", problem.title, problem.hint),
+        None => problem.with_hint(),
     }
 }

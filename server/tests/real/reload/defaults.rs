@@ -8,6 +8,8 @@ use serde_json::Value;
 
 use crate::program::Program;
 
+const KEPT: &str = "the previous configuration stays in use";
+
 fn simulated(name: &str) -> String {
     format!("[[clusters]]\nname = \"{name}\"\nkind = \"simulated\"\n")
 }
@@ -54,7 +56,7 @@ async fn invalid_file_is_an_issue_until_corrected() {
         ),
         (
             simulated("blue"),
-            "clusters[0].name: \"blue\" is listed twice",
+            "clusters[0].name: \"blue\" is listed twice, also in clusters[0] of the main file",
         ),
         (simulated("green") + "tags = [", "line 4: not valid TOML"),
         (
@@ -66,11 +68,21 @@ async fn invalid_file_is_an_issue_until_corrected() {
         let (code, output) = program.reload().await;
         let expected = format!("{file}: {problem}");
         assert!(code == 2 && output.contains(&expected), "{output}");
+        assert!(output.contains(KEPT), "{output}");
         let advice = advice(&program, "configuration-rejected").await.unwrap();
         assert!(advice.contains("`sudo quorate reload`") && advice.contains(&expected));
         program.wait_for_view("blue", "a leader", is_led).await;
     }
     fs::write(&file, simulated("green")).unwrap();
+    let second = program.path("quorate.d/second.toml");
+    fs::write(&second, simulated("green")).unwrap();
+    let both = format!(
+        "{second}: clusters[0].name: \"green\" is listed twice, also in {file}: clusters[0]"
+    );
+    let (_, output) = program.reload().await;
+    assert!(output.contains(&both), "{output}");
+    fs::remove_file(second).unwrap();
+
     program.write(&(simulated("blue") + "tags = ["));
     assert_eq!(program.reload().await.0, 2);
     let found = advice(&program, "configuration-rejected").await.unwrap();
@@ -97,6 +109,9 @@ async fn keys_that_need_a_restart_are_named_until_then() {
     program.stop().await;
     let (code, output) = program.reload().await;
     assert!(code == 1 && output.contains("no server runs"), "{output}");
+    program.write(&(simulated("blue") + "tags = ["));
+    let (code, output) = program.reload().await;
+    assert!(code == 2 && !output.contains(KEPT), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -372,3 +372,60 @@ fn c5_check_names_rules_that_no_member_satisfies() {
         assert_eq!(found.is_mistake, is_mistake, "{found:?}");
     }
 }
+
+#[test]
+fn api_port_is_corrected_where_the_raft_address_is_needed() {
+    let observed = observation(Kind::Etcd, ["", ""]);
+    let mut members = observed.membership.unwrap().members;
+    for member in &mut members {
+        member.address = "https://10.20.0.1:2380".to_owned();
+        member.api_address = Some("https://10.20.0.1:2379".to_owned());
+    }
+    let api = "https://10.20.0.4:2379";
+    let hint = peer_url_instead(api, Kind::Etcd, &members).unwrap();
+    assert!(hint.contains("Give the peer URL") && hint.ends_with(" https://10.20.0.4:2380."));
+    assert_eq!(peer_url_instead(api, Kind::Openbao, &members), None);
+    assert_eq!(
+        peer_url_instead("https://10.20.0.4:2381", Kind::Etcd, &members),
+        None
+    );
+    members[0].address = "https://10.20.0.1:2379".to_owned();
+    assert_eq!(peer_url_instead(api, Kind::Etcd, &members), None);
+}
+
+#[test]
+fn suggested_rules_allow_the_members() {
+    for (api, expected) in [
+        (
+            ["https://10.0.3.1:8200", "https://10.0.3.2:8200"],
+            "https://10.0.3.0/24:8200",
+        ),
+        (
+            ["http://127.0.0.1:4001", "http://127.0.0.1:4002"],
+            "http://127.0.0.0/24:*",
+        ),
+        (
+            ["https://[fd00::1]:8200", "https://[fd00::2]:8200"],
+            "https://[fd00::/64]:8200",
+        ),
+        (
+            ["https://a.example:8200", "https://b.example:8200"],
+            "https://*.example:8200",
+        ),
+        (
+            ["http://a:8200", "http://b:8200"],
+            "http://a:8200 http://b:8200",
+        ),
+    ] {
+        let rules = suggested_join_rules(&observation(Kind::Openbao, api));
+        assert_eq!(rules.join(" "), expected);
+        for address in api {
+            assert!(
+                rules.iter().any(|rule| is_allowed(rule, address)),
+                "{address}"
+            );
+        }
+    }
+    let by_raft = observation(Kind::Raftadmin, ["a:1", "b:1"]);
+    assert_eq!(suggested_join_rules(&by_raft), ["10.20.0.0/24:8201"]);
+}
