@@ -152,7 +152,7 @@ impl Cluster<'_> {
         all
     }
 
-    /// Whoever sees the cluster may read this page. It says what prevents a recovery.
+    /// Everyone who sees the cluster may read this page. It shows what prevents a recovery.
     fn recovery(&self) -> Candidate {
         let (label, keywords) = words::change(Verb::Recover, self.view.name.as_str(), false);
         let page = Destination::ServerPage(recovery_path(&self.view.place(), &[]));

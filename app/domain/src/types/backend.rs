@@ -71,6 +71,8 @@ pub struct BackendProfile {
     pub logs_metrics_requests: bool,
     /// It issues tokens through auth methods such as AppRole.
     pub has_auth_methods: bool,
+    /// One program may run many Raft groups.
+    pub can_have_groups: bool,
     /// It runs inside Quorate: it needs no seeds, and the lag of its members is a setting.
     pub is_simulated: bool,
     /// The most that a restore test can prove; `None` if there is no such test.
@@ -180,11 +182,13 @@ impl Kind {
             is_part_of_kubeadm: false,
             logs_metrics_requests: false,
             has_auth_methods: false,
+            can_have_groups: false,
             is_simulated: false,
             best_restore_level: None,
         };
         match self {
             Self::Agent => BackendProfile {
+                can_have_groups: true,
                 keeps_snapshots: true,
                 is_named_by_program: true,
                 ..usual

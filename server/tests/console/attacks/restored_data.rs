@@ -66,7 +66,11 @@ async fn closed(console: Running) -> (tempfile::TempDir, quorate_simulated::Clus
     until("all files are closed", async || {
         let open = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
         let mut files = open.filter_map(|it| std::fs::read_link(it.path()).ok());
-        !files.any(|file| file.starts_with(stopped.0.path()))
+        // A connection that was cancelled while it opened has a thread before it has a file.
+        let threads = std::fs::read_dir("/proc/self/task").unwrap().flatten();
+        let mut names = threads.flat_map(|it| std::fs::read_to_string(it.path().join("comm")));
+        !names.any(|name| name.starts_with("sqlx-sqlite"))
+            && !files.any(|file| file.starts_with(stopped.0.path()))
     })
     .await;
     stopped
