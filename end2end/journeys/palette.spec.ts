@@ -81,6 +81,8 @@ test("shortcuts are listed, work, and can be switched off", async ({ demo, signe
   await expect(dialog.locator("kbd")).toHaveText(["Ctrl K", "Cmd K", "/", "g f", "j", "k", "Enter", "?"]);
   await page.keyboard.press("Escape");
   await expect(dialog).toBeHidden();
+  // The closed dialog's field keeps the focus until the next frame, and would swallow a key.
+  await expect(page.locator("dialog :focus")).toHaveCount(0);
 
   await page.keyboard.type("jjjk");
   await expect(page.getByRole("main").locator("tbody tr").nth(1).getByRole("link").first()).toBeFocused();
