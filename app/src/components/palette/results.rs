@@ -202,7 +202,7 @@ fn option_id(at: usize) -> String {
     format!("palette-option-{at}")
 }
 
-/// The focus stays in the field, which tells screen readers about the selection.
+/// The focus stays in the field, which announces the selection to screen readers.
 fn mark_selected(palette: Palette, selected: Option<usize>) {
     if let Some(input) = palette.input.try_get_untracked().flatten() {
         let is_expanded = if selected.is_some() { "true" } else { "false" };

@@ -1,4 +1,4 @@
-//! What the addresses of the present members tell about those of new ones.
+//! Suggests addresses for new members from those of the present ones.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
