@@ -1,6 +1,8 @@
 //! `quorate check`: finds problems that would prevent a start, and the issues of each cluster. Changes
 //! nothing.
 
+mod line;
+
 use std::path::PathBuf;
 
 use clap::Args;
@@ -8,21 +10,24 @@ use futures::future::join_all;
 use quorate_control::{
     ClusterDiagnosis, ControlError, StorageSettings, diagnose, unusual_join_rules,
 };
-use quorate_domain::health::{Finding, FindingCode, Severity};
+use serde_json::json;
 
 use super::{INSTALLED_CONFIGURATION, output, privileges, serve};
 use crate::{
     cli::exit::Exit,
     configuration::{Cluster, Configuration},
     console::{copies, notifications},
-    identity::Identity,
 };
+use line::{Line, Mark};
 
 #[derive(Debug, Args)]
 pub struct Check {
     /// Configuration file
     #[arg(long, value_name = "FILE", default_value = INSTALLED_CONFIGURATION)]
     config: PathBuf,
+    /// Print the results as JSON
+    #[arg(long)]
+    json: bool,
 }
 
 impl Check {
@@ -33,80 +38,110 @@ impl Check {
         };
         // Root could read tokens and keys that the service cannot read.
         let data_dir = configuration.data_dir.clone();
-        privileges::run_as_owner(&data_dir, privileges::Root::Kept, check(configuration))
+        privileges::run_as_owner(&data_dir, privileges::Root::Kept, async {
+            Ok(self.print(&check(&configuration).await?))
+        })
+    }
+
+    fn print(&self, lines: &[Line]) -> Exit {
+        let count = |mark| lines.iter().filter(|line| line.result == mark).count();
+        let (problems, warnings) = (count(Mark::Problem), count(Mark::Warning));
+        if self.json {
+            output::json(&json!({ "problems": problems, "warnings": warnings, "results": lines }));
+        } else {
+            for line in lines {
+                line.print(output::print);
+            }
+            output::print(summary(problems, warnings));
+        }
+        match problems {
+            0 => Exit::Done,
+            _ => Exit::Failed,
+        }
     }
 }
 
-async fn check(configuration: Configuration) -> anyhow::Result<Exit> {
-    let identity = serve::identity(&configuration)?;
+async fn check(configuration: &Configuration) -> anyhow::Result<Vec<Line>> {
+    let identity = serve::identity(configuration)?;
     let receivers = notifications::receivers(&configuration.notify)?;
-    let setups = serve::setups(&configuration)?;
+    let setups = serve::setups(configuration)?;
     let diagnoses = diagnose(&setups, &configuration.data_dir).await;
-    let mut problems = usize::from(!provider_is_reachable(&identity).await);
+    let mut lines = Vec::new();
+    if let Some(oidc) = identity.oidc() {
+        let (issuer, result) = (oidc.issuer().to_string(), oidc.diagnose().await);
+        lines.push(Line::of_connection("identity", &issuer, result));
+    }
     for (destination, result) in copies::diagnose(&configuration.copies).await {
-        match result {
-            Ok(()) => {
-                output::print_marked(format!("ok    audit.copies  {destination} is reachable"))
-            }
-            Err(why) => {
-                problems += 1;
-                output::print_marked(format!("FAIL  audit.copies  {destination}: {why}"));
-                output::print("      Until this is fixed, nothing is copied there.");
-            }
-        }
+        let hint = "Until this is fixed, nothing is copied there.";
+        let hint = result.is_err().then_some(hint);
+        let line = Line::of_connection("audit.copies", &destination, result);
+        lines.push(line.with_hint(hint));
     }
     for receiver in &receivers {
-        let name = receiver.name();
-        match receiver.diagnose().await {
-            Ok(()) => output::print_marked(format!("ok    notify  {name} is reachable")),
-            Err(why) => {
-                problems += 1;
-                output::print_marked(format!("FAIL  notify  {name}: {why}"));
-            }
-        }
+        let result = receiver.diagnose().await;
+        lines.push(Line::of_connection("notify", receiver.name(), result));
     }
-    problems += unreachable_storages(&configuration).await;
-    let mut warnings = 0;
+    lines.extend(join_all(configuration.storage.iter().map(check_storage)).await);
     for (name, why) in
         copies::blind_to_restore(&configuration.copies, &configuration.data_dir).await
     {
-        warnings += 1;
-        output::print_marked(format!(
-            "warn  audit.copies  {name} cannot reveal a restore of the data directory: {why}."
-        ));
-        output::print(
-            "      That needs a copy in a file on another disk, or in object storage that Quorate can read.",
-        );
+        let text = format!("{name} cannot reveal a restore of the data directory: {why}.");
+        lines.push(Line::new(Mark::Warning, "audit.copies", text).with_hint(Some(
+            "That needs a copy in a file on another disk, or in object storage that Quorate can read.",
+        )));
     }
-    match diagnoses.saved_state_error {
-        Some(error @ ControlError::StoreDamaged { .. }) => {
-            problems += 1;
-            output::print_marked(format!("FAIL  server.data_dir  {error}"));
-        }
-        Some(error) => {
-            warnings += 1;
-            let why = anyhow::Error::from(error);
-            output::print_marked(format!(
-                "warn  server.data_dir  Cannot read the saved state ({why:#}), so this check can miss a split or a restore. Run it with sudo, and check the data directory."
-            ));
-        }
-        None => {}
-    }
+    lines.extend(diagnoses.saved_state_error.map(saved_state_line));
     for (cluster, diagnosis) in configuration.clusters.iter().zip(&diagnoses.clusters) {
-        for mark in print_cluster(cluster, diagnosis, output::print) {
-            problems += usize::from(mark == Mark::Problem);
-            warnings += usize::from(mark == Mark::Warning);
-        }
+        lines.extend(cluster_lines(cluster, diagnosis));
     }
     if configuration.clusters.is_empty() {
-        output::print_marked("ok    no cluster is configured yet");
+        lines.push(Line::new(Mark::Ok, "clusters", "none is configured yet"));
     }
-    output::print(summary(problems, warnings));
-    Ok(if problems == 0 {
-        Exit::Done
-    } else {
-        Exit::Failed
-    })
+    Ok(lines)
+}
+
+async fn check_storage(settings: &StorageSettings) -> Line {
+    let result = match settings.connect() {
+        Ok(storage) => storage.check().await,
+        Err(error) => Err(error),
+    };
+    let target = format!("{}: {}", settings.name, settings.url);
+    Line::of_connection("storage", &target, result)
+}
+
+fn saved_state_line(error: ControlError) -> Line {
+    if let ControlError::StoreDamaged { .. } = error {
+        return Line::new(Mark::Problem, "server.data_dir", error.to_string());
+    }
+    let why = anyhow::Error::from(error);
+    let text = format!(
+        "Cannot read the saved state ({why:#}), so this check can miss a split or a restore. Run it with sudo, and check the data directory."
+    );
+    Line::new(Mark::Warning, "server.data_dir", text)
+}
+
+/// The results for a cluster, each with its next steps.
+pub fn cluster_lines(cluster: &Cluster, diagnosis: &ClusterDiagnosis) -> Vec<Line> {
+    let name = cluster.name().to_string();
+    let mut lines = Vec::new();
+    for test in &diagnosis.lines {
+        let mark = if test.ok { Mark::Ok } else { Mark::Problem };
+        let line = Line::new(mark, &name, &test.text).with_code(&test.code);
+        lines.push(line.with_hint(test.hint.as_deref()));
+    }
+    let findings = diagnosis.findings.iter();
+    lines.extend(findings.map(|finding| Line::of_finding(&name, finding)));
+    if !cluster.join_allowed.is_empty() {
+        for rule in unusual_join_rules(&cluster.join_allowed, &diagnosis.observation) {
+            let mark = match rule.is_mistake {
+                true => Mark::Problem,
+                false => Mark::Warning,
+            };
+            let line = Line::new(mark, &name, &rule.text).with_code("join_allowed");
+            lines.push(line.with_hint(Some(&rule.hint)));
+        }
+    }
+    lines
 }
 
 fn summary(problems: usize, warnings: usize) -> String {
@@ -122,107 +157,4 @@ fn summary(problems: usize, warnings: usize) -> String {
         (0, _) => format!("{some_warnings} found."),
         _ => format!("{some_problems} and {some_warnings} found."),
     }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Mark {
-    Fine,
-    /// Does not change the exit code.
-    Warning,
-    Problem,
-}
-
-impl Mark {
-    /// A cluster of one voter and a backend without authentication may be intended, and must be able
-    /// to pass.
-    fn of(finding: &Finding) -> Self {
-        match (finding.code, finding.severity) {
-            (FindingCode::ToleranceNone | FindingCode::NoAuthentication, _)
-            | (_, Severity::Info) => Self::Warning,
-            _ => Self::Problem,
-        }
-    }
-}
-
-/// Prints the results for a cluster, each with its next steps. Returns their marks.
-pub fn print_cluster(
-    cluster: &Cluster,
-    diagnosis: &ClusterDiagnosis,
-    print_line: fn(String),
-) -> Vec<Mark> {
-    let print_indented = |text: &str| print_line(output::plain(&format!("      {text}")));
-    let mut marks = Vec::new();
-    let mut print = |mark: Mark, code: &str, text: &str| {
-        let shown = match mark {
-            Mark::Fine => "ok  ",
-            Mark::Warning => "warn",
-            Mark::Problem => "FAIL",
-        };
-        let line = format!("{shown}  {}  {code}: {text}", cluster.name());
-        print_line(output::marked(&line));
-        marks.push(mark);
-    };
-    for line in &diagnosis.lines {
-        let mark = if line.ok { Mark::Fine } else { Mark::Problem };
-        print(mark, &line.code, &line.text);
-        if let Some(hint) = &line.hint {
-            print_indented(hint);
-        }
-    }
-    for finding in &diagnosis.findings {
-        print(Mark::of(finding), finding.code.as_str(), &finding.text);
-        for step in &finding.next_steps {
-            print_indented(&step.text);
-            for line in step.command.iter().flat_map(|command| command.lines()) {
-                print_indented(&format!("  {line}"));
-            }
-        }
-    }
-    if !cluster.join_allowed.is_empty() {
-        for rule in unusual_join_rules(&cluster.join_allowed, &diagnosis.observation) {
-            let mark = match rule.is_mistake {
-                true => Mark::Problem,
-                false => Mark::Warning,
-            };
-            print(mark, "join_allowed", &rule.text);
-            print_indented(&rule.hint);
-        }
-    }
-    marks
-}
-
-/// Checks that the OpenID provider is reachable, if there is one.
-async fn provider_is_reachable(identity: &Identity) -> bool {
-    let Some(oidc) = identity.oidc() else {
-        return true;
-    };
-    let issuer = oidc.issuer();
-    match oidc.diagnose().await {
-        Ok(()) => output::print_marked(format!("ok    identity  {issuer} is reachable")),
-        Err(refusal) => {
-            output::print_marked(format!("FAIL  identity  {issuer}: {refusal}"));
-            return false;
-        }
-    }
-    true
-}
-
-async fn unreachable_storages(configuration: &Configuration) -> usize {
-    let checks = configuration
-        .storage
-        .iter()
-        .map(async |settings: &StorageSettings| {
-            let checked = match settings.connect() {
-                Ok(storage) => storage.check().await,
-                Err(error) => Err(error),
-            };
-            let (name, url) = (&settings.name, &settings.url);
-            output::print_marked(match &checked {
-                Ok(()) => format!("ok    storage  {name}: {url} is reachable"),
-                Err(error) => format!("FAIL  storage  {name}: {url}: {error}"),
-            });
-            checked.is_ok()
-        });
-    let good = join_all(checks).await;
-    good.into_iter().filter(|good| !good).count()
 }

@@ -134,7 +134,9 @@ impl Connect {
         let diagnoses = diagnose(&setups, data_dir).await;
         let tested = configuration.clusters.iter().zip(&setups);
         for ((cluster, setup), diagnosis) in tested.zip(&diagnoses.clusters) {
-            check::print_cluster(cluster, diagnosis, output::print_error);
+            for line in check::cluster_lines(cluster, diagnosis) {
+                line.print(output::print_error);
+            }
             self.require_access(diagnosis, setup.driver.groups().is_some())?;
             let observation = &diagnosis.observation;
             block.kind = observation.kind;

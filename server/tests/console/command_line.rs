@@ -252,6 +252,18 @@ fn check_reports_errors_and_exits_with_1() {
         "{}",
         stdout(&output)
     );
+
+    let output = quorate(
+        &["check", "--json", "--config", file.to_str().unwrap()],
+        &[],
+    );
+    assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
+    let report: serde_json::Value = serde_json::from_str(&stdout(&output)).unwrap();
+    let results = report["results"].as_array().unwrap().iter();
+    let problems: Vec<_> = results.filter(|it| it["result"] == "problem").collect();
+    assert_eq!(report["problems"], problems.len());
+    assert_eq!(problems[0]["subject"], "gone");
+    assert!(problems[0]["code"].is_string() && problems[0]["next_steps"][0]["text"].is_string());
 }
 
 #[test]

@@ -1,0 +1,103 @@
+//! One result of `quorate check`, for people and as JSON.
+
+use quorate_domain::health::{Finding, FindingCode, Severity};
+use serde::Serialize;
+
+use crate::cli::output;
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Mark {
+    Ok,
+    /// Does not change the exit code.
+    Warning,
+    Problem,
+}
+
+#[derive(Serialize)]
+pub struct Line {
+    pub result: Mark,
+    /// The name of a cluster, or a key of the configuration.
+    subject: String,
+    /// Only results for clusters have one.
+    code: Option<String>,
+    text: String,
+    next_steps: Vec<Advice>,
+}
+
+#[derive(Serialize)]
+struct Advice {
+    text: String,
+    command: Option<String>,
+}
+
+impl Line {
+    pub fn new(result: Mark, subject: &str, text: impl Into<String>) -> Self {
+        Self {
+            result,
+            subject: subject.to_owned(),
+            code: None,
+            text: text.into(),
+            next_steps: Vec::new(),
+        }
+    }
+
+    /// The result of connecting to `target`.
+    pub fn of_connection(subject: &str, target: &str, result: Result<(), impl ToString>) -> Self {
+        match result {
+            Ok(()) => Self::new(Mark::Ok, subject, format!("{target} is reachable")),
+            Err(why) => {
+                let text = format!("{target}: {}", why.to_string());
+                Self::new(Mark::Problem, subject, text)
+            }
+        }
+    }
+
+    pub fn of_finding(cluster: &str, finding: &Finding) -> Self {
+        // A cluster of one voter and a backend without authentication may be intended, and must be
+        // able to pass.
+        let result = match (finding.code, finding.severity) {
+            (FindingCode::ToleranceNone | FindingCode::NoAuthentication, _)
+            | (_, Severity::Info) => Mark::Warning,
+            _ => Mark::Problem,
+        };
+        let next_steps = finding.next_steps.iter().map(|step| Advice {
+            text: step.text.clone(),
+            command: step.command.clone(),
+        });
+        Self {
+            next_steps: next_steps.collect(),
+            ..Self::new(result, cluster, &finding.text).with_code(finding.code.as_str())
+        }
+    }
+
+    pub fn with_code(mut self, code: &str) -> Self {
+        self.code = Some(code.to_owned());
+        self
+    }
+
+    pub fn with_hint(mut self, hint: Option<&str>) -> Self {
+        self.next_steps.extend(hint.map(|text| Advice {
+            text: text.to_owned(),
+            command: None,
+        }));
+        self
+    }
+
+    pub fn print(&self, print_line: fn(String)) {
+        let mark = match self.result {
+            Mark::Ok => "ok  ",
+            Mark::Warning => "warn",
+            Mark::Problem => "FAIL",
+        };
+        let code = self.code.as_ref().map(|code| format!("{code}: "));
+        let (subject, code, text) = (&self.subject, code.unwrap_or_default(), &self.text);
+        print_line(output::marked(&format!("{mark}  {subject}  {code}{text}")));
+        for step in &self.next_steps {
+            print_line(output::plain(&format!("      {}", step.text)));
+            for line in step.command.iter().flat_map(|command| command.lines()) {
+                print_line(output::plain(&format!("        {line}")));
+            }
+        }
+    }
+}
