@@ -127,16 +127,31 @@ pub(crate) fn policy_hold(hold: &Hold) -> String {
     format!("The policy does nothing {during}.")
 }
 
+fn end_of_wait(at: Timestamp) -> String {
+    format!("until {}", at.in_words())
+}
+
+/// A status as an event at `now`. The event has its own time, in the reader's time zone, so it tells
+/// the length of a wait instead of its end.
+#[must_use]
+pub fn policy_event(status: &PolicyStatus, now: Timestamp) -> String {
+    let Some(end) = status.until else {
+        return status.sentence.clone();
+    };
+    let length = duration(end.since(now).next_multiple_of(1_000));
+    status.sentence.replace(&end_of_wait(end), &length)
+}
+
 pub(crate) fn policy_delay(aim: &str, delay: &Delay) -> String {
-    let until = delay.until().map(Timestamp::in_words).unwrap_or_default();
+    let until = delay.until().map(end_of_wait).unwrap_or_default();
     let why = match delay {
         Delay::Unconfirmed(name) => {
             return format!(
                 "The policy leaves {name} as it is until the leader reports it as failed."
             );
         }
-        Delay::MayReturn(_) => format!("and waits for a return until {until}"),
-        Delay::Settling(_) => format!("and waits until {until} to see that nothing else changes"),
+        Delay::MayReturn(_) => format!("and waits {until} for a return"),
+        Delay::Settling(_) => format!("and waits {until} to see that nothing else changes"),
         Delay::NoLearner => "and waits for enough learners that are in sync".to_owned(),
         Delay::CannotDemote => {
             "but this backend cannot demote, and only a person removes a member that works"
@@ -146,16 +161,16 @@ pub(crate) fn policy_delay(aim: &str, delay: &Delay) -> String {
         Delay::Refused(text) => {
             return format!("The policy wants to {aim}, but a check refuses that: {text}");
         }
-        Delay::AfterRepair(_) => format!(
-            "but after the last repair it waits until {until}, or until somebody resumes it"
-        ),
+        Delay::AfterRepair(_) => {
+            format!("but after the last repair it waits {until}, or until somebody resumes it")
+        }
         Delay::AfterStop(_) => {
             format!(
-                "but the last plan did not succeed, so it waits until {until}, or until somebody resumes it"
+                "but the last plan did not succeed, so it waits {until}, or until somebody resumes it"
             )
         }
         Delay::Moved(_) => {
-            format!("but has done so three times in an hour, and waits until {until}")
+            format!("but has done so three times in an hour, and waits {until}")
         }
         Delay::OtherRepairs => {
             "and waits because three other clusters are being repaired".to_owned()
@@ -269,3 +284,30 @@ pub(crate) const CANNOT_JOIN: &str = "this backend cannot add a running node by 
 pub(crate) const AUTOPILOT_REMOVES: &str = "autopilot's cleanup_dead_servers removes members too";
 pub(crate) const NO_ZONES: &str = "no member has a zone";
 pub(crate) const OTHER_ZONES: &str = "no member is in one of these zones";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::PolicyState;
+
+    #[test]
+    fn event_tells_the_length_of_a_wait() {
+        let now = Timestamp::from_unix_ms(1_795_270_972_412);
+        let delay = Delay::MayReturn(now.plus_ms(9_600));
+        let status = PolicyStatus {
+            state: PolicyState::Waiting,
+            sentence: policy_delay("replace n3", &delay),
+            until: delay.until(),
+            plan: None,
+            can_resume: false,
+        };
+        assert_eq!(
+            status.sentence,
+            "The policy wants to replace n3, and waits until 2026-11-21 14:23:02 UTC for a return."
+        );
+        assert_eq!(
+            policy_event(&status, now),
+            "The policy wants to replace n3, and waits 10 s for a return."
+        );
+    }
+}

@@ -289,20 +289,19 @@ impl Policies {
             (Some(_), _) => return,
             (None, _) => memory.failure = None,
         }
-        let sentence = &decision.status.sentence;
-        let gist = text::policy_gist(sentence);
+        let gist = text::policy_gist(&decision.status.sentence);
         if !decision.is_routine && memory.reported.as_deref() != Some(gist) {
             let is_calm_start = memory.reported.is_none()
                 && decision.status.state == policy::PolicyState::Satisfied;
             memory.reported = Some(gist.to_owned());
+            let now = self.plans.core.now();
             let event = (!is_calm_start).then(|| EventKind::Policy {
-                text: sentence.clone(),
+                text: text::policy_event(&decision.status, now),
             });
-            self.plans.monitor.events.add(
-                monitor.name(),
-                self.plans.core.now(),
-                event.into_iter().collect(),
-            );
+            self.plans
+                .monitor
+                .events
+                .add(monitor.name(), now, event.into_iter().collect());
         }
         monitor.set_policy(decision.status);
     }
