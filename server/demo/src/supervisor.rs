@@ -226,7 +226,8 @@ impl Demo {
 
     /// Stops every process, including frozen ones, within 10 s.
     pub async fn stop(mut self) {
-        let _ = self.shared.stop.send(true);
+        // Unlike `send`, this also reaches a task that has not subscribed yet.
+        self.shared.stop.send_replace(true);
         while self.tasks.join_next().await.is_some() {}
     }
 }

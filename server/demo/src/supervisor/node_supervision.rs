@@ -28,7 +28,7 @@ const MISSING_CHECKS: u32 = 2;
 pub async fn spawn(shared: &Shared, entry: &RosterNode) -> Result<Child, DemoError> {
     let member = member_of(entry.id);
     let log = shared.options.data.join(format!("{member}.log"));
-    requests::clear(shared, entry.id);
+    requests::clear(shared, entry);
     let command = command(shared, entry, &log)?;
     let spawned = shared.spawner.spawn(command).await;
     let program = || shared.options.node_program.clone();

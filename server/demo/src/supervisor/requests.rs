@@ -5,7 +5,10 @@ use std::{fs, path::PathBuf, time::Duration};
 
 use tokio::time::{Instant, sleep};
 
-use super::{Shared, roster::NodeRole};
+use super::{
+    Shared,
+    roster::{NodeRole, RosterNode},
+};
 use crate::types::member_of;
 
 /// Stands for a stopped spare in a request to start: a plan knows only the address of a new member.
@@ -45,9 +48,13 @@ impl Request {
 }
 
 /// Deletes the requests of a node that starts now, also those of an earlier run.
-pub(super) fn clear(shared: &Shared, id: u64) {
+pub(super) fn clear(shared: &Shared, node: &RosterNode) {
     for request in [Request::Stop, Request::Start] {
-        request.take(shared, &member_of(id));
+        request.take(shared, &member_of(node.id));
+    }
+    // Left over if no spare was stopped. It would undo the next stop of this one.
+    if node.role == NodeRole::Spare {
+        Request::Start.take(shared, ANY_SPARE);
     }
 }
 
