@@ -20,6 +20,10 @@ const ROWS: &str = "main tbody tr:has(a[href])";
 pub fn listen(palette: Palette) {
     let sequence_ends = Cell::new(0.0);
     let _permanent = window_event_listener(ev::keydown, move |event| {
+        // Chrome's autofill sends this event without a key, and reading the key would throw.
+        if !event.is_instance_of::<ev::KeyboardEvent>() {
+            return;
+        }
         let key = event.key();
         let follows_g = event.time_stamp() < sequence_ends.replace(0.0);
         let is_command = event.ctrl_key() || event.meta_key();

@@ -30,12 +30,11 @@ pub fn History() -> impl IntoView {
                 {keyed_list(
                     move || events.with(|events| events.iter().map(key).collect()),
                     move |wanted| {
-                        let today = today.get_untracked();
-                        let item = events.with_untracked(|events| {
-                            let event = events.iter().find(|event| key(event) == wanted)?;
-                            Some(line(event, &today))
+                        let event = events.with_untracked(|events| {
+                            events.iter().find(|event| key(event) == wanted).cloned()
                         });
-                        item.unwrap_or_else(|| ().into_any())
+                        // At midnight, the lines get their day.
+                        reactive_view(move || event.as_ref().map(|event| line(event, &today.get())))
                     },
                 )}
             </ol>
