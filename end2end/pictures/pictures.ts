@@ -22,7 +22,7 @@ const PICTURES: { name: string; title: string; path: string; prepare?: (page: Pa
   { name: "plan", title: "A plan that waits for a person", path: "/clusters/k8s-stage", prepare: startRestart },
   { name: "changes", title: "Changes", path: "/changes" },
   { name: "snapshots", title: "Snapshots", path: "/snapshots" },
-  { name: "activity", title: "What happened, and when", path: "/activity?range=1h" },
+  { name: "activity", title: "What happened, and when", path: "/activity", prepare: zoomToEvents },
   { name: "audit", title: "The audit log", path: "/audit" },
   { name: "access", title: "People, tokens and sessions", path: "/access" },
 ];
@@ -56,6 +56,14 @@ const test = base.extend<{}, { fleet: SignIn & { config: string } }>({
 async function showWholePage(page: Page, { width, height }: { width: number; height: number }) {
   const needed = await page.evaluate(() => document.documentElement.scrollHeight);
   await page.setViewportSize({ width, height: Math.max(height, needed) });
+}
+
+/** The fleet has run only for a minute or so. The rest of the day would be "Not watched". */
+async function zoomToEvents(page: Page) {
+  const from = await page.locator(".activity-rows > li > time").last().getAttribute("datetime");
+  await page.goto(`${page.url()}?${new URLSearchParams({ range: "selection", from: from! })}`);
+  await new ClusterPage(page).waitUntilLive();
+  await expect(page.getByRole("link", { name: "Selection", exact: true })).toHaveAttribute("aria-current", "true");
 }
 
 async function openDialog(page: Page) {

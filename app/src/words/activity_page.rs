@@ -7,7 +7,7 @@ use quorate_domain::{
 
 use super::figures;
 use crate::pages::activity::{
-    clock::{Period, WallClock},
+    clock::{MINUTE_MS, Period, WallClock},
     query::{EventCategory, LaneRange},
 };
 
@@ -50,6 +50,7 @@ pub const STATES: [LaneState; 6] = [
 #[must_use]
 pub const fn range(range: LaneRange) -> &'static str {
     match range {
+        LaneRange::Selection => "Selection",
         LaneRange::Hour => "1 h",
         LaneRange::Day => "24 h",
         LaneRange::Week => "7 d",
@@ -61,6 +62,7 @@ pub const fn range(range: LaneRange) -> &'static str {
 #[must_use]
 pub const fn last(range: LaneRange) -> &'static str {
     match range {
+        LaneRange::Selection => "Last seconds",
         LaneRange::Hour => "Last hour",
         LaneRange::Day => "Last 24 hours",
         LaneRange::Week => "Last 7 days",
@@ -97,7 +99,7 @@ pub fn since(period: Period, clock: WallClock) -> String {
     format!("Since {} {} {}", from.day(), from.clock(), clock.name())
 }
 
-/// "03:00", or at midnight the day: "Nov 21".
+/// "03:00", "03:00:15", or at midnight the day: "Nov 21".
 #[must_use]
 pub fn tick(tick: Period, clock: WallClock) -> String {
     const MONTHS: [&str; 12] = [
@@ -105,6 +107,9 @@ pub fn tick(tick: Period, clock: WallClock) -> String {
     ];
     let start = clock.shift(tick.from);
     let (day, time) = (start.day(), start.clock());
+    if tick.length_ms() < MINUTE_MS {
+        return time;
+    }
     if time != "00:00:00" {
         return time.get(..5).unwrap_or_default().to_owned();
     }

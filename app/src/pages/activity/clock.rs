@@ -107,8 +107,11 @@ impl WallClock {
     #[must_use]
     pub fn ticks(self, period: Period) -> Vec<Period> {
         let least = period.length_ms().div_ceil(MOST_TICKS);
-        let steps = [10, 30, 60, 180, 360, 720].map(|minutes| minutes * MINUTE_MS);
-        let step = steps.into_iter().find(|step| *step >= least);
+        let seconds = [2_000_u64, 5_000, 10_000, 15_000, 30_000].into_iter();
+        // Labels with seconds are longer.
+        let seconds = seconds.filter(|step| *step >= least + least / 2);
+        let minutes = [1, 2, 5, 10, 30, 60, 180, 360, 720].map(|minutes| minutes * MINUTE_MS);
+        let step = seconds.chain(minutes).find(|step| *step >= least);
         let step = step.unwrap_or_else(|| least.next_multiple_of(DAY_MS));
         let shown = self.shift(period.from).since(Timestamp::default());
         let first = period.from.plus_ms(shown.next_multiple_of(step) - shown);
@@ -138,6 +141,18 @@ mod tests {
         assert_eq!(clock.field(ticks[0].from), "2026-11-21T21:00:00");
         assert_eq!(clock.field(ticks[0].to), "2026-11-22T00:00:00");
         assert_eq!(clock.name(), "UTC+05:30");
+    }
+
+    #[test]
+    fn short_selection_has_ticks_with_seconds() {
+        let (from, to) = (at(7), at(52));
+        let ticks = WallClock::UTC.ticks(Period { from, to });
+        let label = |tick: Period| crate::words::activity_page::tick(tick, WallClock::UTC);
+        let labels: Vec<String> = ticks.into_iter().map(label).collect();
+        assert_eq!(
+            labels,
+            ["14:00:10", "14:00:20", "14:00:30", "14:00:40", "14:00:50"]
+        );
     }
 
     #[test]

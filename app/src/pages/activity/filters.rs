@@ -17,13 +17,20 @@ fn choice(class: Option<&'static str>, href: String, label: String, is_chosen: b
 
 #[must_use]
 pub fn ranges(base: &str, shown: &ShownActivity) -> AnyView {
-    let length_ms = shown.filter.lanes(shown.now).length_ms();
-    let links = LaneRange::ALL.map(|range| {
-        let href = shown.filter.link_to_range(base, range, shown.now);
-        let label = words::range(range).to_owned();
-        choice(None, href, label, range.length_ms() == length_ms)
-    });
-    view! { <nav class="segments" aria-label=words::RANGE>{Vec::from(links)}</nav> }.into_any()
+    let filter = &shown.filter;
+    let length_ms = filter.lanes(shown.now).length_ms();
+    let link = |range: LaneRange| {
+        let is_chosen = match filter.range {
+            LaneRange::Selection => range == LaneRange::Selection,
+            _ => range.length_ms() == length_ms,
+        };
+        let href = filter.link_to_range(base, range, shown.now);
+        choice(None, href, words::range(range).to_owned(), is_chosen)
+    };
+    let is_offered = |range: &LaneRange| *range != LaneRange::Selection || filter.from.is_some();
+    let offered = LaneRange::ALL.into_iter().filter(is_offered);
+    let links: Vec<AnyView> = offered.map(link).collect();
+    view! { <nav class="segments" aria-label=words::RANGE>{links}</nav> }.into_any()
 }
 
 #[must_use]

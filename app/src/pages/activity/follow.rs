@@ -28,7 +28,7 @@ impl Following {
         let live = use_live();
         let filter = first.filter.clone();
         let interval_ms = match filter.range {
-            LaneRange::Hour | LaneRange::Day => 3_000,
+            LaneRange::Selection | LaneRange::Hour | LaneRange::Day => 3_000,
             LaneRange::Week | LaneRange::Month => 15_000,
         };
         // When the last request was answered; `None` while one is running.

@@ -17,6 +17,8 @@ const EVENTS: u32 = 200;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LaneRange {
+    /// Only the selected time: most incidents last seconds, and are a sliver even of an hour.
+    Selection,
     Hour,
     #[default]
     Day,
@@ -25,11 +27,18 @@ pub enum LaneRange {
 }
 
 impl LaneRange {
-    pub const ALL: [Self; 4] = [Self::Hour, Self::Day, Self::Week, Self::Month];
+    pub const ALL: [Self; 5] = [
+        Self::Selection,
+        Self::Hour,
+        Self::Day,
+        Self::Week,
+        Self::Month,
+    ];
 
     /// The value in the URL.
     const fn as_str(self) -> &'static str {
         match self {
+            Self::Selection => "selection",
             Self::Hour => "1h",
             Self::Day => "24h",
             Self::Week => "7d",
@@ -37,9 +46,11 @@ impl LaneRange {
         }
     }
 
+    /// The lanes are longer if the selection is.
     #[must_use]
     pub const fn length_ms(self) -> u64 {
         match self {
+            Self::Selection => 10_000,
             Self::Hour => HOUR_MS,
             Self::Day => DAY_MS,
             Self::Week => 7 * DAY_MS,
@@ -124,6 +135,10 @@ impl ActivityFilter {
             (Some(from), Some(to)) => (Some(from.min(to)), Some(from.max(to))),
             (None, Some(to)) => (Some(to.minus_ms(range.length_ms())), Some(to)),
             open => open,
+        };
+        let range = match (range, from) {
+            (LaneRange::Selection, None) => LaneRange::default(),
+            _ => range,
         };
         Self {
             range,
@@ -231,7 +246,7 @@ impl ActivityFilter {
         let selected_ms = self.selection(now).map_or(0, Period::length_ms);
         self.link(base, &|it| {
             it.range = range;
-            if selected_ms > range.length_ms() {
+            if range != LaneRange::Selection && selected_ms > range.length_ms() {
                 (it.from, it.to) = (None, None);
             }
         })
@@ -313,6 +328,18 @@ mod tests {
         let link = |range| read(NIGHT).link_to_range("", range, time("21T14:00"));
         assert_eq!(link(LaneRange::Hour), "/activity?range=1h");
         assert!(link(LaneRange::Week).starts_with("/activity?range=7d&from="));
+    }
+
+    #[test]
+    fn lanes_zoom_to_the_selection_while_there_is_one() {
+        let now = time("21T14:00");
+        let minute = read("from=2026-11-21T02:00&to=2026-11-21T02:01");
+        let link = minute.link_to_range("", LaneRange::Selection, now);
+        let zoomed = read(link.strip_prefix("/activity?").unwrap());
+        assert_eq!(zoomed.lanes(now), period("21T02:00", "21T02:01"));
+        let open = read("range=selection&from=2026-11-21T13:59");
+        assert_eq!(open.lanes(now), period("21T13:59", "21T14:00"));
+        assert_eq!(read("range=selection"), ActivityFilter::default());
     }
 
     #[test]
