@@ -60,7 +60,7 @@ pub struct Demo {
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(0..=9))]
     spares: u32,
     /// Time until a dead node restarts; 0 disables automatic restarts
-    #[arg(long, value_name = "DURATION", default_value = "20s")]
+    #[arg(long, value_name = "DURATION", default_value = "10s")]
     restart_after: TimeSpan,
     /// Format of the log on stderr
     #[arg(long, value_enum, default_value = "text")]

@@ -131,7 +131,7 @@ fn end_of_wait(at: Timestamp) -> String {
     format!("until {}", at.in_words())
 }
 
-/// A status as an event at `now`. The event has its own time, in the reader's time zone, so it tells
+/// A status as an event at `now`. The event has its own time, in the reader's time zone, so it has
 /// the length of a wait instead of its end.
 #[must_use]
 pub fn policy_event(status: &PolicyStatus, now: Timestamp) -> String {
@@ -291,7 +291,7 @@ mod tests {
     use crate::types::PolicyState;
 
     #[test]
-    fn event_tells_the_length_of_a_wait() {
+    fn event_has_the_length_of_a_wait() {
         let now = Timestamp::from_unix_ms(1_795_270_972_412);
         let delay = Delay::MayReturn(now.plus_ms(9_600));
         let status = PolicyStatus {

@@ -23,7 +23,7 @@ use url::Url;
 use super::{CLUSTER, guide::Guide};
 use crate::console::Settings;
 
-/// As long as a killed node stays down by default: only a node that is stopped on request gets a
+/// Longer than a killed node stays down by default: only a node that is stopped on request gets a
 /// proposal.
 pub const REPLACE_AFTER: Duration = Duration::from_secs(20);
 const STORAGE: &str = "backups";
