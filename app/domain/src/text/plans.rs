@@ -14,7 +14,10 @@ pub(crate) fn plan_title(goal: &Goal, view: &ClusterView) -> String {
     let title = match goal {
         Goal::Replace { member, .. } => {
             let named = view.members_matching(member);
-            format!("Replace {}", named.first().map_or(member, |it| &it.name))
+            format!(
+                "Replace {}",
+                named.first().map_or(member.as_str(), |it| it.label())
+            )
         }
         Goal::Resize { voters: 1, .. } => "Resize to 1 voter".to_owned(),
         Goal::Resize { voters, .. } => format!("Resize to {voters} voters"),
@@ -69,7 +72,7 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
     command::with_placeholder(&words)
 }
 
-pub(crate) fn plan_notes(goal: &Goal, steps: &[PlanStep]) -> Vec<String> {
+pub(crate) fn plan_notes(goal: &Goal, view: &ClusterView, steps: &[PlanStep]) -> Vec<String> {
     let first = "The plan stops before any step that would lose the majority. Nothing is rolled back: a plan that stops shows how to go on or back.";
     let mut notes = vec![first.to_owned()];
     if matches!(goal, Goal::Restart { version: Some(_) }) {
@@ -81,7 +84,8 @@ pub(crate) fn plan_notes(goal: &Goal, steps: &[PlanStep]) -> Vec<String> {
     let removals = steps
         .iter()
         .filter(|it| it.task == Task::Remove && it.group.is_none());
-    notes.extend(removals.filter_map(|it| it.member.as_ref()).map(|name| {
+    notes.extend(removals.filter_map(|it| it.member_id.as_ref()).map(|id| {
+        let name = view.label_of(id);
         format!("After its removal, make sure that nothing starts {name} again with its old data.")
     }));
     notes

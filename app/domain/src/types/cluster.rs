@@ -160,7 +160,8 @@ impl Member {
 impl MemberId {
     /// The member's `name`, or the host and port of its `address` if that name is only a generated ID,
     /// like that of an etcd member until it starts.
-    pub(crate) fn label<'a>(&self, name: &'a str, address: &'a str) -> &'a str {
+    #[must_use]
+    pub fn label<'a>(&self, name: &'a str, address: &'a str) -> &'a str {
         let is_generated = name.len() >= 12 && name.bytes().all(|it| it.is_ascii_hexdigit());
         let first = address.split(',').next().unwrap_or_default();
         let place = first.split_once("://").map_or(first, |(_, rest)| rest);

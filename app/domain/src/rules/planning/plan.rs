@@ -179,7 +179,7 @@ fn assemble(goal: &Goal, view: &ClusterView, drafts: Vec<Draft<'_>>) -> Result<P
         }
     }
     Ok(Plan {
-        notes: text::plan_notes(goal, &steps),
+        notes: text::plan_notes(goal, view, &steps),
         digest: digest(view, goal, &steps, &(&membership, lowest_tolerance)),
         checks,
         before,

@@ -5,14 +5,14 @@ use crate::types::{ClusterView, PlanStep, Registration, Task};
 
 const EMPTY: &str = "Its data directory must be empty: move old data aside first.";
 
-/// The title and the detail.
+/// The title and the detail. `name` is the label of the step's member.
 pub(crate) fn step_text(
     step: &PlanStep,
+    name: &str,
     view: &ClusterView,
     registration: &Registration,
     version: Option<&str>,
 ) -> (String, String) {
-    let name = step.member.as_deref().unwrap_or_default();
     let host = step.host.as_deref().unwrap_or_default();
     let (backend, at_most) = (view.backend(), duration(step.timeout_ms));
     let (text, detail) = match &step.task {

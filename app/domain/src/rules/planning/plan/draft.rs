@@ -72,7 +72,12 @@ impl<'a> Draft<'a> {
             host: is_about_member.then(|| PeerAddress::host_of(&who.address).to_owned()),
             ..PlanStep::new(task, timeout_ms)
         };
-        (step.text, step.detail) = text::step_text(&step, &self.view, self.registration, version);
+        let label = match &who.id {
+            Some(id) => id.label(&who.name, &who.address),
+            None => who.name.as_str(),
+        };
+        (step.text, step.detail) =
+            text::step_text(&step, label, &self.view, self.registration, version);
         step.command = text::step_command(&step, &self.view, self.registration);
         self.steps.push(step);
     }
@@ -131,5 +136,28 @@ impl<'a> Draft<'a> {
         if let Some(successor) = successor.or(any.map(|it| &it.id)).cloned() {
             self.apply(&Edit::Lead(&successor));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_cluster::TestCluster;
+
+    #[test]
+    fn member_without_name_is_shown_by_host_and_port() {
+        const ID: &str = "92eb067c17223c8f";
+        let cluster = TestCluster::voters(3)
+            .learner(ID)
+            .member(ID, |it| it.address = "http://10.0.0.4:2380".to_owned());
+        let registration = cluster.registration();
+        let view = cluster.view();
+        let mut draft = Draft::new(&view, &registration);
+        let who = draft.who(&ID.into());
+        draft.push(Task::Promote, &who, None);
+        let step = &draft.steps[0];
+        assert_eq!(step.text, "Promote 10.0.0.4:2380 to voter");
+        // Commands get this one.
+        assert_eq!(step.member.as_deref(), Some(ID));
     }
 }
