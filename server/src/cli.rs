@@ -83,7 +83,7 @@ pub fn run() -> Exit {
     // New files are accessible only to Quorate's own user, whatever umask it inherits. Files for other
     // users get their mode where they are created.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
-    match Cli::parse().command {
+    let exit = match Cli::parse().command {
         Command::Serve(serve) => serve.run(),
         Command::Demo(demo) => demo.run(),
         Command::DemoNode(node) => node.run(),
@@ -100,7 +100,8 @@ pub fn run() -> Exit {
         Command::Audit(audit) => audit.run(),
         Command::Completions(completions) => completions.run(),
         Command::ManualPages(pages) => pages.run(),
-    }
+    };
+    output::finish(exit)
 }
 
 /// The parser of an argument's value. `expected` is the message for anything that `parse` rejects.

@@ -37,6 +37,7 @@ pub struct ServerArgs {
     #[arg(
         long,
         env = "QUORATE_URL",
+        hide_env_values = true,
         value_name = "URL",
         default_value = "http://127.0.0.1:7878/"
     )]

@@ -5,8 +5,8 @@ pub mod style;
 mod table;
 
 use std::{
-    io::{ErrorKind, Write as _},
-    sync::atomic::{AtomicBool, Ordering},
+    io::{self, ErrorKind, Write as _},
+    sync::OnceLock,
 };
 
 use quorate_domain::control_chars::is_control_or_bidi;
@@ -15,33 +15,49 @@ use rustix::process::getuid;
 use crate::{cli::exit::Exit, configuration::ConfigurationError};
 use style::Palette;
 
-static IS_CLOSED: AtomicBool = AtomicBool::new(false);
+/// The first error of stdout.
+static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
 
-/// Prints a line to stdout. A closed pipe (`| head`) is not an error.
+/// Prints a line to stdout. The work goes on if that fails, and [`finish`] reports it.
 pub fn print(line: impl AsRef<str>) {
     let printed = progress::above(|| {
-        let mut out = std::io::stdout().lock();
+        let mut out = io::stdout().lock();
         writeln!(out, "{}", line.as_ref()).and_then(|()| out.flush())
     });
-    if printed.is_err_and(|error| error.kind() == ErrorKind::BrokenPipe) {
-        IS_CLOSED.store(true, Ordering::Relaxed);
+    if let Err(error) = printed {
+        let _ = WRITE_ERROR.set(error);
     }
 }
 
-/// Whether the reader of stdout has left. A command that only prints, without end, must stop then.
+/// Whether stdout takes no more output. A command that only prints, without end, must stop then.
 pub fn is_closed() -> bool {
-    IS_CLOSED.load(Ordering::Relaxed)
+    WRITE_ERROR.get().is_some()
+}
+
+/// A command whose output is lost, as on a full disk, has not succeeded. A closed pipe (`| head`) is not
+/// an error.
+pub fn finish(exit: Exit) -> Exit {
+    match WRITE_ERROR.get() {
+        Some(error) if error.kind() != ErrorKind::BrokenPipe => {
+            print_failure(&format!("the output is incomplete: {error}"));
+            match exit {
+                Exit::Done => Exit::Failed,
+                other => other,
+            }
+        }
+        _ => exit,
+    }
 }
 
 /// Prints a line to stderr.
 pub fn print_error(line: impl AsRef<str>) {
-    let _ = progress::above(|| writeln!(std::io::stderr().lock(), "{}", line.as_ref()));
+    let _ = progress::above(|| writeln!(io::stderr().lock(), "{}", line.as_ref()));
 }
 
-/// Prints why a command has failed.
+/// Prints why a command has failed, without control characters: a cause may quote another program.
 pub fn print_failure(text: &str) {
     let name = Palette::stderr().paint(style::BAD, "quorate:");
-    print_error(format!("{name} {text}"));
+    print_error(format!("{name} {}", plain_lines(text)));
 }
 
 /// A state, a verdict or a severity for stdout, in its colour.
@@ -69,6 +85,11 @@ pub fn plain(text: &str) -> String {
     spaced
         .filter(|letter| !is_control_or_bidi(*letter))
         .collect()
+}
+
+/// Like [`plain`], but keeps the line breaks.
+pub fn plain_lines(text: &str) -> String {
+    text.split('\n').map(plain).collect::<Vec<_>>().join("\n")
 }
 
 /// Prints the error of a command with its whole chain of causes.
@@ -133,7 +154,38 @@ pub fn table_of<const N: usize>(heading: [&str; N], mut rows: Vec<Vec<String>>) 
 /// Prints `value` as JSON to stdout.
 pub fn json(value: &impl serde::Serialize) {
     match serde_json::to_string_pretty(value) {
-        Ok(text) => print(text),
+        Ok(text) => print(plain_json(&text)),
         Err(error) => print_error(format!("quorate: {error}")),
+    }
+}
+
+/// The same JSON value, with escape sequences for the control characters that JSON allows in strings.
+pub fn plain_json(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
+    for letter in json.chars() {
+        // A line break is outside of strings.
+        if letter == '\n' || !is_control_or_bidi(letter) {
+            escaped.push(letter);
+            continue;
+        }
+        let mut buffer = [0_u16; 2];
+        let units = letter.encode_utf16(&mut buffer).iter();
+        escaped.extend(units.map(|unit| format!("\\u{unit:04x}")));
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::plain_json;
+
+    #[test]
+    fn json_keeps_its_value_without_control_characters() {
+        let value = json!({ "name": "a\u{1b}\u{9b}2J\n\\\u{202e}\u{e0041}" });
+        let printed = plain_json(&format!("{value:#}"));
+        assert!(printed.is_ascii(), "{printed}");
+        assert_eq!(serde_json::from_str::<Value>(&printed).ok(), Some(value));
     }
 }

@@ -56,7 +56,8 @@ impl Recover {
         let snapshots = restorable(&self.source, name)
             .await
             .unwrap_or_else(|error| {
-                output::print_error(format!("warning: snapshots are left out: {error:#}"));
+                let warning = format!("warning: snapshots are left out: {error:#}");
+                output::print_error(output::plain_lines(&warning));
                 Vec::new()
             });
         output::print_error(format!("quorate: polling {name} for some seconds"));

@@ -93,3 +93,28 @@ async fn watch_ends_when_its_reader_leaves() {
     let ended = tokio::time::timeout(Duration::from_secs(30), exits_with(0, watch));
     assert_eq!(ended.await.unwrap(), "");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_output_is_a_failure() {
+    let (_console, ctl) = start().await;
+    for line in ["audit --json > /dev/full", "watch sim > /dev/full"] {
+        let printed = ctl.expect(1, line).await;
+        assert!(printed.contains("the output is incomplete"), "{printed}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refusal_with_json_gives_its_reason_on_stderr() {
+    let (_console, ctl) = start().await;
+    let preview = ctl
+        .expect(3, "remove sim n1 --dry-run --json 2>/dev/null")
+        .await;
+    let preview: serde_json::Value = serde_json::from_str(&preview).unwrap();
+    let mut checks = preview["checks"].as_array().unwrap().iter();
+    let refusal = checks.find(|it| it["level"] == "refuse").unwrap();
+    let reason = refusal["text"].as_str().unwrap();
+    let printed = ctl
+        .expect(3, "remove sim n1 --reason x --yes --json >/dev/null")
+        .await;
+    assert!(printed.contains(reason), "{printed}");
+}

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use axum::{Json, Router, http::StatusCode};
+use axum::{Json, Router, http::StatusCode, routing::post};
 use quorate::configuration::Listen;
 use quorate_domain::permission::AccessRole;
 use quorate_test_support::{
@@ -32,6 +32,14 @@ async fn read_until(output: &mut (impl AsyncBufRead + Unpin), part: &str) -> Str
         assert!(length > 0, "no `{part}` in: {text}");
     }
     text
+}
+
+/// A client of `proxy`, which stands in for Quorate.
+async fn behind(proxy: Router) -> Ctl {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, proxy).await });
+    Ctl::at(&address)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -94,16 +102,50 @@ async fn errors_of_a_proxy_are_one_outage_within_the_timeout() {
         };
         std::future::ready((status, Json(json!({ "state": "succeeded" }))))
     };
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = format!("http://{}", listener.local_addr().unwrap());
-    let proxy = Router::new().fallback(answer);
-    tokio::spawn(async move { axum::serve(listener, proxy).await });
-    let ctl = Ctl::at(&address);
+    let ctl = behind(Router::new().fallback(answer)).await;
 
     let printed = ctl.expect(0, "plan show 1 --wait").await;
     assert_eq!(printed.matches(AWAY).count(), 1, "{printed}");
     for line in ["plan show 1 --wait", "maintenance end 1 --wait", "wait sim"] {
         let printed = exits_with(6, ctl.spawn(&format!("{line} --timeout 1s"))).await;
         assert_eq!(printed.matches(AWAY).count(), 1, "{line}: {printed}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn request_that_may_have_worked_is_not_reported_as_failed() {
+    let accept = || std::future::ready(Json(json!({ "id": "1", "state": "running" })));
+    let lose = || std::future::ready(StatusCode::BAD_GATEWAY);
+    // All other requests get 404, as from a proxy that has dropped its route.
+    let proxy = Router::new()
+        .route("/api/v1/changes/1/approve", post(accept))
+        .route("/api/v1/changes/2/approve", post(lose))
+        .route("/api/v1/plans/2/approve", post(lose));
+    let ctl = behind(proxy).await;
+    for line in ["approve 1 --wait", "approve 2", "plan approve 2"] {
+        ctl.expect(5, line).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn request_that_cannot_be_withdrawn_names_its_end() {
+    let queue = || std::future::ready(Json(json!({ "id": "1", "state": "waiting" })));
+    let proxy = Router::new()
+        .route("/api/v1/maintenance", post(queue))
+        .fallback(|| std::future::ready(StatusCode::BAD_GATEWAY));
+    let ctl = behind(proxy).await;
+    let start = "maintenance start sim n2 --reason x --wait --timeout 1s";
+    let printed = ctl.expect(6, start).await;
+    assert!(printed.contains("maintenance end 1 --confirm"), "{printed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn wrong_token_or_url_ends_at_once_and_is_not_repeated() {
+    let mut two_lines = Ctl::at("http://127.0.0.1:1");
+    two_lines.token = "API token:\nqt_hunter2".to_owned();
+    for ctl in [two_lines, Ctl::at("http://anna:hunter2@127.0.0.1:1")] {
+        let printed = ctl.expect(2, "wait sim --timeout 1s").await;
+        let help = ctl.expect(0, "--help").await;
+        assert!(!(printed + &help).contains("hunter2"));
     }
 }

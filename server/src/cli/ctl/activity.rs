@@ -7,7 +7,7 @@ use quorate_domain::{
     timestamp::Timestamp,
 };
 use serde::Deserialize as _;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
     ReadArgs,
@@ -82,20 +82,7 @@ impl ActivityArgs {
             ("kind", (!self.kind.is_empty()).then(|| self.kind.join(","))),
         ];
         let filters = show::query(filters, "1000");
-        let mut after: Option<String> = None;
-        let mut items: Vec<Value> = Vec::new();
-        loop {
-            let mut query = filters.clone();
-            query.extend(after.take().map(|after| ("after", after)));
-            let page = client.get(&["activity"], &query).await?;
-            let found = show::list(&page, "/items");
-            items.extend_from_slice(found);
-            match page["next"].as_str() {
-                Some(next) if !found.is_empty() => after = Some(next.to_owned()),
-                _ => break,
-            }
-        }
-        let all = json!({ "items": items, "next": null });
+        let all = client.get_all(&["activity"], &filters).await?;
         let shows_all = self.all;
         Ok(show::print(&self.read, &all, |page| {
             print_table(page, shows_all)

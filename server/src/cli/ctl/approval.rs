@@ -56,7 +56,8 @@ pub async fn decide(client: &Client, decision: &str, args: &DecisionArgs) -> Res
     }
     let body = json!({ "reason": args.reason, "digest": args.digest });
     let path = ["changes", &args.id, decision];
-    let change = client.post(&path, &body, None).await?;
+    let decided = client.post(&path, &body, None).await;
+    let change = decided.map_err(|failure| failure.or_unknown("changes"))?;
     if args.wait {
         return change::wait_for_change(args.limit.waiter(client), &args.id, args.json).await;
     }

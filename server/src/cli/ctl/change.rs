@@ -114,11 +114,7 @@ pub fn review(
     step_text: fn(&Value) -> String,
     args: &ChangeArgs,
 ) -> Result<Option<Exit>, Failure> {
-    match (args.json, args.dry_run) {
-        (true, true) => output::json(preview),
-        (true, false) => {}
-        (false, _) => show_preview(preview, step_text),
-    }
+    print_preview(preview, args, |it| show_preview(it, step_text));
     if is_refused(preview) {
         output::print_failure("refused by a check; nothing was changed");
         return Ok(Some(Exit::Refused));
@@ -131,6 +127,22 @@ pub fn review(
         return Ok(Some(Exit::Failed));
     }
     Ok(None)
+}
+
+/// With `--json`, stdout is for one document. If that is not the preview, stderr says what is refused or
+/// what the user is about to confirm.
+pub fn print_preview(preview: &Value, args: &ChangeArgs, lines: impl FnOnce(&Value)) {
+    if !args.json {
+        lines(preview);
+    } else if args.dry_run {
+        output::json(preview);
+    } else if !args.yes || is_refused(preview) {
+        output::print_error(show::text(preview, "/title"));
+        for check in list(preview, "/checks") {
+            let level = Level::deserialize(&check["level"]).map_or("", words::level);
+            output::print_error(format!("  {level}: {}", show::text(check, "/text")));
+        }
+    }
 }
 
 async fn submit(
@@ -204,7 +216,14 @@ pub(super) async fn wait_until_settled(
     let mut shown = String::new();
     loop {
         let change = waiter.get(&["changes", id]).await;
-        let change = change.map_err(|failure| failure.outage().map(&unknown).unwrap_or(failure))?;
+        // Any other exit code would tell a script that the change was not made.
+        let change = change.map_err(|failure| match failure.outage() {
+            Some(cause) => unknown(cause),
+            None => {
+                failure.print();
+                unknown("its state cannot be read")
+            }
+        })?;
         let line = show::change_state(&change);
         if line != shown && !is_quiet {
             output::print(format!("  {line}"));

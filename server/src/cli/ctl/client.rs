@@ -9,6 +9,7 @@ use reqwest::{Certificate, Method, RequestBuilder, Response, StatusCode, redirec
 use serde_json::Value;
 use url::Url;
 
+use super::show;
 use crate::cli::{exit::Exit, output};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(70);
@@ -51,18 +52,25 @@ impl Failure {
 
     /// For a request that may have arrived: `list` is the command that shows whether it did.
     pub fn or_unknown(self, list: &str) -> Self {
-        match self {
-            Self::NoAnswer(text) => Self::Ended(
-                Exit::OutcomeUnknown,
-                format!("{text}; run `quorate ctl {list}` before you try again"),
-            ),
-            other => other,
-        }
+        let cause = match self {
+            Self::NoAnswer(text) => text,
+            // The work of a request can go on after its time limit.
+            Self::Problem(problem) if problem.status == 504 => {
+                problem.title.trim_end_matches('.').to_owned()
+            }
+            other => return other,
+        };
+        Self::Ended(
+            Exit::OutcomeUnknown,
+            format!("{cause}; run `quorate ctl {list}` before you try again"),
+        )
     }
 
     /// The cause, if the server is away as it is during a restart. Every wait goes on then.
     pub fn outage(&self) -> Option<&str> {
         match self {
+            // The server is there, and waiting does not make its certificate trusted.
+            Self::NobodyAnswered(cause) if cause.contains("invalid peer certificate") => None,
             Self::NobodyAnswered(cause) | Self::NoAnswer(cause) => Some(cause.as_str()),
             // A server that stops closes its database while it still answers.
             Self::Problem(problem)
@@ -129,11 +137,21 @@ impl Client {
         if token.trim().is_empty() {
             return Err("set QUORATE_TOKEN to an API token (`quorate token create`)".to_owned());
         }
+        // No request could be built, and a wait would take that for an outage.
+        if token.trim().contains(char::is_control) {
+            return Err(
+                "QUORATE_TOKEN must be one line: the last one that `quorate token create` prints"
+                    .to_owned(),
+            );
+        }
         let address = format!("{}/api/v1/", url.trim_end_matches('/'));
         let base = Url::parse(&address)
             .ok()
             .filter(|base| matches!(base.scheme(), "http" | "https") && base.has_host())
-            .ok_or_else(|| format!("QUORATE_URL is not a valid server URL: {url}"))?;
+            .filter(|base| base.username().is_empty() && base.password().is_none())
+            .filter(|base| base.query().is_none() && base.fragment().is_none())
+            // The URL is not repeated, because it may contain a password.
+            .ok_or("QUORATE_URL must be a URL such as https://raft.example/, without a user or a query")?;
         Ok(Self {
             http: http(ca_file)?,
             base,
@@ -158,6 +176,22 @@ impl Client {
     pub async fn get(&self, path: &[&str], query: &[(&str, String)]) -> Result<Value, Failure> {
         let call = self.call(Method::GET, path, query);
         json(send(call.timeout(REQUEST_TIMEOUT)).await?).await
+    }
+
+    /// All pages of a list as one.
+    pub async fn get_all(&self, path: &[&str], query: &[(&str, String)]) -> Result<Value, Failure> {
+        let mut page = self.get(path, query).await?;
+        let mut items: Vec<Value> = Vec::new();
+        loop {
+            let found = show::list(&page, "/items");
+            items.extend_from_slice(found);
+            let Some(next) = page["next"].as_str().filter(|_| !found.is_empty()) else {
+                return Ok(serde_json::json!({ "items": items, "next": null }));
+            };
+            let mut query = query.to_vec();
+            query.push(("after", next.to_owned()));
+            page = self.get(path, &query).await?;
+        }
     }
 
     pub async fn post(
@@ -240,4 +274,19 @@ fn not_a_console(status: StatusCode) -> Failure {
 /// An error with its causes, in one line.
 fn chain(error: reqwest::Error) -> String {
     format!("{:#}", anyhow::Error::from(error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Failure;
+
+    #[test]
+    fn untrusted_certificate_is_no_outage() {
+        let failure = |cause: &dyn std::fmt::Display| {
+            Failure::NobodyAnswered(format!("client error (Connect): {cause}"))
+        };
+        let untrusted = rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer);
+        assert_eq!(failure(&untrusted).outage(), None);
+        assert!(failure(&"Connection refused").outage().is_some());
+    }
 }

@@ -63,7 +63,7 @@ async fn print_events(
 
 fn print(view: &Value, read: &ReadArgs, shown: &mut String) {
     if read.json {
-        return output::print(view.to_string());
+        return output::print(output::plain_json(&view.to_string()));
     }
     let line = format!(
         "{}  {}  {}",

@@ -194,12 +194,18 @@ impl StartArgs {
         let id = text(&maintenance, "/id");
         while maintenance["state"] == "waiting" {
             report(&mut waiter, &maintenance);
-            if !waiter.pause().await {
+            let polled = match waiter.pause().await {
+                true => waiter.get(&["maintenance", &id]).await,
+                false => {
+                    let text = "gave up waiting; do not stop the members".to_owned();
+                    Err(Failure::Ended(Exit::Refused, text))
+                }
+            };
+            // A request that stays in the queue would be granted with nobody there to end it.
+            if polled.is_err() {
                 withdraw(&mut waiter, &id).await?;
-                let text = "gave up waiting; do not stop the members".to_owned();
-                return Err(Failure::Ended(Exit::Refused, text));
             }
-            maintenance = waiter.get(&["maintenance", &id]).await?;
+            maintenance = polled?;
         }
         if maintenance["state"] == "active" {
             return Ok(maintenance);
@@ -213,7 +219,12 @@ impl StartArgs {
 /// wait for a restart without the confirmation.
 async fn withdraw(waiter: &mut Waiter<'_>, id: &str) -> Result<Value, Failure> {
     let body = json!({ "confirm": true });
-    waiter.post(&["maintenance", id, "end"], &body).await
+    let withdrawn = waiter.post(&["maintenance", id, "end"], &body).await;
+    withdrawn.inspect_err(|_| {
+        output::print_error(format!(
+            "quorate: the maintenance is still open. To end it, run:\n  quorate ctl maintenance end {id} --confirm"
+        ));
+    })
 }
 
 fn stop_signals() -> Result<CancellationToken, Failure> {

@@ -293,7 +293,8 @@ impl PlanCommand {
             }
         }
         (body["reason"], body["digest"]) = (json!(decision.reason), json!(decision.digest));
-        let plan = client.post(&["plans", id, verb], &body, None).await?;
+        let decided = client.post(&["plans", id, verb], &body, None).await;
+        let plan = decided.map_err(|failure| failure.or_unknown("plans"))?;
         let goes_on = !matches!(verb, "pause" | "cancel" | "deny");
         if goes_on && (decision.wait || exec.is_some()) {
             return progress::follow(waiter, id, exec.as_deref(), is_json).await;

@@ -1,7 +1,7 @@
 //! Read commands: a few lines for people, or the JSON of the REST API.
 
 use quorate_app::words;
-use quorate_domain::{job::ChangeState, view::MemberState};
+use quorate_domain::{cluster::MemberId, job::ChangeState, view::MemberState};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -179,7 +179,7 @@ fn members(view: &Value) {
     let mut columns = MEMBER_COLUMNS.to_vec();
     columns.retain(|&(_, field)| match field {
         "zone" | "version" | "requests_per_second" => members.iter().any(|it| !it[field].is_null()),
-        "id" => members.iter().any(|it| it["id"] != it["name"]),
+        "id" => members.iter().any(|it| text(it, "/id") != label(it)),
         _ => true,
     });
     let mut rows: Vec<Vec<String>> = Vec::new();
@@ -199,7 +199,8 @@ fn members(view: &Value) {
 fn member_cell(view: &Value, member: &Value, field: &str) -> String {
     let value = text(&member[field], "");
     match field {
-        "name" if view["leader"]["member"] == member["id"] => format!("{value} (leader)"),
+        "name" if view["leader"]["member"] == member["id"] => format!("{} (leader)", label(member)),
+        "name" => label(member),
         "state" => state_text(&member["state"]),
         // In an idle cluster, the leader's record of a dead member stays at a lag of 0.
         "lag" if member["answering"] != true => "-".to_owned(),
@@ -222,7 +223,14 @@ pub fn leader_name(view: &Value) -> String {
 
 fn member_name(view: &Value, id: &Value) -> String {
     let found = list(view, "/members").iter().find(|it| it["id"] == *id);
-    found.map_or_else(|| text(id, ""), |it| text(it, "/name"))
+    found.map_or_else(|| text(id, ""), label)
+}
+
+/// The name of a member, as on the page.
+pub fn label(member: &Value) -> String {
+    let [id, name, address] =
+        ["id", "name", "address"].map(|it| member[it].as_str().unwrap_or_default());
+    output::plain(MemberId::from(id).label(name, address))
 }
 
 /// Prints the hosts and group counts of a multi-group program.
@@ -305,25 +313,12 @@ pub fn requests(page: &Value) {
     table(heading, rows(items(page), fields));
 }
 
-/// All pages, one after another.
 pub async fn audit(
     client: &Client,
     filters: [(&'static str, Option<String>); 4],
     read: &ReadArgs,
 ) -> Result<Exit, Failure> {
-    let filters = query(filters, PAGE);
-    let mut after: Option<String> = None;
-    let mut entries = Vec::new();
-    loop {
-        let mut query = filters.clone();
-        query.extend(after.take().map(|after| ("after", after)));
-        let page = client.get(&["audit"], &query).await?;
-        entries.extend(items(&page).iter().cloned());
-        match page.pointer("/next").and_then(Value::as_str) {
-            Some(next) if !items(&page).is_empty() => after = Some(next.to_owned()),
-            _ => break,
-        }
-    }
+    let all = client.get_all(&["audit"], &query(filters, PAGE)).await?;
     let fields = [
         "/seq",
         "/time",
@@ -333,7 +328,6 @@ pub async fn audit(
         "/cluster",
         "/text",
     ];
-    let all = serde_json::json!({ "items": entries, "next": null });
     Ok(print(read, &all, |all| {
         let heading = ["seq", "time", "kind", "actor", "action", "cluster", "text"];
         table(heading, rows(items(all), fields));
@@ -395,5 +389,18 @@ pub fn text(value: &Value, pointer: &str) -> String {
         None | Some(Value::Null) => "-".to_owned(),
         Some(Value::String(text)) => output::plain(text),
         Some(other) => other.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    #[test]
+    fn member_without_name_is_shown_by_host_and_port() {
+        let id = "92eb067c17223c8f";
+        let member = json!({ "id": id, "name": id, "address": "http://10.0.0.4:2380" });
+        let shown = super::member_cell(&json!({}), &member, "name");
+        assert_eq!(shown, "10.0.0.4:2380");
     }
 }

@@ -234,6 +234,6 @@ fn obstacle(view: &Value) -> Option<String> {
             member["participation"]["counts"] == true && member["state"] != "catching_up";
         member["role"] != "learner" && !replicates
     });
-    let late: Vec<String> = late.map(|member| text(member, "/name")).collect();
+    let late: Vec<String> = late.map(show::label).collect();
     (!late.is_empty()).then(|| format!("waiting for {}", late.join(", ")))
 }

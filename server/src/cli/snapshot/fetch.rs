@@ -59,7 +59,7 @@ impl Fetch {
             let context =
                 || output::plain(&format!("cannot fetch {id} from {}", listed.storage_name));
             if let Some(earlier) = problem.take() {
-                output::print_error(format!("warning: {earlier:#}"));
+                output::print_error(output::plain_lines(&format!("warning: {earlier:#}")));
             }
             match fetch.await.with_context(context) {
                 Ok(stored) => return Ok(self.report(&stored)),

@@ -66,10 +66,11 @@ impl Test {
             let seconds = std::time::Duration::from_millis(result.duration_ms).as_secs_f64();
             fields.insert("seconds".to_owned(), json!(seconds));
         }
+        let text = output::plain_lines(&result.text);
         match (self.json, result.passed) {
             (true, _) => output::json(&body),
-            (false, true) => output::print(format!("passed: {}", result.text)),
-            (false, false) => output::print(format!("failed: {}", result.text)),
+            (false, true) => output::print(format!("passed: {text}")),
+            (false, false) => output::print(format!("failed: {text}")),
         }
         let path = ["clusters", self.cluster.as_str(), "restore-tests"];
         match client {

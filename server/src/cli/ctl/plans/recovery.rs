@@ -56,11 +56,7 @@ impl RecoveryArgs {
             runbook::print_options(&options);
         }
         let preview = preview(client, cluster, &goal, args).await?;
-        match (args.json, args.dry_run) {
-            (true, true) => output::json(&preview),
-            (true, false) => {}
-            (false, _) => runbook::print_plan(&preview),
-        }
+        change::print_preview(&preview, args, runbook::print_plan);
         // The preview for a healthy cluster contains a refusal, and is its runbook.
         if args.dry_run {
             return Ok(Exit::Done);
