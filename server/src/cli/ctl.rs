@@ -37,13 +37,14 @@ pub struct ServerArgs {
     #[arg(
         long,
         env = "QUORATE_URL",
+        global = true,
         hide_env_values = true,
         value_name = "URL",
         default_value = "http://127.0.0.1:7878/"
     )]
     url: String,
     /// PEM file with additional trusted certificate authorities
-    #[arg(long, env = "QUORATE_CA_FILE", value_name = "FILE")]
+    #[arg(long, global = true, env = "QUORATE_CA_FILE", value_name = "FILE")]
     ca_file: Option<std::path::PathBuf>,
 }
 

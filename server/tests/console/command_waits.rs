@@ -35,7 +35,7 @@ async fn read_until(output: &mut (impl AsyncBufRead + Unpin), part: &str) -> Str
 }
 
 /// A client of `proxy`, which stands in for Quorate.
-async fn behind(proxy: Router) -> Ctl {
+async fn client_of(proxy: Router) -> Ctl {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(async move { axum::serve(listener, proxy).await });
@@ -102,7 +102,7 @@ async fn errors_of_a_proxy_are_one_outage_within_the_timeout() {
         };
         std::future::ready((status, Json(json!({ "state": "succeeded" }))))
     };
-    let ctl = behind(Router::new().fallback(answer)).await;
+    let ctl = client_of(Router::new().fallback(answer)).await;
 
     let printed = ctl.expect(0, "plan show 1 --wait").await;
     assert_eq!(printed.matches(AWAY).count(), 1, "{printed}");
@@ -121,7 +121,7 @@ async fn request_that_may_have_worked_is_not_reported_as_failed() {
         .route("/api/v1/changes/1/approve", post(accept))
         .route("/api/v1/changes/2/approve", post(lose))
         .route("/api/v1/plans/2/approve", post(lose));
-    let ctl = behind(proxy).await;
+    let ctl = client_of(proxy).await;
     for line in ["approve 1 --wait", "approve 2", "plan approve 2"] {
         ctl.expect(5, line).await;
     }
@@ -133,7 +133,7 @@ async fn request_that_cannot_be_withdrawn_names_its_end() {
     let proxy = Router::new()
         .route("/api/v1/maintenance", post(queue))
         .fallback(|| std::future::ready(StatusCode::BAD_GATEWAY));
-    let ctl = behind(proxy).await;
+    let ctl = client_of(proxy).await;
     let start = "maintenance start sim n2 --reason x --wait --timeout 1s";
     let printed = ctl.expect(6, start).await;
     assert!(printed.contains("maintenance end 1 --confirm"), "{printed}");

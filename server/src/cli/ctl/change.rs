@@ -129,7 +129,7 @@ pub fn review(
     Ok(None)
 }
 
-/// With `--json`, stdout is for one document. If that is not the preview, stderr says what is refused or
+/// With `--json`, stdout is for one document. If that is not the preview, stderr shows what is refused or
 /// what the user is about to confirm.
 pub fn print_preview(preview: &Value, args: &ChangeArgs, lines: impl FnOnce(&Value)) {
     if !args.json {
@@ -216,7 +216,7 @@ pub(super) async fn wait_until_settled(
     let mut shown = String::new();
     loop {
         let change = waiter.get(&["changes", id]).await;
-        // Any other exit code would tell a script that the change was not made.
+        // Any other exit code would mean to a script that the change was not made.
         let change = change.map_err(|failure| match failure.outage() {
             Some(cause) => unknown(cause),
             None => {
