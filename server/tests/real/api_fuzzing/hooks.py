@@ -124,4 +124,8 @@ def before_call(context, case, kwargs):
 def filter_failure(context, failure, case, response):
     if not isinstance(failure, RejectedPositiveData):
         return True
-    return response.json()["code"] not in REFUSALS.get(case.path, ())
+    problem = response.json()
+    # Every route refuses a reason with invisible characters, which a schema cannot describe.
+    if problem["title"].startswith("the reason contains U+"):
+        return False
+    return problem["code"] not in REFUSALS.get(case.path, ())

@@ -80,7 +80,11 @@ async fn restore_with_same_ids_is_reported() {
     cluster.fill(72, 10).await;
     let snapshot = cluster.save_snapshot(&cluster.settled_leader().await);
     cluster.fill(302, 10).await;
-    let has_all = |view: &Value| view["members"][0]["applied_index"].as_u64() > Some(374);
+    // The index runs ahead of the revision, by a number that depends on the elections.
+    let leader = cluster.settled_leader().await;
+    let status = cluster.status(&leader).await.unwrap();
+    let last: u64 = text(&status["raftIndex"]).parse().unwrap();
+    let has_all = |view: &Value| view["members"][0]["applied_index"].as_u64() >= Some(last);
     console.wait_for_view("all writes", 30, has_all).await;
     cluster.restore_all(&snapshot, Restore::SameIds).await;
     let view = console.wait_for_view("it went back", 30, first_is("data-went-back"));

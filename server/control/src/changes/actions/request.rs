@@ -66,7 +66,9 @@ pub(crate) fn validate_reason(reason: &mut String, ticket: &mut Option<String>) 
 }
 
 pub(crate) fn optional_reason(reason: &str) -> Result<Option<String>> {
-    let reason = reason.trim();
+    // The limit is for the text as it was sent, like `maxLength` in the description of the API.
+    let is_too_long = reason.chars().count() > REASON_LONGEST;
+    let reason = if is_too_long { reason } else { reason.trim() };
     escape::readable("reason", reason, REASON_LONGEST)?;
     Ok((!reason.is_empty()).then(|| reason.to_owned()))
 }
