@@ -174,7 +174,12 @@ impl Cluster {
             password: root.to_owned(),
             token: Arc::default(),
         });
-        assert!(self.sign_in("n1").await);
+        // A member accepts the password only after it has applied these steps. Until then, it reports
+        // that authentication is off.
+        for node in self.nodes.iter().rev() {
+            let is_signed_in = self.sign_in(&node.name).await;
+            assert!(is_signed_in || node.name != "n1");
+        }
     }
 
     /// Gets a new token of `root` from a member. Returns whether there is one.
