@@ -26,7 +26,9 @@ test("reloads interrupt no page and no dialog", { tag: "@full" }, async ({ etcd,
   const [fleet, page] = [await signedIn(served), await signedIn(served)];
   const cluster = await new ClusterPage(page).open(served.address, "keys");
   for (const name of etcd.addresses.keys()) await expect(cluster.row(name)).toContainText("In sync", { timeout: 60_000 });
-  await cluster.openDialog("Transfer leadership");
+  const leader = await etcd.leader();
+  const successor = [...etcd.addresses.keys()].find((name) => name !== leader)!;
+  await cluster.openDialog("Make leader", successor);
   const reason = cluster.dialog.getByLabel(/^Reason/);
   await reason.fill("Typed before the reloads");
   const counters = [await countInterruptions(fleet), await countInterruptions(page)];
@@ -51,7 +53,6 @@ test("reloads interrupt no page and no dialog", { tag: "@full" }, async ({ etcd,
 
   for (const counter of counters) expect(await counter()).toBe(0);
   await expect(reason).toHaveValue("Typed before the reloads");
-  const before = await etcd.leader();
   await cluster.confirmChange("Transfer leadership", "Journey: after the reloads");
-  expect(await etcd.leader()).not.toBe(before);
+  expect(await etcd.leader()).toBe(successor);
 });
