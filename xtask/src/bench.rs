@@ -26,7 +26,10 @@ const IN_BROWSER: [(&str, &str); 11] = [
     ("tabs", "live tabs of one browser over plain HTTP"),
     ("rest", "three clusters without a page, REST reads"),
     ("size", "size of the program"),
-    (DEMO, "processor time of the demo's idle nodes, unoptimized"),
+    (
+        DEMO,
+        "processor time of the demo's idle nodes, development build",
+    ),
     (ENDURANCE, "memory over an hour"),
     (SNAPSHOT, "a snapshot of 2 GB: time and memory"),
 ];
