@@ -129,9 +129,13 @@ async fn openbao_is_never_ok_without_evidence() {
     assert_needs_evidence(Kind::Openbao).await;
 }
 
-#[tokio::test]
-async fn vault_is_never_ok_without_evidence() {
-    assert_needs_evidence(Kind::Vault).await;
+mod full {
+    use super::{Kind, assert_needs_evidence};
+
+    #[tokio::test]
+    async fn vault_is_never_ok_without_evidence() {
+        assert_needs_evidence(Kind::Vault).await;
+    }
 }
 
 #[tokio::test]
