@@ -5,13 +5,14 @@ pub(crate) mod copies;
 pub(crate) mod credential_reload;
 pub mod notifications;
 pub(crate) mod reload;
+pub(crate) mod standby;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use quorate_control::{
     ApprovalPolicy, AuditSink, ClusterSetup, Control, DefragmentSchedule, ReportPlan,
-    ReportRecipient, Retention, SnapshotLimits, SnapshotSchedule, StorageSettings,
+    ReportRecipient, Retention, ServerLock, SnapshotLimits, SnapshotSchedule, StorageSettings,
     step_up::{RelyingParty, StepUpRules},
 };
 use tokio_util::sync::CancellationToken;
@@ -54,6 +55,8 @@ pub struct Settings {
     /// The URL in browsers. `None`: the address of the listener.
     pub external_url: Option<Url>,
     pub data_dir: PathBuf,
+    /// `None`: the start takes it, or fails.
+    pub lock: Option<ServerLock>,
     pub read_only: bool,
     pub identity: Identity,
     /// Which actions need a step-up proof.
@@ -97,6 +100,7 @@ impl Settings {
             break_glass: None,
             external_url: None,
             data_dir,
+            lock: None,
             read_only: false,
             identity: Identity::Local,
             step_up: StepUpRules::default(),
@@ -153,6 +157,7 @@ impl Application {
         let data_dir = settings.data_dir.clone();
         let services = quorate_control::Settings {
             data_dir: settings.data_dir,
+            lock: settings.lock,
             read_only: settings.read_only,
             clusters: settings.clusters,
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -263,7 +268,9 @@ impl Application {
         let open = OpenConnections::within_open_files(proxies.cloned().collect());
         let served = async {
             let service = service(&self.console, self.session_absolute);
-            self.socket.serve(service, control, &open, closing).await;
+            self.socket
+                .serve(service, Some(control), &open, closing)
+                .await;
             // Once the server has ended, nobody may sign in through the break-glass socket.
             closing.cancel();
         };

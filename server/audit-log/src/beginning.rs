@@ -67,9 +67,11 @@ impl Log {
             last => entries::one(&self.read, last).await?,
         };
         let last = last.as_deref().map(entries::read_back).transpose()?;
-        let run = entries::last_run(&self.read).await?;
-        let run = run.as_deref().map(entries::read_back).transpose()?;
-        let generation = entries::last_of_runs(&self.read, &format!("$.sent.{GENERATION}")).await?;
+        let run = entries::last_run(&self.read, u64::MAX).await?;
+        let run = run
+            .map(|(_, bytes)| entries::read_back(&bytes))
+            .transpose()?;
+        let generation = entries::last_of_runs(&self.read, &format!("/sent/{GENERATION}")).await?;
         let started = entries::last_started(&self.read).await?;
         // Unreadable entries are reported by the checks of the whole log.
         let started = started.and_then(|bytes| entries::read_back(&bytes).ok());

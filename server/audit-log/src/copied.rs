@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorate_audit_verify::{external_copies::ExternalCopies, report::Report, tree::leaf};
-use sqlx::{Connection as _, SqliteConnection};
+use quorate_database::Connection;
 
 use super::verification::connect;
 use crate::{LogError, tables::entries};
@@ -41,7 +41,7 @@ pub async fn verify_copied_entries(
 }
 
 async fn compare(
-    connection: &mut SqliteConnection,
+    connection: &mut Connection,
     gathered: &ExternalCopies,
     (first, last): (u64, u64),
     report: &mut Report,

@@ -1,26 +1,23 @@
 //! The one rule for deleting by age or retention: it needs a [`DeletionPermit`]. There is none while the
 //! clock is implausible, or while the history of the log is in doubt.
 //!
-//! The checked time is a file next to the log. The times of entries cannot replace it: an idle console
+//! The checked time is a state file next to the log. The times of entries cannot replace it: an idle console
 //! writes none, and a start on a wrong clock would vouch for the next start.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
+use quorate_database::{Pool, StateFiles};
 use quorate_domain::{audit::Entry, text, timestamp::Timestamp};
 use serde_json::json;
-use sqlx::SqlitePool;
 
-use crate::{Draft, Log, LogError, clock::Clock, json_file::write_json, tables::entries};
+use crate::{Draft, Log, LogError, clock::Clock, tables::entries};
 
 mod checked_time;
 
 use checked_time::CheckedTime;
 
-const FILE: &str = "checked-time.json";
+pub(crate) const FILE: &str = "checked-time.json";
 
 /// Allows deleting by age or retention. Ask for a new one for each run.
 #[derive(Debug)]
@@ -47,7 +44,7 @@ impl DeletionPermit {
 
 /// Compares the clock with the checked time.
 pub(crate) struct ClockCheck {
-    path: PathBuf,
+    files: StateFiles,
     clock: Arc<Clock>,
     /// The checked time, and [`Clock::running_ms`] at that time.
     state: Mutex<(CheckedTime, u64)>,
@@ -57,36 +54,44 @@ impl ClockCheck {
     /// Call it before anything is written. Without a saved time, the earliest entry has the checked
     /// time: later ones may be from a wrong clock.
     pub(crate) async fn open(
-        directory: &Path,
+        files: StateFiles,
         clock: Arc<Clock>,
-        read: &SqlitePool,
+        read: &Pool,
     ) -> sqlx::Result<Self> {
-        let path = directory.join(FILE);
-        let checked = match read_saved(&path) {
+        let checked = match read_saved(&files).await {
             Some(saved) => saved,
             None => {
                 let earliest = entries::earliest_time(read).await?;
                 let checked = CheckedTime(earliest.unwrap_or_else(|| clock.now()));
-                save(&path, checked);
+                save_or_warn(&files, checked).await;
                 checked
             }
         };
         let state = Mutex::new((checked, clock.running_ms()));
-        Ok(Self { path, clock, state })
+        Ok(Self {
+            files,
+            clock,
+            state,
+        })
     }
 
     /// The checked time and the time of the clock.
     fn check(&self) -> (CheckedTime, Timestamp) {
         let mut state = self.state.lock();
         let (now, running_ms) = (self.clock.now(), self.clock.running_ms());
-        let mut checked = state.0.after(running_ms.saturating_sub(state.1), now);
-        if !checked.is_plausible(now) {
-            // A command next to the server may have confirmed the clock.
-            let confirmed = read_saved(&self.path).filter(|saved| saved.is_plausible(now));
-            checked = confirmed.unwrap_or(checked);
-        }
+        let checked = state.0.after(running_ms.saturating_sub(state.1), now);
         *state = (checked, running_ms);
         (checked, now)
+    }
+
+    /// A command next to the server may have confirmed the clock.
+    pub(crate) async fn follow(&self) {
+        if self.doubt().is_some()
+            && let Some(saved) = read_saved(&self.files).await
+            && saved.is_plausible(self.clock.now())
+        {
+            *self.state.lock() = (saved, self.clock.running_ms());
+        }
     }
 
     /// The expected time and the time of the clock, if that is implausible.
@@ -101,35 +106,37 @@ impl ClockCheck {
     }
 }
 
-fn read_saved(path: &Path) -> Option<CheckedTime> {
-    let saved = serde_json::from_slice(&std::fs::read(path).ok()?);
+async fn read_saved(files: &StateFiles) -> Option<CheckedTime> {
+    let saved = serde_json::from_slice(&files.read(FILE).await.ok()??);
     saved.ok().map(CheckedTime)
 }
 
+async fn save(files: &StateFiles, checked: CheckedTime) -> std::io::Result<()> {
+    files.write(FILE, serde_json::to_vec(&checked.0)?).await
+}
+
 /// If this fails, the next start finds an older time, which deletes less.
-fn save(path: &Path, checked: CheckedTime) {
-    if let Err(error) = write_json(path, &checked.0) {
-        tracing::error!(%error, "{} cannot be written", path.display());
+async fn save_or_warn(files: &StateFiles, checked: CheckedTime) {
+    if let Err(error) = save(files, checked).await {
+        tracing::error!(%error, "{FILE} cannot be written");
     }
 }
 
 impl Log {
-    /// `None` while the clock is implausible, or while tampering or a restore is not acknowledged.
+    /// `None` while the clock is implausible, while tampering or a restore is not acknowledged, or while
+    /// another instance may be active.
     #[must_use]
     pub fn deletion_permit(&self) -> Option<DeletionPermit> {
         let (checked, now) = self.clock_check.check();
         let now = checked.for_deleting(now)?;
-        let is_trusted = self.shared.latch().is_none();
+        let is_trusted = self.shared.latch().is_none() && self.is_active();
         is_trusted.then_some(DeletionPermit { now })
     }
 
     /// Saves the checked time for the next start. The server calls this regularly, and when it stops.
     pub async fn save_checked_time(&self) {
-        let check = Arc::clone(&self.clock_check);
-        let saving = tokio::task::spawn_blocking(move || save(&check.path, check.check().0));
-        if let Err(error) = saving.await {
-            tracing::error!(%error, "cannot save the checked time");
-        }
+        self.clock_check.follow().await;
+        save_or_warn(&self.files, self.clock_check.check().0).await;
     }
 
     /// Why the clock is implausible, as a sentence.
@@ -150,7 +157,8 @@ impl Log {
         };
         draft.sent = json!({ "expected_time": expected });
         let entry = self.append(draft).await?;
-        write_json(&check.path, &entry.time).map_err(LogError::file(&check.path))?;
+        let saved = save(&self.files, CheckedTime(entry.time)).await;
+        saved.map_err(LogError::file(&self.data_dir.join(FILE)))?;
         *check.state.lock() = (CheckedTime(entry.time), check.clock.running_ms());
         Ok(Some(entry))
     }

@@ -10,10 +10,10 @@ use quorate_audit_report::{CheckpointCopy, Language};
 use quorate_audit_verify::{
     checkpoint::Signed, manifest::hex, note::verifier_keys, personal::People, tree::Hash,
 };
+use quorate_database::Pool;
 use quorate_domain::{audit::Filter, operator::Operator};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
-use sqlx::SqlitePool;
 use tokio::sync::{Semaphore, mpsc};
 
 pub use self::format::Format;
@@ -229,7 +229,7 @@ impl Log {
 }
 
 /// Leaf hashes of removed entries that belong to the tree of `size` entries.
-async fn removed(read: &SqlitePool, size: u64) -> Result<Vec<Hash>, LogError> {
+async fn removed(read: &Pool, size: u64) -> Result<Vec<Hash>, LogError> {
     let mut all = Vec::new();
     for block in 0..removals::blocks(read).await? {
         let leaves = removals::leaves(read, block).await?;

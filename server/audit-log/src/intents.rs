@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use quorate_database::Lease;
 use quorate_domain::audit::{Entry, EntryKind};
 use tokio::time::Instant;
 
-use super::{Draft, Log};
+use super::{Draft, Log, trouble::Trouble};
 use crate::LogError;
 
 /// First delay between retries of an outcome: the change has happened, so it must be recorded.
@@ -15,12 +16,22 @@ const RETRY_MAX: Duration = Duration::from_secs(5);
 /// Proof that an intent is on disk. It cannot be copied: one intent allows at most one request.
 pub struct Intent {
     seq: u64,
+    lease: Option<Lease>,
 }
 
 impl Intent {
     #[must_use]
     pub const fn seq(&self) -> u64 {
         self.seq
+    }
+
+    /// Runs the work that sends the request. `None` if it was dropped at one of its waits, or before its
+    /// start, because another instance may have taken over.
+    pub async fn send<T>(self, work: impl Future<Output = T>) -> Option<T> {
+        match &self.lease {
+            Some(lease) => lease.while_valid(work).await,
+            None => Some(work.await),
+        }
     }
 }
 
@@ -30,9 +41,16 @@ impl Log {
     /// # Errors
     /// `Unavailable`.
     pub async fn begin(&self, mut draft: Draft) -> Result<Intent, LogError> {
+        if !self.is_active() {
+            return Err(Trouble::NotActive.into());
+        }
         draft.kind = EntryKind::Intent;
         let entry = self.append(draft).await?;
-        Ok(Intent { seq: entry.seq })
+        let lease = self.database.as_ref().and_then(|it| it.lease.clone());
+        Ok(Intent {
+            seq: entry.seq,
+            lease,
+        })
     }
 
     /// Records an outcome, with retries until `timeout` has passed.

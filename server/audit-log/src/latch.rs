@@ -3,7 +3,7 @@
 //!
 //! It is a file next to the log, because the log itself may have been replaced. It survives
 //! restarts, and the server and commands share it. Only an acknowledgement recorded in the log
-//! releases it.
+//! releases it. With PostgreSQL, a copy in the database passes it on to the other instances.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,11 +12,11 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_database::to_json;
 use quorate_domain::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::json_file::write_json;
-use crate::trouble::Trouble;
+use crate::{Log, json_file::write_json, tables::acknowledgements, trouble::Trouble};
 
 const FILE: &str = "audit-latch.json";
 
@@ -33,6 +33,13 @@ pub(crate) struct Latch {
 }
 
 impl Latch {
+    fn merged(mut self, other: Self) -> Self {
+        self.found.extend(other.found);
+        self.evidence.extend(other.evidence);
+        self.is_restore |= other.is_restore;
+        self
+    }
+
     /// All findings as one clause.
     pub(crate) fn found(&self) -> String {
         let found: Vec<&str> = self.found.values().map(String::as_str).collect();
@@ -110,9 +117,13 @@ impl LatchFile {
         found.or_insert_with(|| trouble.to_string());
         latch.evidence.extend(evidence);
         if before.as_ref() != Some(&latch) {
-            self.write(&latch);
-            *self.cached.lock() = Some(latch);
+            self.set(latch);
         }
+    }
+
+    fn set(&self, latch: Latch) {
+        self.write(&latch);
+        *self.cached.lock() = Some(latch);
     }
 
     /// Releases the latch after its acknowledgement was recorded.
@@ -130,6 +141,35 @@ impl LatchFile {
         if let Err(error) = write_json(&self.path, latch) {
             tracing::error!(%error, "{} cannot be written", self.path.display());
         }
+    }
+}
+
+impl Log {
+    /// Makes the latch of this data directory and that in PostgreSQL the same, unless they are acknowledged.
+    pub(crate) async fn share_latch(&self) -> sqlx::Result<()> {
+        if self.database.is_none() {
+            return Ok(());
+        }
+        let saved = self.files.read(FILE).await?.as_deref().map(read);
+        let own = self.shared.latch();
+        if own == saved {
+            return Ok(());
+        }
+        let all = acknowledgements::all(&self.read).await?;
+        let is_open = |latch: &Latch| !all.iter().any(|it| it.since == latch.since);
+        let open = saved.iter().chain(&own).filter(|it| is_open(it));
+        let Some(merged) = open.cloned().reduce(Latch::merged) else {
+            return Ok(());
+        };
+        if own.as_ref() != Some(&merged) {
+            self.shared.latch.set(merged.clone());
+        }
+        if saved.as_ref() != Some(&merged) {
+            self.files
+                .write(FILE, to_json(&merged)?.into_bytes())
+                .await?;
+        }
+        Ok(())
     }
 }
 

@@ -11,9 +11,8 @@ use std::{
     time::Duration,
 };
 
-use quorate_database::Reserve;
+use quorate_database::{Pool, Reserve, SharedDatabase, StateFiles};
 use quorate_domain::{audit::Entry, timestamp::Timestamp};
-use sqlx::SqlitePool;
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::Instant,
@@ -38,6 +37,7 @@ mod keys;
 mod latch;
 mod late;
 mod log_findings;
+mod opening;
 pub mod proofs;
 pub mod reading;
 pub mod reports;
@@ -53,6 +53,7 @@ mod tree;
 mod trouble;
 mod verification;
 mod wal_checkpoint;
+mod witness;
 mod writer;
 
 pub use beginning::{PreviousRun, Signatures};
@@ -62,22 +63,28 @@ pub use draft::{Draft, console, nobody};
 pub use error::LogError;
 pub use intents::Intent;
 pub use log_findings::LogFinding;
+pub use tables::SCHEMA;
 pub use trouble::describe;
 pub use verification::{people, verify_log};
+pub use witness::follow_as_standby;
 
 use clock::Clock;
 use deletion::ClockCheck;
 use keys::KeyFile;
+use opening::{open_file, open_in_postgres};
 use sealing::IdentityKeys;
 use shared::Shared;
 use tables::{
     acknowledgements,
     checkpoints::{self, StoredCheckpoint},
 };
-use trouble::Trouble;
+use witness::Witness;
 use writer::{IntentClock, LogFiles, Order, Reply, Signing, Writer};
 
-const AUDIT_FILE: &str = "quorate-audit.db";
+/// The log in the data directory, with SQLite.
+pub const AUDIT_FILE: &str = "quorate-audit.db";
+/// The files in the data directory that are rows with PostgreSQL.
+pub const STATE_FILES: [&str; 2] = [deletion::FILE, reports::state::FILE];
 /// Entries that can wait to be written; when the queue is full, callers wait.
 const QUEUE: usize = 256;
 /// How long a use case waits for its entry, so that a hanging disk does not hang Quorate.
@@ -100,7 +107,10 @@ struct Tasks {
 #[derive(Clone)]
 pub struct Log {
     orders: mpsc::Sender<Order>,
-    read: SqlitePool,
+    read: Pool,
+    /// `None` with SQLite.
+    database: Option<SharedDatabase>,
+    files: StateFiles,
     keys: KeyFile,
     shared: Arc<Shared>,
     clock_check: Arc<ClockCheck>,
@@ -116,14 +126,14 @@ pub struct Log {
 }
 
 impl Log {
-    /// Opens the log in `directory` (creates and migrates it if needed) and starts its writer. With
+    /// Opens the log in `directory` or in `database` (creates and migrates it if needed) and starts its writer. With
     /// `is_command`, that is, in a command that may run next to the server, every entry is signed
     /// at once. Background tasks end when `stopping` is cancelled.
     ///
     /// # Errors
     /// `Unavailable`.
     pub async fn open(
-        directory: &Path,
+        (directory, database): (&Path, Option<SharedDatabase>),
         clock: Arc<Clock>,
         reserve: Arc<Reserve>,
         stopping: CancellationToken,
@@ -137,20 +147,11 @@ impl Log {
             false => Signing::EverySecond,
         };
         let keys = KeyFile::of(directory);
-        // The log's file is created before its first key, also by another process.
-        let has_key = keys.read().is_ok_and(|keys| !keys.is_empty());
-        let is_missing = match std::fs::metadata(&file) {
-            Ok(found) => found.len() == 0,
-            Err(error) => error.kind() == std::io::ErrorKind::NotFound,
+        let opened = match &database {
+            Some(database) => open_in_postgres(directory, database, &shared).await,
+            None => open_file(&file, &keys, signing, &shared).await,
         };
-        if has_key && is_missing {
-            shared.report_tampering(&Trouble::LogMissing, None);
-        }
-        let write = writer::open_first(&file, signing, &shared).await;
-        let write = write.map_err(opening)?;
-        let current = Arc::clone(&shared);
-        let read = quorate_database::readers(&file, move |age| current.is_current(age)).await;
-        let read = read.map_err(opening)?;
+        let (write, read) = opened.map_err(opening)?;
         let (orders, waiting) = mpsc::channel(QUEUE);
         // An interrupted run may have left destroyed keys in the write-ahead log.
         shared.mark_wal_dirty();
@@ -160,11 +161,12 @@ impl Log {
         for (name, size, at) in checkpoints::copies(&read).await.map_err(opening)? {
             shared.copied_before(&name, size, at);
         }
-        let clock_check = ClockCheck::open(directory, Arc::clone(&clock), &read).await;
+        let files = StateFiles::new(directory, database.clone());
+        let clock_check = ClockCheck::open(files.clone(), Arc::clone(&clock), &read).await;
         let clock_check = Arc::new(clock_check.map_err(opening)?);
         shared.set_file(writer::identity(&file));
         let (grown, growing) = watch::channel(0);
-        if !is_command {
+        if !is_command && database.is_none() {
             let move_wal = wal_checkpoint::run(file.clone(), growing, Arc::clone(&shared));
             tokio::spawn(move_wal);
         }
@@ -172,7 +174,9 @@ impl Log {
             file,
             log_files: LogFiles::default(),
             reserve: Arc::clone(&reserve),
-            connection: Some(write),
+            database: database.clone(),
+            witness: database.is_some().then(|| Witness::of(directory)),
+            connection: write,
             tree: None,
             identity_keys: IdentityKeys::default(),
             keys: keys.clone(),
@@ -186,9 +190,11 @@ impl Log {
             grown,
         };
         tokio::spawn(writer.run(waiting));
-        Ok(Self {
+        let log = Self {
             orders,
             read,
+            database,
+            files,
             keys,
             shared,
             clock_check,
@@ -201,7 +207,15 @@ impl Log {
                 stopping,
                 ..Tasks::default()
             },
-        })
+        };
+        log.share_latch().await.map_err(opening)?;
+        Ok(log)
+    }
+
+    /// False in a server that may have lost its lock in PostgreSQL to another instance.
+    #[must_use]
+    pub fn is_active(&self) -> bool {
+        self.database.as_ref().is_none_or(SharedDatabase::is_active)
     }
 
     fn now(&self) -> Timestamp {
@@ -224,6 +238,9 @@ impl Log {
     /// # Errors
     /// `Unavailable`.
     pub async fn move_into_file(&self) -> Result<(), LogError> {
+        if self.database.is_some() {
+            return Ok(());
+        }
         let moved = wal_checkpoint::finish(&self.data_dir).await;
         moved.map_err(LogError::unavailable)
     }
@@ -281,7 +298,9 @@ impl Log {
     /// # Errors
     /// `Unavailable`, which is also a finding.
     pub async fn follow(&self) -> Result<(), LogError> {
-        self.order(|reply| Order::Follow { reply }).await
+        self.order(|reply| Order::Follow { reply }).await?;
+        self.clock_check.follow().await;
+        self.share_latch().await.map_err(LogError::unavailable)
     }
 
     /// Test hook: limits the log's file to `pages` pages of 4 KiB, to simulate a full disk until

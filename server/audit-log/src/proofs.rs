@@ -7,7 +7,7 @@ use quorate_audit_verify::{
     tlog_proof,
     tree::{BLOCK, BLOCK_LEVEL, Hash, node},
 };
-use sqlx::SqlitePool;
+use quorate_database::Pool;
 
 use super::{Log, trouble::Trouble};
 use crate::{
@@ -24,7 +24,7 @@ pub(super) struct PartialTree {
 
 impl PartialTree {
     /// Loads the tree of `size` entries, with the leaves of the block that contains `index`.
-    pub(super) async fn around(read: &SqlitePool, index: u64, size: u64) -> sqlx::Result<Self> {
+    pub(super) async fn around(read: &Pool, index: u64, size: u64) -> sqlx::Result<Self> {
         let blocks = checkpoints::blocks(read, size / BLOCK).await?;
         let mut leaves = BTreeMap::new();
         for block in [index / BLOCK, size / BLOCK] {

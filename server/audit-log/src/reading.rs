@@ -1,10 +1,10 @@
 //! Reading entries: decrypted, and paired with their outcomes.
 
+use quorate_database::Pool;
 use quorate_domain::{
     audit::{Entry, Filter, Row},
     job::ChangeId,
 };
-use sqlx::SqlitePool;
 
 use super::{Log, sealing};
 use crate::{LogError, tables::entries};
@@ -111,10 +111,7 @@ pub fn is_new_reader(log: &Log, reader: String) -> bool {
 }
 
 /// Parses and decrypts rows.
-async fn paired(
-    read: &SqlitePool,
-    pairs: Vec<(Vec<u8>, Option<Vec<u8>>)>,
-) -> sqlx::Result<Vec<Row>> {
+async fn paired(read: &Pool, pairs: Vec<(Vec<u8>, Option<Vec<u8>>)>) -> sqlx::Result<Vec<Row>> {
     let (firsts, answers): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
     let answered: Vec<bool> = answers.iter().map(Option::is_some).collect();
     let answers: Vec<Vec<u8>> = answers.into_iter().flatten().collect();

@@ -21,7 +21,7 @@ use crate::{
 
 mod delivery;
 mod outbox;
-mod state;
+pub(crate) mod state;
 
 pub(super) use delivery::DeliveryStatuses;
 pub use delivery::ReportRecipient;
@@ -112,8 +112,7 @@ async fn create(
 }
 
 async fn run(log: Log, plans: Vec<ReportPlan>) {
-    let directory = log.data_dir.clone();
-    let mut states = ReportStates::read(directory).await;
+    let mut states = ReportStates::read(log.files.clone()).await;
     let mut failing = std::collections::BTreeSet::new();
     loop {
         let mut shown = Vec::new();

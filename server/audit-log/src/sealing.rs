@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_audit_verify::personal::{self, Binding, PersonKey, Personal, PersonalError};
+use quorate_database::{Connection, Pool};
 use quorate_domain::audit::{AuthMethod, Entry};
-use sqlx::{SqliteConnection, SqlitePool};
 
 use crate::tables::{
     entries,
@@ -26,7 +26,7 @@ impl IdentityKeys {
 
     async fn key(
         &mut self,
-        connection: &mut SqliteConnection,
+        connection: &mut Connection,
         person: PersonId,
     ) -> sqlx::Result<PersonKey> {
         if let Some(key) = self.0.get(&person) {
@@ -43,7 +43,7 @@ impl IdentityKeys {
     /// The entry as it is stored. `about` is the name of the account that the entry is about.
     pub(super) async fn sealed(
         &mut self,
-        connection: &mut SqliteConnection,
+        connection: &mut Connection,
         mut entry: Entry,
         about: Option<&str>,
     ) -> sqlx::Result<Entry> {
@@ -85,7 +85,7 @@ fn unsealed(error: PersonalError) -> sqlx::Error {
 }
 
 /// Parses entries and decrypts identities whose keys still exist.
-pub(super) async fn decrypt(read: &SqlitePool, rows: &[Vec<u8>]) -> sqlx::Result<Vec<Entry>> {
+pub(super) async fn decrypt(read: &Pool, rows: &[Vec<u8>]) -> sqlx::Result<Vec<Entry>> {
     let mut all = rows
         .iter()
         .map(|bytes| entries::read_back(bytes))
@@ -105,7 +105,7 @@ pub(super) async fn decrypt(read: &SqlitePool, rows: &[Vec<u8>]) -> sqlx::Result
 }
 
 /// Like `opened`, for one entry.
-pub(super) async fn decrypt_one(read: &SqlitePool, bytes: Vec<u8>) -> sqlx::Result<Entry> {
+pub(super) async fn decrypt_one(read: &Pool, bytes: Vec<u8>) -> sqlx::Result<Entry> {
     let mut entries = decrypt(read, &[bytes]).await?;
     entries.pop().ok_or(sqlx::Error::RowNotFound)
 }

@@ -24,7 +24,7 @@ use crate::{clock::Clock, tables::checkpoints::StoredCheckpoint};
 
 /// One instance per log and process.
 pub(super) struct Shared {
-    latch: LatchFile,
+    pub(super) latch: LatchFile,
     clock: Arc<Clock>,
     /// The newest checkpoint.
     pub(super) newest: watch::Sender<Option<StoredCheckpoint>>,

@@ -6,9 +6,9 @@
 use std::path::Path;
 
 use quorate_audit_verify::note::{Note, SigningKey, VerifierKey};
+use quorate_database::{Postgres, sqlite};
 use quorate_domain::operator::Operator;
 use serde_json::json;
-use sqlx::{ConnectOptions as _, Connection as _, sqlite::SqliteConnectOptions};
 
 use super::{AUDIT_FILE, Draft, Log, keys::KeyFile, trouble::Trouble, writer::Order};
 use crate::{LogError, tables::checkpoints};
@@ -46,11 +46,18 @@ pub async fn trusted(log: &Log) -> Result<Vec<VerifierKey>, LogError> {
 pub async fn trusted_in(directory: &Path) -> Result<Vec<VerifierKey>, LogError> {
     let mut former = Vec::new();
     let file = directory.join(AUDIT_FILE);
-    if file.exists() {
+    if let Some(postgres) = Postgres::of(directory)? {
+        // Snapshots must be usable while the database is down.
+        let read = async { checkpoints::keys(&mut postgres.connect().await?).await };
+        former = read.await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot read the retired signing keys");
+            Vec::new()
+        });
+    } else if file.exists() {
         // Without this file, nobody has the log open. SQLite would create it, and fail in a read-only directory.
         let is_closed = !directory.join(format!("{AUDIT_FILE}-wal")).exists();
-        let options = SqliteConnectOptions::new().filename(file).read_only(true);
-        let connection = options.immutable(is_closed).connect().await;
+        let options = sqlite::read_only(&file).immutable(is_closed);
+        let connection = sqlite::connect(&options).await;
         let mut connection = connection.map_err(LogError::unavailable)?;
         former = checkpoints::keys(&mut connection).await?;
         let _closed_anyway = connection.close().await;

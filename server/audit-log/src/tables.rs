@@ -1,4 +1,4 @@
-//! Tables of the log's own file. All SQL of this crate is here, except for the write-ahead log.
+//! Tables of the log. All SQL of this crate is here, except for the write-ahead log.
 
 use quorate_database::{from_json, signed, to_json, unsigned};
 
@@ -10,4 +10,4 @@ pub(crate) mod people;
 mod period;
 pub(crate) mod removals;
 
-pub(crate) use migrations::MIGRATIONS;
+pub use migrations::SCHEMA;

@@ -18,9 +18,15 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 pub(crate) async fn open(directory: &Path) -> Log {
     let clock = Arc::new(Clock::new());
     let reserve = Arc::new(Reserve::of(directory));
-    Log::open(directory, clock, reserve, CancellationToken::new(), true)
-        .await
-        .unwrap()
+    Log::open(
+        (directory, None),
+        clock,
+        reserve,
+        CancellationToken::new(),
+        true,
+    )
+    .await
+    .unwrap()
 }
 
 /// The operator of command-line commands.

@@ -8,8 +8,8 @@ use quorate_audit_verify::{
     note::{NoteError, SigningKey, VerifierKey},
     tree::{BLOCK, BLOCK_LEVEL, Frontier, Hash, leaf},
 };
+use quorate_database::{Connection, query_scalar};
 use quorate_domain::timestamp::Timestamp;
-use sqlx::SqliteConnection;
 
 use super::{keys::KeyFile, trouble::Trouble};
 use crate::tables::{
@@ -35,10 +35,7 @@ pub(super) struct Tree {
 
 impl Tree {
     /// Loads the tree from the newest checkpoint; creates the first key of a new log.
-    pub(super) async fn load(
-        connection: &mut SqliteConnection,
-        file: &KeyFile,
-    ) -> sqlx::Result<Self> {
+    pub(super) async fn load(connection: &mut Connection, file: &KeyFile) -> sqlx::Result<Self> {
         let keys = file.read()?;
         let newest = checkpoints::newest(&mut *connection).await?;
         let Some(newest) = newest else {
@@ -63,11 +60,7 @@ impl Tree {
     }
 
     /// The tree of the first `size` entries, from stored blocks as far as possible.
-    async fn at(
-        connection: &mut SqliteConnection,
-        size: u64,
-        origin: String,
-    ) -> sqlx::Result<Self> {
+    async fn at(connection: &mut Connection, size: u64, origin: String) -> sqlx::Result<Self> {
         let blocks = checkpoints::blocks(&mut *connection, size / BLOCK).await?;
         let mut frontier = Frontier::default();
         for block in &blocks {
@@ -91,7 +84,7 @@ impl Tree {
     }
 
     /// Adds the entries that another process has written in the meantime.
-    pub(super) async fn catch_up(&mut self, connection: &mut SqliteConnection) -> sqlx::Result<()> {
+    pub(super) async fn catch_up(&mut self, connection: &mut Connection) -> sqlx::Result<()> {
         let have = entries::size(&mut *connection).await?;
         if have < self.size() {
             let signed = self.size();
@@ -106,11 +99,7 @@ impl Tree {
         Ok(())
     }
 
-    async fn read_up_to(
-        &mut self,
-        connection: &mut SqliteConnection,
-        size: u64,
-    ) -> sqlx::Result<()> {
+    async fn read_up_to(&mut self, connection: &mut Connection, size: u64) -> sqlx::Result<()> {
         while self.size() < size {
             let run = entries::run(&mut *connection, self.size(), size, RUN).await?;
             if run.is_empty() {
@@ -124,8 +113,8 @@ impl Tree {
     }
 
     /// Drops blocks that the other process has stored too.
-    async fn forget_stored(&mut self, connection: &mut SqliteConnection) -> sqlx::Result<()> {
-        let stored: i64 = sqlx::query_scalar("SELECT COUNT(*) FROM blocks")
+    async fn forget_stored(&mut self, connection: &mut Connection) -> sqlx::Result<()> {
+        let stored: i64 = query_scalar("SELECT COUNT(*) FROM blocks")
             .fetch_one(connection)
             .await?;
         while self.stored < u64::try_from(stored).unwrap_or(0) && !self.new_blocks.is_empty() {
@@ -141,10 +130,7 @@ impl Tree {
     }
 
     /// Stores hashes of newly completed blocks.
-    pub(super) async fn store_blocks(
-        &mut self,
-        connection: &mut SqliteConnection,
-    ) -> sqlx::Result<()> {
+    pub(super) async fn store_blocks(&mut self, connection: &mut Connection) -> sqlx::Result<()> {
         checkpoints::insert_blocks(connection, self.stored, &self.new_blocks).await?;
         self.stored += u64::try_from(self.new_blocks.len()).unwrap_or(0);
         self.new_blocks.clear();
@@ -154,7 +140,7 @@ impl Tree {
     /// Signs the current tree with every key of the file and stores the checkpoint.
     pub(super) async fn sign(
         &mut self,
-        connection: &mut SqliteConnection,
+        connection: &mut Connection,
         file: &KeyFile,
         time: Timestamp,
     ) -> sqlx::Result<StoredCheckpoint> {
@@ -199,7 +185,7 @@ fn origin_of(keys: &[SigningKey]) -> Result<String, Trouble> {
 
 /// Verifies that one of the file's keys signed the stored checkpoint, or that the key is a recorded
 /// replacement of one that did.
-fn signed_by(
+pub(super) fn signed_by(
     stored: &StoredCheckpoint,
     keys: &[SigningKey],
     known_keys: &[String],

@@ -1,6 +1,8 @@
 //! Reasons why the log rejects entries, as readable text. While there is one, nothing is sent to a
 //! cluster; reading still works.
 
+use quorate_database::sqlite;
+
 /// A problem of the log itself.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Trouble {
@@ -39,6 +41,12 @@ pub(crate) enum Trouble {
         "the database quorate.db is older than the log: it contains old accounts, tokens and changes"
     )]
     OlderStore,
+    #[error(
+        "the database lacks audit entries that were signed, up to entry {signed}: it was restored from an earlier state or replaced"
+    )]
+    OlderDatabase { signed: u64 },
+    #[error("this instance has lost its lock in the database")]
+    NotActive,
     /// Needs an acknowledgement by an administrator.
     #[error("{0}")]
     Latched(String),
@@ -59,7 +67,10 @@ impl Trouble {
 
     /// Whether this shows that `quorate.db` is from an earlier time, with the access of that time.
     pub(super) const fn is_restore(&self) -> bool {
-        matches!(self, Self::OlderStore | Self::Restored { .. })
+        matches!(
+            self,
+            Self::OlderStore | Self::OlderDatabase { .. } | Self::Restored { .. }
+        )
     }
 
     /// Where a sign of tampering was found; `None` for all other problems.
@@ -71,6 +82,7 @@ impl Trouble {
             | Self::Damaged
             | Self::LogMissing => Some("log"),
             Self::OlderStore => Some("quorate.db"),
+            Self::OlderDatabase { .. } => Some("database"),
             Self::CopyDiffers { name, .. } | Self::Restored { name, .. } => Some(name),
             _ => None,
         }
@@ -88,14 +100,9 @@ const READ_ONLY: u32 = 8;
 const INPUT_OUTPUT: u32 = 10;
 const FULL: u32 = 13;
 
-fn code(error: &sqlx::Error) -> Option<u32> {
-    let code = error.as_database_error()?.code()?;
-    code.parse::<u32>().ok().map(|code| code & 0xff)
-}
-
 /// Whether the file is no longer a valid log.
 pub(super) fn is_damage(error: &sqlx::Error) -> bool {
-    quorate_database::is_damage(error) || Trouble::of(error) == Some(&Trouble::Damaged)
+    sqlite::is_damage(error) || Trouble::of(error) == Some(&Trouble::Damaged)
 }
 
 /// Readable text for an error of the log.
@@ -106,7 +113,7 @@ pub fn describe(error: &sqlx::Error) -> String {
             Some(trouble) => sentence(&trouble.to_string()),
             None => sentence(&cause.to_string()),
         },
-        sqlx::Error::Database(database) => match code(error) {
+        sqlx::Error::Database(database) => match sqlite::result_code(error) {
             Some(FULL) => "The disk with the audit log is full.".to_owned(),
             Some(READ_ONLY) => "The audit log file is read-only.".to_owned(),
             Some(INPUT_OUTPUT) => "The disk with the audit log reports errors.".to_owned(),
@@ -114,7 +121,7 @@ pub fn describe(error: &sqlx::Error) -> String {
             _ => sentence(database.message()),
         },
         sqlx::Error::PoolTimedOut => {
-            "The disk with the audit log does not respond in time.".to_owned()
+            "The disk or the database with the audit log does not respond in time.".to_owned()
         }
         sqlx::Error::Io(error) => sentence(&error.to_string()),
         _ => "The audit log cannot be written.".to_owned(),

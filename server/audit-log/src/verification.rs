@@ -10,7 +10,7 @@ use quorate_audit_verify::{
     trust::Trust,
     verify::{LogVerifier, TrustedInputs},
 };
-use sqlx::{ConnectOptions as _, Connection as _, SqliteConnection, sqlite::SqliteConnectOptions};
+use quorate_database::{Connection, Postgres, sqlite};
 
 use super::{AUDIT_FILE, trouble::Trouble};
 use crate::{
@@ -29,7 +29,7 @@ const RUN: u32 = 1_000;
 pub async fn verify_log(directory: &Path, known: TrustedInputs<'_>) -> Result<Report, LogError> {
     let mut connection = connect(directory).await?;
     // One transaction, so that concurrent writes are not read half.
-    let mut reading_all = connection.begin().await?;
+    let mut reading_all = connection.begin_reading().await?;
     let report = verify(&mut reading_all, known).await;
     drop(reading_all);
     let _closed_anyway = connection.close().await;
@@ -51,17 +51,17 @@ pub async fn people(directory: &Path) -> Result<People, LogError> {
 ///
 /// # Errors
 /// `File`, `Unavailable`.
-pub(super) async fn connect(directory: &Path) -> Result<SqliteConnection, LogError> {
+pub(super) async fn connect(directory: &Path) -> Result<Connection, LogError> {
+    if let Some(postgres) = Postgres::of(directory)? {
+        return Ok(postgres.connect().await?);
+    }
     let file = directory.join(AUDIT_FILE);
     std::fs::metadata(&file).map_err(LogError::file(&file))?;
-    let options = SqliteConnectOptions::new().filename(&file).read_only(true);
-    options.connect().await.map_err(LogError::unavailable)
+    let connection = sqlite::connect(&sqlite::read_only(&file)).await;
+    connection.map_err(LogError::unavailable)
 }
 
-async fn verify(
-    connection: &mut SqliteConnection,
-    known: TrustedInputs<'_>,
-) -> Result<Report, LogError> {
+async fn verify(connection: &mut Connection, known: TrustedInputs<'_>) -> Result<Report, LogError> {
     let newest = checkpoints::newest(&mut *connection).await?;
     let damaged = |size| move |_| LogError::from(Trouble::Changed { size });
     let own = checkpoints::keys(&mut *connection).await?;
@@ -99,10 +99,7 @@ async fn verify(
 }
 
 /// Adds the root of every stored checkpoint to the check; returns the largest size.
-async fn expect_stored(
-    connection: &mut SqliteConnection,
-    walk: &mut LogVerifier,
-) -> sqlx::Result<u64> {
+async fn expect_stored(connection: &mut Connection, walk: &mut LogVerifier) -> sqlx::Result<u64> {
     let mut after = 0;
     loop {
         let some = checkpoints::list(&mut *connection, after, RUN).await?;
@@ -124,10 +121,7 @@ async fn expect_stored(
 }
 
 /// Adds the hashes of removed entries; returns their number.
-async fn walk_removed(
-    connection: &mut SqliteConnection,
-    walk: &mut LogVerifier,
-) -> sqlx::Result<u64> {
+async fn walk_removed(connection: &mut Connection, walk: &mut LogVerifier) -> sqlx::Result<u64> {
     for block in 0..removals::blocks(&mut *connection).await? {
         let leaves = removals::leaves(&mut *connection, block).await?;
         for (index, leaf) in (walk.size()..).zip(leaves.unwrap_or_default()) {
@@ -137,10 +131,7 @@ async fn walk_removed(
     Ok(walk.size())
 }
 
-async fn walk_entries(
-    connection: &mut SqliteConnection,
-    walk: &mut LogVerifier,
-) -> sqlx::Result<()> {
+async fn walk_entries(connection: &mut Connection, walk: &mut LogVerifier) -> sqlx::Result<()> {
     let mut after = i64::MIN;
     loop {
         let run = entries::indexed(&mut *connection, after, RUN).await?;

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use sqlx::{ConnectOptions as _, Connection as _, SqliteConnection};
+use quorate_database::{Connection, query_as, query_scalar, sqlite};
 use tokio::{sync::watch, time::Instant};
 
 use super::{AUDIT_FILE, shared::Shared, writer};
@@ -33,9 +33,9 @@ pub(super) struct WalProgress {
 }
 
 /// Moves as much of the WAL as possible without blocking readers and writers.
-pub(super) async fn move_wal(connection: &mut SqliteConnection) -> sqlx::Result<WalProgress> {
+pub(super) async fn move_wal(connection: &mut Connection) -> sqlx::Result<WalProgress> {
     let began = Instant::now();
-    let (_busy, written, moved): (i64, i64, i64) = sqlx::query_as("PRAGMA wal_checkpoint(PASSIVE)")
+    let (_busy, written, moved): (i64, i64, i64) = query_as("PRAGMA wal_checkpoint(PASSIVE)")
         .fetch_one(connection)
         .await?;
     metrics::histogram!("quorate_audit_wal_checkpoint_seconds")
@@ -45,9 +45,9 @@ pub(super) async fn move_wal(connection: &mut SqliteConnection) -> sqlx::Result<
 
 /// Moves everything and truncates the WAL, so that deleted data is no longer in it. Returns whether
 /// that succeeded. Waits briefly for readers and other checkpoints, and blocks writers during that.
-pub(super) async fn truncate_wal(connection: &mut SqliteConnection) -> sqlx::Result<bool> {
+pub(super) async fn truncate_wal(connection: &mut Connection) -> sqlx::Result<bool> {
     waiting_for(connection, TRUNCATE_WAIT).await?;
-    let cut = sqlx::query_scalar::<_, i64>("PRAGMA wal_checkpoint(TRUNCATE)")
+    let cut = query_scalar::<i64>("PRAGMA wal_checkpoint(TRUNCATE)")
         .fetch_one(&mut *connection)
         .await;
     waiting_for(connection, quorate_database::BUSY_TIMEOUT).await?;
@@ -55,10 +55,7 @@ pub(super) async fn truncate_wal(connection: &mut SqliteConnection) -> sqlx::Res
 }
 
 /// Clear the flag first, so that keys destroyed in the meantime set it again.
-async fn truncate_dirty_wal(
-    connection: &mut SqliteConnection,
-    shared: &Shared,
-) -> sqlx::Result<()> {
+async fn truncate_dirty_wal(connection: &mut Connection, shared: &Shared) -> sqlx::Result<()> {
     if !shared.clear_wal_dirty() {
         return Ok(());
     }
@@ -69,26 +66,23 @@ async fn truncate_dirty_wal(
     cut.map(|_| ())
 }
 
-async fn waiting_for(connection: &mut SqliteConnection, timeout: Duration) -> sqlx::Result<()> {
+async fn waiting_for(connection: &mut Connection, timeout: Duration) -> sqlx::Result<()> {
     let pragma = format!("PRAGMA busy_timeout = {}", timeout.as_millis());
-    sqlx::raw_sql(sqlx::AssertSqlSafe(pragma))
-        .execute(connection)
-        .await
-        .map(|_| ())
+    connection.script(&pragma).await
 }
 
 /// Moves everything into the log's file at the end of a run, so that a copy of that file alone is
 /// complete.
 pub(crate) async fn finish(directory: &Path) -> sqlx::Result<()> {
-    let options = quorate_database::options(&directory.join(AUDIT_FILE)).create_if_missing(false);
-    let mut connection = options.connect().await?;
+    let options = sqlite::options(&directory.join(AUDIT_FILE)).create_if_missing(false);
+    let mut connection = sqlite::connect(&options).await?;
     truncate_wal(&mut connection).await?;
     connection.close().await
 }
 
 /// Runs until the writer ends.
 pub(super) async fn run(file: PathBuf, mut grown: watch::Receiver<u64>, shared: Arc<Shared>) {
-    let mut connection: Option<SqliteConnection> = None;
+    let mut connection: Option<Connection> = None;
     let mut opened = shared.file();
     while has_work(&mut grown, &shared).await {
         tokio::time::sleep(EVERY).await;
@@ -120,15 +114,15 @@ async fn has_work(grown: &mut watch::Receiver<u64>, shared: &Shared) -> bool {
 }
 
 async fn round(
-    connection: Option<SqliteConnection>,
+    connection: Option<Connection>,
     file: &Path,
     shared: &Shared,
-) -> sqlx::Result<SqliteConnection> {
+) -> sqlx::Result<Connection> {
     let mut connection = match connection {
         Some(connection) => connection,
         None => {
-            let options = quorate_database::options(file).create_if_missing(false);
-            options.connect().await?
+            let options = sqlite::options(file).create_if_missing(false);
+            sqlite::connect(&options).await?
         }
     };
     for _ in 0..MAX_REPEATS {

@@ -8,8 +8,7 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use quorate_audit_verify::note::VerifierKey;
-use quorate_database::Reserve;
-use sqlx::{Connection as _, Sqlite, SqliteConnection, Transaction};
+use quorate_database::{Connection, Reserve, SharedDatabase, Transaction};
 use tokio::{
     sync::{mpsc, watch},
     time::Instant,
@@ -17,7 +16,7 @@ use tokio::{
 
 use super::{
     keys::KeyFile, sealing::IdentityKeys, shared::Shared, tree::Tree, trouble::Trouble,
-    wal_checkpoint,
+    wal_checkpoint, witness::Witness,
 };
 use crate::{
     clock::Clock,
@@ -55,9 +54,13 @@ pub(super) enum Signing {
 pub(super) struct Writer {
     pub(super) file: PathBuf,
     pub(super) log_files: LogFiles,
+    /// PostgreSQL instead of the file.
+    pub(super) database: Option<SharedDatabase>,
+    /// Only with PostgreSQL.
+    pub(super) witness: Option<Witness>,
     pub(super) reserve: Arc<Reserve>,
     /// `None` after a failure: a full disk can end a transaction without the connection noticing.
-    pub(super) connection: Option<SqliteConnection>,
+    pub(super) connection: Option<Connection>,
     /// `None` before the first entry and after a failure.
     pub(super) tree: Option<Tree>,
     /// Cache of the keys that encrypt identities.
@@ -159,7 +162,7 @@ impl Writer {
                 self.connection = None;
                 let limited = match self.connected().await {
                     Ok(connection) => {
-                        self.connection = Some(connection);
+                        self.put_back(connection, true).await;
                         Ok(())
                     }
                     Err(error) => Err(error),
@@ -209,7 +212,7 @@ impl Writer {
     /// Signs if this commit needs a signature, and commits.
     async fn commit(
         &mut self,
-        mut transaction: Transaction<'_, Sqlite>,
+        mut transaction: Transaction<'_>,
         mut tree: Tree,
         began: Instant,
     ) -> sqlx::Result<()> {
@@ -252,21 +255,27 @@ impl Writer {
         self.signed_at = Some(Instant::now());
         self.sign_at = None;
         self.shared.signed(stored);
+        if let Some(witness) = &self.witness {
+            witness.remember(stored);
+        }
     }
 
     /// The tree of the file's current content. Reports tampering, which blocks signing.
-    async fn tree(&mut self, connection: &mut SqliteConnection) -> sqlx::Result<Tree> {
+    async fn tree(&mut self, connection: &mut Connection) -> sqlx::Result<Tree> {
         self.require_trust(connection).await?;
         let tree = self.taken_up(connection).await;
         if let Some(trouble) = tree.as_ref().err().and_then(Trouble::of) {
             self.shared.report_tampering(trouble, None);
+            if let Some(witness) = &self.witness {
+                witness.report_restore(connection, &self.shared).await?;
+            }
         }
         tree
     }
 
     /// Fails while an administrator has to acknowledge tampering first. Another process may have
     /// recorded the acknowledgement, or this one just before a crash.
-    async fn require_trust(&mut self, connection: &mut SqliteConnection) -> sqlx::Result<()> {
+    async fn require_trust(&mut self, connection: &mut Connection) -> sqlx::Result<()> {
         let Some(latch) = self.shared.latch() else {
             return Ok(());
         };
@@ -275,12 +284,13 @@ impl Writer {
             return Err(Trouble::Latched(latch.to_string()).into());
         };
         self.tree = None;
+        self.identity_keys.forget();
         let newest = checkpoints::newest(connection).await?;
         self.shared.acknowledged(newest, ended.found);
         Ok(())
     }
 
-    async fn taken_up(&mut self, connection: &mut SqliteConnection) -> sqlx::Result<Tree> {
+    async fn taken_up(&mut self, connection: &mut Connection) -> sqlx::Result<Tree> {
         let mut tree = match self.tree.take() {
             Some(tree) => tree,
             None => Tree::load(connection, &self.keys).await?,
@@ -300,7 +310,7 @@ impl Writer {
     /// A log without contradictions can still be an older copy that replaced the real one.
     async fn check_known_checkpoints(
         &self,
-        connection: &mut SqliteConnection,
+        connection: &mut Connection,
         tree: &Tree,
     ) -> sqlx::Result<()> {
         let (have, written) = (tree.size(), self.shared.entries());
@@ -335,9 +345,9 @@ impl Writer {
 
     async fn sign_on(
         &mut self,
-        connection: &mut SqliteConnection,
+        connection: &mut Connection,
     ) -> sqlx::Result<Option<StoredCheckpoint>> {
-        let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
+        let mut transaction = connection.begin().await?;
         let mut tree = self.tree(&mut transaction).await?;
         let stored = match tree.size() {
             0 => None,

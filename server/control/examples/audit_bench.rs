@@ -152,6 +152,7 @@ async fn main() {
         defragmentation: Vec::new(),
         role_mapping: None,
         configuration: None,
+        lock: None,
     };
     let control = Control::start(settings).await.unwrap();
     paced(&control, &waits_recorded).await;

@@ -18,7 +18,7 @@ pub(crate) mod database;
 pub(crate) mod error;
 pub(crate) mod list;
 pub(crate) mod refusals;
-mod schema;
+pub(crate) mod schema;
 pub(crate) mod secrets;
 pub(crate) mod wording;
 
@@ -45,6 +45,11 @@ impl Core {
     /// The time of the machine. It goes back when the clock is set back.
     pub(crate) fn now(&self) -> Timestamp {
         self.clock.now()
+    }
+
+    /// See [`Log::is_active`].
+    pub(crate) fn is_active(&self) -> bool {
+        self.log.is_active()
     }
 
     pub(crate) fn tick(&self) {

@@ -16,6 +16,7 @@ mod auth;
 mod base;
 mod changes;
 mod housekeeping;
+mod instances;
 #[cfg(test)]
 mod layers;
 mod lifecycle;
@@ -63,6 +64,7 @@ pub use changes::{
     Changes,
     approvals::{ApprovalPolicy, Decision},
 };
+pub use instances::{ServerLock, Standby, move_to_postgres, select_database};
 pub use monitor::{
     Monitor,
     clusters::ClusterSetup,
@@ -96,6 +98,7 @@ pub use quorate_audit_log::{
     verify_copied_entries, verify_log,
 };
 pub use quorate_audit_report::Language;
+pub use quorate_database::{Postgres, cause as database_cause};
 pub use quorate_domain::operator::Operator;
 pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;

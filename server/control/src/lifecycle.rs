@@ -8,8 +8,8 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     Access, Accounts, AuditAdministration, AuditLog, AuditSink, Changes, Control, ControlError,
-    Core, Current, Database, Monitor, Notifications, Plans, Policies, Result, Schedules, Services,
-    Sessions, Settings, SignIn, Snapshots, StepUp,
+    Core, Current, Database, Monitor, Notifications, Plans, Policies, Result, Schedules,
+    ServerLock, Services, Sessions, Settings, SignIn, Snapshots, StepUp,
     auth::{
         passwords::Passwords,
         store::{
@@ -20,7 +20,7 @@ use crate::{
     base::{
         anchor::{self, AnchorTable},
         data_files::DataFiles,
-        database, refusals,
+        refusals,
     },
     changes::{approvals, cache::ChangeCache, jobs, store::ChangeTable},
     housekeeping,
@@ -73,8 +73,11 @@ impl Control {
         Ok(control)
     }
 
-    async fn start_watching(settings: Settings) -> Result<Self> {
-        let lock = database::lock(&settings.data_dir)?;
+    async fn start_watching(mut settings: Settings) -> Result<Self> {
+        let lock = match settings.lock.take() {
+            Some(lock) => lock,
+            None => ServerLock::acquire(&settings.data_dir).await?,
+        };
         let configuration = settings.configuration.clone();
         let (control, events) = Self::open(settings, Some(lock)).await?;
         let core = &control.core;
@@ -128,15 +131,19 @@ impl Control {
                 ..
             })
         ) {
-            unreadable::set_aside(&Database::open(&data_dir).await?, &data_dir).await?;
+            unreadable::set_aside(&Database::open(&data_dir, None).await?, &data_dir).await?;
             opened = open().await;
         }
         let (control, _no_events) = opened?;
         Ok(control)
     }
 
-    async fn open(settings: Settings, lock: Option<File>) -> Result<(Self, events::StoreQueue)> {
-        let database = Database::open(&settings.data_dir).await?;
+    async fn open(
+        settings: Settings,
+        lock: Option<ServerLock>,
+    ) -> Result<(Self, events::StoreQueue)> {
+        let (lock, lease) = lock.map(|it| (it.file, it.lease)).unzip();
+        let database = Database::open(&settings.data_dir, lease.flatten()).await?;
         if lock.is_some() {
             database.check().await?;
             unreadable::set_aside(&database, &settings.data_dir).await?;
@@ -310,6 +317,9 @@ impl Control {
             tracing::warn!(%error, "the audit log still has a write-ahead file");
         }
         self.database.close().await;
+        if let Some(lease) = self.database.lease() {
+            lease.release().await;
+        }
     }
 }
 
@@ -322,7 +332,7 @@ async fn open_core(
     let (clock, stopping) = (Arc::new(Clock::new()), CancellationToken::new());
     let (reserve, is_offline) = (Arc::clone(&database.reserve), lock.is_none());
     let log = Log::open(
-        &data_dir,
+        (&data_dir, database.shared.clone()),
         Arc::clone(&clock),
         reserve,
         stopping.clone(),
@@ -341,7 +351,7 @@ async fn open_core(
         clock,
         log,
         anchor,
-        files: DataFiles::watch(&data_dir, lock)?,
+        files: DataFiles::watch(&data_dir, database, lock)?,
         data_dir,
         refusals: refusals::Refusals::default(),
         tick: Sender::new(0),

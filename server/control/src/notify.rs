@@ -38,6 +38,9 @@ const RETRY_MAX: Duration = Duration::from_secs(60);
 /// How long a stop waits for a delivery in progress. It is repeated after the next start.
 const STOP_WAIT: Duration = Duration::from_secs(2);
 
+/// A notification is sent 3 to 4 seconds after its finding has ended.
+const ENDINGS_WAIT: Duration = Duration::from_secs(5);
+
 /// An issue that a notification reports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NotifiedIssue {
@@ -159,6 +162,13 @@ impl Notifications {
         }
     }
 
+    /// Waits until the receivers know of the findings that have just ended.
+    pub(crate) async fn wait_for_endings(&self) {
+        if !self.receivers.lock().is_empty() {
+            tokio::time::sleep(ENDINGS_WAIT).await;
+        }
+    }
+
     /// A cluster starts again without findings, which have not ended because of that.
     pub(crate) fn expect_findings_again(&self) {
         *self.complete_at.lock() = Instant::now() + STARTUP;
@@ -205,7 +215,8 @@ impl Delivery {
         loop {
             tokio::select! {
                 biased;
-                () = self.service.core.stopping.cancelled() => return,
+                // The database may just have come back.
+                () = self.service.core.stopping.cancelled() => return self.save(&mut saved).await,
                 changed = configured.changed() => {
                     if changed.is_err() {
                         self.service.monitor.failing_receivers.0.lock().remove(&name);
@@ -235,16 +246,23 @@ impl Delivery {
             {
                 self.deliver(notification).await;
             }
-            let durable = self.state.durable();
-            if durable == saved {
-                continue;
+            if self.service.core.is_active() {
+                self.save(&mut saved).await;
             }
-            match self.service.table.save(&name, &durable).await {
-                Ok(()) => saved = durable,
-                // Notifications go on, for example about the full disk.
-                Err(error) => {
-                    tracing::warn!(%error, receiver = name, "a restart may repeat notifications");
-                }
+        }
+    }
+
+    /// Saves the state if it differs from `saved`.
+    async fn save(&self, saved: &mut ReceiverState) {
+        let (name, durable) = (&self.receiver.settings().name, self.state.durable());
+        if durable == *saved {
+            return;
+        }
+        match self.service.table.save(name, &durable).await {
+            Ok(()) => *saved = durable,
+            // Notifications go on, for example about the full disk.
+            Err(error) => {
+                tracing::warn!(%error, receiver = name, "a restart may repeat notifications");
             }
         }
     }

@@ -4,11 +4,15 @@ use std::{path::PathBuf, time::Duration};
 
 use quorate_object_storage::StorageSettings;
 
-use crate::{ApprovalPolicy, ClusterSetup, DefragmentSchedule, RoleMapping, SnapshotSchedule};
+use crate::{
+    ApprovalPolicy, ClusterSetup, DefragmentSchedule, RoleMapping, ServerLock, SnapshotSchedule,
+};
 
 /// What [`Control`](crate::Control) needs to start.
 pub struct Settings {
     pub data_dir: PathBuf,
+    /// `None`: the start takes it, or fails.
+    pub lock: Option<ServerLock>,
     pub read_only: bool,
     pub clusters: Vec<ClusterSetup>,
     pub version: String,
@@ -32,6 +36,7 @@ impl Settings {
     pub(crate) fn offline(data_dir: PathBuf) -> Self {
         Self {
             data_dir,
+            lock: None,
             read_only: false,
             clusters: Vec::new(),
             version: env!("CARGO_PKG_VERSION").to_owned(),

@@ -9,7 +9,7 @@ use std::{
     path::Path,
 };
 
-use futures::TryStreamExt as _;
+use quorate_database::{FromValue as _, Query, Value as Stored, query, query_scalar};
 use quorate_domain::{
     cluster::Membership, event::Event, job::Change, maintenance::Maintenance, permission::Grant,
     plan::Plan, snapshots::RestoreTest,
@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use sqlx::AssertSqlSafe;
 
 use crate::{
-    ControlError, Database, Json, Result, Snapshot,
+    ControlError, Database, Result, Snapshot,
     base::data_files::UNREADABLE_FILE,
     changes::{approvals::ApprovalRequest, jobs::StepResponse},
     monitor::watch::{PollSummary, SavedAddresses},
@@ -35,7 +35,7 @@ struct Column {
     name: &'static str,
     /// The SQL value that replaces an unreadable one; `None` deletes the row.
     replacement: Option<&'static str>,
-    is_readable: fn(&[u8]) -> bool,
+    is_readable: fn(&str) -> bool,
 }
 
 const DELETE_ROW: Option<&str> = None;
@@ -78,8 +78,8 @@ const fn column<T: DeserializeOwned>(
     }
 }
 
-fn is_readable<T: DeserializeOwned>(bytes: &[u8]) -> bool {
-    str::from_utf8(bytes).is_ok_and(|text| serde_json::from_str::<T>(text).is_ok())
+fn is_readable<T: DeserializeOwned>(text: &str) -> bool {
+    serde_json::from_str::<T>(text).is_ok()
 }
 
 pub(crate) async fn set_aside(database: &Database, directory: &Path) -> Result<()> {
@@ -100,42 +100,47 @@ pub(crate) async fn set_aside(database: &Database, directory: &Path) -> Result<(
 }
 
 impl Column {
-    async fn unreadable(&self, database: &Database) -> sqlx::Result<Vec<Vec<u8>>> {
+    async fn unreadable(&self, database: &Database) -> sqlx::Result<Vec<Stored>> {
         let (table, name) = (self.table, self.name);
-        let select = format!("SELECT CAST({name} AS BLOB) FROM {table} WHERE {name} IS NOT NULL");
-        let select = sqlx::query_scalar::<_, Vec<u8>>(AssertSqlSafe(select));
-        let (mut values, mut unreadable) = (select.fetch(&database.read), Vec::new());
-        while let Some(value) = values.try_next().await? {
-            if !(self.is_readable)(&value) {
+        let select = format!("SELECT {name} FROM {table} WHERE {name} IS NOT NULL");
+        let mut unreadable = Vec::new();
+        let check = |value: Stored| {
+            if !matches!(&value, Stored::Text(Some(text)) if (self.is_readable)(text)) {
                 unreadable.push(value);
             }
-        }
+        };
+        query_scalar(AssertSqlSafe(select))
+            .for_each(&database.read, check)
+            .await?;
         Ok(unreadable)
     }
 
-    fn save(&self, file: &Path, values: &[Vec<u8>]) -> io::Result<()> {
+    fn save(&self, file: &Path, values: &[Stored]) -> io::Result<()> {
         let mut options = OpenOptions::new();
         let mut file = options.create(true).append(true).mode(0o600).open(file)?;
         for value in values {
-            let value = String::from_utf8_lossy(value);
+            let bytes = Vec::from_value(value).unwrap_or_default();
+            let value = String::from_utf8_lossy(&bytes);
             let line = json!({ "table": self.table, "column": self.name, "value": value });
             file.write_all(format!("{line}\n").as_bytes())?;
         }
         file.sync_all()
     }
 
-    async fn remove(&self, database: &Database, values: &[Vec<u8>]) -> Result<()> {
+    async fn remove(&self, database: &Database, values: &[Stored]) -> Result<()> {
         let (table, name) = (self.table, self.name);
         let change = match self.replacement {
             Some(value) => format!("UPDATE {table} SET {name} = {value}"),
             None => format!("DELETE FROM {table}"),
         };
-        let change = format!("{change} WHERE hex({name}) IN (SELECT value FROM json_each(?))");
-        let values: Vec<String> = values
-            .iter()
-            .map(|value| value.iter().map(|byte| format!("{byte:02X}")).collect())
-            .collect();
-        let change = sqlx::query(AssertSqlSafe(change)).bind(Json(values));
-        database.execute(DOING, change).await
+        for some in values.chunks(256) {
+            // A text that is not UTF-8 was read as bytes.
+            let list = vec!["CAST(? AS TEXT)"; some.len()].join(", ");
+            let change = query(AssertSqlSafe(format!("{change} WHERE {name} IN ({list})")));
+            database
+                .execute(DOING, some.iter().fold(change, Query::bind))
+                .await?;
+        }
+        Ok(())
     }
 }

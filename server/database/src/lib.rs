@@ -1,115 +1,55 @@
-//! SQLite as Quorate uses it: durable writes, separate readers, numbered migrations, and files that
-//! only their owner can access. Each crate owns its tables.
+//! SQLite and PostgreSQL as Quorate uses them: durable writes, one writer at a time, separate readers and
+//! numbered migrations. Each crate owns its tables, and writes its SQL once, as SQLite reads it.
+//! `postgres/dialect.rs` lists what may be used beyond the standard.
+//!
+//! sqlx's own `Any` driver does not serve: it neither translates placeholders nor reads SQLite's booleans,
+//! and its connections cannot be tied to a lock.
 
-use std::{path::Path, time::Duration};
-
-use sqlx::{
-    Connection as _, SqliteConnection, SqlitePool,
-    sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous},
-};
-
+mod builder;
+mod connection;
 mod disk;
 mod files;
 mod links;
+mod pool;
+mod postgres;
+mod query;
 mod reserve;
+mod schema;
+pub mod sqlite;
+mod state_files;
+mod value;
 
+pub use builder::QueryBuilder;
+pub use connection::{Connection, Transaction};
 pub use disk::free_bytes;
 pub use files::{make_group_readable, private_directory, private_file, replace_file};
 pub use links::{FileAccess, open_without_foreign_links};
+pub use pool::Pool;
+pub use postgres::{
+    Postgres, SharedDatabase,
+    import::import,
+    lease::{Lease, LeaseState},
+};
+pub use query::{Executor, Query, query, query_as, query_scalar};
 pub use reserve::Reserve;
+pub use schema::{Guard, Migration, Schema};
+pub use state_files::StateFiles;
+pub use value::{FromRow, FromValue, Json, Row, ToValue, Value};
 
 /// Another process (a command next to the running server) may hold the write lock for a short time.
-pub const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
-const READERS: u32 = 4;
-
-/// Migrates the file to the current version in one transaction. SQLite's `user_version` is the number
-/// of migrations that the file has.
-///
-/// # Errors
-/// `Configuration` for a file of a newer version, or an error of the database.
-pub async fn migrate(
-    connection: &mut SqliteConnection,
-    migrations: &'static [&'static str],
-) -> sqlx::Result<()> {
-    let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
-    let done: i64 = sqlx::query_scalar("PRAGMA user_version")
-        .fetch_one(&mut *transaction)
-        .await?;
-    let done = usize::try_from(done).unwrap_or(usize::MAX);
-    if done > migrations.len() {
-        return Err(sqlx::Error::Configuration(
-            "the file was created by a newer version of Quorate".into(),
-        ));
-    }
-    for (number, migration) in migrations.iter().enumerate().skip(done) {
-        sqlx::raw_sql(*migration).execute(&mut *transaction).await?;
-        let stamp = format!("PRAGMA user_version = {}", number + 1);
-        sqlx::raw_sql(sqlx::AssertSqlSafe(stamp))
-            .execute(&mut *transaction)
-            .await?;
-    }
-    transaction.commit().await
-}
+pub const BUSY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// Writes and removes a row as large as a page: fails if the disk or the file is full.
 ///
 /// # Errors
 /// An error of the database.
-pub async fn probe(connection: &mut SqliteConnection) -> sqlx::Result<()> {
-    let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
-    sqlx::query("INSERT OR REPLACE INTO probe (id, filling) VALUES (1, zeroblob(4096))")
-        .execute(&mut *transaction)
-        .await?;
-    sqlx::query("DELETE FROM probe")
-        .execute(&mut *transaction)
-        .await?;
+pub async fn probe(connection: &mut Connection) -> sqlx::Result<()> {
+    let mut transaction = connection.begin().await?;
+    let insert = query("INSERT INTO probe (filling) VALUES (?)").bind(vec![0_u8; 4096]);
+    insert.execute(&mut *transaction).await?;
+    let delete = query("DELETE FROM probe");
+    delete.execute(&mut *transaction).await?;
     transaction.commit().await
-}
-
-/// Whether SQLite has found that the file is damaged or not a database.
-#[must_use]
-pub fn is_damage(error: &sqlx::Error) -> bool {
-    const CORRUPT: u32 = 11;
-    const NOT_A_DATABASE: u32 = 26;
-    let code = error.as_database_error().and_then(|error| error.code());
-    let code = code.and_then(|code| code.parse::<u32>().ok());
-    code.is_some_and(|code| matches!(code & 0xff, CORRUPT | NOT_A_DATABASE))
-}
-
-/// Options of a connection that writes durably; creates the file if needed.
-#[must_use]
-pub fn options(file: &Path) -> SqliteConnectOptions {
-    SqliteConnectOptions::new()
-        .filename(file)
-        .create_if_missing(true)
-        .journal_mode(SqliteJournalMode::Wal)
-        .synchronous(SqliteSynchronous::Full)
-        .foreign_keys(true)
-        .busy_timeout(BUSY_TIMEOUT)
-}
-
-/// Read-only connections. A connection is reopened when `is_current` reports that its file has been
-/// replaced since it was opened.
-///
-/// # Errors
-/// An error of the database.
-pub async fn readers(
-    file: &Path,
-    is_current: impl Fn(Duration) -> bool + Send + Sync + 'static,
-) -> sqlx::Result<SqlitePool> {
-    SqlitePoolOptions::new()
-        .max_connections(READERS)
-        .before_acquire(move |_, connection| {
-            let current = is_current(connection.age);
-            Box::pin(async move { Ok(current) })
-        })
-        .connect_with(
-            SqliteConnectOptions::new()
-                .filename(file)
-                .read_only(true)
-                .busy_timeout(BUSY_TIMEOUT),
-        )
-        .await
 }
 
 /// Parses stored JSON; an invalid document is a decoding error of the store.
@@ -128,7 +68,7 @@ pub fn to_json<T: serde::Serialize>(value: &T) -> sqlx::Result<String> {
     serde_json::to_string(value).map_err(|error| sqlx::Error::Encode(Box::new(error)))
 }
 
-/// SQLite's integers are signed.
+/// The integers of both databases are signed.
 #[must_use]
 pub fn signed(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
@@ -138,4 +78,24 @@ pub fn signed(value: u64) -> i64 {
 #[must_use]
 pub fn unsigned(value: i64) -> u64 {
     u64::try_from(value).unwrap_or(0)
+}
+
+/// An error that the operator has to fix. `text` must contain no secret.
+fn misconfigured(text: impl Into<String>) -> sqlx::Error {
+    sqlx::Error::Configuration(text.into().into())
+}
+
+/// The cause of an error as a clause, without the words that sqlx puts before it.
+#[must_use]
+pub fn cause(error: &sqlx::Error) -> String {
+    match error {
+        sqlx::Error::Configuration(cause) | sqlx::Error::Tls(cause) => cause.to_string(),
+        sqlx::Error::Database(cause) => cause.message().to_owned(),
+        sqlx::Error::Io(cause) if cause.kind() == std::io::ErrorKind::UnexpectedEof => {
+            "the database closed the connection".to_owned()
+        }
+        sqlx::Error::Io(cause) => cause.to_string(),
+        sqlx::Error::PoolTimedOut => "no connection to the database in time".to_owned(),
+        other => other.to_string(),
+    }
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_control::{Control, Operator};
+use quorate_control::{Control, Operator, Postgres, select_database};
 use quorate_domain::{
     permission::{AccessRole, Grant},
     selector::ClusterSelector,
@@ -36,6 +36,9 @@ pub struct Instance {
 /// Where an instance is, and what its users connect to.
 struct Location {
     data_dir: PathBuf,
+    database: Option<Postgres>,
+    /// Without a configuration, the data directory knows its database.
+    is_configured: bool,
     address: Option<String>,
     mode: Option<String>,
 }
@@ -76,6 +79,8 @@ impl Location {
         let configuration = Configuration::read(file)?;
         Ok(Self {
             data_dir: configuration.data_dir,
+            database: configuration.database,
+            is_configured: true,
             address: configuration.external_url.map(String::from),
             mode: Some(configuration.identity.name().to_owned()),
         })
@@ -88,6 +93,8 @@ impl Location {
         }
         Ok(Self {
             data_dir: data_dir.to_owned(),
+            database: None,
+            is_configured: false,
             address: None,
             mode: None,
         })
@@ -98,6 +105,9 @@ impl Instance {
     async fn open(location: Location) -> anyhow::Result<Self> {
         let last_address = last_run(&location.data_dir, console::ADDRESS_FILE);
         let last_mode = last_run(&location.data_dir, console::IDENTITY_MODE_FILE);
+        if location.is_configured {
+            select_database(&location.data_dir, location.database.as_ref())?;
+        }
         let control = Control::offline(location.data_dir).await?;
         Ok(Self {
             operator: control.access.command_line_operator(),

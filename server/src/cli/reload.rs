@@ -142,11 +142,12 @@ impl Requests {
         })
     }
 
-    /// Reloads for each request until `stop`. One reload serves all requests from before it.
+    /// Reloads for each request until `stop`. One reload serves all requests from before it. A standby
+    /// has nothing `active`.
     pub async fn answer(
-        mut self,
-        mut reloader: Reloader,
-        (control, site): (&Control, &Url),
+        &mut self,
+        reloader: &mut Reloader,
+        active: Option<(&Control, &Url)>,
         stop: &CancellationToken,
     ) {
         loop {
@@ -160,7 +161,10 @@ impl Requests {
             if !is_signalled && waiting.is_empty() {
                 continue;
             }
-            let result = reloader.reload(control, site).await;
+            let result = match active {
+                Some((control, site)) => reloader.reload(control, site).await,
+                None => reloader.reload_standby(),
+            };
             let response = serde_json::to_vec(&result).unwrap_or_default();
             for (path, mut file) in waiting {
                 if let Err(error) = file.write_all(&response).and(fs::remove_file(path)) {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use quorate_control::ClusterSetup;
+use quorate_control::{ClusterSetup, ServerLock, select_database};
 use tokio_util::sync::CancellationToken;
 
 use super::{INSTALLED_CONFIGURATION, output, privileges, reload, service_manager, signals};
@@ -13,6 +13,7 @@ use crate::{
     console::{
         Application, Settings, copies, notifications,
         reload::{Reloader, connect},
+        standby,
     },
     identity::Identity,
 };
@@ -53,8 +54,96 @@ impl Serve {
 
 async fn serve(file: PathBuf, configuration: Configuration) -> anyhow::Result<Exit> {
     let stop = signals::stop()?;
-    let requests = reload::Requests::listen(&configuration.data_dir)?;
-    let (reloader, clusters) = Reloader::new(file, &configuration)?;
+    let mut requests = reload::Requests::listen(&configuration.data_dir)?;
+    let postgres = configuration.database.clone();
+    if let Some(postgres) = &postgres {
+        postgres.check_url().map_err(|error| ConfigurationError {
+            problems: vec![format!("database.url_file: {error}")],
+        })?;
+    }
+    select_database(&configuration.data_dir, postgres.as_ref())?;
+    let mut reloader = Reloader::new(file, configuration);
+    if postgres.is_none() {
+        run_active(&mut reloader, &mut requests, None, &stop).await?;
+        return Ok(Exit::Done);
+    }
+    // Each term has a runtime of its own, so that none of its tasks survives into the next one.
+    let terms = tokio::task::spawn_blocking(move || {
+        while !stop.is_cancelled() {
+            let runtime = tokio::runtime::Runtime::new()?;
+            runtime.block_on(run_term(&mut reloader, &mut requests, &stop))?;
+        }
+        Ok(Exit::Done)
+    });
+    terms.await?
+}
+
+/// Waits as a standby, and is then the active instance until it loses the lock or is stopped.
+async fn run_term(
+    reloader: &mut Reloader,
+    requests: &mut reload::Requests,
+    stop: &CancellationToken,
+) -> anyhow::Result<()> {
+    let configuration = reloader.configuration();
+    // A standby must not find out at its takeover that it cannot start.
+    settings(reloader)?;
+    let waiting = stop.child_token();
+    let take_over = async {
+        let lock = standby::wait(&configuration, service_manager::report_ready, stop).await;
+        waiting.cancel();
+        lock
+    };
+    let (lock, ()) = tokio::join!(take_over, requests.answer(reloader, None, &waiting));
+    let Some(lock) = lock? else {
+        return Ok(());
+    };
+    let _logged = reloader.reload_standby();
+    let is_lost = lock.is_lost();
+    match run_active(reloader, requests, Some(lock), stop).await {
+        Err(error) if is_lost.await => {
+            tracing::error!("lost the database during the start: {error:#}");
+            Ok(())
+        }
+        ended => ended,
+    }
+}
+
+async fn run_active(
+    reloader: &mut Reloader,
+    requests: &mut reload::Requests,
+    lock: Option<ServerLock>,
+    stop: &CancellationToken,
+) -> anyhow::Result<()> {
+    let application = Application::build(Settings {
+        lock,
+        ..settings(reloader)?
+    })
+    .await?;
+    tracing::info!(address = application.address(), "listening");
+    service_manager::report_ready();
+    let (control, site) = (application.control().clone(), application.site().clone());
+    let (ending, closing) = (stop.child_token(), CancellationToken::new());
+    let watching = async {
+        ending.run_until_cancelled(control.lock_lost()).await;
+        ending.cancel();
+    };
+    // A reload that has begun ends before the services do.
+    let reloading = async {
+        requests
+            .answer(reloader, Some((&control, &site)), &ending)
+            .await;
+        closing.cancel();
+    };
+    let (served, (), ()) = tokio::join!(
+        application.run_until_stopped(closing.clone()),
+        reloading,
+        watching
+    );
+    served
+}
+
+fn settings(reloader: &mut Reloader) -> anyhow::Result<Settings> {
+    let (configuration, clusters) = (reloader.configuration(), reloader.clusters()?);
     let destinations = copies::destinations(&configuration.copies)?;
     let receivers = notifications::receivers(&configuration.notify)?;
     let identity = identity(&configuration)?;
@@ -84,19 +173,7 @@ async fn serve(file: PathBuf, configuration: Configuration) -> anyhow::Result<Ex
     settings.schedules = configuration.schedules;
     let configured = configuration.clusters.into_iter();
     settings.defragmentation = configured.filter_map(|it| it.defragment).collect();
-    let application = Application::build(settings).await?;
-    tracing::info!(address = application.address(), "listening");
-    service_manager::report_ready();
-    let (control, site) = (application.control().clone(), application.site().clone());
-    let closing = CancellationToken::new();
-    // A reload that has begun ends before the services do.
-    let reloading = async {
-        requests.answer(reloader, (&control, &site), &stop).await;
-        closing.cancel();
-    };
-    let (served, ()) = tokio::join!(application.run_until_stopped(closing.clone()), reloading);
-    served?;
-    Ok(Exit::Done)
+    Ok(settings)
 }
 
 /// The identity mode, with its secrets and keys read from their files.

@@ -61,6 +61,21 @@ impl Configuration {
         reloaded
     }
 
+    /// This configuration with the sections of `running` that a reload applies.
+    #[must_use]
+    pub fn with_reloaded(&self, running: &Self) -> Self {
+        Self {
+            approvals: running.approvals.clone(),
+            clusters: running.clusters.clone(),
+            notify: running.notify.clone(),
+            schedules: running.schedules.clone(),
+            snapshots: running.snapshots,
+            storage: running.storage.clone(),
+            version: running.version.clone(),
+            ..self.clone()
+        }
+    }
+
     /// The keys and named blocks that a reload applies, or those that it does not.
     fn items(&self, are_reloaded: bool) -> BTreeMap<String, &Value> {
         let mut items = BTreeMap::new();

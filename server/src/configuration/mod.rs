@@ -11,6 +11,7 @@
 mod approvals;
 mod audit;
 mod clusters;
+mod database;
 mod defragment;
 mod difference;
 mod environment;
@@ -36,8 +37,8 @@ use std::{
 };
 
 use quorate_control::{
-    ApprovalPolicy, PollIntervals, ReportPlan, Retention, SnapshotLimits, SnapshotSchedule,
-    StorageSettings, step_up::StepUpRules,
+    ApprovalPolicy, PollIntervals, Postgres, ReportPlan, Retention, SnapshotLimits,
+    SnapshotSchedule, StorageSettings, step_up::StepUpRules,
 };
 use quorate_drivers::Connection;
 use serde::Deserialize;
@@ -60,6 +61,7 @@ pub use time_span::TimeSpan;
 use approvals::ApprovalSection;
 use audit::AuditSection;
 use clusters::ClusterSection;
+use database::DatabaseSection;
 use identity::IdentitySection;
 use notify::NotifySection;
 use polling::PollingSection;
@@ -107,6 +109,7 @@ impl ConfigurationError {
 struct Sections {
     read_only: bool,
     server: ServerSection,
+    database: Option<DatabaseSection>,
     identity: IdentitySection,
     audit: AuditSection,
     storage: Vec<StorageSection>,
@@ -129,6 +132,8 @@ pub struct Configuration {
     /// Scheme, host, port and base path as browsers see them. `None`: taken from the listener.
     pub external_url: Option<Url>,
     pub data_dir: PathBuf,
+    /// `None`: SQLite in the data directory.
+    pub database: Option<Postgres>,
     /// The DNS server for the addresses of clusters; `None`: the system's.
     pub resolver: Option<std::net::SocketAddr>,
     /// Proxies whose information about a request's origin is trusted.
@@ -249,6 +254,7 @@ impl Configuration {
         let Sections {
             read_only,
             server,
+            database,
             identity,
             audit,
             storage,
@@ -259,6 +265,7 @@ impl Configuration {
             notify,
         } = sections;
         let listen = server.listen(&mut problems);
+        let database = database.and_then(|it| it.read(&mut problems));
         let external_url = server.external_url(&mut problems);
         let trusted_proxies = server.trusted_proxies(&mut problems);
         let streams_renewed = server.streams_renewed(&mut problems);
@@ -296,6 +303,7 @@ impl Configuration {
                 break_glass,
                 external_url,
                 data_dir: server.data_dir,
+                database,
                 resolver,
                 trusted_proxies,
                 streams_renewed,

@@ -11,7 +11,7 @@ use super::{Problems, TimeSpan, time_span};
 pub const EXAMPLE: &str = include_str!("example.toml");
 
 /// Keys that a later version will support.
-const RESERVED: [&str; 3] = ["database", "tls", "server.database"];
+const RESERVED: [&str; 1] = ["tls"];
 
 /// Every key with an example value. A list of tables has one, which is the example of all.
 static KEYS: LazyLock<Table> = LazyLock::new(|| uncommented(EXAMPLE).parse().unwrap_or_default());

@@ -8,6 +8,8 @@ use url::Url;
 use super::{credential_reload::ReloadingDriver, notifications};
 use crate::configuration::{Cluster, Configuration, ConfigurationError};
 
+const KEPT: &str = "cannot reload the configuration; the previous one stays in use";
+
 /// The configuration of a running server.
 pub struct Reloader {
     file: PathBuf,
@@ -20,22 +22,54 @@ pub struct Reloader {
 type Drivers = BTreeMap<String, Arc<ReloadingDriver>>;
 
 impl Reloader {
-    /// `configuration` was read from `file`. Also returns its clusters.
+    /// `configuration` was read from `file`.
+    pub fn new(file: PathBuf, configuration: Configuration) -> Self {
+        Self {
+            file,
+            started: configuration.clone(),
+            running: configuration,
+            drivers: Drivers::new(),
+        }
+    }
+
+    /// The configuration in use.
+    pub fn configuration(&self) -> Configuration {
+        self.started.with_reloaded(&self.running)
+    }
+
+    /// The clusters with new drivers, for a start.
     ///
     /// # Errors
     /// If an address is invalid.
-    pub fn new(
-        file: PathBuf,
-        configuration: &Configuration,
-    ) -> Result<(Self, Vec<ClusterSetup>), ConfigurationError> {
-        let (drivers, setups) = connect(configuration, |_| None)?;
-        let reloader = Self {
-            file,
-            started: configuration.clone(),
-            running: configuration.clone(),
-            drivers,
-        };
-        Ok((reloader, setups))
+    pub fn clusters(&mut self) -> Result<Vec<ClusterSetup>, ConfigurationError> {
+        let (drivers, setups) = connect(&self.running, |_| None)?;
+        self.drivers = drivers;
+        Ok(setups)
+    }
+
+    /// Takes the files for the time when this standby becomes active.
+    ///
+    /// # Errors
+    /// Why it keeps the previous configuration.
+    pub fn reload_standby(&mut self) -> Result<Reloaded, String> {
+        let checked = self.read().and_then(|new| {
+            notifications::receivers(&new.notify).map_err(|error| error.to_string())?;
+            connect(&new, |_| None).map_err(|error| error.to_string())?;
+            Ok(new)
+        });
+        let new = checked.inspect_err(|why| tracing::error!(why, "{KEPT}"))?;
+        let summary = new.difference(&self.running, &self.started);
+        self.running = new;
+        Ok(summary)
+    }
+
+    fn read(&self) -> Result<Configuration, String> {
+        let mut new = Configuration::read(&self.file).map_err(|error| error.to_string())?;
+        // Like all keys of `server`, it changes only with a restart.
+        for cluster in &mut new.clusters {
+            cluster.resolver = self.started.resolver;
+        }
+        Ok(new)
     }
 
     /// Applies the files. `site` is the URL of Quorate in browsers.
@@ -47,10 +81,7 @@ impl Reloader {
         match &reloaded {
             Ok(summary) => tracing::info!("{summary}"),
             Err(why) => {
-                tracing::error!(
-                    why,
-                    "cannot reload the configuration; the previous one stays in use"
-                );
+                tracing::error!(why, "{KEPT}");
                 control.reject_configuration(why).await;
             }
         }
@@ -58,11 +89,7 @@ impl Reloader {
     }
 
     async fn apply(&mut self, control: &Control, site: &Url) -> Result<Reloaded, String> {
-        let mut new = Configuration::read(&self.file).map_err(|error| error.to_string())?;
-        // Like all keys of `server`, it changes only with a restart.
-        for cluster in &mut new.clusters {
-            cluster.resolver = self.started.resolver;
-        }
+        let new = self.read()?;
         let receivers = notifications::receivers(&new.notify).map_err(|error| error.to_string())?;
         let kept = |cluster: &Cluster| {
             let (name, mut running) = (cluster.name(), self.running.clusters.iter());

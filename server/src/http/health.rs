@@ -28,6 +28,9 @@ pub async fn alive() -> &'static str {
 /// callers can cause it at most once a second.
 pub async fn ready(State(console): State<Console>) -> Response {
     let control = console.control.clone();
+    if !control.is_active() {
+        return not_ready("the database cannot be used");
+    }
     let probe = async move {
         let ready = control.ready().await;
         if let Err(error) = &ready {
@@ -66,7 +69,10 @@ pub async fn metrics(
         "text/plain; version=0.0.4; charset=utf-8",
     )];
     let metrics = console.metrics.clone();
-    if headers.contains_key(header::AUTHORIZATION) {
+    let is_active = console.control.is_active();
+    let instance = instance_metrics(is_active, is_active);
+    // Without the database, no token can be checked.
+    if is_active && headers.contains_key(header::AUTHORIZATION) {
         let operator = bearer::operator(&console, &headers, Source::default()).await?;
         let clusters = console.control.monitor.fleet(&operator);
         let visible: Vec<String> = clusters
@@ -82,11 +88,19 @@ pub async fn metrics(
                 false => sees_all || is_public(sample),
             }
         };
-        let text = filtered(&metrics.render(), is_visible) + &limits();
+        let text = filtered(&metrics.render(), is_visible) + &limits() + &instance;
         return Ok((kind, text).into_response());
     }
     let text = async move { Bytes::from(filtered(&metrics.render(), is_public) + &limits()) };
-    Ok((kind, console.figures.get(text).await.unwrap_or_default()).into_response())
+    let text = console.figures.get(text).await.unwrap_or_default();
+    Ok((kind, [&text, instance.as_bytes()].concat()).into_response())
+}
+
+/// Whether this instance is the active one, and whether it could be: a standby needs the database and the
+/// signing key.
+pub fn instance_metrics(is_active: bool, is_eligible: bool) -> String {
+    let gauge = |name, value| format!("# TYPE {name} gauge\n{name} {}\n", u8::from(value));
+    gauge("quorate_active", is_active) + &gauge("quorate_can_be_active", is_eligible)
 }
 
 /// The table of limits as metrics.

@@ -22,7 +22,7 @@ use crate::http::{
     auth::{authentication, break_glass, oidc_sign_in, sessions, sign_in, step_up},
     downloads,
     forms::{acknowledgement, approval, erasure, maintenance, plan, policy, recovery, schedule},
-    guards::{cross_site, headers, oversize, problems, request},
+    guards::{cross_site, headers, inactive, oversize, problems, request},
     health,
     live::events,
     pages, recovery_guide, rest, server_functions,
@@ -156,9 +156,12 @@ pub fn listed() -> Vec<(&'static str, String)> {
 
 pub fn build(console: &Console, life: std::time::Duration) -> Router {
     let body = REQUEST_BODY.most_usize();
-    of(public_routes())
+    let with_database = Router::new()
         .nest("/api/v1", rest::routes(console))
         .merge(with_session(console, life))
+        .layer(from_fn_with_state(console.clone(), inactive::refuse));
+    of(public_routes())
+        .merge(with_database)
         // `oversize` limits each body, with an exception that this limit would not make.
         .layer(DefaultBodyLimit::disable())
         .layer(from_fn(move |request, next| {

@@ -79,6 +79,7 @@ impl Running {
             ],
         }];
         change(&mut settings);
+        crate::postgres::attach_if_selected(&settings.data_dir);
         let application = Application::build(settings).await.unwrap();
         let origin = format!("http://127.0.0.1:{}", application.port());
         let control = application.control().clone();

@@ -25,6 +25,7 @@ pub mod openziti;
 pub mod own_network;
 pub mod pdf_text;
 pub mod ports;
+pub mod postgres;
 pub mod process;
 pub mod raftadmin;
 pub mod relay;

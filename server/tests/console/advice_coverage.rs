@@ -67,7 +67,7 @@ fn findings() -> Vec<String> {
         SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, AuditRefuses,
         AuditCopyBehind, AuditCopyFails, AuditReportFails, DiskFull, NotificationFails,
         CredentialUnreadable, ConfigurationRejected, RestartNeeded,
-        DataDamaged, DataFileReplaced, RestoreTestFailed, RestoreTestOverdue,
+        DataDamaged, DataFileReplaced, DatabaseDown, RestoreTestFailed, RestoreTestOverdue,
         ClusterSplit, FormerVoterRunning, DataWentBack, MemberStarting, BackendError, EvidenceMissing,
     );
     let codes = all.iter().map(|(_, code)| code.as_str());

@@ -45,6 +45,14 @@ pub fn disk_full_fix(wanted: u64) -> String {
 }
 pub const DATABASE_DAMAGED: &str = "The database quorate.db is damaged. Sign-in may fail.";
 pub const DATABASE_FIX: &str = "Stop Quorate, and restore the data directory from a backup. Without a backup, run `mv quorate.db* \"$(mktemp -d damaged-XXXXXX)\"` in the data directory, start Quorate, run `quorate audit acknowledge --reason \"quorate.db was lost\"`, and create the accounts and tokens again. The audit log stays.";
+pub const DATABASE_DOWN: &str = "Quorate cannot use its PostgreSQL database. It still polls and notifies, but changes nothing, and nobody can sign in.";
+/// `cause` is a clause.
+#[must_use]
+pub fn database_down_fix(cause: &str) -> String {
+    format!(
+        "Check PostgreSQL and the network to it: {cause}. Quorate continues by itself when the database is back."
+    )
+}
 pub const LOCK_FILE_FIX: &str =
     "Check that no second Quorate process uses the data directory, then restart Quorate.";
 #[must_use]

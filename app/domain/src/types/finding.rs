@@ -118,6 +118,8 @@ pub enum FindingCode {
     DiskFull,
     DataDamaged,
     DataFileReplaced,
+    /// PostgreSQL cannot be used.
+    DatabaseDown,
     NotificationFails,
     ConfigurationRejected,
     RestartNeeded,
@@ -200,6 +202,7 @@ impl FindingCode {
             Self::DiskFull => "disk-full",
             Self::DataDamaged => "data-damaged",
             Self::DataFileReplaced => "data-file-replaced",
+            Self::DatabaseDown => "database-down",
             Self::NotificationFails => "notification-fails",
             Self::ConfigurationRejected => "configuration-rejected",
             Self::RestartNeeded => "restart-needed",
@@ -253,6 +256,7 @@ impl FindingCode {
                 | Self::DiskFull
                 | Self::DataDamaged
                 | Self::DataFileReplaced
+                | Self::DatabaseDown
                 | Self::ConfigurationRejected
                 | Self::RestartNeeded
                 | Self::NotificationFails

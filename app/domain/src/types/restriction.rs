@@ -147,7 +147,7 @@ impl FindingCode {
             | Self::ClockUnconfirmed
             | Self::DiskFull
             | Self::DataDamaged
-            | Self::DataFileReplaced
+            | Self::DataFileReplaced | Self::DatabaseDown
             | Self::ConfigurationRejected
             | Self::RestartNeeded
             | Self::NotificationFails => return None,

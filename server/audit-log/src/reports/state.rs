@@ -1,12 +1,13 @@
-//! The end time and the newest file of each scheduled report, in a small file in the data
-//! directory that is replaced atomically. If it is lost, the schedule starts again.
+//! The end time and the newest file of each scheduled report, in a small state file that is
+//! replaced atomically. If it is lost, the schedule starts again.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::collections::BTreeMap;
 
+use quorate_database::StateFiles;
 use quorate_domain::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-const FILE: &str = "audit-reports.json";
+pub(crate) const FILE: &str = "audit-reports.json";
 
 /// State of one report plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,20 +28,20 @@ impl PlanState {
 }
 
 pub(super) struct ReportStates {
-    directory: PathBuf,
+    files: StateFiles,
     all: BTreeMap<String, PlanState>,
 }
 
 impl ReportStates {
-    pub(super) async fn read(directory: PathBuf) -> Self {
-        let all = match tokio::fs::read(directory.join(FILE)).await {
-            Ok(bytes) => serde_json::from_slice(&bytes).unwrap_or_else(|error| {
+    pub(super) async fn read(files: StateFiles) -> Self {
+        let all = match files.read(FILE).await {
+            Ok(Some(bytes)) => serde_json::from_slice(&bytes).unwrap_or_else(|error| {
                 tracing::warn!(%error, "cannot read {FILE}; restarting the report schedule");
                 BTreeMap::new()
             }),
-            Err(_) => BTreeMap::new(),
+            Ok(None) | Err(_) => BTreeMap::new(),
         };
-        Self { directory, all }
+        Self { files, all }
     }
 
     pub(super) fn of(&self, name: &str) -> Option<&PlanState> {
@@ -51,11 +52,7 @@ impl ReportStates {
     pub(super) async fn put(&mut self, name: &str, made: PlanState) -> Result<(), String> {
         self.all.insert(name.to_owned(), made);
         let bytes = serde_json::to_vec_pretty(&self.all).map_err(|error| error.to_string())?;
-        let file = self.directory.join(FILE);
-        let write = move || quorate_database::replace_file(&file, bytes.as_slice());
-        tokio::task::spawn_blocking(write)
-            .await
-            .unwrap_or_else(|error| Err(std::io::Error::other(error)))
-            .map_err(|error| format!("{FILE} cannot be written: {error}"))
+        let written = self.files.write(FILE, bytes).await;
+        written.map_err(|error| format!("{FILE} cannot be written: {error}"))
     }
 }

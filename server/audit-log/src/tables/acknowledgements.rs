@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use quorate_audit_verify::verify::ACKNOWLEDGED;
+use quorate_database::{Connection, Executor, query, query_as};
 use quorate_domain::timestamp::Timestamp;
 use sha2::{Digest as _, Sha256};
-use sqlx::{SqliteConnection, SqliteExecutor};
 
 use super::{entries, from_json, signed, to_json, unsigned};
 
@@ -46,11 +46,8 @@ impl Acknowledgement {
     }
 }
 
-pub(crate) async fn insert(
-    connection: &mut SqliteConnection,
-    row: &Acknowledgement,
-) -> sqlx::Result<()> {
-    sqlx::query(
+pub(crate) async fn insert(connection: &mut Connection, row: &Acknowledgement) -> sqlx::Result<()> {
+    query(
         "INSERT INTO acknowledgements (entry, since, found, evidence, incomplete)
          VALUES (?, ?, ?, ?, ?)",
     )
@@ -68,8 +65,8 @@ type Row = (i64, i64, i64, String, bool, Option<Vec<u8>>, bool);
 
 /// All recorded acknowledgements, newest first. A row without its entry is ignored, because an attacker who
 /// replaces the log could add one. If retention has removed the entry, the row is enough.
-pub(crate) async fn all(read: impl SqliteExecutor<'_>) -> sqlx::Result<Vec<Acknowledgement>> {
-    let rows: Vec<Row> = sqlx::query_as(
+pub(crate) async fn all(read: impl Executor<'_>) -> sqlx::Result<Vec<Acknowledgement>> {
+    let rows: Vec<Row> = query_as(
         "SELECT a.entry, a.since, a.found, a.evidence, a.incomplete, e.bytes,
                 a.entry <= (SELECT COALESCE(MAX(upto), 0) FROM removals)
          FROM acknowledgements a LEFT JOIN entries e ON e.seq = a.entry ORDER BY a.entry DESC",
@@ -97,10 +94,10 @@ pub(crate) async fn all(read: impl SqliteExecutor<'_>) -> sqlx::Result<Vec<Ackno
 
 /// Limits the progress of external copies to the end of the log that continues.
 pub(crate) async fn limit_copy_progress(
-    connection: &mut SqliteConnection,
+    connection: &mut Connection,
     found: u64,
 ) -> sqlx::Result<()> {
-    sqlx::query("UPDATE copies SET size = MIN(size, ?)")
+    query("UPDATE copies SET size = ?1 WHERE size > ?1")
         .bind(signed(found))
         .execute(connection)
         .await

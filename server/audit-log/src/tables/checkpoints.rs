@@ -2,13 +2,13 @@
 //! keys that signed them, and the progress of external copies.
 
 use quorate_audit_verify::tree::Hash;
+use quorate_database::{Connection, Executor, query, query_as, query_scalar};
 use quorate_domain::timestamp::Timestamp;
-use sqlx::{QueryBuilder, Sqlite, SqliteConnection, SqliteExecutor};
 
 use super::{signed, unsigned};
 
 /// A stored checkpoint.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct StoredCheckpoint {
     pub(crate) size: u64,
     pub(crate) time: Timestamp,
@@ -35,11 +35,11 @@ fn stored((size, time, note): Columns) -> StoredCheckpoint {
 
 /// Stores a checkpoint; keeps an existing one of the same size. `keys` names its signers.
 pub(crate) async fn insert(
-    connection: &mut SqliteConnection,
+    connection: &mut Connection,
     checkpoint: &StoredCheckpoint,
     keys: &str,
 ) -> sqlx::Result<()> {
-    sqlx::query("INSERT INTO checkpoints (size, time, keys, note) VALUES (?, ?, ?, ?) ON CONFLICT DO NOTHING")
+    query("INSERT INTO checkpoints (size, time, keys, note) VALUES (?, ?, ?, ?) ON CONFLICT DO NOTHING")
         .bind(signed(checkpoint.size))
         .bind(checkpoint.time.unix_ms())
         .bind(keys)
@@ -49,20 +49,18 @@ pub(crate) async fn insert(
         .map(|_| ())
 }
 
-pub(crate) async fn newest(
-    read: impl SqliteExecutor<'_>,
-) -> sqlx::Result<Option<StoredCheckpoint>> {
-    sqlx::query_as("SELECT size, time, note FROM checkpoints ORDER BY size DESC LIMIT 1")
+pub(crate) async fn newest(read: impl Executor<'_>) -> sqlx::Result<Option<StoredCheckpoint>> {
+    query_as("SELECT size, time, note FROM checkpoints ORDER BY size DESC LIMIT 1")
         .fetch_optional(read)
         .await
         .map(|found| found.map(stored))
 }
 
 pub(crate) async fn of_size(
-    read: impl SqliteExecutor<'_>,
+    read: impl Executor<'_>,
     size: u64,
 ) -> sqlx::Result<Option<StoredCheckpoint>> {
-    sqlx::query_as("SELECT size, time, note FROM checkpoints WHERE size = ?")
+    query_as("SELECT size, time, note FROM checkpoints WHERE size = ?")
         .bind(signed(size))
         .fetch_optional(read)
         .await
@@ -71,11 +69,11 @@ pub(crate) async fn of_size(
 
 /// Checkpoints larger than `after`, smallest first.
 pub(crate) async fn list(
-    read: impl SqliteExecutor<'_>,
+    read: impl Executor<'_>,
     after: u64,
     limit: u32,
 ) -> sqlx::Result<Vec<StoredCheckpoint>> {
-    sqlx::query_as("SELECT size, time, note FROM checkpoints WHERE size > ? ORDER BY size LIMIT ?")
+    query_as("SELECT size, time, note FROM checkpoints WHERE size > ? ORDER BY size LIMIT ?")
         .bind(signed(after))
         .bind(limit)
         .fetch_all(read)
@@ -85,14 +83,11 @@ pub(crate) async fn list(
 
 /// The last note of each set of keys that signed together, below `size`. Shows which key succeeded
 /// which.
-pub(crate) async fn successions(
-    read: impl SqliteExecutor<'_>,
-    size: u64,
-) -> sqlx::Result<Vec<String>> {
-    sqlx::query_scalar(
+pub(crate) async fn successions(read: impl Executor<'_>, size: u64) -> sqlx::Result<Vec<String>> {
+    query_scalar(
         "SELECT note FROM checkpoints WHERE size IN
              (SELECT MAX(size) FROM checkpoints WHERE size < ?1 GROUP BY keys)
-         AND keys IS NOT (SELECT keys FROM checkpoints WHERE size = ?1)
+         AND keys IS DISTINCT FROM (SELECT keys FROM checkpoints WHERE size = ?1)
          ORDER BY size",
     )
     .bind(signed(size))
@@ -102,44 +97,45 @@ pub(crate) async fn successions(
 
 /// Adds a public key that signs this log.
 pub(crate) async fn insert_key(
-    connection: &mut SqliteConnection,
+    connection: &mut Connection,
     id: &str,
     key: &str,
 ) -> sqlx::Result<()> {
-    sqlx::query("INSERT INTO keys (id, key) VALUES (?, ?) ON CONFLICT DO NOTHING")
-        .bind(id)
-        .bind(key)
-        .execute(connection)
-        .await
-        .map(|_| ())
+    query(
+        "INSERT INTO keys (number, id, key)
+         VALUES ((SELECT COALESCE(MAX(number), 0) + 1 FROM keys), ?, ?) ON CONFLICT DO NOTHING",
+    )
+    .bind(id)
+    .bind(key)
+    .execute(connection)
+    .await
+    .map(|_| ())
 }
 
 /// Every public key that ever signed, as text.
-pub(crate) async fn keys(read: impl SqliteExecutor<'_>) -> sqlx::Result<Vec<String>> {
-    sqlx::query_scalar("SELECT key FROM keys ORDER BY rowid")
+pub(crate) async fn keys(read: impl Executor<'_>) -> sqlx::Result<Vec<String>> {
+    query_scalar("SELECT key FROM keys ORDER BY number")
         .fetch_all(read)
         .await
 }
 
 pub(crate) async fn insert_blocks(
-    connection: &mut SqliteConnection,
+    connection: &mut Connection,
     first: u64,
     blocks: &[Hash],
 ) -> sqlx::Result<()> {
-    for some in (first..).zip(blocks).collect::<Vec<_>>().chunks(64) {
-        let mut query = QueryBuilder::<Sqlite>::new("INSERT INTO blocks (number, hash) ");
-        query.push_values(some, |mut row, (number, hash)| {
-            row.push_bind(signed(*number)).push_bind(hash.0.to_vec());
-        });
-        query.build().execute(&mut *connection).await?;
+    for (number, hash) in (first..).zip(blocks) {
+        let insert = query("INSERT INTO blocks (number, hash) VALUES (?, ?)");
+        let insert = insert.bind(signed(number)).bind(hash.0.as_slice());
+        insert.execute(&mut *connection).await?;
     }
     Ok(())
 }
 
 /// Hashes of the first `count` blocks.
-pub(crate) async fn blocks(read: impl SqliteExecutor<'_>, count: u64) -> sqlx::Result<Vec<Hash>> {
+pub(crate) async fn blocks(read: impl Executor<'_>, count: u64) -> sqlx::Result<Vec<Hash>> {
     let found: Vec<Vec<u8>> =
-        sqlx::query_scalar("SELECT hash FROM blocks WHERE number < ? ORDER BY number")
+        query_scalar("SELECT hash FROM blocks WHERE number < ? ORDER BY number")
             .bind(signed(count))
             .fetch_all(read)
             .await?;
@@ -149,14 +145,14 @@ pub(crate) async fn blocks(read: impl SqliteExecutor<'_>, count: u64) -> sqlx::R
 
 /// Saves how far an external copy reaches.
 pub(crate) async fn copied(
-    connection: &mut SqliteConnection,
+    connection: &mut Connection,
     name: &str,
     size: u64,
     time: Timestamp,
 ) -> sqlx::Result<()> {
-    sqlx::query(
+    query(
         "INSERT INTO copies (name, size, time) VALUES (?, ?, ?)
-         ON CONFLICT DO UPDATE SET size = excluded.size, time = excluded.time",
+         ON CONFLICT (name) DO UPDATE SET size = excluded.size, time = excluded.time",
     )
     .bind(name)
     .bind(signed(size))
@@ -167,10 +163,8 @@ pub(crate) async fn copied(
 }
 
 /// Name, size and time of every external copy that was ever acknowledged.
-pub(crate) async fn copies(
-    read: impl SqliteExecutor<'_>,
-) -> sqlx::Result<Vec<(String, u64, Timestamp)>> {
-    let rows: Vec<(String, i64, i64)> = sqlx::query_as("SELECT name, size, time FROM copies")
+pub(crate) async fn copies(read: impl Executor<'_>) -> sqlx::Result<Vec<(String, u64, Timestamp)>> {
+    let rows: Vec<(String, i64, i64)> = query_as("SELECT name, size, time FROM copies")
         .fetch_all(read)
         .await?;
     let copy = |(name, size, time)| (name, unsigned(size), Timestamp::from_unix_ms(time));

@@ -4,12 +4,12 @@
 //! entry by entry, and is verified offline without the rest. When it is full, Quorate must still be
 //! able to read and to store sessions.
 
+use quorate_database::{
+    Connection, Executor, FromRow, Pool, QueryBuilder, Row, Value, query_as, query_scalar,
+};
 use quorate_domain::{
     audit::{Entry, EntryKind, Filter, Outcome},
     timestamp::Timestamp,
-};
-use sqlx::{
-    QueryBuilder, Row as _, Sqlite, SqliteConnection, SqliteExecutor, SqlitePool, sqlite::SqliteRow,
 };
 
 use super::{period, signed};
@@ -20,33 +20,39 @@ const MAX_ROWS: usize = 64;
 
 /// Inserts entries with their exact bytes, in order of their numbers.
 pub(crate) async fn insert(
-    connection: &mut SqliteConnection,
+    connection: &mut Connection,
     mut rows: &[(Entry, Vec<u8>)],
 ) -> sqlx::Result<()> {
     while !rows.is_empty() {
         let count = rows.len().min(MAX_ROWS);
         let (some, rest) = rows.split_at(count.checked_ilog2().map_or(1, |power| 1 << power));
-        let mut query = QueryBuilder::<Sqlite>::new(
+        let mut query = QueryBuilder::new(
             "INSERT INTO entries (seq, bytes, time, kind, action, actor, actor_name, cluster,
-                 change, intent_seq, outcome) ",
+                 change, intent_seq, outcome)",
         );
-        query.push_values(some, |mut row, (entry, bytes)| {
-            row.push_bind(signed(entry.seq))
-                .push_bind(bytes.as_slice())
-                .push_bind(entry.time.unix_ms())
-                .push_bind(entry.kind.as_str())
-                .push_bind(&entry.action)
-                .push_bind(&entry.actor.subject)
-                .push_bind(name_of(entry))
-                .push_bind(entry.cluster.as_ref().map(|name| name.as_str()))
-                .push_bind(entry.change.as_ref().map(|id| id.0.as_str()))
-                .push_bind(entry.intent_seq.map(signed))
-                .push_bind(entry.outcome.map(Outcome::as_str));
-        });
+        query.push_rows(some.iter().map(|(entry, bytes)| columns(entry, bytes)));
         query.build().execute(&mut *connection).await?;
         rows = rest;
     }
     Ok(())
+}
+
+/// The row of an entry: its bytes, and the columns that filters use.
+fn columns(entry: &Entry, bytes: &[u8]) -> [Value; 11] {
+    let text = |text: Option<&str>| Value::Text(text.map(str::to_owned));
+    [
+        Value::Integer(Some(signed(entry.seq))),
+        Value::Bytes(Some(bytes.to_vec())),
+        Value::Integer(Some(entry.time.unix_ms())),
+        text(Some(entry.kind.as_str())),
+        text(Some(&entry.action)),
+        text(Some(&entry.actor.subject)),
+        text(Some(name_of(entry))),
+        text(entry.cluster.as_ref().map(|name| name.as_str())),
+        text(entry.change.as_ref().map(|id| id.0.as_str())),
+        Value::Integer(entry.intent_seq.map(signed)),
+        text(entry.outcome.map(Outcome::as_str)),
+    ]
 }
 
 /// The indexed name of the actor; if it is encrypted, the ID of its key.
@@ -58,12 +64,12 @@ fn name_of(entry: &Entry) -> &str {
 
 /// Number and exact bytes of the entries `after < seq <= upto`, oldest first.
 pub(crate) async fn run(
-    read: impl SqliteExecutor<'_>,
+    read: impl Executor<'_>,
     after: u64,
     upto: u64,
     limit: u32,
 ) -> sqlx::Result<Vec<(u64, Vec<u8>)>> {
-    sqlx::query_as("SELECT seq, bytes FROM entries WHERE seq > ? AND seq <= ? ORDER BY seq LIMIT ?")
+    query_as("SELECT seq, bytes FROM entries WHERE seq > ? AND seq <= ? ORDER BY seq LIMIT ?")
         .bind(signed(after))
         .bind(signed(upto))
         .bind(limit)
@@ -74,13 +80,13 @@ pub(crate) async fn run(
 /// Like [`run`], each with whether it matches `filter`; with `only`, returns just those that do.
 /// Kind and outcome are those of the whole row in the list: an outcome belongs to its intent.
 pub(crate) async fn run_matched(
-    read: &SqlitePool,
+    read: &Pool,
     (filter, only): (&Filter, bool),
     after: u64,
     upto: u64,
     limit: u32,
 ) -> sqlx::Result<Vec<(u64, Vec<u8>, bool)>> {
-    let mut query = QueryBuilder::<Sqlite>::new("SELECT seq, bytes, (TRUE");
+    let mut query = QueryBuilder::new("SELECT seq, bytes, (TRUE");
     if !only {
         narrow(&mut query, filter);
         narrow_row(&mut query, filter, upto);
@@ -119,20 +125,20 @@ pub(crate) struct Indexed {
     outcome: Option<String>,
 }
 
-impl<'r> sqlx::FromRow<'r, SqliteRow> for Indexed {
-    fn from_row(row: &'r SqliteRow) -> sqlx::Result<Self> {
+impl FromRow for Indexed {
+    fn from_row(row: &Row) -> sqlx::Result<Self> {
         Ok(Self {
-            seq: row.try_get(0)?,
-            bytes: row.try_get(1)?,
-            time: row.try_get(2)?,
-            kind: row.try_get(3)?,
-            action: row.try_get(4)?,
-            actor: row.try_get(5)?,
-            actor_name: row.try_get(6)?,
-            cluster: row.try_get(7)?,
-            change: row.try_get(8)?,
-            intent_seq: row.try_get(9)?,
-            outcome: row.try_get(10)?,
+            seq: row.get("seq")?,
+            bytes: row.get("bytes")?,
+            time: row.get("time")?,
+            kind: row.get("kind")?,
+            action: row.get("action")?,
+            actor: row.get("actor")?,
+            actor_name: row.get("actor_name")?,
+            cluster: row.get("cluster")?,
+            change: row.get("change")?,
+            intent_seq: row.get("intent_seq")?,
+            outcome: row.get("outcome")?,
         })
     }
 }
@@ -155,11 +161,11 @@ impl Indexed {
 
 /// Entries with all their columns, `seq > after`, oldest first.
 pub(crate) async fn indexed(
-    read: impl SqliteExecutor<'_>,
+    read: impl Executor<'_>,
     after: i64,
     limit: u32,
 ) -> sqlx::Result<Vec<Indexed>> {
-    sqlx::query_as(
+    query_as(
         "SELECT seq, bytes, time, kind, action, actor, actor_name, cluster, change, intent_seq,
              outcome
          FROM entries WHERE seq > ? ORDER BY seq LIMIT ?",
@@ -172,12 +178,12 @@ pub(crate) async fn indexed(
 
 /// Exact bytes of entries with `seq > after`, oldest first.
 pub(crate) async fn list(
-    read: &SqlitePool,
+    read: &Pool,
     filter: &Filter,
     after: u64,
     limit: u32,
 ) -> sqlx::Result<Vec<Vec<u8>>> {
-    let mut query = QueryBuilder::<Sqlite>::new("SELECT bytes FROM entries AS entry");
+    let mut query = QueryBuilder::new("SELECT bytes FROM entries AS entry");
     let (lower, upper) = period::bounds(read, filter).await?;
     narrow_list(&mut query, filter, (lower.max(signed(after)), upper));
     if let Some(outcome) = filter.outcome {
@@ -192,12 +198,12 @@ pub(crate) async fn list(
 /// Exact bytes of rows, each with its newest outcome, newest first. Outcomes have no row of their
 /// own unless the filter asks for them.
 pub(crate) async fn rows(
-    read: &SqlitePool,
+    read: &Pool,
     filter: &Filter,
     before: Option<u64>,
     limit: u32,
 ) -> sqlx::Result<Vec<(Vec<u8>, Option<Vec<u8>>)>> {
-    let mut query = QueryBuilder::<Sqlite>::new(
+    let mut query = QueryBuilder::new(
         "SELECT bytes, (SELECT bytes FROM entries WHERE intent_seq = entry.seq ORDER BY seq DESC LIMIT 1)
          FROM entries AS entry",
     );
@@ -222,14 +228,14 @@ pub(crate) async fn rows(
 }
 
 /// Begins the conditions of a list of the entries `lower < seq < upper`.
-fn narrow_list(query: &mut QueryBuilder<Sqlite>, filter: &Filter, (lower, upper): (i64, i64)) {
+fn narrow_list(query: &mut QueryBuilder, filter: &Filter, (lower, upper): (i64, i64)) {
     query.push(" WHERE seq > ").push_bind(lower);
     query.push(" AND seq < ").push_bind(upper);
     narrow(query, filter);
-    // The `+` keeps SQLite from the index of kinds if a narrower one applies.
+    // An expression keeps the database from the index of kinds if a narrower one applies.
     let has_narrower_index = filter.cluster.is_some() || filter.change.is_some();
     let kind = if has_narrower_index {
-        "+entry.kind"
+        "entry.kind || ''"
     } else {
         "entry.kind"
     };
@@ -238,7 +244,7 @@ fn narrow_list(query: &mut QueryBuilder<Sqlite>, filter: &Filter, (lower, upper)
 
 /// Filters by kind and outcome of the whole row that an entry belongs to, based on the first `upto`
 /// entries.
-fn narrow_row(query: &mut QueryBuilder<Sqlite>, filter: &Filter, upto: u64) {
+fn narrow_row(query: &mut QueryBuilder, filter: &Filter, upto: u64) {
     // A filter for outcomes means these entries themselves.
     let kind = if filter.kinds.contains(&EntryKind::Outcome) {
         "entry.kind"
@@ -257,19 +263,15 @@ fn narrow_row(query: &mut QueryBuilder<Sqlite>, filter: &Filter, upto: u64) {
     }
 }
 
-fn narrow_kind(query: &mut QueryBuilder<Sqlite>, kind: &'static str, filter: &Filter) {
+fn narrow_kind(query: &mut QueryBuilder, kind: &'static str, filter: &Filter) {
     if filter.kinds.is_empty() {
         return;
     }
-    query.push(" AND ").push(kind).push(" IN (");
-    let mut separated = query.separated(", ");
-    for kind in &filter.kinds {
-        separated.push_bind(kind.as_str());
-    }
-    query.push(")");
+    let kinds = filter.kinds.iter().map(|kind| kind.as_str());
+    query.push(" AND ").push(kind).push(" IN ").push_list(kinds);
 }
 
-fn narrow(query: &mut QueryBuilder<Sqlite>, filter: &Filter) {
+fn narrow(query: &mut QueryBuilder, filter: &Filter) {
     // Without the `+`, SQLite may read the whole period by time, and then sort it.
     if let Some(from) = filter.from {
         query.push(" AND +entry.time >= ").push_bind(from.unix_ms());
@@ -304,83 +306,84 @@ fn narrow(query: &mut QueryBuilder<Sqlite>, filter: &Filter) {
 /// The recorded fields that a filter for text searches.
 const TEXT_FIELDS: [&str; 5] = ["$.actor.name", "$.group", "$.member", "$.ticket", "$.text"];
 
-fn narrow_text(query: &mut QueryBuilder<Sqlite>, text: &str) {
+fn narrow_text(query: &mut QueryBuilder, text: &str) {
     query
         .push(" AND (instr(lower(entry.cluster), ")
         .push_bind(text.to_owned())
         // Entries contain names only in encrypted form, and the ID of the key instead.
-        .push(") OR entry.actor_name IN (SELECT id FROM people WHERE instr(lower(name), ")
+        .push(") > 0 OR entry.actor_name IN (SELECT id FROM people WHERE instr(lower(name), ")
         .push_bind(text.to_owned())
-        .push("))");
+        .push(") > 0)");
     for field in TEXT_FIELDS {
         query
-            .push(" OR instr(lower(json_extract(CAST(entry.bytes AS TEXT), ")
+            .push(" OR instr(lower(json_extract(entry.bytes, ")
             .push_bind(field)
             .push(")), ")
             .push_bind(text.to_owned())
-            .push(")");
+            .push(") > 0");
     }
     query.push(")");
 }
 
 /// Exact bytes of one entry.
-pub(crate) async fn one(read: &SqlitePool, seq: u64) -> sqlx::Result<Option<Vec<u8>>> {
-    sqlx::query_scalar("SELECT bytes FROM entries WHERE seq = ?")
+pub(crate) async fn one(read: &Pool, seq: u64) -> sqlx::Result<Option<Vec<u8>>> {
+    query_scalar("SELECT bytes FROM entries WHERE seq = ?")
         .bind(signed(seq))
         .fetch_optional(read)
         .await
 }
 
 /// Exact bytes of the newest outcome of `seq`.
-pub(crate) async fn answer(read: &SqlitePool, seq: u64) -> sqlx::Result<Option<Vec<u8>>> {
-    sqlx::query_scalar("SELECT bytes FROM entries WHERE intent_seq = ? ORDER BY seq DESC LIMIT 1")
+pub(crate) async fn answer(read: &Pool, seq: u64) -> sqlx::Result<Option<Vec<u8>>> {
+    query_scalar("SELECT bytes FROM entries WHERE intent_seq = ? ORDER BY seq DESC LIMIT 1")
         .bind(signed(seq))
         .fetch_optional(read)
         .await
 }
 
 /// Number of entries, which is also the number of the newest one.
-pub(crate) async fn size(read: impl SqliteExecutor<'_>) -> sqlx::Result<u64> {
-    sqlx::query_scalar("SELECT COALESCE(MAX(seq), 0) FROM entries")
+pub(crate) async fn size(read: impl Executor<'_>) -> sqlx::Result<u64> {
+    query_scalar("SELECT COALESCE(MAX(seq), 0) FROM entries")
         .fetch_one(read)
         .await
 }
 
 /// The earliest time of all entries, if there is one.
-pub(crate) async fn earliest_time(read: &SqlitePool) -> sqlx::Result<Option<Timestamp>> {
-    let time: Option<i64> = sqlx::query_scalar("SELECT MIN(time) FROM entries")
+pub(crate) async fn earliest_time(read: &Pool) -> sqlx::Result<Option<Timestamp>> {
+    let time: Option<i64> = query_scalar("SELECT MIN(time) FROM entries")
         .fetch_one(read)
         .await?;
     Ok(time.map(Timestamp::from_unix_ms))
 }
 
-/// The number at the JSON path `field` in the newest startup or shutdown entry that has one.
-pub(crate) async fn last_of_runs(read: &SqlitePool, field: &str) -> sqlx::Result<Option<u64>> {
-    sqlx::query_scalar(
-        "SELECT json_extract(CAST(bytes AS TEXT), ?1) FROM entries
-         WHERE kind = 'console' AND action IN ('started', 'stopped')
-             AND CASE WHEN json_valid(CAST(bytes AS TEXT))
-                 THEN json_type(CAST(bytes AS TEXT), ?1) = 'integer' END
-         ORDER BY seq DESC LIMIT 1",
-    )
-    .bind(field)
-    .fetch_optional(read)
-    .await
+/// The number at the JSON pointer `field` in the newest startup or shutdown entry that has one.
+pub(crate) async fn last_of_runs(read: &Pool, field: &str) -> sqlx::Result<Option<u64>> {
+    let mut before = u64::MAX;
+    while let Some((seq, bytes)) = last_run(read, before).await? {
+        let entry = serde_json::from_slice::<serde_json::Value>(&bytes).unwrap_or_default();
+        if let Some(number) = entry.pointer(field).and_then(|it| it.as_u64()) {
+            return Ok(Some(number));
+        }
+        before = seq;
+    }
+    Ok(None)
 }
 
-/// Exact bytes of the newest startup or shutdown entry.
-pub(crate) async fn last_run(read: &SqlitePool) -> sqlx::Result<Option<Vec<u8>>> {
-    sqlx::query_scalar(
-        "SELECT bytes FROM entries WHERE kind = 'console' AND action IN ('started', 'stopped')
+/// Number and exact bytes of the newest startup or shutdown entry with `seq < before`.
+pub(crate) async fn last_run(read: &Pool, before: u64) -> sqlx::Result<Option<(u64, Vec<u8>)>> {
+    query_as(
+        "SELECT seq, bytes FROM entries
+         WHERE kind = 'console' AND action IN ('started', 'stopped') AND seq < ?
          ORDER BY seq DESC LIMIT 1",
     )
+    .bind(signed(before))
     .fetch_optional(read)
     .await
 }
 
 /// Exact bytes of the newest startup entry.
-pub(crate) async fn last_started(read: &SqlitePool) -> sqlx::Result<Option<Vec<u8>>> {
-    sqlx::query_scalar(
+pub(crate) async fn last_started(read: &Pool) -> sqlx::Result<Option<Vec<u8>>> {
+    query_scalar(
         "SELECT bytes FROM entries WHERE kind = 'console' AND action = 'started'
          ORDER BY seq DESC LIMIT 1",
     )
@@ -389,8 +392,8 @@ pub(crate) async fn last_started(read: &SqlitePool) -> sqlx::Result<Option<Vec<u
 }
 
 /// Exact bytes of intents without an outcome, oldest first.
-pub(crate) async fn open_intents(read: &SqlitePool) -> sqlx::Result<Vec<Vec<u8>>> {
-    sqlx::query_scalar(
+pub(crate) async fn open_intents(read: &Pool) -> sqlx::Result<Vec<Vec<u8>>> {
+    query_scalar(
         "SELECT bytes FROM entries AS intent WHERE kind = 'intent' AND NOT EXISTS
              (SELECT 1 FROM entries WHERE intent_seq = intent.seq)
          ORDER BY seq",
@@ -400,8 +403,8 @@ pub(crate) async fn open_intents(read: &SqlitePool) -> sqlx::Result<Vec<Vec<u8>>
 }
 
 /// The intent of a change, if one was ever recorded.
-pub(crate) async fn intent_of(read: &SqlitePool, change: &str) -> sqlx::Result<Option<u64>> {
-    sqlx::query_scalar("SELECT seq FROM entries WHERE change = ? AND +kind = 'intent'")
+pub(crate) async fn intent_of(read: &Pool, change: &str) -> sqlx::Result<Option<u64>> {
+    query_scalar("SELECT seq FROM entries WHERE change = ? AND kind || '' = 'intent'")
         .bind(change)
         .fetch_optional(read)
         .await

@@ -2,8 +2,8 @@
 //! encrypted with its key unreadable for good.
 
 use quorate_audit_verify::personal::{People, PersonKey, PersonalError};
+use quorate_database::{Connection, Executor, Json, QueryBuilder, query, query_as, query_scalar};
 use quorate_domain::audit::Actor;
-use sqlx::{QueryBuilder, Sqlite, SqliteConnection, SqliteExecutor};
 
 use super::removals;
 
@@ -36,11 +36,11 @@ impl PersonId {
 
 /// Returns the person's key; creates it if there is none.
 pub(crate) async fn key_of(
-    connection: &mut SqliteConnection,
+    connection: &mut Connection,
     person: &PersonId,
 ) -> sqlx::Result<PersonKey> {
     let found: Option<Vec<u8>> =
-        sqlx::query_scalar("SELECT key FROM people WHERE issuer = ? AND subject = ? AND name = ?")
+        query_scalar("SELECT key FROM people WHERE issuer = ? AND subject = ? AND name = ?")
             .bind(&person.issuer)
             .bind(&person.subject)
             .bind(&person.name)
@@ -50,14 +50,17 @@ pub(crate) async fn key_of(
         return PersonKey::of_bytes(&bytes).map_err(unusable);
     }
     let key = PersonKey::fresh().map_err(unusable)?;
-    sqlx::query("INSERT INTO people (id, issuer, subject, name, key) VALUES (?, ?, ?, ?, ?)")
-        .bind(key.id())
-        .bind(&person.issuer)
-        .bind(&person.subject)
-        .bind(&person.name)
-        .bind(key.bytes().as_slice())
-        .execute(connection)
-        .await?;
+    query(
+        "INSERT INTO people (number, id, issuer, subject, name, key)
+         VALUES ((SELECT COALESCE(MAX(number), 0) + 1 FROM people), ?, ?, ?, ?, ?)",
+    )
+    .bind(key.id())
+    .bind(&person.issuer)
+    .bind(&person.subject)
+    .bind(&person.name)
+    .bind(key.bytes().as_slice())
+    .execute(connection)
+    .await?;
     Ok(key)
 }
 
@@ -66,24 +69,20 @@ fn unusable(error: PersonalError) -> sqlx::Error {
 }
 
 /// All existing keys.
-pub(crate) async fn all(read: impl SqliteExecutor<'_>) -> sqlx::Result<People> {
-    let rows: Vec<Vec<u8>> = sqlx::query_scalar("SELECT key FROM people")
+pub(crate) async fn all(read: impl Executor<'_>) -> sqlx::Result<People> {
+    let rows: Vec<Vec<u8>> = query_scalar("SELECT key FROM people")
         .fetch_all(read)
         .await?;
     gathered(&rows)
 }
 
 /// The existing keys among these IDs.
-pub(crate) async fn some(read: impl SqliteExecutor<'_>, ids: &[&str]) -> sqlx::Result<People> {
+pub(crate) async fn some(read: impl Executor<'_>, ids: &[&str]) -> sqlx::Result<People> {
     if ids.is_empty() {
         return Ok(People::default());
     }
-    let mut query = QueryBuilder::<Sqlite>::new("SELECT key FROM people WHERE id IN (");
-    let mut separated = query.separated(", ");
-    for id in ids {
-        separated.push_bind((*id).to_owned());
-    }
-    query.push(")");
+    let mut query = QueryBuilder::new("SELECT key FROM people WHERE id IN ");
+    query.push_list(ids);
     gathered(&query.build_query_scalar().fetch_all(read).await?)
 }
 
@@ -106,7 +105,7 @@ pub(crate) enum ErasureTarget {
 /// IDs of a person's keys: those of the subject, under any name; and those of people known only by
 /// a name, if that is one of the subject's names or the subject itself.
 pub(crate) async fn ids(
-    read: impl SqliteExecutor<'_>,
+    read: impl Executor<'_>,
     target: &ErasureTarget,
 ) -> sqlx::Result<Vec<String>> {
     let (statement, word) = match target {
@@ -118,25 +117,16 @@ pub(crate) async fn ids(
         ),
         ErasureTarget::Name(name) => ("SELECT id FROM people WHERE name = ?1 ORDER BY id", name),
     };
-    sqlx::query_scalar(statement)
-        .bind(word)
-        .fetch_all(read)
-        .await
+    query_scalar(statement).bind(word).fetch_all(read).await
 }
 
 /// Whose keys these are, in order of creation.
-pub(crate) async fn named(
-    read: impl SqliteExecutor<'_>,
-    ids: &[String],
-) -> sqlx::Result<Vec<PersonId>> {
-    let mut query =
-        QueryBuilder::<Sqlite>::new("SELECT issuer, subject, name FROM people WHERE id IN (");
-    let mut separated = query.separated(", ");
-    for id in ids {
-        separated.push_bind(id);
-    }
-    query.push(") ORDER BY rowid");
-    let rows: Vec<(String, String, String)> = query.build_query_as().fetch_all(read).await?;
+pub(crate) async fn named(read: impl Executor<'_>, ids: &[String]) -> sqlx::Result<Vec<PersonId>> {
+    let named = query_as(
+        "SELECT issuer, subject, name FROM people
+         WHERE id IN (SELECT value FROM json_each(?)) ORDER BY number",
+    );
+    let rows: Vec<(String, String, String)> = named.bind(Json(ids)).fetch_all(read).await?;
     let person = |(issuer, subject, name)| PersonId {
         issuer,
         subject,
@@ -146,11 +136,8 @@ pub(crate) async fn named(
 }
 
 /// How many entries contain something encrypted with one of these keys. Reads the whole log.
-pub(crate) async fn entries_under(
-    read: impl SqliteExecutor<'_>,
-    ids: &[String],
-) -> sqlx::Result<u64> {
-    let mut query = QueryBuilder::<Sqlite>::new("SELECT COUNT(*) FROM entries WHERE ");
+pub(crate) async fn entries_under(read: impl Executor<'_>, ids: &[String]) -> sqlx::Result<u64> {
+    let mut query = QueryBuilder::new("SELECT COUNT(*) FROM entries WHERE ");
     under(&mut query, ids);
     let count: i64 = query.build_query_scalar().fetch_one(read).await?;
     Ok(u64::try_from(count).unwrap_or_default())
@@ -158,13 +145,13 @@ pub(crate) async fn entries_under(
 
 /// The first of these entries that is on hold, if there is one. Reads all entries on hold.
 pub(crate) async fn held_under(
-    connection: &mut SqliteConnection,
+    connection: &mut Connection,
     ids: &[String],
 ) -> sqlx::Result<Option<u64>> {
     if removals::holds(&mut *connection).await?.is_empty() {
         return Ok(None);
     }
-    let mut query = QueryBuilder::<Sqlite>::new(
+    let mut query = QueryBuilder::new(
         "SELECT MIN(seq) FROM entries WHERE EXISTS
              (SELECT 1 FROM holds WHERE (\"from\" IS NULL OR time >= \"from\")
                   AND (\"to\" IS NULL OR time < \"to\")) AND ",
@@ -175,7 +162,7 @@ pub(crate) async fn held_under(
 }
 
 /// The ID of a key occurs only in entries that contain something encrypted with it.
-fn under(query: &mut QueryBuilder<Sqlite>, ids: &[String]) {
+fn under(query: &mut QueryBuilder, ids: &[String]) {
     query.push("(FALSE");
     for id in ids {
         query.push(" OR instr(bytes, ");
@@ -186,9 +173,9 @@ fn under(query: &mut QueryBuilder<Sqlite>, ids: &[String]) {
 }
 
 /// Destroys keys.
-pub(crate) async fn forget(connection: &mut SqliteConnection, ids: &[String]) -> sqlx::Result<()> {
+pub(crate) async fn forget(connection: &mut Connection, ids: &[String]) -> sqlx::Result<()> {
     for id in ids {
-        sqlx::query("DELETE FROM people WHERE id = ?")
+        query("DELETE FROM people WHERE id = ?")
             .bind(id)
             .execute(&mut *connection)
             .await?;

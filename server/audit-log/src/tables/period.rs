@@ -1,17 +1,17 @@
 //! Finds where the entries of a period are, so that a list does not read the rest of the log.
 
+use quorate_database::{Pool, query_as};
 use quorate_domain::audit::Filter;
-use sqlx::SqlitePool;
 
 /// Numbers with `lower < seq < upper` for every entry in the period of `filter`.
 ///
 /// Times need not rise with the numbers: the clock may have been set back. So this looks up the
 /// first and the last entry of each day of the period, in the index `entries_by_day`.
-pub(super) async fn bounds(read: &SqlitePool, filter: &Filter) -> sqlx::Result<(i64, i64)> {
+pub(super) async fn bounds(read: &Pool, filter: &Filter) -> sqlx::Result<(i64, i64)> {
     if filter.from.is_none() && filter.to.is_none() {
         return Ok((0, i64::MAX));
     }
-    sqlx::query_as(
+    query_as(
         "WITH RECURSIVE days (day) AS (
              SELECT MIN(time / 86400000) FROM entries WHERE time / 86400000 >= ?1 / 86400000
              UNION ALL
@@ -36,24 +36,27 @@ mod tests {
         atomic::{AtomicU64, Ordering},
     };
 
+    use quorate_database::{Reserve, query, sqlite};
     use quorate_domain::{audit::EntryKind, timestamp::Timestamp};
-    use sqlx::sqlite::SqlitePoolOptions;
 
     use super::*;
-    use crate::tables::{MIGRATIONS, entries};
+    use crate::tables::{SCHEMA, entries};
 
     const ENTRIES: u32 = 20_000;
     const DAY_MS: i64 = 86_400_000;
 
     /// 200 entries a day for 100 days; the clock of entry 1,000 showed day 50. Only entry 7 is a
     /// refusal, and only entry 9 is about the cluster `quiet`.
-    async fn log() -> SqlitePool {
-        let pool = SqlitePoolOptions::new().max_connections(1);
-        let pool = pool.connect("sqlite::memory:").await.unwrap();
-        for migration in MIGRATIONS {
-            sqlx::raw_sql(*migration).execute(&pool).await.unwrap();
-        }
-        let fill = sqlx::query(
+    async fn log(directory: &std::path::Path) -> Pool {
+        let reserve = Arc::new(Reserve::of(directory));
+        let pool = sqlite::writer(&directory.join("log"), reserve)
+            .await
+            .unwrap();
+        SCHEMA
+            .migrate(&mut pool.acquire().await.unwrap())
+            .await
+            .unwrap();
+        let fill = query(
             "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < ?)
              INSERT INTO entries (seq, bytes, time, kind, action, actor, actor_name, cluster)
              SELECT n, CAST(CAST(n AS TEXT) AS BLOB), iif(n = 1000, 10000, n) * 432000,
@@ -74,7 +77,8 @@ mod tests {
 
     #[tokio::test]
     async fn period_includes_entries_of_a_wrong_clock() {
-        let found = entries::list(&log().await, &day(50), 0, 1_000)
+        let directory = tempfile::tempdir().unwrap();
+        let found = entries::list(&log(directory.path()).await, &day(50), 0, 1_000)
             .await
             .unwrap();
         assert_eq!(found.len(), 201);
@@ -83,11 +87,12 @@ mod tests {
 
     #[tokio::test]
     async fn filtered_lists_do_not_read_the_whole_log() {
-        let (log, steps) = (log().await, Arc::new(AtomicU64::new(0)));
+        let directory = tempfile::tempdir().unwrap();
+        let (log, steps) = (log(directory.path()).await, Arc::new(AtomicU64::new(0)));
         {
             let steps = Arc::clone(&steps);
             let mut connection = log.acquire().await.unwrap();
-            let mut handle = connection.lock_handle().await.unwrap();
+            let mut handle = connection.as_sqlite().unwrap().lock_handle().await.unwrap();
             handle.set_progress_handler(1, move || {
                 steps.fetch_add(1, Ordering::Relaxed);
                 true

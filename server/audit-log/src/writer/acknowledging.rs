@@ -1,9 +1,9 @@
 //! Acknowledging suspected tampering: records it and signs the log again, starting with that entry.
 
 use quorate_audit_verify::checkpoint::Signed;
+use quorate_database::Connection;
 use quorate_domain::audit::Entry;
 use serde_json::{Value, json};
-use sqlx::{Connection as _, SqliteConnection};
 use tokio::time::Instant;
 
 use super::Writer;
@@ -35,7 +35,7 @@ impl Writer {
         let contradicts = done.as_ref().err().and_then(Trouble::of);
         let contradicts = contradicts.is_some_and(|trouble| trouble.tampering_location().is_some());
         if contradicts {
-            if !has_lock {
+            if !has_lock && self.database.is_none() {
                 return Err(Trouble::NeedsNewLog.into());
             }
             self.start_new_log().await?;
@@ -55,12 +55,12 @@ impl Writer {
 
     async fn acknowledge_on(
         &mut self,
-        connection: &mut SqliteConnection,
+        connection: &mut Connection,
         latch: &Latch,
         mut draft: Draft,
     ) -> sqlx::Result<Entry> {
         let began = Instant::now();
-        let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
+        let mut transaction = connection.begin().await?;
         let mut tree = Tree::load(&mut transaction, &self.keys).await?;
         let found = tree.signed;
         tree.catch_up(&mut transaction).await?;
@@ -101,7 +101,7 @@ impl Writer {
 /// The newest checkpoint or copied entry from before that does not belong to the current log: its
 /// size, and the root hash of a checkpoint.
 async fn lost(
-    connection: &mut SqliteConnection,
+    connection: &mut Connection,
     latch: &Latch,
 ) -> sqlx::Result<Option<(u64, Option<String>)>> {
     let mut lost = Vec::new();

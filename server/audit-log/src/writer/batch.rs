@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use quorate_database::{Connection, Transaction};
 use quorate_domain::{
     audit::{Entry, EntryKind},
     timestamp::Timestamp,
 };
-use sqlx::{Connection as _, Sqlite, SqliteConnection, Transaction};
 use tokio::time::Instant;
 
 use super::{Reply, Signing, Writer, took};
@@ -144,13 +144,13 @@ impl Writer {
 
     async fn append_on(
         &mut self,
-        connection: &mut SqliteConnection,
+        connection: &mut Connection,
         drafts: &[&Draft],
     ) -> sqlx::Result<Vec<Entry>> {
         let began = Instant::now();
         // The write lock comes first: a command may write at the same time, and numbers must not
         // clash.
-        let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
+        let mut transaction = connection.begin().await?;
         if let Err(error) = self.require_trust(&mut transaction).await {
             return self.append_unsigned(transaction, drafts, error).await;
         }
@@ -167,7 +167,7 @@ impl Writer {
     /// acknowledgement is the first entry that is signed after it.
     async fn append_unsigned(
         &mut self,
-        mut transaction: Transaction<'_, Sqlite>,
+        mut transaction: Transaction<'_>,
         drafts: &[&Draft],
         error: sqlx::Error,
     ) -> sqlx::Result<Vec<Entry>> {
@@ -185,7 +185,7 @@ impl Writer {
     /// are not to be signed yet.
     pub(super) async fn write(
         &mut self,
-        transaction: &mut SqliteConnection,
+        transaction: &mut Connection,
         mut tree: Option<&mut Tree>,
         drafts: &[&Draft],
     ) -> sqlx::Result<Vec<Entry>> {

@@ -5,7 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use sqlx::{ConnectOptions as _, Connection as _, SqliteConnection, sqlite::SqliteConnectOptions};
+use quorate_database::{Connection, query_scalar, sqlite};
+use sqlx::sqlite::SqliteConnectOptions;
 
 use super::{Signing, Writer};
 use crate::{
@@ -62,16 +63,19 @@ impl Writer {
     }
 
     /// Checks that the log matches its signature and accepts a row.
-    async fn probe_on(&mut self, connection: &mut SqliteConnection) -> sqlx::Result<()> {
-        let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
+    async fn probe_on(&mut self, connection: &mut Connection) -> sqlx::Result<()> {
+        let mut transaction = connection.begin().await?;
         let tree = self.tree(&mut transaction).await?;
         transaction.commit().await?;
         self.tree = Some(tree);
         quorate_database::probe(connection).await
     }
 
-    pub(super) async fn connected(&mut self) -> sqlx::Result<SqliteConnection> {
+    pub(super) async fn connected(&mut self) -> sqlx::Result<Connection> {
         self.reserve.release_if_full();
+        if let Some(database) = &self.database {
+            return database.write.acquire().await;
+        }
         if !self.is_same_file() {
             if self.signing == Signing::AtOnce {
                 return Err(Trouble::Replaced.into());
@@ -82,21 +86,15 @@ impl Writer {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
             None => {
-                options(&self.file, self.signing)
-                    .create_if_missing(false)
-                    .connect()
-                    .await?
+                let options = options(&self.file, self.signing).create_if_missing(false);
+                sqlite::connect(&options).await?
             }
         };
         // Drop the page cache: another log may have been written into the file.
-        sqlx::raw_sql("PRAGMA shrink_memory")
-            .execute(&mut connection)
-            .await?;
+        connection.script("PRAGMA shrink_memory").await?;
         if let Some(pages) = self.pages {
             let pragma = format!("PRAGMA max_page_count = {pages}");
-            sqlx::raw_sql(sqlx::AssertSqlSafe(pragma))
-                .execute(&mut connection)
-                .await?;
+            connection.script(&pragma).await?;
         }
         Ok(connection)
     }
@@ -136,6 +134,11 @@ impl Writer {
     /// Keeps the whole log as evidence and starts a new one.
     pub(super) async fn start_new_log(&mut self) -> sqlx::Result<()> {
         self.close().await;
+        if let Some(database) = &self.database {
+            let prefix = format!("aside_{}_", self.clock.now().unix_ms());
+            let mut connection = database.write.acquire().await?;
+            return tables::SCHEMA.set_aside(&mut connection, &prefix).await;
+        }
         self.open_without(&["", "-wal", "-shm"]).await
     }
 
@@ -144,7 +147,7 @@ impl Writer {
         self.identity_keys.forget();
         self.log_files = LogFiles::default();
         if let Some(connection) = self.connection.take() {
-            let _closed_anyway = connection.close_hard().await;
+            let _closed_anyway = connection.close().await;
         }
     }
 
@@ -155,25 +158,27 @@ impl Writer {
         Ok(())
     }
 
-    pub(super) async fn put_back(&mut self, connection: SqliteConnection, sound: bool) {
+    pub(super) async fn put_back(&mut self, mut connection: Connection, sound: bool) {
+        connection.end_abandoned().await;
         if sound {
-            self.connection = Some(connection);
+            // The store writes through the same connection to PostgreSQL.
+            self.connection = self.database.is_none().then_some(connection);
         } else {
             self.tree = None;
             self.identity_keys.forget();
             self.log_files = LogFiles::default();
-            let _closed_anyway = connection.close_hard().await;
+            let _closed_anyway = connection.close().await;
         }
     }
 }
 
 /// Opens the log in this file; creates and migrates it.
-async fn open_log(file: &Path, signing: Signing) -> sqlx::Result<SqliteConnection> {
+async fn open_log(file: &Path, signing: Signing) -> sqlx::Result<Connection> {
     quorate_database::private_file(file)
         .map_err(LogError::file(file))
         .map_err(|error| sqlx::Error::Configuration(Box::new(error)))?;
-    let mut connection = options(file, signing).connect().await?;
-    quorate_database::migrate(&mut connection, tables::MIGRATIONS).await?;
+    let mut connection = sqlite::connect(&options(file, signing)).await?;
+    tables::SCHEMA.migrate(&mut connection).await?;
     Ok(connection)
 }
 
@@ -183,7 +188,7 @@ pub(crate) async fn open_first(
     file: &Path,
     signing: Signing,
     shared: &Shared,
-) -> sqlx::Result<SqliteConnection> {
+) -> sqlx::Result<Connection> {
     // A WAL left by a crash. If the log was replaced since, SQLite would mix both files.
     let has_wal = std::fs::metadata(sibling(file, "-wal")).is_ok_and(|it| it.len() > 0);
     let opened = match open_log(file, signing).await {
@@ -204,22 +209,22 @@ pub(crate) async fn open_first(
 ///
 /// # Errors
 /// `Trouble::Damaged` if its pages do not belong together.
-async fn check_integrity(mut log: SqliteConnection) -> sqlx::Result<SqliteConnection> {
-    let found = sqlx::query_scalar::<_, String>("PRAGMA quick_check(1)")
+async fn check_integrity(mut log: Connection) -> sqlx::Result<Connection> {
+    let found = query_scalar::<String>("PRAGMA quick_check(1)")
         .fetch_one(&mut log)
         .await?;
     if found == "ok" {
         return Ok(log);
     }
     tracing::error!(%found, "the audit log's file is damaged");
-    let _closed_anyway = log.close_hard().await;
+    let _closed_anyway = log.close().await;
     Err(Trouble::Damaged.into())
 }
 
 /// Options of the writer's connection. In the server, commits never stop to checkpoint the WAL.
 fn options(file: &Path, signing: Signing) -> SqliteConnectOptions {
     // Overwrites deleted data: identity keys and removed entries.
-    let options = quorate_database::options(file).pragma("secure_delete", "ON");
+    let options = sqlite::options(file).pragma("secure_delete", "ON");
     match signing {
         Signing::EverySecond => options.pragma("wal_autocheckpoint", "0"),
         Signing::AtOnce => options,

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use quorate_audit_verify::tree::{BLOCK, Frontier, leaf};
+use quorate_database::Connection;
 use quorate_domain::audit::Entry;
 use serde_json::json;
-use sqlx::{Connection as _, SqliteConnection};
 use tokio::time::Instant;
 
 use super::{Erasure, ErasureResult, HoldChange, Writer};
@@ -44,7 +44,10 @@ impl Writer {
     }
 
     /// Tries to truncate the WAL for a limited time. If that fails, the server's separate task continues.
-    async fn truncate_wal(&mut self, connection: &mut SqliteConnection) -> bool {
+    async fn truncate_wal(&mut self, connection: &mut Connection) -> bool {
+        if self.database.is_some() {
+            return false;
+        }
         self.shared.mark_wal_dirty();
         for _ in 0..TRUNCATE_TRIES {
             match wal_checkpoint::truncate_wal(connection).await {
@@ -67,12 +70,12 @@ impl Writer {
 
     async fn erase_on(
         &mut self,
-        connection: &mut SqliteConnection,
+        connection: &mut Connection,
         target: &ErasureTarget,
         mut draft: Draft,
     ) -> sqlx::Result<ErasureResult> {
         let began = Instant::now();
-        let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
+        let mut transaction = connection.begin().await?;
         let mut tree = self.tree(&mut transaction).await?;
         let ids = people::ids(&mut *transaction, target).await?;
         if ids.is_empty() {
@@ -107,12 +110,12 @@ impl Writer {
 
     async fn declare_removed_on(
         &mut self,
-        connection: &mut SqliteConnection,
+        connection: &mut Connection,
         upto: u64,
         mut draft: Draft,
     ) -> sqlx::Result<Entry> {
         let began = Instant::now();
-        let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
+        let mut transaction = connection.begin().await?;
         let mut tree = self.tree(&mut transaction).await?;
         let before = removals::upto(&mut *transaction).await?;
         let blocks = checkpoints::blocks(&mut *transaction, upto / BLOCK).await?;
@@ -158,8 +161,8 @@ impl Writer {
         removed
     }
 
-    async fn remove_block_on(&mut self, connection: &mut SqliteConnection) -> sqlx::Result<bool> {
-        let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
+    async fn remove_block_on(&mut self, connection: &mut Connection) -> sqlx::Result<bool> {
+        let mut transaction = connection.begin().await?;
         self.require_trust(&mut transaction).await?;
         let block = removals::blocks(&mut *transaction).await?;
         let (start, end) = (block * BLOCK, (block + 1) * BLOCK);
@@ -205,12 +208,12 @@ impl Writer {
 
     async fn hold_on(
         &mut self,
-        connection: &mut SqliteConnection,
+        connection: &mut Connection,
         change: &HoldChange,
         draft: Draft,
     ) -> sqlx::Result<Entry> {
         let began = Instant::now();
-        let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
+        let mut transaction = connection.begin().await?;
         let mut tree = self.tree(&mut transaction).await?;
         match change {
             HoldChange::Add(hold) => removals::hold(&mut transaction, hold).await?,

@@ -74,6 +74,7 @@ fn settings(directory: &Path, clusters: &[Cluster]) -> Settings {
         defragmentation: Vec::new(),
         role_mapping: None,
         configuration: None,
+        lock: None,
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use quorate_database::{signed, unsigned};
+use quorate_database::{query, query_as, query_scalar, signed, unsigned};
 
 use super::database::Database;
 use crate::{ControlError, Core, Result};
@@ -22,7 +22,7 @@ pub(crate) struct AnchorTable(pub(crate) Database);
 impl AnchorTable {
     pub(crate) async fn read(&self) -> Result<Anchor> {
         let (checkpoint, generation): (Option<String>, i64) =
-            sqlx::query_as("SELECT checkpoint, generation FROM log_anchor")
+            query_as("SELECT checkpoint, generation FROM log_anchor")
                 .fetch_one(&self.0.read)
                 .await
                 .map_err(ControlError::store(
@@ -35,13 +35,13 @@ impl AnchorTable {
     }
 
     pub(crate) async fn set_checkpoint(&self, note: &str) -> Result<()> {
-        let update = sqlx::query("UPDATE log_anchor SET checkpoint = ?").bind(note);
+        let update = query("UPDATE log_anchor SET checkpoint = ?").bind(note);
         self.0.execute("saving the newest checkpoint", update).await
     }
 
     /// Increments the counter at a start or stop; the audit entry has to contain the new number.
     pub(crate) async fn next_generation(&self) -> Result<u64> {
-        sqlx::query_scalar::<_, i64>(
+        query_scalar::<i64>(
             "UPDATE log_anchor SET generation = generation + 1 RETURNING generation",
         )
         .fetch_one(&self.0.write)
@@ -54,7 +54,7 @@ impl AnchorTable {
     /// time, and updates the counter.
     pub(crate) async fn catch_up(&self, generation: u64) -> Result<()> {
         self.end_sessions_and_links().await?;
-        let update = sqlx::query("UPDATE log_anchor SET generation = ?").bind(signed(generation));
+        let update = query("UPDATE log_anchor SET generation = ?").bind(signed(generation));
         self.0.execute("counting starts and stops", update).await
     }
 
@@ -65,7 +65,7 @@ impl AnchorTable {
             "DELETE FROM links WHERE used_at IS NULL",
             "DELETE FROM break_glass WHERE used_at IS NULL",
         ] {
-            let delete = sqlx::query(statement);
+            let delete = query(statement);
             self.0.execute("ending old sessions", delete).await?;
         }
         Ok(())

@@ -1,5 +1,5 @@
-//! Notices when `quorate.db` or the lock file is deleted, replaced or damaged while Quorate runs. The
-//! audit log watches its own file.
+//! Notices when `quorate.db` or the lock file is deleted, replaced or damaged while Quorate runs, or
+//! PostgreSQL is lost. The audit log watches its own file.
 
 use std::{
     fs::{self, File},
@@ -9,6 +9,7 @@ use std::{
 };
 
 use quorate_audit_log::LogFinding;
+use quorate_database::{Lease, LeaseState};
 use quorate_domain::{
     health::{FindingCode, Severity},
     text,
@@ -22,7 +23,9 @@ pub(crate) const UNREADABLE_FILE: &str = "unreadable-rows.jsonl";
 
 /// What it has noticed stays until Quorate stops.
 pub(crate) struct DataFiles {
-    store: WatchedFile,
+    /// `None` with PostgreSQL.
+    store: Option<WatchedFile>,
+    lease: Option<Lease>,
     /// Held by the server, but not by commands that run next to it.
     lock: Option<(File, WatchedFile)>,
     is_damaged: AtomicBool,
@@ -31,10 +34,15 @@ pub(crate) struct DataFiles {
 
 impl DataFiles {
     /// Call this once the store is open.
-    pub(crate) fn watch(directory: &Path, lock: Option<File>) -> Result<Self> {
+    pub(crate) fn watch(directory: &Path, database: &Database, lock: Option<File>) -> Result<Self> {
         let watch = |name: &str| WatchedFile::new(directory.join(name));
         Ok(Self {
-            store: watch(STORE_FILE)?,
+            store: database
+                .shared
+                .is_none()
+                .then(|| watch(STORE_FILE))
+                .transpose()?,
+            lease: database.lease().cloned(),
             lock: match lock {
                 Some(file) => Some((file, watch(LOCK_FILE)?)),
                 None => None,
@@ -46,9 +54,12 @@ impl DataFiles {
 
     /// Checks that the store is still the opened file, and that sign-in can read its tables.
     pub(crate) async fn check(&self, database: &Database) -> Result<()> {
-        if self.store.is_replaced() {
+        let Some(store) = &self.store else {
+            return Ok(());
+        };
+        if store.is_replaced() {
             let source = std::io::Error::other("the file was deleted or replaced");
-            return Err(ControlError::file(&self.store.path)(source));
+            return Err(ControlError::file(&store.path)(source));
         }
         let checked = database.check_sign_in_tables().await;
         if matches!(checked, Err(ControlError::StoreDamaged { .. })) {
@@ -68,7 +79,7 @@ impl DataFiles {
             });
         };
         let (replaced, damaged) = (FindingCode::DataFileReplaced, FindingCode::DataDamaged);
-        if self.store.is_replaced() {
+        if self.store.as_ref().is_some_and(WatchedFile::is_replaced) {
             let text = text::data_file_replaced(STORE_FILE);
             add(replaced, Severity::Critical, text, text::DATABASE_FIX);
         } else if self.is_damaged.load(Relaxed) {
@@ -78,6 +89,13 @@ impl DataFiles {
         if self.lock.as_ref().is_some_and(|(_, it)| it.is_replaced()) {
             let text = text::data_file_replaced(LOCK_FILE);
             add(replaced, Severity::Critical, text, text::LOCK_FILE_FIX);
+        }
+        if let Some(LeaseState::Lost(cause)) = self.lease.as_ref().map(Lease::state) {
+            let (text, why) = (
+                text::DATABASE_DOWN.to_owned(),
+                text::database_down_fix(&cause),
+            );
+            add(FindingCode::DatabaseDown, Severity::Critical, text, &why);
         }
         if self.unreadable.exists() {
             let text = text::ROWS_UNREADABLE.to_owned();

@@ -1,8 +1,7 @@
-//! The store: `quorate.db` holds everything except the audit log. The SQL is in the `store` module
-//! of each subject, and a service holds only the tables it uses.
+//! The store holds everything except the audit log, in `quorate.db` or in PostgreSQL. The SQL is in the
+//! `store` module of each subject, and a service holds only the tables it uses.
 //!
-//! One connection writes, a few read. Every commit is synced to disk (`synchronous = FULL`), and
-//! only the owner can access the files.
+//! One connection writes, a few read. Every commit is synced to disk, and only the owner can access the files.
 //!
 //! `doing` completes the message of an error: "database error while `doing`".
 
@@ -12,27 +11,18 @@ use std::{
     sync::Arc,
 };
 
+pub(crate) use quorate_database::Json;
 use quorate_database::{
-    BUSY_TIMEOUT, Reserve, migrate, options, private_directory, private_file, readers,
+    Connection, Lease, LeaseState, Pool, Postgres, Query, Reserve, Row, SharedDatabase,
+    Transaction, private_directory, private_file, query_scalar, sqlite,
 };
 use quorate_domain::timestamp::Timestamp;
-use serde::{Serialize, de::DeserializeOwned};
-use sqlx::{
-    Connection as _, Decode, Encode, FromRow, Row as _, Sqlite, SqliteConnection, SqlitePool,
-    Transaction, Type,
-    encode::IsNull,
-    error::BoxDynError,
-    query::{Query, QueryAs},
-    sqlite::{
-        SqliteArguments, SqliteArgumentsBuffer, SqliteConnectOptions, SqlitePoolOptions, SqliteRow,
-        SqliteTypeInfo, SqliteValueRef,
-    },
-};
+use serde::de::DeserializeOwned;
 
-use super::schema::MIGRATIONS;
+use super::schema::SCHEMA;
 use crate::{ControlError, Result};
 
-pub(super) const STORE_FILE: &str = "quorate.db";
+pub(crate) const STORE_FILE: &str = "quorate.db";
 const WRITE_AHEAD_FILE: &str = "quorate.db-wal";
 pub(super) const LOCK_FILE: &str = "quorate.lock";
 /// Small enough to be checked often.
@@ -45,59 +35,64 @@ const SIGN_IN_TABLES: [&str; 7] = [
     "break_glass",
     "external_users",
 ];
+pub(crate) const CONNECTING: &str = "connecting to PostgreSQL";
+const OPENING: &str = "opening quorate.db";
 const CHECKING: &str = "checking quorate.db";
 const CHECK_ALL_PAGES: &str = "PRAGMA quick_check(1)";
-
-/// A statement with its values that returns no rows.
-pub(crate) type Statement = Query<'static, Sqlite, SqliteArguments>;
-/// A statement with its values that returns rows of type `T`.
-type Selection<'q, T> = QueryAs<'q, Sqlite, T, SqliteArguments>;
 
 #[derive(Clone)]
 pub(crate) struct Database {
     /// A single connection.
-    pub(crate) write: SqlitePool,
-    pub(crate) read: SqlitePool,
+    pub(crate) write: Pool,
+    pub(crate) read: Pool,
+    /// `None` with SQLite.
+    pub(crate) shared: Option<SharedDatabase>,
     pub(crate) reserve: Arc<Reserve>,
 }
 
 impl Database {
-    /// Opens the store in `directory` (creates and migrates it if needed). Makes sure before each
-    /// write that there is disk space, if necessary by releasing the reserve.
-    pub(crate) async fn open(directory: &Path) -> Result<Self> {
+    /// Opens the store of the installation in `directory` (creates and migrates it if needed). A server with
+    /// PostgreSQL has a `lease`.
+    pub(crate) async fn open(directory: &Path, lease: Option<Lease>) -> Result<Self> {
         private_directory(directory).map_err(ControlError::file(directory))?;
         let reserve = Arc::new(Reserve::of(directory));
-        let before_write = Arc::clone(&reserve);
-        let file = directory.join(STORE_FILE);
-        private_file(&file).map_err(ControlError::file(&file))?;
-        let opening = "opening quorate.db";
-        let write = SqlitePoolOptions::new()
-            .max_connections(1)
-            // A full disk can end a transaction without the connection noticing; such a connection
-            // can never start another one.
-            .before_acquire(move |connection, _| {
-                before_write.release_if_full();
-                let sound = !connection.is_in_transaction();
-                Box::pin(async move { Ok(sound) })
-            })
-            .connect_with(options(&file))
-            .await
-            .map_err(ControlError::store(opening))?;
-        let mut connection = write
-            .acquire()
-            .await
-            .map_err(ControlError::store(opening))?;
-        migrate(&mut connection, MIGRATIONS)
-            .await
-            .map_err(ControlError::store("migrating quorate.db"))?;
-        drop(connection);
-        let read = readers(&file, |_| true).await;
-        let read = read.map_err(ControlError::store(opening))?;
+        let (write, read, shared) = match postgres_of(directory)? {
+            Some(postgres) => {
+                let shared = SharedDatabase::open(&postgres, lease).await;
+                let shared = shared.map_err(ControlError::store(CONNECTING))?;
+                migrate(&shared.write, "migrating the database").await?;
+                (shared.write.clone(), shared.read.clone(), Some(shared))
+            }
+            None => {
+                let file = directory.join(STORE_FILE);
+                private_file(&file).map_err(ControlError::file(&file))?;
+                let write = sqlite::writer(&file, Arc::clone(&reserve)).await;
+                let write = write.map_err(ControlError::store(OPENING))?;
+                migrate(&write, "migrating quorate.db").await?;
+                let read = sqlite::readers(&file, |_| true).await;
+                (write, read.map_err(ControlError::store(OPENING))?, None)
+            }
+        };
         Ok(Self {
             write,
             read,
+            shared,
             reserve,
         })
+    }
+
+    /// The lock in PostgreSQL, if this is a server that uses it.
+    pub(crate) fn lease(&self) -> Option<&Lease> {
+        self.shared.as_ref()?.lease.as_ref()
+    }
+
+    /// Waits while PostgreSQL cannot be used. Afterwards, the server has a moment to save what it has.
+    pub(crate) async fn until_reachable(&self) {
+        if let Some(lease) = self.lease()
+            && matches!(lease.state(), LeaseState::Lost(_))
+        {
+            lease.ended().await;
+        }
     }
 
     /// Checks that a row can be written durably.
@@ -113,6 +108,9 @@ impl Database {
 
     /// Reads the whole file.
     pub(crate) async fn check(&self) -> Result<()> {
+        if self.shared.is_some() {
+            return Ok(());
+        }
         let connection = self.read.acquire().await;
         let mut connection = connection.map_err(ControlError::store(CHECKING))?;
         require_intact(&mut connection, CHECK_ALL_PAGES.to_owned()).await?;
@@ -125,10 +123,8 @@ impl Database {
         let connection = self.read.acquire().await;
         let mut connection = connection.map_err(ControlError::store(CHECKING))?;
         // Cached pages would hide the damage.
-        sqlx::query("PRAGMA shrink_memory")
-            .execute(&mut *connection)
-            .await
-            .map_err(ControlError::store(CHECKING))?;
+        let shrunk = connection.script("PRAGMA shrink_memory").await;
+        shrunk.map_err(ControlError::store(CHECKING))?;
         require_intact_sign_in_tables(&mut connection).await
     }
 
@@ -137,41 +133,31 @@ impl Database {
         self.write.close().await;
     }
 
-    pub(crate) async fn execute(&self, doing: &'static str, statement: Statement) -> Result<()> {
+    pub(crate) async fn execute(&self, doing: &'static str, statement: Query) -> Result<()> {
         self.changes_row(doing, statement).await.map(|_| ())
     }
 
     /// Executes a statement that changes at most one row. Returns whether it changed one.
-    pub(crate) async fn changes_row(
-        &self,
-        doing: &'static str,
-        statement: Statement,
-    ) -> Result<bool> {
+    pub(crate) async fn changes_row(&self, doing: &'static str, statement: Query) -> Result<bool> {
         let done = statement.execute(&self.write).await;
-        done.map(|done| done.rows_affected() == 1)
+        done.map(|done| done == 1)
             .map_err(ControlError::store(doing))
     }
 
-    pub(crate) async fn row<T>(
+    pub(crate) async fn row<T: Send>(
         &self,
         doing: &'static str,
-        selection: Selection<'_, T>,
-    ) -> Result<Option<T>>
-    where
-        T: for<'r> FromRow<'r, SqliteRow> + Send + Unpin,
-    {
+        selection: Query<T>,
+    ) -> Result<Option<T>> {
         let row = selection.fetch_optional(&self.read).await;
         row.map_err(ControlError::store(doing))
     }
 
-    pub(crate) async fn rows<T>(
+    pub(crate) async fn rows<T: Send>(
         &self,
         doing: &'static str,
-        selection: Selection<'_, T>,
-    ) -> Result<Vec<T>>
-    where
-        T: for<'r> FromRow<'r, SqliteRow> + Send + Unpin,
-    {
+        selection: Query<T>,
+    ) -> Result<Vec<T>> {
         let rows = selection.fetch_all(&self.read).await;
         rows.map_err(ControlError::store(doing))
     }
@@ -180,24 +166,34 @@ impl Database {
     pub(crate) async fn documents<T>(
         &self,
         doing: &'static str,
-        selection: Selection<'_, (Json<T>,)>,
+        selection: Query<(Json<T>,)>,
     ) -> Result<Vec<T>>
     where
-        T: DeserializeOwned + Send + Unpin,
+        T: DeserializeOwned + Send,
     {
         let rows = self.rows(doing, selection).await?;
         Ok(rows.into_iter().map(|(Json(document),)| document).collect())
     }
 
     /// Begins a transaction that can write.
-    pub(crate) async fn begin(&self) -> sqlx::Result<Transaction<'static, Sqlite>> {
-        self.write.begin_with("BEGIN IMMEDIATE").await
+    pub(crate) async fn begin(&self) -> sqlx::Result<Transaction<'static>> {
+        self.write.begin().await
     }
 }
 
+/// `None` if the installation in `directory` uses SQLite.
+pub(crate) fn postgres_of(directory: &Path) -> Result<Option<Postgres>> {
+    Postgres::of(directory).map_err(ControlError::store("finding the database"))
+}
+
+async fn migrate(write: &Pool, doing: &'static str) -> Result<()> {
+    let migrated = async { SCHEMA.migrate(&mut write.acquire().await?).await };
+    migrated.await.map_err(ControlError::store(doing))
+}
+
 /// Runs one of SQLite's integrity checks.
-async fn require_intact(connection: &mut SqliteConnection, check: String) -> Result<()> {
-    let found = sqlx::query_scalar::<_, String>(sqlx::AssertSqlSafe(check))
+async fn require_intact(connection: &mut Connection, check: String) -> Result<()> {
+    let found = query_scalar::<String>(sqlx::AssertSqlSafe(check))
         .fetch_one(connection)
         .await
         .map_err(ControlError::store(CHECKING))?;
@@ -209,7 +205,7 @@ async fn require_intact(connection: &mut SqliteConnection, check: String) -> Res
 }
 
 /// Also compares the tables with their indexes, which the check of all pages does not.
-async fn require_intact_sign_in_tables(connection: &mut SqliteConnection) -> Result<()> {
+async fn require_intact_sign_in_tables(connection: &mut Connection) -> Result<()> {
     for table in SIGN_IN_TABLES {
         require_intact(connection, format!("PRAGMA integrity_check({table})")).await?;
     }
@@ -217,7 +213,15 @@ async fn require_intact_sign_in_tables(connection: &mut SqliteConnection) -> Res
 }
 
 /// A connection for a short read that neither creates nor migrates the store; `None` if there is none.
-pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<SqliteConnection>> {
+pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<Connection>> {
+    if let Some(postgres) = postgres_of(directory)? {
+        let connect = async {
+            let mut connection = postgres.connect().await?;
+            let has_tables = SCHEMA.version(&mut connection).await? > 0;
+            Ok(has_tables.then_some(connection))
+        };
+        return connect.await.map_err(ControlError::store(CONNECTING));
+    }
     let exists = |file: &Path| file.try_exists().map_err(ControlError::file(file));
     let file = directory.join(STORE_FILE);
     if !exists(&file)? {
@@ -226,13 +230,8 @@ pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<Sqli
     // Without a write-ahead file, no process has the store open. Even a reader would create that file
     // and leave it behind, unless it treats the store as immutable.
     let is_closed = !exists(&directory.join(WRITE_AHEAD_FILE))?;
-    let options = SqliteConnectOptions::new()
-        .filename(&file)
-        .read_only(true)
-        .immutable(is_closed)
-        .busy_timeout(BUSY_TIMEOUT);
-    let connection = SqliteConnection::connect_with(&options).await;
-    let mut connection = connection.map_err(ControlError::store("opening quorate.db"))?;
+    let connection = sqlite::connect(&sqlite::read_only(&file).immutable(is_closed)).await;
+    let mut connection = connection.map_err(ControlError::store(OPENING))?;
     require_intact(&mut connection, CHECK_ALL_PAGES.to_owned()).await?;
     require_intact_sign_in_tables(&mut connection).await?;
     Ok(Some(connection))
@@ -270,53 +269,30 @@ pub fn is_running(directory: &Path) -> std::io::Result<bool> {
     }
 }
 
-/// A value that is stored as JSON. sqlx has the same type, but its feature `json` adds the drivers of
-/// other databases to `Cargo.lock`.
-pub(crate) struct Json<T>(pub(crate) T);
-
-impl<T> Type<Sqlite> for Json<T> {
-    fn type_info() -> SqliteTypeInfo {
-        <str as Type<Sqlite>>::type_info()
-    }
-}
-
-impl<T: Serialize> Encode<'_, Sqlite> for Json<T> {
-    fn encode_by_ref(&self, buffer: &mut SqliteArgumentsBuffer) -> Result<IsNull, BoxDynError> {
-        Encode::<Sqlite>::encode(serde_json::to_string(&self.0)?, buffer)
-    }
-}
-
-impl<T: DeserializeOwned> Decode<'_, Sqlite> for Json<T> {
-    fn decode(value: SqliteValueRef<'_>) -> Result<Self, BoxDynError> {
-        let text = <&str as Decode<Sqlite>>::decode(value)?;
-        Ok(Self(serde_json::from_str(text)?))
-    }
-}
-
 /// Reads a column with a time in milliseconds since 1970.
-pub(crate) fn time(row: &SqliteRow, column: &str) -> sqlx::Result<Timestamp> {
-    row.try_get(column).map(Timestamp::from_unix_ms)
+pub(crate) fn time(row: &Row, column: &str) -> sqlx::Result<Timestamp> {
+    row.get(column).map(Timestamp::from_unix_ms)
 }
 
 /// Like [`time`], for a column that can be NULL.
-pub(crate) fn optional_time(row: &SqliteRow, column: &str) -> sqlx::Result<Option<Timestamp>> {
-    let time: Option<i64> = row.try_get(column)?;
+pub(crate) fn optional_time(row: &Row, column: &str) -> sqlx::Result<Option<Timestamp>> {
+    let time: Option<i64> = row.get(column)?;
     Ok(time.map(Timestamp::from_unix_ms))
 }
 
 /// Reads a column with JSON.
-pub(crate) fn json<T>(row: &SqliteRow, column: &str) -> sqlx::Result<T>
+pub(crate) fn json<T>(row: &Row, column: &str) -> sqlx::Result<T>
 where
     T: DeserializeOwned,
 {
-    row.try_get(column).map(|Json(value)| value)
+    row.get(column).map(|Json(value)| value)
 }
 
 /// Like [`json`], for a column that can be NULL.
-pub(crate) fn optional_json<T>(row: &SqliteRow, column: &str) -> sqlx::Result<Option<T>>
+pub(crate) fn optional_json<T>(row: &Row, column: &str) -> sqlx::Result<Option<T>>
 where
     T: DeserializeOwned,
 {
-    let value: Option<Json<T>> = row.try_get(column)?;
+    let value: Option<Json<T>> = row.get(column)?;
     Ok(value.map(|Json(value)| value))
 }

@@ -299,7 +299,7 @@ impl ControlError {
 
     /// Wraps an error of the store while `doing`, for `map_err`.
     pub(crate) fn store(doing: &'static str) -> impl FnOnce(sqlx::Error) -> Self {
-        move |source| match quorate_database::is_damage(&source) {
+        move |source| match quorate_database::sqlite::is_damage(&source) {
             true => Self::StoreDamaged {
                 found: source.to_string(),
             },

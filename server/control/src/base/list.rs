@@ -4,8 +4,9 @@
 //! of rows. So a user who sees no cluster, or only a quiet one, costs no more than any other.
 
 use quorate_audit_log::MAX_PAGE_SIZE;
+use quorate_database::{FromRow, Row, query_as};
 use quorate_domain::cluster::ClusterName;
-use sqlx::{AssertSqlSafe, FromRow, Row as _, sqlite::SqliteRow};
+use sqlx::AssertSqlSafe;
 
 use crate::{ControlError, Database, Json, Page, Result};
 
@@ -34,7 +35,7 @@ impl List {
         database: &Database,
         is_visible: impl Fn(&ClusterName) -> bool,
     ) -> Result<Vec<ClusterName>> {
-        let names = sqlx::query_as(AssertSqlSafe(self.clusters_sql()));
+        let names = query_as(AssertSqlSafe(self.clusters_sql()));
         let names: Vec<(String,)> = database.rows(self.doing, names).await?;
         let names = names.iter().map(|(name,)| ClusterName::from(name.as_str()));
         Ok(names.filter(is_visible).collect())
@@ -49,17 +50,19 @@ impl List {
         limit: u32,
     ) -> Result<Page<T>>
     where
-        T: for<'r> FromRow<'r, SqliteRow>,
+        T: FromRow,
     {
         let limit = limit.clamp(1, MAX_PAGE_SIZE);
         let read = async {
-            let rows = sqlx::query(AssertSqlSafe(self.page_sql()))
+            let rows = query_as::<Row>(AssertSqlSafe(self.page_sql()))
                 .bind(Json(clusters))
                 .bind(after.unwrap_or(START))
                 .bind(limit + 1)
                 .fetch_all(&database.read)
                 .await?;
-            let rows = Page::of(rows, limit, |row| row.get::<String, _>("id"));
+            let rows = Page::of(rows, limit, |row| {
+                row.get::<String>("id").unwrap_or_default()
+            });
             let items: sqlx::Result<Vec<T>> = rows.items.iter().map(T::from_row).collect();
             let next = rows.next;
             items.map(|items| Page { items, next })

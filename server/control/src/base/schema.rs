@@ -1,8 +1,16 @@
-//! The schema of `quorate.db`, as migrations in order. Never edit a released one.
+//! The tables of the store, as migrations in order. Never edit a released one.
 
-pub(super) const MIGRATIONS: &[&str] = &[
-    "CREATE TABLE probe (id INTEGER PRIMARY KEY, filling BLOB) STRICT;
+use quorate_database::{Migration, Schema};
 
+pub(crate) const SCHEMA: Schema = Schema {
+    name: "store",
+    migrations: &[Migration {
+        tables: TABLES,
+        guards: &[],
+    }],
+};
+
+const TABLES: &str = "
      CREATE TABLE accounts (
          id TEXT PRIMARY KEY,
          name TEXT NOT NULL UNIQUE,
@@ -59,9 +67,8 @@ pub(super) const MIGRATIONS: &[&str] = &[
          document TEXT NOT NULL,
          response TEXT,
          approval_request TEXT,
-         -- Checked first, so that an unreadable row does not fail the statement that removes it.
-         state TEXT AS (iif(json_valid(document), document ->> '$.state', NULL)) STORED,
-         intent_seq INTEGER AS (iif(json_valid(document), document ->> '$.intent_seq', NULL)) STORED
+         state TEXT,
+         intent_seq INTEGER
      ) STRICT;
      CREATE INDEX changes_by_cluster ON changes (cluster, id);
      CREATE INDEX changes_by_intent ON changes (cluster, intent_seq);
@@ -74,7 +81,7 @@ pub(super) const MIGRATIONS: &[&str] = &[
          digest TEXT NOT NULL,
          change TEXT NOT NULL REFERENCES changes (id) ON DELETE CASCADE,
          PRIMARY KEY (actor, key)
-     ) STRICT, WITHOUT ROWID;
+     ) STRICT;
      CREATE INDEX idempotency_by_change ON idempotency (change);
 
      CREATE TABLE events (
@@ -82,7 +89,7 @@ pub(super) const MIGRATIONS: &[&str] = &[
          cluster TEXT NOT NULL,
          kind TEXT NOT NULL,
          document TEXT NOT NULL,
-         at TEXT AS (iif(json_valid(document), document ->> '$.at', NULL)) STORED
+         at TEXT
      ) STRICT;
      CREATE INDEX events_by_cluster ON events (cluster, id, at, kind);
 
@@ -169,7 +176,7 @@ pub(super) const MIGRATIONS: &[&str] = &[
          person TEXT PRIMARY KEY,
          member_of TEXT NOT NULL,
          seen_at INTEGER NOT NULL
-     ) STRICT, WITHOUT ROWID;
+     ) STRICT;
 
      CREATE TABLE log_anchor (
          id INTEGER PRIMARY KEY CHECK (id = 1),
@@ -181,15 +188,14 @@ pub(super) const MIGRATIONS: &[&str] = &[
      CREATE TABLE notification_receivers (
          name TEXT PRIMARY KEY,
          state TEXT NOT NULL
-     ) STRICT, WITHOUT ROWID;
+     ) STRICT;
 
      CREATE TABLE policies (
          name TEXT PRIMARY KEY,
          state TEXT NOT NULL
-     ) STRICT, WITHOUT ROWID;
+     ) STRICT;
 
      CREATE TABLE schedules (
          name TEXT PRIMARY KEY,
          state TEXT NOT NULL
-     ) STRICT, WITHOUT ROWID;",
-];
+     ) STRICT;";

@@ -1,5 +1,6 @@
 //! Rows of changes, the slots of each cluster, and Idempotency-Keys.
 
+use quorate_database::{Executor, Query, query, query_as, signed};
 use quorate_domain::{
     cluster::ClusterName,
     job::{Change, ChangeId, ChangeState},
@@ -83,20 +84,21 @@ impl ChangeTable {
         {
             return Ok(used);
         }
-        sqlx::query(
-            "INSERT INTO changes (id, cluster, final, slot, document) VALUES (?, ?, 0, ?, ?)",
-        )
-        .bind(&change.id.0)
-        .bind(change.cluster.as_str())
-        .bind(match change.state {
-            ChangeState::WaitingApproval => waiting_slot(&change.id),
-            _ => slot(change),
-        })
-        .bind(Json(change))
-        .execute(&mut *transaction)
-        .await?;
+        let insert = query(
+            "INSERT INTO changes (document, state, intent_seq, id, cluster, final, slot)
+             VALUES (?, ?, ?, ?, ?, 0, ?)",
+        );
+        with_document(insert, change)
+            .bind(&change.id.0)
+            .bind(change.cluster.as_str())
+            .bind(match change.state {
+                ChangeState::WaitingApproval => waiting_slot(&change.id),
+                _ => slot(change),
+            })
+            .execute(&mut *transaction)
+            .await?;
         if let Some(key) = key {
-            sqlx::query("INSERT INTO idempotency (actor, key, digest, change) VALUES (?, ?, ?, ?)")
+            query("INSERT INTO idempotency (actor, key, digest, change) VALUES (?, ?, ?, ?)")
                 .bind(&key.actor)
                 .bind(&key.key)
                 .bind(&key.digest)
@@ -110,13 +112,13 @@ impl ChangeTable {
 
     /// Moves a change that waited for approval to its cluster's slot, if that is free.
     pub(crate) async fn take_slot(&self, change: &Change) -> Result<SlotResult> {
-        let taken = sqlx::query("UPDATE changes SET slot = ? WHERE id = ? AND final = 0")
+        let taken = query("UPDATE changes SET slot = ? WHERE id = ? AND final = 0")
             .bind(slot(change))
             .bind(&change.id.0)
             .execute(&self.0.write)
             .await;
         match taken {
-            Ok(taken) if taken.rows_affected() == 1 => Ok(SlotResult::Done),
+            Ok(taken) if taken == 1 => Ok(SlotResult::Done),
             Ok(_) => Err(ControlError::Internal {
                 doing: "saving a change",
             }),
@@ -126,7 +128,7 @@ impl ChangeTable {
 
     /// Moves a change that could not start back to its separate slot.
     pub(crate) async fn leave_slot(&self, change: &Change) -> Result<()> {
-        let update = sqlx::query("UPDATE changes SET slot = ? WHERE id = ? AND final = 0")
+        let update = query("UPDATE changes SET slot = ? WHERE id = ? AND final = 0")
             .bind(waiting_slot(&change.id))
             .bind(&change.id.0);
         let doing = "releasing the slot of a change";
@@ -141,7 +143,7 @@ impl ChangeTable {
     }
 
     pub(crate) async fn change_of_key(&self, actor: &str, key: &str) -> Result<Option<ChangeId>> {
-        let change = sqlx::query_as("SELECT change FROM idempotency WHERE actor = ? AND key = ?");
+        let change = query_as("SELECT change FROM idempotency WHERE actor = ? AND key = ?");
         let found = self
             .0
             .row("reading an Idempotency-Key", change.bind(actor).bind(key))
@@ -154,7 +156,7 @@ impl ChangeTable {
     pub(crate) async fn delete_old_keys(&self, moment: Timestamp) -> Result<()> {
         let hex = format!("{:012x}", moment.unix_ms().max(0));
         let (high, low) = hex.split_at(8);
-        let delete = sqlx::query(
+        let delete = query(
             "DELETE FROM idempotency WHERE change < ?
              AND (SELECT final FROM changes WHERE id = change) = 1",
         )
@@ -165,13 +167,15 @@ impl ChangeTable {
 
     /// Deletes a change whose intent could not be recorded: it never started.
     pub(crate) async fn delete(&self, id: &ChangeId) -> Result<()> {
-        let delete = sqlx::query("DELETE FROM changes WHERE id = ? AND final = 0").bind(&id.0);
+        let delete = query("DELETE FROM changes WHERE id = ? AND final = 0").bind(&id.0);
         self.0.execute("deleting a change", delete).await
     }
 
     pub(crate) async fn update(&self, change: &Change) -> Result<()> {
-        let update = sqlx::query("UPDATE changes SET document = ?, final = ? WHERE id = ?")
-            .bind(Json(change))
+        let update = query(
+            "UPDATE changes SET document = ?, state = ?, intent_seq = ?, final = ? WHERE id = ?",
+        );
+        let update = with_document(update, change)
             .bind(change.state.is_final())
             .bind(&change.id.0);
         self.0.execute("saving a change", update).await
@@ -179,7 +183,7 @@ impl ChangeTable {
 
     /// Saves the backend's response, in case Quorate crashes before it records the outcome.
     pub(crate) async fn save_response(&self, id: &ChangeId, response: &StepResponse) -> Result<()> {
-        let update = sqlx::query("UPDATE changes SET response = ? WHERE id = ?")
+        let update = query("UPDATE changes SET response = ? WHERE id = ?")
             .bind(Json(response))
             .bind(&id.0);
         self.0
@@ -188,14 +192,14 @@ impl ChangeTable {
     }
 
     pub(crate) async fn by_id(&self, id: &str) -> Result<Option<Change>> {
-        let change = sqlx::query_as("SELECT document FROM changes WHERE id = ?").bind(id);
+        let change = query_as("SELECT document FROM changes WHERE id = ?").bind(id);
         let found = self.0.row("reading a change", change).await?;
         Ok(found.map(|(Json(change),)| change))
     }
 
     /// Open changes with the response of their backend, oldest first.
     pub(crate) async fn open(&self) -> Result<Vec<(Change, Option<String>)>> {
-        let open = sqlx::query_as(
+        let open = query_as(
             "SELECT document, response FROM changes INDEXED BY one_open_change_per_slot
              WHERE final = 0 ORDER BY id",
         );
@@ -207,14 +211,14 @@ impl ChangeTable {
     /// The newest finished changes of all clusters, newest first.
     pub(crate) async fn newest(&self, limit: u32) -> Result<Vec<Change>> {
         let newest =
-            sqlx::query_as("SELECT document FROM changes WHERE final = 1 ORDER BY id DESC LIMIT ?")
+            query_as("SELECT document FROM changes WHERE final = 1 ORDER BY id DESC LIMIT ?")
                 .bind(limit);
         self.0.documents("listing changes", newest).await
     }
 
     /// Finished changes whose outcome is unknown.
     pub(crate) async fn unknown(&self) -> Result<Vec<Change>> {
-        let unknown = sqlx::query_as(
+        let unknown = query_as(
             "SELECT document FROM changes
              WHERE final = 1 AND state = 'unknown'",
         );
@@ -227,7 +231,7 @@ impl ChangeTable {
         cluster: &ClusterName,
         intent: u64,
     ) -> Result<Vec<Change>> {
-        let later = sqlx::query_as(
+        let later = query_as(
             "SELECT document FROM changes
              WHERE cluster = ? AND intent_seq > ?",
         )
@@ -242,12 +246,13 @@ impl ChangeTable {
         change: &Change,
         approval_request: &ApprovalRequest,
     ) -> Result<()> {
-        let update = sqlx::query(
-            "UPDATE changes SET document = ?, approval_request = ? WHERE id = ? AND final = 0",
-        )
-        .bind(Json(change))
-        .bind(Json(approval_request))
-        .bind(&change.id.0);
+        let update = query(
+            "UPDATE changes SET document = ?, state = ?, intent_seq = ?, approval_request = ?
+             WHERE id = ? AND final = 0",
+        );
+        let update = with_document(update, change)
+            .bind(Json(approval_request))
+            .bind(&change.id.0);
         if self.0.changes_row("saving an approval", update).await? {
             return Ok(());
         }
@@ -258,11 +263,17 @@ impl ChangeTable {
 
     /// `None` for a change that never needed approval.
     pub(crate) async fn approval_request(&self, id: &ChangeId) -> Result<Option<ApprovalRequest>> {
-        let request =
-            sqlx::query_as("SELECT approval_request FROM changes WHERE id = ?").bind(&id.0);
+        let request = query_as("SELECT approval_request FROM changes WHERE id = ?").bind(&id.0);
         let found: Option<(Option<Json<_>>,)> = self.0.row("reading an approval", request).await?;
         Ok(found.and_then(|(request,)| request).map(|Json(it)| it))
     }
+}
+
+/// Binds `document`, `state` and `intent_seq`.
+fn with_document(statement: Query, change: &Change) -> Query {
+    let state = serde_json::json!(change.state);
+    let statement = statement.bind(Json(change)).bind(state.as_str());
+    statement.bind(change.intent_seq.map(signed))
 }
 
 /// The database keeps one open change per slot.
@@ -275,11 +286,11 @@ fn busy(error: sqlx::Error) -> Result<SlotResult> {
 }
 
 async fn find_key(
-    read: impl sqlx::SqliteExecutor<'_>,
+    read: impl Executor<'_>,
     key: &IdempotencyKey,
 ) -> sqlx::Result<Option<SlotResult>> {
     let known: Option<(String, String)> =
-        sqlx::query_as("SELECT digest, change FROM idempotency WHERE actor = ? AND key = ?")
+        query_as("SELECT digest, change FROM idempotency WHERE actor = ? AND key = ?")
             .bind(&key.actor)
             .bind(&key.key)
             .fetch_optional(read)
@@ -293,6 +304,7 @@ async fn find_key(
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use quorate_database::{query, query_as};
     use quorate_domain::timestamp::Timestamp;
     use uuid::{NoContext, Uuid};
 
@@ -301,7 +313,7 @@ mod tests {
     #[tokio::test]
     async fn deletes_only_keys_of_old_finished_changes() {
         let directory = tempfile::tempdir().unwrap();
-        let table = super::ChangeTable(Database::open(directory.path()).await.unwrap());
+        let table = super::ChangeTable(Database::open(directory.path(), None).await.unwrap());
         let moment = 1_800_000_000_u64;
         for (key, seconds, ended) in [
             ("old and ended", moment - 60, true),
@@ -310,24 +322,22 @@ mod tests {
         ] {
             let at = uuid::Timestamp::from_unix(NoContext, seconds, 0);
             let id = Uuid::new_v7(at).to_string();
-            sqlx::query("INSERT INTO changes (id, cluster, final, slot, document) VALUES (?, 'blue', ?, 1, '{}')")
+            query("INSERT INTO changes (id, cluster, final, slot, document) VALUES (?, 'blue', ?, 1, '{}')")
                 .bind(&id)
                 .bind(ended)
                 .execute(&table.0.write)
                 .await
                 .unwrap();
-            sqlx::query(
-                "INSERT INTO idempotency (actor, key, digest, change) VALUES ('ada', ?, 'd', ?)",
-            )
-            .bind(key)
-            .bind(&id)
-            .execute(&table.0.write)
-            .await
-            .unwrap();
+            query("INSERT INTO idempotency (actor, key, digest, change) VALUES ('ada', ?, 'd', ?)")
+                .bind(key)
+                .bind(&id)
+                .execute(&table.0.write)
+                .await
+                .unwrap();
         }
         let moment = Timestamp::from_unix_ms(i64::try_from(moment * 1_000).unwrap());
         table.delete_old_keys(moment).await.unwrap();
-        let left: Vec<(String,)> = sqlx::query_as("SELECT key FROM idempotency ORDER BY key")
+        let left: Vec<(String,)> = query_as("SELECT key FROM idempotency ORDER BY key")
             .fetch_all(&table.0.read)
             .await
             .unwrap();

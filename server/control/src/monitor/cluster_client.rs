@@ -146,15 +146,16 @@ impl ClusterClient {
             action = step.action.verb().as_str(),
             "sending"
         );
-        match tokio::time::timeout(longest, self.driver.apply(step, place)).await {
-            Ok(applied) => applied,
-            Err(_late) => Applied::Unknown {
-                exchange: Exchange {
-                    sent: serde_json::to_value(step).unwrap_or(Value::Null),
-                    received: Value::Null,
-                },
-                text: format!("no response within {} s", longest.as_secs()),
-            },
-        }
+        let sending = intent.send(async { self.driver.apply(step, place).await });
+        let text = match tokio::time::timeout(longest, sending).await {
+            Ok(Some(applied)) => return applied,
+            Ok(None) => "this instance has lost its lock in the database".to_owned(),
+            Err(_late) => format!("no response within {} s", longest.as_secs()),
+        };
+        let exchange = Exchange {
+            sent: serde_json::to_value(step).unwrap_or(Value::Null),
+            received: Value::Null,
+        };
+        Applied::Unknown { exchange, text }
     }
 }

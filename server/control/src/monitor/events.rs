@@ -296,6 +296,7 @@ pub(crate) async fn write_queued(log: Weak<EventLog>, audit_log: Log, mut waitin
         let Some(log) = log.upgrade() else {
             return;
         };
+        log.table.0.until_reachable().await;
         let added = log.table.insert(&events).await;
         log.count_written(event_count(&events), added.is_ok());
         if let Err(error) = added {
@@ -368,6 +369,7 @@ mod tests {
             defragmentation: Vec::new(),
             role_mapping: None,
             configuration: None,
+            lock: None,
         };
         Control::start(settings).await.unwrap()
     }
@@ -383,7 +385,7 @@ mod tests {
     }
 
     async fn stored(directory: &Path) -> u64 {
-        let store = Database::open(directory).await.unwrap();
+        let store = Database::open(directory, None).await.unwrap();
         let last = EventTable(store.clone()).last_id().await.unwrap();
         store.close().await;
         last

@@ -150,6 +150,10 @@ impl Monitor {
     fn own_problems(&self) -> Vec<(Timestamp, LogFinding)> {
         let now = self.core.now();
         let mut findings = self.core.log.findings(now);
+        if !self.core.is_active() {
+            // The lost database is the one cause.
+            findings.clear();
+        }
         findings.extend(self.reserve.is_in_use().then(disk_full));
         findings.extend(self.core.files.findings());
         findings.extend(self.failing_receivers.findings());

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorate_audit_log::DeletionPermit;
-use quorate_database::signed;
+use quorate_database::{query, query_as, signed};
 use quorate_domain::{
     activity::{LaneState, RETENTION_MS, StateSample, add_sample, tolerance_history},
     cluster::ClusterName,
@@ -161,14 +161,15 @@ impl StateLog {
         let mut transaction = self.database.begin().await?;
         for (cluster, sample) in samples {
             // The clock may have been set back. One that is years behind must not delete all states.
-            sqlx::query("DELETE FROM cluster_states WHERE cluster = ? AND at > ? AND at <= ?")
+            query("DELETE FROM cluster_states WHERE cluster = ? AND at > ? AND at <= ?")
                 .bind(cluster.as_str())
                 .bind(sample.at.unix_ms())
                 .bind(sample.at.plus_ms(RETENTION_MS).unix_ms())
                 .execute(&mut *transaction)
                 .await?;
-            sqlx::query(
-                "INSERT INTO cluster_states (cluster, at, state, tolerates) VALUES (?, ?, ?, ?)",
+            query(
+                "INSERT INTO cluster_states (id, cluster, at, state, tolerates)
+                 VALUES ((SELECT COALESCE(MAX(id), 0) + 1 FROM cluster_states), ?, ?, ?, ?)",
             )
             .bind(cluster.as_str())
             .bind(sample.at.unix_ms())
@@ -179,17 +180,20 @@ impl StateLog {
         }
         // A poll may have ended after the caller read the clock.
         let at = samples.iter().fold(at, |at, (_, it)| at.max(it.at));
-        sqlx::query("INSERT OR REPLACE INTO heartbeat (id, at, has_stopped) VALUES (1, ?, ?)")
-            .bind(at.unix_ms())
-            .bind(has_stopped)
-            .execute(&mut *transaction)
-            .await?;
+        query(
+            "INSERT INTO heartbeat (id, at, has_stopped) VALUES (1, ?, ?)
+             ON CONFLICT (id) DO UPDATE SET at = excluded.at, has_stopped = excluded.has_stopped",
+        )
+        .bind(at.unix_ms())
+        .bind(has_stopped)
+        .execute(&mut *transaction)
+        .await?;
         transaction.commit().await
     }
 
     /// `None` before the first start.
     pub(super) async fn heartbeat(&self) -> Result<Option<Heartbeat>> {
-        let row = sqlx::query_as("SELECT at, has_stopped FROM heartbeat");
+        let row = query_as("SELECT at, has_stopped FROM heartbeat");
         let row: Option<(i64, bool)> = self.database.row(READING, row).await?;
         Ok(row.map(|(at, has_stopped)| (Timestamp::from_unix_ms(at), has_stopped)))
     }
@@ -201,7 +205,7 @@ impl StateLog {
         from: Timestamp,
         to: Timestamp,
     ) -> Result<BTreeMap<ClusterName, Vec<StateSample>>> {
-        let rows = sqlx::query_as(
+        let rows = query_as(
             "SELECT cluster, at, state, tolerates FROM cluster_states WHERE id IN (
                  SELECT (SELECT earlier.id FROM cluster_states AS earlier
                          WHERE earlier.cluster = names.value AND earlier.at <= ?2
@@ -234,14 +238,14 @@ impl StateLog {
 
     /// Deletes the states that have ended too long ago, and the oldest above `keep` of each cluster.
     pub(super) async fn delete_old(&self, permit: &DeletionPermit, keep: u64) -> Result<()> {
-        let delete = sqlx::query(
+        let delete = query(
             "DELETE FROM cluster_states WHERE id IN (
                  SELECT id FROM (
                      SELECT id, at, state, LAG(at) OVER newest_first AS ended,
                          ROW_NUMBER() OVER newest_first AS place
                      FROM cluster_states
                      WINDOW newest_first AS (PARTITION BY cluster ORDER BY at DESC, id DESC)
-                 ) WHERE place > ?2 OR ended < ?1 OR (at < ?1 AND state = ?3))",
+                 ) AS ranked WHERE place > ?2 OR ended < ?1 OR (at < ?1 AND state = ?3))",
         )
         .bind(permit.now().minus_ms(RETENTION_MS).unix_ms())
         .bind(signed(keep))

@@ -3,14 +3,13 @@
 use std::path::Path;
 
 use quorate_audit_log::DeletionPermit;
-use quorate_database::{signed, unsigned};
+use quorate_database::{FromRow, Row, query, query_as, query_scalar, signed, unsigned};
 use quorate_domain::{
     activity::{ActivityKind, ActivityQuery, RETENTION_MS},
     cluster::{ClusterName, Membership},
     event::Event,
     timestamp::Timestamp,
 };
-use sqlx::{Connection as _, FromRow, sqlite::SqliteRow};
 
 use super::watch::{PollSummary, SavedAddresses};
 use crate::{
@@ -29,8 +28,8 @@ pub(crate) struct SavedClusterState {
     pub(crate) addresses: Option<SavedAddresses>,
 }
 
-impl FromRow<'_, SqliteRow> for SavedClusterState {
-    fn from_row(row: &SqliteRow) -> sqlx::Result<Self> {
+impl FromRow for SavedClusterState {
+    fn from_row(row: &Row) -> sqlx::Result<Self> {
         Ok(Self {
             membership: optional_json(row, "membership")?,
             summary: optional_json(row, "summary")?,
@@ -48,7 +47,7 @@ pub(crate) async fn read_states(
     let mut states = Vec::new();
     if let Some(mut connection) = read_only_connection(data_dir).await? {
         for cluster in clusters {
-            let state: Option<SavedClusterState> = sqlx::query_as(SELECT_STATE)
+            let state: Option<SavedClusterState> = query_as(SELECT_STATE)
                 .bind(cluster.as_str())
                 .fetch_optional(&mut connection)
                 .await
@@ -65,7 +64,7 @@ pub(crate) struct ClusterTable(pub(crate) Database);
 
 impl ClusterTable {
     pub(crate) async fn state(&self, cluster: &ClusterName) -> Result<SavedClusterState> {
-        let state = sqlx::query_as(SELECT_STATE).bind(cluster.as_str());
+        let state = query_as(SELECT_STATE).bind(cluster.as_str());
         Ok(self.0.row(READING_STATE, state).await?.unwrap_or_default())
     }
 
@@ -75,12 +74,12 @@ impl ClusterTable {
         cluster: &ClusterName,
         state: &SavedClusterState,
     ) -> Result<()> {
-        let upsert = sqlx::query(
+        let upsert = query(
             "INSERT INTO clusters (cluster, membership, summary, addresses) VALUES (?, ?, ?, ?)
-             ON CONFLICT DO UPDATE SET
-                 membership = COALESCE(excluded.membership, membership),
-                 summary = COALESCE(excluded.summary, summary),
-                 addresses = COALESCE(excluded.addresses, addresses)",
+             ON CONFLICT (cluster) DO UPDATE SET
+                 membership = COALESCE(excluded.membership, clusters.membership),
+                 summary = COALESCE(excluded.summary, clusters.summary),
+                 addresses = COALESCE(excluded.addresses, clusters.addresses)",
         )
         .bind(cluster.as_str())
         .bind(state.membership.as_ref().map(Json))
@@ -103,13 +102,16 @@ impl EventTable {
             }
             let mut transaction = self.0.begin().await?;
             for event in events {
-                sqlx::query("INSERT INTO events (id, cluster, kind, document) VALUES (?, ?, ?, ?)")
-                    .bind(signed(event.id))
-                    .bind(event.cluster.as_str())
-                    .bind(event.what.activity_kind().as_str())
-                    .bind(Json(event))
-                    .execute(&mut *transaction)
-                    .await?;
+                query(
+                    "INSERT INTO events (id, cluster, kind, document, at) VALUES (?, ?, ?, ?, ?)",
+                )
+                .bind(signed(event.id))
+                .bind(event.cluster.as_str())
+                .bind(event.what.activity_kind().as_str())
+                .bind(Json(event))
+                .bind(event.at.to_string())
+                .execute(&mut *transaction)
+                .await?;
             }
             transaction.commit().await
         };
@@ -118,7 +120,7 @@ impl EventTable {
 
     /// Keeps the newest `keep` events of a cluster.
     pub(crate) async fn prune(&self, cluster: &ClusterName, keep: u32) -> Result<()> {
-        let delete = sqlx::query(
+        let delete = query(
             "DELETE FROM events WHERE cluster = ?1 AND id <= COALESCE(
                  (SELECT id FROM events WHERE cluster = ?1 ORDER BY id DESC LIMIT 1 OFFSET ?2), 0)",
         )
@@ -130,7 +132,7 @@ impl EventTable {
     /// Keeps the newest `keep` events of all groups of a program together.
     pub(crate) async fn prune_groups(&self, program: &str, keep: u32) -> Result<()> {
         // The range from `program/` to the end of all names `program/…`: `0` follows `/`.
-        let delete = sqlx::query(
+        let delete = query(
             "DELETE FROM events WHERE cluster > ?1 || '/' AND cluster < ?1 || '0' AND id <= COALESCE(
                  (SELECT id FROM events WHERE cluster > ?1 || '/' AND cluster < ?1 || '0'
                   ORDER BY id DESC LIMIT 1 OFFSET ?2), 0)",
@@ -144,7 +146,7 @@ impl EventTable {
     /// Deletes the events that are too old, and the oldest of those above `keep`. The last one stays,
     /// because the IDs continue from it after a restart.
     pub(crate) async fn delete_old(&self, permit: &DeletionPermit, keep: u64) -> Result<()> {
-        let delete = sqlx::query(
+        let delete = query(
             "DELETE FROM events WHERE id < (SELECT MAX(id) FROM events) AND (
                  id IN (SELECT id FROM events WHERE at < ?1)
                  OR id <= COALESCE((SELECT id FROM events ORDER BY id DESC LIMIT 1 OFFSET ?2), 0))",
@@ -156,11 +158,10 @@ impl EventTable {
 
     /// Newest first.
     pub(crate) async fn newest(&self, cluster: &ClusterName, limit: u32) -> Result<Vec<Event>> {
-        let newest = sqlx::query_as(
-            "SELECT document FROM events WHERE cluster = ? ORDER BY id DESC LIMIT ?",
-        )
-        .bind(cluster.as_str())
-        .bind(limit);
+        let newest =
+            query_as("SELECT document FROM events WHERE cluster = ? ORDER BY id DESC LIMIT ?")
+                .bind(cluster.as_str())
+                .bind(limit);
         self.0.documents("reading events", newest).await
     }
 
@@ -177,7 +178,7 @@ impl EventTable {
         };
         let before = query.after.and_then(|id| i64::try_from(id).ok());
         // Stored times have a fixed number of digits, so they sort as text.
-        let events = sqlx::query_as(
+        let events = query_as(
             "SELECT document FROM events WHERE id IN (
                  SELECT id FROM events INDEXED BY events_by_cluster
                  WHERE cluster IN (SELECT value FROM json_each(?1)) AND id < ?2
@@ -205,7 +206,7 @@ impl EventTable {
         limit: u32,
     ) -> Result<Vec<Event>> {
         // Stored times have a fixed number of digits, so they sort as text.
-        let events = sqlx::query_as(
+        let events = query_as(
             "SELECT document FROM events WHERE cluster = ?1 AND id > ?2
                  AND (?3 IS NULL OR at >= ?3)
                  AND (?4 IS NULL OR at <= ?4)
@@ -220,13 +221,13 @@ impl EventTable {
     }
 
     pub(crate) async fn last(&self) -> Result<Option<Event>> {
-        let last = sqlx::query_as("SELECT document FROM events ORDER BY id DESC LIMIT 1");
+        let last = query_as("SELECT document FROM events ORDER BY id DESC LIMIT 1");
         let events: Vec<Event> = self.0.documents("reading events", last).await?;
         Ok(events.into_iter().next())
     }
 
     pub(crate) async fn last_id(&self) -> Result<u64> {
-        sqlx::query_scalar::<_, i64>("SELECT COALESCE(MAX(id), 0) FROM events")
+        query_scalar::<i64>("SELECT COALESCE(MAX(id), 0) FROM events")
             .fetch_one(&self.0.read)
             .await
             .map(unsigned)

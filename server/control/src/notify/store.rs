@@ -1,5 +1,7 @@
 //! What each receiver of notifications knows: one row per receiver.
 
+use quorate_database::{query, query_as};
+
 use super::ReceiverState;
 use crate::{Database, Json, Result};
 
@@ -8,16 +10,17 @@ pub(crate) struct NotificationTable(pub(crate) Database);
 
 impl NotificationTable {
     pub(crate) async fn state(&self, receiver: &str) -> Result<Option<ReceiverState>> {
-        let state = sqlx::query_as("SELECT state FROM notification_receivers WHERE name = ?")
-            .bind(receiver);
+        let state =
+            query_as("SELECT state FROM notification_receivers WHERE name = ?").bind(receiver);
         let doing = "reading the state of a notification receiver";
         let row: Option<(Json<_>,)> = self.0.row(doing, state).await?;
         Ok(row.map(|(Json(state),)| state))
     }
 
     pub(crate) async fn save(&self, receiver: &str, state: &ReceiverState) -> Result<()> {
-        let replace = sqlx::query(
-            "INSERT OR REPLACE INTO notification_receivers (name, state) VALUES (?, ?)",
+        let replace = query(
+            "INSERT INTO notification_receivers (name, state) VALUES (?, ?)
+             ON CONFLICT (name) DO UPDATE SET state = excluded.state",
         )
         .bind(receiver)
         .bind(Json(state));
@@ -27,7 +30,7 @@ impl NotificationTable {
 
     /// Deletes the receivers that are no longer configured.
     pub(crate) async fn keep_only(&self, receivers: &[&str]) -> Result<()> {
-        let delete = sqlx::query(
+        let delete = query(
             "DELETE FROM notification_receivers WHERE name NOT IN (SELECT value FROM json_each(?))",
         )
         .bind(Json(receivers));

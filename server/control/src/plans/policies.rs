@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
+use quorate_database::query;
 use quorate_domain::{
     action::Verb,
     audit::{Actor, AuthMethod, EntryKind, Outcome, Source},
@@ -198,7 +199,10 @@ impl Policies {
             row.resumed = waiting.flatten().collect();
         }
         let seq = core.log.append(entry.clone()).await?.seq;
-        let replace = sqlx::query("INSERT OR REPLACE INTO policies (name, state) VALUES (?, ?)");
+        let replace = query(
+            "INSERT INTO policies (name, state) VALUES (?, ?)
+             ON CONFLICT (name) DO UPDATE SET state = excluded.state",
+        );
         let replace = replace.bind(name).bind(Json(&row));
         if let Err(error) = self
             .database

@@ -105,7 +105,8 @@ impl Plans {
             self.end(run, &requester, (PlanState::Cancelled, outcome), None)
                 .await?;
         }
-        if !before.state.is_active() || self.core.stopping.is_cancelled() {
+        if !before.state.is_active() || self.core.stopping.is_cancelled() || !self.core.is_active()
+        {
             return Ok(CHECK_EVERY * 3);
         }
         self.announce_if_automatic(&before);

@@ -1,6 +1,7 @@
 //! The rows of plans and of maintenance. Both tables have the same columns.
 
 use quorate_audit_log::Draft;
+use quorate_database::{query, query_as};
 use quorate_domain::{
     audit::{Actor, Source},
     cluster::ClusterName,
@@ -93,10 +94,11 @@ impl WorkTable {
             None => None,
         };
         let sql = format!(
-            "INSERT OR REPLACE INTO {} (id, cluster, open, document, requester) VALUES (?, ?, ?, ?, ?)",
+            "INSERT INTO {} (id, cluster, open, document, requester) VALUES (?1, ?2, ?3, ?4, ?5)
+             ON CONFLICT (id) DO UPDATE SET cluster = ?2, open = ?3, document = ?4, requester = ?5",
             self.list.table
         );
-        let replace = sqlx::query(AssertSqlSafe(sql))
+        let replace = query(AssertSqlSafe(sql))
             .bind(id)
             .bind(cluster.as_str())
             .bind(is_open)
@@ -112,32 +114,32 @@ impl WorkTable {
         saved
     }
 
-    pub(super) async fn by_id<T: DeserializeOwned + Send + Unpin + 'static>(
+    pub(super) async fn by_id<T: DeserializeOwned + Send + 'static>(
         &self,
         id: &str,
     ) -> Result<Option<T>> {
         let sql = format!("SELECT document FROM {} WHERE id = ?", self.list.table);
-        let query = sqlx::query_as(AssertSqlSafe(sql)).bind(id);
+        let query = query_as(AssertSqlSafe(sql)).bind(id);
         let found = self.database.row(self.list.doing, query).await?;
         Ok(found.map(|(Json(document),)| document))
     }
 
     /// Oldest first.
-    pub(super) async fn open<T: DeserializeOwned + Send + Unpin + 'static>(
+    pub(super) async fn open<T: DeserializeOwned + Send + 'static>(
         &self,
     ) -> Result<Vec<(T, Requester)>> {
         let table = self.list.table;
         let sql = format!("SELECT document, requester FROM {table} WHERE open = 1 ORDER BY id");
         let rows = self
             .database
-            .rows(self.list.doing, sqlx::query_as(AssertSqlSafe(sql)))
+            .rows(self.list.doing, query_as(AssertSqlSafe(sql)))
             .await?;
         let row = |(Json(document), Json(requester))| (document, requester);
         Ok(rows.into_iter().map(row).collect())
     }
 
     /// Newest first.
-    pub(super) async fn newest<T: DeserializeOwned + Send + Unpin + 'static>(
+    pub(super) async fn newest<T: DeserializeOwned + Send + 'static>(
         &self,
         cluster: &ClusterName,
         limit: u32,
@@ -149,7 +151,7 @@ impl WorkTable {
         Ok(page.map(|(Json(document),)| document).items)
     }
 
-    pub(super) async fn page<T: DeserializeOwned + Send + Unpin + 'static>(
+    pub(super) async fn page<T: DeserializeOwned + Send + 'static>(
         &self,
         monitor: &Monitor,
         operator: &Operator,

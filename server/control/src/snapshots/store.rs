@@ -5,13 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use quorate_database::{Query, query, query_as};
 use quorate_domain::{cluster::ClusterName, snapshots::RestoreTest};
 
 use super::{ScheduleState, restore_tests::with_test};
-use crate::{
-    ControlError, Database, Json, Result, Snapshot, SnapshotCopy,
-    base::{database::Statement, list::List},
-};
+use crate::{ControlError, Database, Json, Result, Snapshot, SnapshotCopy, base::list::List};
 
 #[derive(Clone)]
 pub(crate) struct SnapshotTable(pub(crate) Database);
@@ -23,83 +21,134 @@ pub(crate) const SNAPSHOTS: List = List {
     doing: "listing snapshots",
 };
 
+const SELECT_ONE: &str = "SELECT document, file FROM snapshots WHERE id = ?";
+
 /// For each cluster.
 const KEPT_RESTORE_TESTS: u32 = 100;
 
 pub(super) type Row = (Json<Snapshot>, Option<String>);
 
 /// The snapshot, with whether its file exists now.
-pub(super) fn with_file((Json(mut snapshot), file): Row) -> Snapshot {
-    snapshot.file = file.map(PathBuf::from);
+pub(super) fn with_file(row: Row) -> Snapshot {
+    let mut snapshot = with_path(row);
     snapshot.here = snapshot.file.as_deref().is_some_and(Path::is_file);
     snapshot
 }
 
-fn file_of(snapshot: &Snapshot) -> Option<String> {
-    snapshot.file.as_ref().map(|it| it.display().to_string())
+fn with_path((Json(mut snapshot), file): Row) -> Snapshot {
+    snapshot.file = file.map(PathBuf::from);
+    snapshot
 }
 
 impl SnapshotTable {
     /// Adds snapshots. One with the same ID is replaced only if it is foreign.
     pub(crate) async fn insert(&self, snapshots: &[Snapshot]) -> Result<()> {
-        let inserts = snapshots.iter().map(|snapshot| {
-            sqlx::query(
-                "INSERT INTO snapshots (id, cluster, file, document) VALUES (?, ?, ?, ?)
-                 ON CONFLICT (id) DO UPDATE
-                 SET cluster = excluded.cluster, file = excluded.file, document = excluded.document
-                 WHERE json_extract(document, '$.foreign')",
-            )
-            .bind(&snapshot.id)
-            .bind(snapshot.cluster.as_str())
-            .bind(file_of(snapshot))
-            .bind(Json(snapshot))
-        });
-        self.execute_all("adding snapshots", inserts.collect())
-            .await
+        self.edit_each(
+            "adding snapshots",
+            snapshots,
+            |it| &it.id,
+            |new, saved| saved.is_none_or(|it| it.foreign).then(|| new.clone()),
+        )
+        .await
     }
 
     /// Saves which file a snapshot has on this machine, and whether that is encrypted.
     pub(crate) async fn update_file(&self, snapshot: &Snapshot) -> Result<()> {
-        let update = sqlx::query(
-            "UPDATE snapshots SET file = ?, document = json_set(document, '$.encrypted', json(?))
-             WHERE id = ?",
+        let one = std::slice::from_ref(snapshot);
+        self.edit_each(
+            "updating a snapshot",
+            one,
+            |it| &it.id,
+            |new, saved| {
+                let (file, encrypted) = (new.file.clone(), new.encrypted.clone());
+                Some(Snapshot {
+                    encrypted,
+                    file,
+                    ..saved?
+                })
+            },
         )
-        .bind(file_of(snapshot))
-        .bind(Json(&snapshot.encrypted))
-        .bind(&snapshot.id);
-        self.0.execute("updating a snapshot", update).await
+        .await
     }
 
     /// Sets the copies of the snapshots with these IDs. Keeps those in other storages: one copy may be deleted
     /// while another one is still uploaded.
     pub(crate) async fn update_copies(&self, copies: &[(&str, SnapshotCopy)]) -> Result<()> {
-        let updates = copies.iter().map(|(id, copy)| {
-            sqlx::query(
-                "UPDATE snapshots SET document = json_set(document, coalesce((
-                     SELECT fullkey FROM json_each(document, '$.copies')
-                     WHERE json_extract(value, '$.storage') = ?
-                 ), '$.copies[#]'), json(?)) WHERE id = ?",
-            )
-            .bind(&copy.storage)
-            .bind(Json(copy))
-            .bind(*id)
-        });
-        self.execute_all("updating snapshots", updates.collect())
-            .await
+        self.edit_each(
+            "updating snapshots",
+            copies,
+            |it| it.0,
+            |(_, copy), saved| {
+                let mut saved = saved?;
+                match saved
+                    .copies
+                    .iter_mut()
+                    .find(|it| it.storage == copy.storage)
+                {
+                    Some(known) => known.clone_from(copy),
+                    None => saved.copies.push(copy.clone()),
+                }
+                Some(saved)
+            },
+        )
+        .await
     }
 
     pub(crate) async fn release(&self, cluster: &ClusterName, history: &str) -> Result<()> {
-        let update = sqlx::query(
-            "UPDATE snapshots SET document = json_set(document, '$.released', json('true'))
-             WHERE cluster = ? AND json_extract(document, '$.origin.history') = ?",
+        let mut snapshots = self.of_cluster(cluster).await?;
+        snapshots.retain(|it| it.origin.as_ref().is_some_and(|it| it.history == history));
+        self.edit_each(
+            "releasing snapshots",
+            &snapshots,
+            |it| &it.id,
+            |_, saved| {
+                Some(Snapshot {
+                    released: true,
+                    ..saved?
+                })
+            },
         )
-        .bind(cluster.as_str())
-        .bind(history);
-        self.0.execute("releasing snapshots", update).await
+        .await
+    }
+
+    /// Calls `edit` with each item and the saved snapshot of its `id`, and saves what it returns. All in one
+    /// transaction.
+    async fn edit_each<T: Sync>(
+        &self,
+        doing: &'static str,
+        items: &[T],
+        id: fn(&T) -> &str,
+        edit: fn(&T, Option<Snapshot>) -> Option<Snapshot>,
+    ) -> Result<()> {
+        if items.is_empty() {
+            return Ok(());
+        }
+        let write = async {
+            let mut transaction = self.0.begin().await?;
+            for item in items {
+                let saved = query_as(SELECT_ONE).bind(id(item));
+                let saved = saved.fetch_optional(&mut *transaction).await?;
+                let Some(snapshot) = edit(item, saved.map(with_path)) else {
+                    continue;
+                };
+                query(
+                    "INSERT INTO snapshots (id, cluster, file, document) VALUES (?1, ?2, ?3, ?4)
+                     ON CONFLICT (id) DO UPDATE SET cluster = ?2, file = ?3, document = ?4",
+                )
+                .bind(&snapshot.id)
+                .bind(snapshot.cluster.as_str())
+                .bind(snapshot.file.as_ref().map(|it| it.display().to_string()))
+                .bind(Json(&snapshot))
+                .execute(&mut *transaction)
+                .await?;
+            }
+            transaction.commit().await
+        };
+        write.await.map_err(ControlError::store(doing))
     }
 
     pub(crate) async fn delete(&self, ids: &[&str]) -> Result<()> {
-        let delete = |id: &&str| sqlx::query("DELETE FROM snapshots WHERE id = ?").bind(*id);
+        let delete = |id: &&str| query("DELETE FROM snapshots WHERE id = ?").bind(*id);
         let deletes = ids.iter().map(delete).collect();
         self.execute_all("deleting snapshots", deletes).await
     }
@@ -107,15 +156,17 @@ impl SnapshotTable {
     /// Deletes the oldest tests of the cluster, except for the last one that passed: no number of failures may
     /// hide which snapshot still works.
     pub(crate) async fn insert_restore_test(&self, test: &RestoreTest) -> Result<()> {
-        let insert =
-            sqlx::query("INSERT INTO restore_tests (cluster, passed, document) VALUES (?, ?, ?)")
-                .bind(test.cluster.as_str())
-                .bind(test.passed)
-                .bind(Json(test));
-        let delete = sqlx::query(
+        let insert = query(
+            "INSERT INTO restore_tests (id, cluster, passed, document)
+             VALUES ((SELECT COALESCE(MAX(id), 0) + 1 FROM restore_tests), ?, ?, ?)",
+        )
+        .bind(test.cluster.as_str())
+        .bind(test.passed)
+        .bind(Json(test));
+        let delete = query(
             "DELETE FROM restore_tests WHERE cluster = ?1
              AND id NOT IN (SELECT id FROM restore_tests WHERE cluster = ?1 ORDER BY id DESC LIMIT ?2)
-             AND id IS NOT (SELECT MAX(id) FROM restore_tests WHERE cluster = ?1 AND passed)",
+             AND id IS DISTINCT FROM (SELECT MAX(id) FROM restore_tests WHERE cluster = ?1 AND passed = 1)",
         )
         .bind(test.cluster.as_str())
         .bind(KEPT_RESTORE_TESTS);
@@ -126,12 +177,12 @@ impl SnapshotTable {
     /// The last one that was reported comes first, whatever the clock did.
     pub(crate) async fn restore_tests(&self, cluster: &ClusterName) -> Result<Vec<RestoreTest>> {
         let tests =
-            sqlx::query_as("SELECT document FROM restore_tests WHERE cluster = ? ORDER BY id DESC")
+            query_as("SELECT document FROM restore_tests WHERE cluster = ? ORDER BY id DESC")
                 .bind(cluster.as_str());
         self.0.documents("listing restore tests", tests).await
     }
 
-    async fn execute_all(&self, doing: &'static str, statements: Vec<Statement>) -> Result<()> {
+    async fn execute_all(&self, doing: &'static str, statements: Vec<Query>) -> Result<()> {
         if statements.is_empty() {
             return Ok(());
         }
@@ -147,10 +198,9 @@ impl SnapshotTable {
 
     /// All snapshots of one cluster, newest first. For work in the background, not for requests.
     pub(crate) async fn of_cluster(&self, cluster: &ClusterName) -> Result<Vec<Snapshot>> {
-        let snapshots = sqlx::query_as(
-            "SELECT document, file FROM snapshots WHERE cluster = ? ORDER BY id DESC",
-        )
-        .bind(cluster.as_str());
+        let snapshots =
+            query_as("SELECT document, file FROM snapshots WHERE cluster = ? ORDER BY id DESC")
+                .bind(cluster.as_str());
         let rows = self.0.rows("listing snapshots", snapshots).await?;
         let tests = self.restore_tests(cluster).await?;
         let snapshots = rows.into_iter().map(with_file);
@@ -159,7 +209,7 @@ impl SnapshotTable {
 
     /// The snapshots with a file on this machine, newest first.
     pub(crate) async fn with_files(&self) -> Result<Vec<Snapshot>> {
-        let snapshots = sqlx::query_as(
+        let snapshots = query_as(
             "SELECT document, file FROM snapshots WHERE file IS NOT NULL ORDER BY id DESC",
         );
         let rows = self.0.rows("listing snapshots", snapshots).await?;
@@ -167,7 +217,7 @@ impl SnapshotTable {
     }
 
     pub(crate) async fn by_id(&self, id: &str) -> Result<Option<Snapshot>> {
-        let snapshot = sqlx::query_as("SELECT document, file FROM snapshots WHERE id = ?").bind(id);
+        let snapshot = query_as(SELECT_ONE).bind(id);
         let row = self.0.row("reading a snapshot", snapshot).await?;
         Ok(row.map(with_file))
     }
@@ -179,7 +229,7 @@ pub(crate) struct ScheduleTable(pub(crate) Database);
 impl ScheduleTable {
     /// All states, by the name of the schedule.
     pub(crate) async fn load(&self) -> Result<BTreeMap<String, ScheduleState>> {
-        let states = sqlx::query_as("SELECT name, state FROM schedules");
+        let states = query_as("SELECT name, state FROM schedules");
         let rows: Vec<(String, Json<ScheduleState>)> = self
             .0
             .rows("reading the state of schedules", states)
@@ -191,9 +241,12 @@ impl ScheduleTable {
     }
 
     pub(crate) async fn save(&self, name: &str, state: &ScheduleState) -> Result<()> {
-        let replace = sqlx::query("INSERT OR REPLACE INTO schedules (name, state) VALUES (?, ?)")
-            .bind(name)
-            .bind(Json(state));
+        let replace = query(
+            "INSERT INTO schedules (name, state) VALUES (?, ?)
+             ON CONFLICT (name) DO UPDATE SET state = excluded.state",
+        )
+        .bind(name)
+        .bind(Json(state));
         let doing = "saving the state of a schedule";
         self.0.execute(doing, replace).await
     }
@@ -208,7 +261,7 @@ mod tests {
     #[tokio::test]
     async fn copies_are_updated_independently() {
         let directory = tempfile::tempdir().unwrap();
-        let table = &SnapshotTable(Database::open(directory.path()).await.unwrap());
+        let table = &SnapshotTable(Database::open(directory.path(), None).await.unwrap());
         let pending = |name: &str| SnapshotCopy::pending(name.to_owned());
         let mut expected = Snapshot {
             id: "1".to_owned(),

@@ -228,6 +228,7 @@ pub fn settings(directory: &std::path::Path, cluster: &Cluster) -> Settings {
 }
 
 pub fn settings_with(directory: &std::path::Path, driver: Arc<dyn Driver>) -> Settings {
+    quorate_test_support::postgres::attach_if_selected(directory);
     Settings {
         data_dir: directory.to_owned(),
         read_only: false,
@@ -257,6 +258,7 @@ pub fn settings_with(directory: &std::path::Path, driver: Arc<dyn Driver>) -> Se
         defragmentation: Vec::new(),
         role_mapping: None,
         configuration: None,
+        lock: None,
     }
 }
 

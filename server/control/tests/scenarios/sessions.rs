@@ -55,6 +55,7 @@ async fn console(data_dir: PathBuf, idle_ms: u64, absolute_ms: u64) -> Control {
         defragmentation: Vec::new(),
         role_mapping: None,
         configuration: None,
+        lock: None,
     })
     .await
     .unwrap()

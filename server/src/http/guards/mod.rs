@@ -4,6 +4,7 @@
 pub mod client;
 pub mod cross_site;
 pub mod headers;
+pub mod inactive;
 pub mod oversize;
 pub mod peer;
 pub mod problems;

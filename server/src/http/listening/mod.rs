@@ -91,11 +91,12 @@ impl Socket {
         Url::parse(&text).context("the listener's address")
     }
 
-    /// Serves until `closing` is cancelled, and open responses a little longer.
+    /// Serves until `closing` is cancelled, and open responses a little longer. `control` records rejected
+    /// client certificates.
     pub async fn serve(
         self,
         service: impl HttpService,
-        control: &Control,
+        control: Option<&Control>,
         open: &OpenConnections,
         closing: &CancellationToken,
     ) {
@@ -104,7 +105,7 @@ impl Socket {
                 serve(NoDelayListener(listener), plain, service, open, closing).await
             }
             Self::Tls(listener, _, certificates) => {
-                let tls = Tls::new(*certificates, control.clone());
+                let tls = Tls::new(*certificates, control.cloned());
                 let handshake = |stream, peer| tls.clone().handshake(stream, peer);
                 serve(NoDelayListener(listener), handshake, service, open, closing).await;
             }

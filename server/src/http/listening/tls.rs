@@ -167,11 +167,11 @@ fn certificates(key: &str, text: &[u8]) -> Result<Vec<CertificateDer<'static>>, 
 #[derive(Clone)]
 pub struct Tls {
     certificates: Arc<Mutex<ReloadingCertificates>>,
-    control: Control,
+    control: Option<Control>,
 }
 
 impl Tls {
-    pub fn new(certificates: ReloadingCertificates, control: Control) -> Self {
+    pub fn new(certificates: ReloadingCertificates, control: Option<Control>) -> Self {
         Self {
             certificates: Arc::new(Mutex::new(certificates)),
             control,
@@ -192,8 +192,10 @@ impl Tls {
                 Some((stream, peer))
             }
             Err(error) => {
-                if is_about_a_certificate(&error) {
-                    record_refusal(&self.control, peer.address).await;
+                if let Some(control) = &self.control
+                    && is_about_a_certificate(&error)
+                {
+                    record_refusal(control, peer.address).await;
                 }
                 None
             }

@@ -1,10 +1,10 @@
 //! Rows of accounts.
 
+use quorate_database::{Executor, FromRow, Row, query, query_as};
 use quorate_domain::{
     permission::{Grant, Permission, allows},
     timestamp::Timestamp,
 };
-use sqlx::{FromRow, Row as _, SqliteExecutor, sqlite::SqliteRow};
 
 use super::links;
 use crate::{
@@ -20,15 +20,15 @@ pub(crate) struct StoredAccount {
     pub(crate) password_set_at: Timestamp,
 }
 
-impl FromRow<'_, SqliteRow> for StoredAccount {
-    fn from_row(row: &SqliteRow) -> sqlx::Result<Self> {
-        let password: Option<String> = row.try_get("password")?;
+impl FromRow for StoredAccount {
+    fn from_row(row: &Row) -> sqlx::Result<Self> {
+        let password: Option<String> = row.get("password")?;
         Ok(Self {
             account: Account {
-                id: row.try_get("id")?,
-                name: row.try_get("name")?,
+                id: row.get("id")?,
+                name: row.get("name")?,
                 grants: json(row, "grants")?,
-                disabled: row.try_get("disabled")?,
+                disabled: row.get("disabled")?,
                 has_password: password.is_some(),
                 created_at: time(row, "created_at")?,
                 last_sign_in: optional_time(row, "last_sign_in")?,
@@ -44,17 +44,17 @@ pub(crate) struct AccountTable(pub(crate) Database);
 
 impl AccountTable {
     pub(crate) async fn list(&self) -> Result<Vec<StoredAccount>> {
-        let accounts = sqlx::query_as("SELECT * FROM accounts ORDER BY name");
+        let accounts = query_as("SELECT * FROM accounts ORDER BY name");
         self.0.rows("listing accounts", accounts).await
     }
 
     pub(crate) async fn by_id(&self, id: &str) -> Result<Option<StoredAccount>> {
-        let account = sqlx::query_as("SELECT * FROM accounts WHERE id = ?").bind(id);
+        let account = query_as("SELECT * FROM accounts WHERE id = ?").bind(id);
         self.0.row("reading an account", account).await
     }
 
     pub(crate) async fn by_name(&self, name: &str) -> Result<Option<StoredAccount>> {
-        let account = sqlx::query_as("SELECT * FROM accounts WHERE name = ?").bind(name);
+        let account = query_as("SELECT * FROM accounts WHERE name = ?").bind(name);
         self.0.row("reading an account", account).await
     }
 
@@ -75,7 +75,7 @@ impl AccountTable {
     ) -> Result<bool> {
         let write = async {
             let mut transaction = self.0.begin().await?;
-            let added = sqlx::query(
+            let added = query(
                 "INSERT INTO accounts (id, name, grants, disabled, created_at)
                  VALUES (?, ?, ?, 0, ?) ON CONFLICT DO NOTHING",
             )
@@ -85,7 +85,7 @@ impl AccountTable {
             .bind(account.created_at.unix_ms())
             .execute(&mut *transaction)
             .await?;
-            if added.rows_affected() == 0 {
+            if added == 0 {
                 return transaction.rollback().await.map(|()| false);
             }
             let (id, now) = (&account.id, account.created_at);
@@ -98,7 +98,7 @@ impl AccountTable {
     }
 
     pub(crate) async fn set_last_sign_in(&self, id: &str, now: Timestamp) -> Result<()> {
-        let update = sqlx::query("UPDATE accounts SET last_sign_in = ? WHERE id = ?")
+        let update = query("UPDATE accounts SET last_sign_in = ? WHERE id = ?")
             .bind(now.unix_ms())
             .bind(id);
         self.0.execute("saving the time of a sign-in", update).await
@@ -112,7 +112,7 @@ impl AccountTable {
             if !administers && !administrator_left(&mut *transaction, id).await? {
                 return transaction.rollback().await.map(|()| false);
             }
-            sqlx::query("UPDATE accounts SET grants = ? WHERE id = ?")
+            query("UPDATE accounts SET grants = ? WHERE id = ?")
                 .bind(Json(grants))
                 .bind(id)
                 .execute(&mut *transaction)
@@ -127,7 +127,7 @@ impl AccountTable {
     /// Restores an account from the audit log into an older store. Does not protect the last
     /// administrator: a command on Quorate's machine can create another one.
     pub(crate) async fn restore(&self, id: &str, grants: &[Grant], disabled: bool) -> Result<()> {
-        let update = sqlx::query("UPDATE accounts SET grants = ?, disabled = ? WHERE id = ?")
+        let update = query("UPDATE accounts SET grants = ?, disabled = ? WHERE id = ?")
             .bind(Json(grants))
             .bind(disabled)
             .bind(id);
@@ -142,13 +142,13 @@ impl AccountTable {
             if disabled && !administrator_left(&mut *transaction, id).await? {
                 return transaction.rollback().await.map(|()| false);
             }
-            sqlx::query("UPDATE accounts SET disabled = ? WHERE id = ?")
+            query("UPDATE accounts SET disabled = ? WHERE id = ?")
                 .bind(disabled)
                 .bind(id)
                 .execute(&mut *transaction)
                 .await?;
             if disabled {
-                sqlx::query("DELETE FROM sessions WHERE account = ?")
+                query("DELETE FROM sessions WHERE account = ?")
                     .bind(id)
                     .execute(&mut *transaction)
                     .await?;
@@ -163,7 +163,7 @@ impl AccountTable {
 
     /// Replaces only the hash, after the hashing parameters changed.
     pub(crate) async fn replace_password_hash(&self, id: &str, old: &str, new: &str) -> Result<()> {
-        let update = sqlx::query("UPDATE accounts SET password = ? WHERE id = ? AND password = ?")
+        let update = query("UPDATE accounts SET password = ? WHERE id = ? AND password = ?")
             .bind(new)
             .bind(id)
             .bind(old);
@@ -181,9 +181,9 @@ impl AccountTable {
     ) -> Result<bool> {
         let write = async {
             let mut transaction = self.0.begin().await?;
-            let set = sqlx::query(
+            let set = query(
                 "UPDATE accounts SET password = ?, password_set_at = ?
-                 WHERE id = ? AND password IS ? AND disabled = 0",
+                 WHERE id = ? AND password IS NOT DISTINCT FROM ? AND disabled = 0",
             )
             .bind(password)
             .bind(now.unix_ms())
@@ -191,10 +191,10 @@ impl AccountTable {
             .bind(former)
             .execute(&mut *transaction)
             .await?;
-            if set.rows_affected() == 0 {
+            if set == 0 {
                 return transaction.rollback().await.map(|()| false);
             }
-            sqlx::query("DELETE FROM sessions WHERE account = ? AND hash IS NOT ?")
+            query("DELETE FROM sessions WHERE account = ? AND hash IS DISTINCT FROM ?")
                 .bind(id)
                 .bind(keep)
                 .execute(&mut *transaction)
@@ -209,15 +209,15 @@ impl AccountTable {
 
     /// The owner needs a one-time link to sign in again.
     pub(crate) async fn clear_password(&self, id: &str) -> Result<()> {
-        let update = sqlx::query("UPDATE accounts SET password = NULL WHERE id = ?").bind(id);
+        let update = query("UPDATE accounts SET password = NULL WHERE id = ?").bind(id);
         self.0.execute("deleting an earlier password", update).await
     }
 }
 
 /// Whether an active administrator of everything exists besides this account. Also true if this
 /// account is not one.
-async fn administrator_left(read: impl SqliteExecutor<'_>, without: &str) -> sqlx::Result<bool> {
-    let accounts: Vec<StoredAccount> = sqlx::query_as("SELECT * FROM accounts WHERE disabled = 0")
+async fn administrator_left(read: impl Executor<'_>, without: &str) -> sqlx::Result<bool> {
+    let accounts: Vec<StoredAccount> = query_as("SELECT * FROM accounts WHERE disabled = 0")
         .fetch_all(read)
         .await?;
     let administers = |stored: &&StoredAccount| {

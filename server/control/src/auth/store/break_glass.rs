@@ -1,5 +1,6 @@
 //! Rows of emergency links. Used links stay, because the interface reports them.
 
+use quorate_database::{query, query_as};
 use quorate_domain::timestamp::Timestamp;
 
 use super::links::latest_expiry;
@@ -16,7 +17,7 @@ impl BreakGlassTable {
         by: &str,
         expires_at: Timestamp,
     ) -> Result<()> {
-        let insert = sqlx::query(
+        let insert = query(
             "INSERT INTO break_glass (hash, reason, made_by, expires_at) VALUES (?, ?, ?, ?)",
         )
         .bind(hash)
@@ -32,7 +33,7 @@ impl BreakGlassTable {
         hash: &str,
         now: Timestamp,
     ) -> Result<Option<(String, String)>> {
-        sqlx::query_as(
+        query_as(
             "UPDATE break_glass SET used_at = ?1
              WHERE hash = ?2 AND used_at IS NULL AND expires_at > ?1 AND expires_at <= ?3
              RETURNING made_by, reason",
@@ -50,7 +51,7 @@ impl BreakGlassTable {
         &self,
         since: Timestamp,
     ) -> Result<Option<(String, String, Timestamp)>> {
-        let newest = sqlx::query_as(
+        let newest = query_as(
             "SELECT made_by, reason, used_at FROM break_glass
              WHERE used_at > ? ORDER BY used_at DESC LIMIT 1",
         )

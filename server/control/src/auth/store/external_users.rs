@@ -1,5 +1,6 @@
 //! Groups of users who sign in through an external provider, as of their last sign-in.
 
+use quorate_database::{query, query_as};
 use quorate_domain::timestamp::Timestamp;
 
 use crate::{Database, Json, Result};
@@ -31,7 +32,7 @@ impl ExternalUserTable {
         if known.is_some_and(|(known, at)| known == groups && now.since(at) < SEEN_PRECISION_MS) {
             return Ok(());
         }
-        let upsert = sqlx::query(
+        let upsert = query(
             "INSERT INTO external_users (person, member_of, seen_at) VALUES (?, ?, ?)
              ON CONFLICT (person) DO UPDATE
              SET member_of = excluded.member_of, seen_at = excluded.seen_at",
@@ -44,8 +45,7 @@ impl ExternalUserTable {
 
     /// Deletes users who were last seen before this time.
     pub(crate) async fn delete_inactive(&self, before: Timestamp) -> Result<()> {
-        let delete =
-            sqlx::query("DELETE FROM external_users WHERE seen_at < ?").bind(before.unix_ms());
+        let delete = query("DELETE FROM external_users WHERE seen_at < ?").bind(before.unix_ms());
         self.0
             .execute("deleting the groups of a user", delete)
             .await
@@ -56,8 +56,8 @@ impl ExternalUserTable {
         doing: &'static str,
         person: &str,
     ) -> Result<Option<(Vec<String>, Timestamp)>> {
-        let row = sqlx::query_as("SELECT member_of, seen_at FROM external_users WHERE person = ?")
-            .bind(person);
+        let row =
+            query_as("SELECT member_of, seen_at FROM external_users WHERE person = ?").bind(person);
         let found = self.0.row(doing, row).await?;
         Ok(found.map(|(Json(groups), at)| (groups, Timestamp::from_unix_ms(at))))
     }

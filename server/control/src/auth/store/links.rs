@@ -2,8 +2,8 @@
 //! know a password that was set through it.
 
 use quorate_audit_log::DeletionPermit;
+use quorate_database::{Connection, FromRow, Row, query, query_as, query_scalar};
 use quorate_domain::timestamp::Timestamp;
-use sqlx::{FromRow, Row as _, SqliteConnection, sqlite::SqliteRow};
 
 use super::accounts::StoredAccount;
 use crate::{
@@ -21,11 +21,11 @@ pub(crate) struct UsedLink {
     pub(crate) used_at: Timestamp,
 }
 
-impl FromRow<'_, SqliteRow> for UsedLink {
-    fn from_row(row: &SqliteRow) -> sqlx::Result<Self> {
+impl FromRow for UsedLink {
+    fn from_row(row: &Row) -> sqlx::Result<Self> {
         Ok(Self {
-            account: row.try_get("account")?,
-            made_by: row.try_get("made_by")?,
+            account: row.get("account")?,
+            made_by: row.get("made_by")?,
             used_at: time(row, "used_at")?,
         })
     }
@@ -34,13 +34,13 @@ impl FromRow<'_, SqliteRow> for UsedLink {
 /// False if the account is disabled. `made_by` is the person who created the link; `None` for
 /// Quorate's own machine.
 pub(super) async fn insert(
-    connection: &mut SqliteConnection,
+    connection: &mut Connection,
     account: &str,
     hash: &str,
     made_by: Option<&str>,
     now: Timestamp,
 ) -> sqlx::Result<bool> {
-    sqlx::query(
+    query(
         "INSERT INTO links (hash, account, made_by, expires_at)
          SELECT ?, id, ?, ? FROM accounts WHERE id = ? AND disabled = 0",
     )
@@ -50,13 +50,13 @@ pub(super) async fn insert(
     .bind(account)
     .execute(connection)
     .await
-    .map(|added| added.rows_affected() == 1)
+    .map(|added| added == 1)
 }
 
 /// Invalidates all links of the account, both for signing in and for setting a password without the
 /// current one.
-pub(super) async fn end(connection: &mut SqliteConnection, account: &str) -> sqlx::Result<()> {
-    sqlx::query("UPDATE links SET expires_at = 0 WHERE account = ?")
+pub(super) async fn end(connection: &mut Connection, account: &str) -> sqlx::Result<()> {
+    query("UPDATE links SET expires_at = 0 WHERE account = ?")
         .bind(account)
         .execute(connection)
         .await
@@ -93,9 +93,8 @@ impl LinkTable {
 
     /// Deletes the links that no rule needs any more.
     pub(crate) async fn delete_old(&self, permit: &DeletionPermit) -> Result<()> {
-        let delete =
-            sqlx::query("DELETE FROM links WHERE MAX(expires_at, COALESCE(used_at, 0)) < ?")
-                .bind(permit.now().minus_ms(LINK_WAIT_LONGEST).unix_ms());
+        let delete = query("DELETE FROM links WHERE expires_at < ?1 AND COALESCE(used_at, 0) < ?1")
+            .bind(permit.now().minus_ms(LINK_WAIT_LONGEST).unix_ms());
         self.0.execute("deleting old one-time links", delete).await
     }
 
@@ -105,7 +104,7 @@ impl LinkTable {
         hash: &str,
         now: Timestamp,
     ) -> Result<Option<StoredAccount>> {
-        let account = sqlx::query_as(
+        let account = query_as(
             "SELECT accounts.* FROM links JOIN accounts ON accounts.id = links.account
              WHERE links.hash = ? AND links.used_at IS NULL AND links.expires_at > ?
                  AND links.expires_at <= ? AND accounts.disabled = 0",
@@ -118,7 +117,7 @@ impl LinkTable {
 
     /// True for exactly one caller.
     pub(crate) async fn use_up(&self, hash: &str, now: Timestamp) -> Result<bool> {
-        let update = sqlx::query(
+        let update = query(
             "UPDATE links SET used_at = ?2, expires_at = ?3
              WHERE hash = ?1 AND used_at IS NULL AND expires_at > ?2 AND expires_at <= ?4",
         )
@@ -131,7 +130,7 @@ impl LinkTable {
 
     /// Whether a link was recently used to sign in to the account and no password was set since.
     pub(crate) async fn has_recent_sign_in(&self, account: &str, now: Timestamp) -> Result<bool> {
-        sqlx::query_scalar(
+        query_scalar(
             "SELECT EXISTS (SELECT 1 FROM links
                  WHERE account = ? AND used_at IS NOT NULL AND expires_at > ? AND expires_at <= ?)",
         )
@@ -145,7 +144,7 @@ impl LinkTable {
 
     /// Sign-ins since `since` with links that other people created.
     pub(crate) async fn used_since(&self, since: Timestamp) -> Result<Vec<UsedLink>> {
-        let links = sqlx::query_as(
+        let links = query_as(
             "SELECT account, made_by, used_at FROM links
              WHERE used_at > ? AND made_by IS NOT NULL",
         )

@@ -1,8 +1,7 @@
 //! Rows of passkeys: public keys, owners, and signature counters.
 
-use quorate_database::{signed, unsigned};
+use quorate_database::{FromRow, Row, query, query_as, signed, unsigned};
 use quorate_domain::timestamp::Timestamp;
-use sqlx::{FromRow, Row as _, sqlite::SqliteRow};
 
 use crate::{
     Database, Result,
@@ -24,15 +23,15 @@ pub(crate) struct StoredPasskey {
     pub(crate) last_used: Option<Timestamp>,
 }
 
-impl FromRow<'_, SqliteRow> for StoredPasskey {
-    fn from_row(row: &SqliteRow) -> sqlx::Result<Self> {
-        let counter = unsigned(row.try_get("counter")?);
+impl FromRow for StoredPasskey {
+    fn from_row(row: &Row) -> sqlx::Result<Self> {
+        let counter = unsigned(row.get("counter")?);
         Ok(Self {
-            id: row.try_get("id")?,
-            credential: row.try_get("credential")?,
-            person: row.try_get("person")?,
-            name: row.try_get("name")?,
-            key: row.try_get("key")?,
+            id: row.get("id")?,
+            credential: row.get("credential")?,
+            person: row.get("person")?,
+            name: row.get("name")?,
+            key: row.get("key")?,
             counter: u32::try_from(counter).unwrap_or(u32::MAX),
             created_at: time(row, "created_at")?,
             last_used: optional_time(row, "last_used")?,
@@ -45,26 +44,25 @@ pub(crate) struct PasskeyTable(pub(crate) Database);
 
 impl PasskeyTable {
     pub(crate) async fn list(&self) -> Result<Vec<StoredPasskey>> {
-        let passkeys = sqlx::query_as("SELECT * FROM passkeys ORDER BY person, created_at, id");
+        let passkeys = query_as("SELECT * FROM passkeys ORDER BY person, created_at, id");
         self.0.rows("listing passkeys", passkeys).await
     }
 
     pub(crate) async fn of_person(&self, person: &str) -> Result<Vec<StoredPasskey>> {
-        let passkeys =
-            sqlx::query_as("SELECT * FROM passkeys WHERE person = ? ORDER BY created_at, id")
-                .bind(person);
+        let passkeys = query_as("SELECT * FROM passkeys WHERE person = ? ORDER BY created_at, id")
+            .bind(person);
         self.0.rows("listing passkeys", passkeys).await
     }
 
     pub(crate) async fn by_id(&self, id: &str) -> Result<Option<StoredPasskey>> {
-        let passkey = sqlx::query_as("SELECT * FROM passkeys WHERE id = ?").bind(id);
+        let passkey = query_as("SELECT * FROM passkeys WHERE id = ?").bind(id);
         self.0.row("reading a passkey", passkey).await
     }
 
     /// False if the key exists already, or the person has one of this name or already `max_keys`
     /// passkeys.
     pub(crate) async fn insert(&self, passkey: &StoredPasskey, max_keys: usize) -> Result<bool> {
-        let insert = sqlx::query(
+        let insert = query(
             "INSERT INTO passkeys (id, credential, person, name, key, counter, created_at)
              SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7
              WHERE (SELECT COUNT(*) FROM passkeys WHERE person = ?3) < ?8
@@ -84,8 +82,8 @@ impl PasskeyTable {
 
     /// False if it does not exist, or with `keep_one` if it is the person's last one.
     pub(crate) async fn delete(&self, id: &str, keep_one: bool) -> Result<bool> {
-        let delete = sqlx::query(
-            "DELETE FROM passkeys WHERE id = ?1 AND (NOT ?2 OR EXISTS (
+        let delete = query(
+            "DELETE FROM passkeys WHERE id = ?1 AND (?2 = 0 OR EXISTS (
                  SELECT 1 FROM passkeys AS other
                  WHERE other.person = passkeys.person AND other.id <> ?1))",
         )
@@ -102,13 +100,12 @@ impl PasskeyTable {
         counter: u32,
         now: Timestamp,
     ) -> Result<bool> {
-        let update = sqlx::query(
-            "UPDATE passkeys SET counter = ?, last_used = ? WHERE id = ? AND counter = ?",
-        )
-        .bind(i64::from(counter))
-        .bind(now.unix_ms())
-        .bind(id)
-        .bind(i64::from(before));
+        let update =
+            query("UPDATE passkeys SET counter = ?, last_used = ? WHERE id = ? AND counter = ?")
+                .bind(i64::from(counter))
+                .bind(now.unix_ms())
+                .bind(id)
+                .bind(i64::from(before));
         self.0
             .changes_row("saving the use of a passkey", update)
             .await

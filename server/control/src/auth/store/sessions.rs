@@ -1,7 +1,7 @@
 //! Rows of sessions, keyed by the SHA-256 of their IDs.
 
+use quorate_database::{FromRow, Row, query, query_as};
 use quorate_domain::timestamp::Timestamp;
-use sqlx::{FromRow, Row as _, sqlite::SqliteRow};
 
 use crate::{
     Database, Json, Result, SessionRecord,
@@ -15,16 +15,16 @@ pub(crate) struct StoredSession {
     pub(crate) last_seen: Timestamp,
 }
 
-impl FromRow<'_, SqliteRow> for StoredSession {
-    fn from_row(row: &SqliteRow) -> sqlx::Result<Self> {
+impl FromRow for StoredSession {
+    fn from_row(row: &Row) -> sqlx::Result<Self> {
         Ok(Self {
-            hash: row.try_get("hash")?,
+            hash: row.get("hash")?,
             record: SessionRecord {
-                account: row.try_get("account")?,
+                account: row.get("account")?,
                 data: json(row, "data")?,
                 expires_at: time(row, "expires_at")?,
-                peer: row.try_get("peer")?,
-                user_agent: row.try_get("user_agent")?,
+                peer: row.get("peer")?,
+                user_agent: row.get("user_agent")?,
             },
             created_at: time(row, "created_at")?,
             last_seen: time(row, "last_seen")?,
@@ -44,7 +44,7 @@ impl SessionTable {
         record: &SessionRecord,
         now: Timestamp,
     ) -> Result<bool> {
-        let insert = sqlx::query(
+        let insert = query(
             "INSERT INTO sessions
                  (hash, account, data, created_at, last_seen, expires_at, peer, user_agent)
              SELECT ?1, ?2, ?3, ?4, ?4, ?5, ?6, ?7
@@ -68,11 +68,11 @@ impl SessionTable {
         record: &SessionRecord,
         now: Timestamp,
     ) -> Result<bool> {
-        let update = sqlx::query(
-            "UPDATE sessions SET account = ?, data = ?, last_seen = ?,
-                 expires_at = MIN(expires_at, ?), peer = COALESCE(?, peer),
-                 user_agent = COALESCE(?, user_agent)
-             WHERE hash = ?",
+        let update = query(
+            "UPDATE sessions SET account = ?1, data = ?2, last_seen = ?3,
+                 expires_at = CASE WHEN expires_at < ?4 THEN expires_at ELSE ?4 END,
+                 peer = COALESCE(?5, peer), user_agent = COALESCE(?6, user_agent)
+             WHERE hash = ?7",
         )
         .bind(&record.account)
         .bind(Json(&record.data))
@@ -85,12 +85,12 @@ impl SessionTable {
     }
 
     pub(crate) async fn by_hash(&self, hash: &str) -> Result<Option<StoredSession>> {
-        let session = sqlx::query_as("SELECT * FROM sessions WHERE hash = ?").bind(hash);
+        let session = query_as("SELECT * FROM sessions WHERE hash = ?").bind(hash);
         self.0.row("reading a session", session).await
     }
 
     pub(crate) async fn set_last_seen(&self, hash: &str, now: Timestamp) -> Result<()> {
-        let update = sqlx::query("UPDATE sessions SET last_seen = ? WHERE hash = ?")
+        let update = query("UPDATE sessions SET last_seen = ? WHERE hash = ?")
             .bind(now.unix_ms())
             .bind(hash);
         self.0
@@ -100,13 +100,13 @@ impl SessionTable {
 
     /// False if the session does not exist.
     pub(crate) async fn delete(&self, hash: &str) -> Result<bool> {
-        let delete = sqlx::query("DELETE FROM sessions WHERE hash = ?").bind(hash);
+        let delete = query("DELETE FROM sessions WHERE hash = ?").bind(hash);
         self.0.changes_row("ending a session", delete).await
     }
 
     /// Signed-in sessions, most recently used first.
     pub(crate) async fn list(&self, account: Option<&str>) -> Result<Vec<StoredSession>> {
-        let sessions = sqlx::query_as(
+        let sessions = query_as(
             "SELECT * FROM sessions
              WHERE account IS NOT NULL AND (?1 IS NULL OR account = ?1)
              ORDER BY last_seen DESC",
@@ -122,7 +122,7 @@ impl SessionTable {
         last_seen_before: Timestamp,
         created_before: Timestamp,
     ) -> Result<()> {
-        let delete = sqlx::query(
+        let delete = query(
             "DELETE FROM sessions WHERE expires_at <= ? OR last_seen <= ? OR created_at <= ?",
         )
         .bind(now.unix_ms())

@@ -1,7 +1,7 @@
 //! Rows of API tokens, keyed by the SHA-256 of their secrets.
 
+use quorate_database::{FromRow, Row, query, query_as};
 use quorate_domain::timestamp::Timestamp;
-use sqlx::{FromRow, Row as _, sqlite::SqliteRow};
 
 use crate::{
     Database, Json, Result, Token,
@@ -16,12 +16,12 @@ pub(crate) struct StoredToken {
     pub(crate) emergency: Option<String>,
 }
 
-impl FromRow<'_, SqliteRow> for StoredToken {
-    fn from_row(row: &SqliteRow) -> sqlx::Result<Self> {
+impl FromRow for StoredToken {
+    fn from_row(row: &Row) -> sqlx::Result<Self> {
         Ok(Self {
             token: Token {
-                id: row.try_get("id")?,
-                name: row.try_get("name")?,
+                id: row.get("id")?,
+                name: row.get("name")?,
                 grants: json(row, "grants")?,
                 created_at: time(row, "created_at")?,
                 expires_at: time(row, "expires_at")?,
@@ -29,8 +29,8 @@ impl FromRow<'_, SqliteRow> for StoredToken {
                 revoked: optional_time(row, "revoked_at")?.is_some(),
                 cut: false,
             },
-            creator: row.try_get("creator")?,
-            emergency: row.try_get("emergency")?,
+            creator: row.get("creator")?,
+            emergency: row.get("emergency")?,
         })
     }
 }
@@ -41,7 +41,7 @@ pub(crate) struct TokenTable(pub(crate) Database);
 impl TokenTable {
     /// The tokens that are not revoked, by name: all, or those of one creator.
     pub(crate) async fn active(&self, creator: Option<&str>) -> Result<Vec<StoredToken>> {
-        let tokens = sqlx::query_as(
+        let tokens = query_as(
             "SELECT * FROM tokens INDEXED BY one_live_token_per_name
              WHERE revoked_at IS NULL AND (?1 IS NULL OR creator = ?1) ORDER BY name",
         )
@@ -55,7 +55,7 @@ impl TokenTable {
         creator: Option<&str>,
         limit: u32,
     ) -> Result<Vec<StoredToken>> {
-        let tokens = sqlx::query_as(
+        let tokens = query_as(
             "SELECT * FROM tokens WHERE revoked_at IS NOT NULL AND (?1 IS NULL OR creator = ?1)
              ORDER BY revoked_at DESC LIMIT ?2",
         )
@@ -65,13 +65,13 @@ impl TokenTable {
     }
 
     pub(crate) async fn by_hash(&self, hash: &str) -> Result<Option<StoredToken>> {
-        let token = sqlx::query_as("SELECT * FROM tokens WHERE hash = ?").bind(hash);
+        let token = query_as("SELECT * FROM tokens WHERE hash = ?").bind(hash);
         self.0.row("reading a token", token).await
     }
 
     /// A token by its ID, or the active one of this name.
     pub(crate) async fn by_id_or_name(&self, id_or_name: &str) -> Result<Option<StoredToken>> {
-        let token = sqlx::query_as(
+        let token = query_as(
             "SELECT * FROM tokens WHERE id = ?1 OR name = ?1
              ORDER BY id = ?1 DESC, revoked_at IS NOT NULL, created_at DESC LIMIT 1",
         )
@@ -82,7 +82,7 @@ impl TokenTable {
     /// False if an active token has this name.
     pub(crate) async fn insert(&self, stored: &StoredToken, hash: &str) -> Result<bool> {
         let token = &stored.token;
-        let insert = sqlx::query(
+        let insert = query(
             "INSERT INTO tokens
                  (id, name, hash, grants, creator, created_at, expires_at, emergency)
              VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING",
@@ -99,15 +99,14 @@ impl TokenTable {
     }
 
     pub(crate) async fn revoke(&self, id: &str, now: Timestamp) -> Result<()> {
-        let update =
-            sqlx::query("UPDATE tokens SET revoked_at = ? WHERE id = ? AND revoked_at IS NULL")
-                .bind(now.unix_ms())
-                .bind(id);
+        let update = query("UPDATE tokens SET revoked_at = ? WHERE id = ? AND revoked_at IS NULL")
+            .bind(now.unix_ms())
+            .bind(id);
         self.0.execute("revoking a token", update).await
     }
 
     pub(crate) async fn set_last_used(&self, id: &str, now: Timestamp) -> Result<()> {
-        let update = sqlx::query("UPDATE tokens SET last_used = ? WHERE id = ?")
+        let update = query("UPDATE tokens SET last_used = ? WHERE id = ?")
             .bind(now.unix_ms())
             .bind(id);
         self.0

@@ -6,6 +6,8 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
+use quorate_database::query;
+
 use super::*;
 use crate::{
     changes::store::{ChangeTable, ENDED},
@@ -24,10 +26,10 @@ struct Store {
 impl Store {
     async fn filled() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let mut database = Database::open(directory.path()).await.unwrap();
+        let mut database = Database::open(directory.path(), None).await.unwrap();
         // One connection for everything, so that one handler counts all steps.
         database.read = database.write.clone();
-        let snapshots = sqlx::query(
+        let snapshots = query(
             "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < ?)
              INSERT INTO snapshots (id, cluster, document)
              SELECT printf('%05d', n), iif(n = 1, 'quiet', 'busy-' || (n % 20)), json_object('n', n)
@@ -37,7 +39,7 @@ impl Store {
             .execute("filling", snapshots.bind(ROWS))
             .await
             .unwrap();
-        let changes = sqlx::query(
+        let changes = query(
             "INSERT INTO changes (id, cluster, final, slot, document)
              SELECT id, cluster, 1, 0, document FROM snapshots",
         );
@@ -46,7 +48,7 @@ impl Store {
         {
             let steps = Arc::clone(&steps);
             let mut connection = database.read.acquire().await.unwrap();
-            let mut handle = connection.lock_handle().await.unwrap();
+            let mut handle = connection.as_sqlite().unwrap().lock_handle().await.unwrap();
             handle.set_progress_handler(1, move || {
                 steps.fetch_add(1, Ordering::Relaxed);
                 true

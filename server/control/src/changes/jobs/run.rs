@@ -81,6 +81,10 @@ pub(super) async fn run(job: Job, operator: Operator, intent: Intent) -> Option<
             }
         }
     }
+    if !job.changes.core.is_active() {
+        let text = "Nothing was sent: this instance has lost its lock in the database.";
+        return Some(Ending::unsent(text));
+    }
     let (monitor, longest) = (&job.monitor, timeout + CALL_GRACE);
     let _claim = monitor.claim_effect(&step.action);
     let applied = match step.action {

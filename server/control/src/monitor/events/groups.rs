@@ -109,7 +109,7 @@ mod tests {
 
     async fn log() -> (tempfile::TempDir, EventTable, EventLog, StoreQueue) {
         let folder = tempfile::tempdir().unwrap();
-        let events = EventTable(Database::open(folder.path()).await.unwrap());
+        let events = EventTable(Database::open(folder.path(), None).await.unwrap());
         let program = ClusterName::from("many");
         let (log, waiting) = EventLog::load(events.clone(), std::iter::once(&program))
             .await

@@ -27,6 +27,7 @@ impl Maintenances {
         while let Some(lock) = self.lock_of(&id) {
             let requester = lock.lock().await;
             let pause = match self.current(&id) {
+                Some(_) if !self.core.is_active() => Ok(CHECK_RARELY),
                 Some(it) if it.is_granted() => {
                     self.await_return(it, &requester, &mut stability).await
                 }

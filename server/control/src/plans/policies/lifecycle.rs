@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_database::query_as;
 use quorate_domain::{
     cluster::ClusterName,
     plan::{Plan, PlanState},
@@ -17,7 +18,7 @@ const PAST_PLANS: u32 = 1_000;
 impl Policies {
     /// Reads the pauses, and the plans that still restrain policies.
     pub(crate) async fn load(&self) -> Result<()> {
-        let rows = sqlx::query_as("SELECT name, state FROM policies");
+        let rows = query_as("SELECT name, state FROM policies");
         let rows: Vec<(String, Json<SavedPolicy>)> = self
             .database
             .rows("reading the state of policies", rows)

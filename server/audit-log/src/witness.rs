@@ -1,0 +1,110 @@
+//! Reveals a PostgreSQL database that was put back. Log and store are restored together there, so each
+//! instance keeps the newest checkpoint that it has seen in a file of its own.
+
+use std::path::{Path, PathBuf};
+
+use quorate_database::Connection;
+
+use crate::{
+    LogError,
+    json_file::write_json,
+    keys::KeyFile,
+    shared::Shared,
+    tables::{
+        SCHEMA, acknowledgements,
+        checkpoints::{self, StoredCheckpoint},
+    },
+    tree,
+    trouble::Trouble,
+};
+
+const FILE: &str = "audit-checkpoint.json";
+
+pub(crate) struct Witness(PathBuf);
+
+impl Witness {
+    pub(crate) fn of(directory: &Path) -> Self {
+        Self(directory.join(FILE))
+    }
+
+    fn read(&self) -> Option<StoredCheckpoint> {
+        serde_json::from_slice(&std::fs::read(&self.0).ok()?).ok()
+    }
+
+    /// If this fails, an older checkpoint stays, which reveals less.
+    pub(crate) fn remember(&self, checkpoint: &StoredCheckpoint) {
+        if self.read().as_ref() != Some(checkpoint)
+            && let Err(error) = write_json(&self.0, checkpoint)
+        {
+            tracing::error!(%error, "{} cannot be written", self.0.display());
+        }
+    }
+
+    /// The remembered checkpoint, if the database lacks it and nobody has acknowledged that.
+    async fn missing(&self, connection: &mut Connection) -> sqlx::Result<Option<StoredCheckpoint>> {
+        let Some(known) = self.read() else {
+            return Ok(None);
+        };
+        let stored = checkpoints::of_size(&mut *connection, known.size).await?;
+        if stored.is_some_and(|stored| stored.covers_same_entries(&known.note)) {
+            return Ok(None);
+        }
+        // Another instance may have noticed the same restore by another checkpoint.
+        let all = acknowledgements::all(connection).await?;
+        let is_acknowledged = all
+            .iter()
+            .any(|it| it.covers(&known.note) || (it.incomplete && it.since >= known.time));
+        Ok((!is_acknowledged).then_some(known))
+    }
+
+    pub(crate) async fn report_restore(
+        &self,
+        connection: &mut Connection,
+        shared: &Shared,
+    ) -> sqlx::Result<()> {
+        if let Some(missing) = self.missing(connection).await? {
+            let trouble = Trouble::OlderDatabase {
+                signed: missing.size,
+            };
+            shared.report_tampering(&trouble, Some(missing.note));
+        }
+        Ok(())
+    }
+}
+
+/// What a standby does between its attempts to take the lock: remembers the newest checkpoint, and checks that
+/// it could sign the next one. Only reads the database.
+///
+/// # Errors
+/// `Invalid` if `audit.key` in `directory` is missing or does not belong to the log, `Read`.
+pub async fn follow_as_standby(
+    directory: &Path,
+    connection: &mut Connection,
+) -> Result<(), LogError> {
+    if SCHEMA.version(connection).await? == 0 {
+        return Ok(());
+    }
+    let Some(newest) = checkpoints::newest(&mut *connection).await? else {
+        return Ok(());
+    };
+    let known_keys = checkpoints::keys(&mut *connection).await?;
+    let keys = KeyFile::of(directory).read();
+    let signed = keys.and_then(|keys| tree::signed_by(&newest, &keys, &known_keys));
+    match signed {
+        // The active instance reports that, so it must not keep an instance from becoming active.
+        Err(Trouble::Changed { .. }) => return Ok(()),
+        Err(trouble) => {
+            let hint = format!(
+                "Copy audit.key from the other instance to {}.",
+                directory.display()
+            );
+            return Err(LogError::invalid(trouble.to_string(), hint));
+        }
+        Ok(_) => {}
+    }
+    let witness = Witness::of(directory);
+    if witness.missing(connection).await?.is_none() {
+        witness.remember(&newest);
+    }
+    Ok(())
+}

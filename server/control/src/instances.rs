@@ -1,0 +1,215 @@
+//! Which database an installation uses, and which of its instances is the active one.
+
+use std::{
+    fs::File,
+    path::{Path, PathBuf},
+};
+
+use quorate_audit_log::{AUDIT_FILE, STATE_FILES, follow_as_standby};
+use quorate_database::{
+    Connection, Lease, LeaseState, Postgres, SharedDatabase, StateFiles, private_directory, sqlite,
+};
+
+use crate::{
+    Control, ControlError, Result,
+    base::{
+        database::{self, CONNECTING, STORE_FILE},
+        schema::SCHEMA,
+    },
+};
+
+/// The folder in the data directory that keeps the files of SQLite after a move.
+const MOVED_FOLDER: &str = "moved-to-postgresql";
+
+/// The right to act for an installation: the lock of its data directory, and that in PostgreSQL.
+pub struct ServerLock {
+    pub(crate) file: File,
+    pub(crate) lease: Option<Lease>,
+}
+
+impl ServerLock {
+    pub(crate) async fn acquire(directory: &Path) -> Result<Self> {
+        let lock = Standby::new(directory)?.try_take_over().await?;
+        lock.ok_or_else(|| ControlError::AlreadyRunning {
+            path: "the database".to_owned(),
+        })
+    }
+
+    /// Await it after a start has failed: whether the database was lost meanwhile, so that another try may work.
+    pub fn is_lost(&self) -> impl Future<Output = bool> + use<> {
+        let lease = self.lease.clone();
+        async move {
+            match lease {
+                Some(lease) => !lease.is_valid() || lease.renew().await.is_err(),
+                None => false,
+            }
+        }
+    }
+}
+
+/// A server that is not the active instance yet. It only reads the database.
+pub struct Standby {
+    directory: PathBuf,
+    file: File,
+    connection: Option<Connection>,
+}
+
+impl Standby {
+    /// Locks the data directory.
+    ///
+    /// # Errors
+    /// `AlreadyRunning`, `File`.
+    pub fn new(directory: &Path) -> Result<Self> {
+        Ok(Self {
+            file: database::lock(directory)?,
+            directory: directory.to_owned(),
+            connection: None,
+        })
+    }
+
+    /// `None` while another instance is active. Takes some seconds if that one has just failed.
+    ///
+    /// # Errors
+    /// `Store` if the database cannot be used, `Invalid` without the signing key of its audit log.
+    pub async fn try_take_over(&mut self) -> Result<Option<ServerLock>> {
+        let mut lease = None;
+        if let Some(postgres) = database::postgres_of(&self.directory)? {
+            let mut connection = match self.connection.take() {
+                Some(connection) => connection,
+                None => postgres
+                    .connect()
+                    .await
+                    .map_err(ControlError::store(CONNECTING))?,
+            };
+            let following = follow_as_standby(&self.directory, &mut connection);
+            let followed = tokio::time::timeout(quorate_database::BUSY_TIMEOUT, following).await;
+            followed.map_err(|_| ControlError::store(CONNECTING)(sqlx::Error::PoolTimedOut))??;
+            match Lease::try_acquire(&postgres, connection)
+                .await
+                .map_err(ControlError::store(CONNECTING))?
+            {
+                Ok(acquired) => lease = Some(acquired),
+                Err(connection) => {
+                    self.connection = Some(connection);
+                    return Ok(None);
+                }
+            }
+        }
+        let file = self
+            .file
+            .try_clone()
+            .map_err(ControlError::file(&self.directory))?;
+        Ok(Some(ServerLock { file, lease }))
+    }
+}
+
+impl Control {
+    /// False while PostgreSQL cannot be used, or another instance may have taken over. Then this one only
+    /// polls and notifies.
+    #[must_use]
+    pub fn is_active(&self) -> bool {
+        self.core.is_active()
+    }
+
+    /// Waits until this server has to stop and start again as a standby: it had lost its lock in PostgreSQL,
+    /// and the database is back. Never returns with SQLite.
+    pub async fn lock_lost(&self) {
+        let Some(lease) = self.database.lease() else {
+            return std::future::pending().await;
+        };
+        lease.ended().await;
+        if lease.state() == LeaseState::Superseded {
+            // The next instance does not know which issues this one has reported.
+            self.notifications.wait_for_endings().await;
+        }
+    }
+}
+
+/// Makes the configured database that of the installation in `directory`; `None` is SQLite.
+///
+/// # Errors
+/// `Invalid` if the installation has its data in the other kind of database, `File`.
+pub fn select_database(directory: &Path, configured: Option<&Postgres>) -> Result<()> {
+    let shown = directory.display();
+    match configured {
+        None if Postgres::pointer(directory).exists() => Err(ControlError::invalid(
+            format!(
+                "the installation in {shown} uses PostgreSQL, but the configuration has no [database] table"
+            ),
+            "Set `database.url_file` again, or use another data directory for a new installation.",
+        )),
+        None => Ok(()),
+        Some(_) if directory.join(STORE_FILE).exists() => Err(ControlError::invalid(
+            format!(
+                "the configuration has a [database] table, but the installation in {shown} uses SQLite"
+            ),
+            "Stop Quorate, and run `quorate database move` to copy its data to PostgreSQL.",
+        )),
+        Some(postgres) => private_directory(directory)
+            .and_then(|()| postgres.attach(directory))
+            .map_err(ControlError::file(directory)),
+    }
+}
+
+/// Copies the store, the audit log and its state files from `directory` into an empty database, and makes that
+/// the database of the installation. Calls `report` with each table and the number of its rows. Returns the
+/// folder that keeps the files of SQLite.
+///
+/// # Errors
+/// `AlreadyRunning`, `Invalid`, `Store`, `File`.
+pub async fn move_to_postgres(
+    directory: &Path,
+    postgres: &Postgres,
+    report: impl FnMut(&str, u64) + Send,
+) -> Result<PathBuf> {
+    if !directory.join(STORE_FILE).exists() {
+        let what = format!(
+            "{} has no {STORE_FILE}, so there is nothing to move",
+            directory.display()
+        );
+        return Err(ControlError::invalid(
+            what,
+            "Start Quorate: it creates its tables itself.",
+        ));
+    }
+    let _lock = database::lock(directory)?;
+    let copy = async {
+        let mut sources = Vec::new();
+        for (schema, file) in [
+            (&SCHEMA, STORE_FILE),
+            (&quorate_audit_log::SCHEMA, AUDIT_FILE),
+        ] {
+            let options = sqlite::options(&directory.join(file)).create_if_missing(false);
+            sources.push((schema, sqlite::connect(&options).await?));
+        }
+        quorate_database::import(&mut sources, &mut postgres.connect().await?, report).await?;
+        for (_, source) in sources {
+            source.close().await?;
+        }
+        let shared = SharedDatabase::open(postgres, None).await?;
+        let (from, to) = (
+            StateFiles::new(directory, None),
+            StateFiles::new(directory, Some(shared)),
+        );
+        for name in STATE_FILES {
+            if let Some(content) = from.read(name).await? {
+                to.write(name, content).await?;
+            }
+        }
+        Ok(())
+    };
+    copy.await
+        .map_err(ControlError::store("moving to PostgreSQL"))?;
+    let folder = directory.join(MOVED_FOLDER);
+    let switch = || {
+        postgres.attach(directory)?;
+        private_directory(&folder)?;
+        let files = [AUDIT_FILE, STORE_FILE].into_iter().chain(STATE_FILES);
+        for name in files.filter(|name| directory.join(name).exists()) {
+            std::fs::rename(directory.join(name), folder.join(name))?;
+        }
+        File::open(directory)?.sync_all()
+    };
+    switch().map_err(ControlError::file(&folder))?;
+    Ok(folder)
+}

@@ -1,0 +1,305 @@
+//! The advisory lock that makes one instance the active one.
+//!
+//! PostgreSQL releases the lock when its connection ends, and the holder may not notice that. So the holder
+//! acts only for [`VALID_FOR`] after it began its last successful renewal, and a successor waits longer than
+//! that. A lease that was lost never becomes valid again.
+
+use std::{
+    future::poll_fn,
+    pin::pin,
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicI64, Ordering},
+    },
+    task::Poll,
+    time::Duration,
+};
+
+use rustix::time::{ClockId, clock_gettime};
+use sqlx::PgConnection;
+use tokio::sync::{Mutex, OwnedMutexGuard, watch};
+
+use super::{CONNECT_TIMEOUT, dialect, within};
+use crate::{Connection, Pool, Postgres, cause, misconfigured, pool::Source, query, query_scalar};
+
+const RENEW_EVERY: Duration = Duration::from_secs(2);
+const VALID_FOR: Duration = Duration::from_secs(4);
+/// The rest is for a request that the predecessor has sent at the last moment.
+const TAKEOVER_WAIT: Duration = Duration::from_secs(5);
+const RECONNECT_EVERY: Duration = Duration::from_millis(500);
+
+/// The server ends the connection of a holder that is frozen or cut off. The last two settings apply if
+/// that happens in the middle of a message.
+const SESSION_SETTINGS: &str = "SET idle_session_timeout = '6s';
+    SET idle_in_transaction_session_timeout = '6s';
+    SET tcp_user_timeout = '6s';
+    SET tcp_keepalives_idle = '2s'";
+const TRY_LOCK: &str = "SELECT pg_try_advisory_lock(1903521650, 1)";
+/// A pooler that shares its connections would run this in another session.
+const HOLDS_LOCK: &str = "SELECT EXISTS (SELECT 1 FROM pg_locks WHERE locktype = 'advisory'
+    AND classid = 1903521650 AND objid = 1 AND granted AND pid = pg_backend_pid())";
+
+/// The connection that holds the lock.
+#[derive(Default)]
+pub(crate) struct LockSession {
+    pub(crate) connection: Option<PgConnection>,
+    pub(crate) is_abandoned: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LeaseState {
+    Held,
+    /// The database cannot be used, for this reason. As far as is known, no other instance is active.
+    Lost(String),
+    /// The lock is back, and nobody had it meanwhile. The holder may save what it has, and must then start
+    /// again: it cannot know which of its last writes were committed.
+    Regained,
+    /// Another instance has been active, or the database was replaced.
+    Superseded,
+    Released,
+}
+
+/// Cheap to clone. It is renewed until it is released, or until the last clone is dropped.
+#[derive(Clone)]
+pub struct Lease(Arc<Holder>);
+
+struct Holder {
+    postgres: Postgres,
+    /// A random number for this time as the active instance.
+    term: i64,
+    session: Arc<Mutex<LockSession>>,
+    /// By [`uptime_ms`].
+    renewed_at: AtomicI64,
+    state: watch::Sender<LeaseState>,
+}
+
+/// Unlike `Instant`, it also counts while the machine is suspended.
+fn uptime_ms() -> i64 {
+    let now = clock_gettime(ClockId::Boottime);
+    now.tv_sec * 1_000 + now.tv_nsec / 1_000_000
+}
+
+impl Lease {
+    /// Takes the lock through `connection`, or returns that if another instance has it. Before it returns a
+    /// lease, it waits until a predecessor that did not stop in order can send nothing more.
+    ///
+    /// # Errors
+    /// An error of the database.
+    pub async fn try_acquire(
+        postgres: &Postgres,
+        mut connection: Connection,
+    ) -> sqlx::Result<Result<Self, Connection>> {
+        if !try_lock(&mut connection).await? {
+            return Ok(Err(connection));
+        }
+        let session = LockSession {
+            connection: connection.into_postgres(),
+            is_abandoned: false,
+        };
+        let lease = Self(Arc::new(Holder {
+            postgres: postgres.clone(),
+            term: rand::random(),
+            session: Arc::new(Mutex::new(session)),
+            renewed_at: AtomicI64::new(0),
+            state: watch::Sender::new(LeaseState::Held),
+        }));
+        let has_stopped = lease.begin_term().await?;
+        lease.renew().await?;
+        tokio::spawn(keep(Arc::downgrade(&lease.0)));
+        if !has_stopped {
+            let seconds = TAKEOVER_WAIT.as_secs();
+            tracing::warn!(
+                "taking over in {seconds} s, when the last active instance can send nothing more"
+            );
+            tokio::time::sleep(TAKEOVER_WAIT).await;
+        }
+        Ok(Ok(lease))
+    }
+
+    /// Returns whether the predecessor has stopped in order.
+    async fn begin_term(&self) -> sqlx::Result<bool> {
+        let mut transaction = self.pool().begin().await?;
+        dialect::prepare(&mut transaction).await?;
+        let before = query_scalar("DELETE FROM active_instance RETURNING has_stopped");
+        let has_stopped = before.fetch_optional(&mut *transaction).await?;
+        let insert = query("INSERT INTO active_instance (term, has_stopped) VALUES (?, 0)");
+        insert.bind(self.0.term).execute(&mut *transaction).await?;
+        transaction.commit().await?;
+        Ok(has_stopped.unwrap_or(true))
+    }
+
+    pub(crate) fn pool(&self) -> Pool {
+        Pool {
+            source: Source::Lock(self.clone()),
+            serializes_writes: true,
+        }
+    }
+
+    pub(crate) async fn session(&self) -> OwnedMutexGuard<LockSession> {
+        Arc::clone(&self.0.session).lock_owned().await
+    }
+
+    /// Whether no other instance can be acting now.
+    #[must_use]
+    pub fn is_valid(&self) -> bool {
+        let age = uptime_ms() - self.0.renewed_at.load(Ordering::Acquire);
+        u128::from(age.unsigned_abs()) < VALID_FOR.as_millis()
+            && *self.0.state.borrow() == LeaseState::Held
+    }
+
+    #[must_use]
+    pub fn state(&self) -> LeaseState {
+        self.0.state.borrow().clone()
+    }
+
+    /// Waits until the holder has to stop.
+    pub async fn ended(&self) {
+        let mut state = self.0.state.subscribe();
+        let has_ended = |it: &LeaseState| !matches!(it, LeaseState::Held | LeaseState::Lost(_));
+        let _sender_outlives_this = state.wait_for(has_ended).await;
+    }
+
+    /// Runs `work`, and checks the lease whenever it continues. So a process that was frozen at any of its
+    /// waits does not go on. `None` if it was dropped for that reason.
+    pub async fn while_valid<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut work = pin!(work);
+        poll_fn(|context| match self.is_valid() {
+            true => work.as_mut().poll(context).map(Some),
+            false => Poll::Ready(None),
+        })
+        .await
+    }
+
+    /// Lets a standby take over at once. Call it when nothing is being sent any more.
+    pub async fn release(&self) {
+        self.0.state.send_replace(LeaseState::Released);
+        let update = query("UPDATE active_instance SET has_stopped = 1 WHERE term = ?");
+        let pool = self.pool();
+        let released = within(RENEW_EVERY, async {
+            update.bind(self.0.term).execute(&pool).await?;
+            let mut connection = pool.acquire().await?;
+            let unlocked = connection.script("SELECT pg_advisory_unlock_all()").await;
+            connection.discard();
+            unlocked
+        });
+        if let Err(error) = released.await {
+            tracing::debug!(%error, "the lock ends with its connection");
+        }
+    }
+
+    /// Renews it now.
+    ///
+    /// # Errors
+    /// If the lock is lost.
+    pub async fn renew(&self) -> sqlx::Result<()> {
+        let mut connection = self.pool().acquire().await?;
+        let began = uptime_ms();
+        let renewed = within(VALID_FOR, async {
+            if !query_scalar::<bool>(HOLDS_LOCK)
+                .fetch_one(&mut connection)
+                .await?
+            {
+                return Err(misconfigured(
+                    "the session has lost its advisory lock. Connect without transaction pooling",
+                ));
+            }
+            match self.is_current_term(&mut connection).await? {
+                true => Ok(()),
+                false => Err(misconfigured("the database was replaced")),
+            }
+        });
+        let renewed = renewed.await;
+        match renewed {
+            Ok(()) => self.0.renewed_at.store(began, Ordering::Release),
+            Err(_) => connection.discard(),
+        }
+        renewed
+    }
+
+    async fn is_current_term(&self, connection: &mut Connection) -> sqlx::Result<bool> {
+        const UNDEFINED_TABLE: &str = "42P01";
+        let term = query_scalar("SELECT term FROM active_instance");
+        match term.fetch_optional(connection).await {
+            Err(sqlx::Error::Database(error))
+                if error.code().as_deref() == Some(UNDEFINED_TABLE) =>
+            {
+                Ok(false)
+            }
+            term => Ok(term? == Some(self.0.term)),
+        }
+    }
+
+    /// Finds out what became of the lock.
+    async fn reconnect(&self) -> sqlx::Result<LeaseState> {
+        let mut connection = self.0.postgres.connect().await?;
+        let has_lock = try_lock(&mut connection).await?;
+        if !within(CONNECT_TIMEOUT, self.is_current_term(&mut connection)).await? {
+            return Ok(LeaseState::Superseded);
+        }
+        if !has_lock {
+            // For example the former session, whose commit waits for a synchronous replica.
+            return Err(misconfigured(
+                "another session of the database still holds the lock",
+            ));
+        }
+        *self.session().await = LockSession {
+            connection: connection.into_postgres(),
+            is_abandoned: false,
+        };
+        Ok(LeaseState::Regained)
+    }
+}
+
+async fn try_lock(connection: &mut Connection) -> sqlx::Result<bool> {
+    // The settings come first, so that no session has the lock without them.
+    within(CONNECT_TIMEOUT, async {
+        connection.script(SESSION_SETTINGS).await?;
+        query_scalar(TRY_LOCK).fetch_one(connection).await
+    })
+    .await
+}
+
+/// Renews the lease. Once that fails, it reconnects until it knows who has the lock.
+async fn keep(holder: Weak<Holder>) {
+    let mut pause = RENEW_EVERY;
+    loop {
+        tokio::time::sleep(pause).await;
+        let Some(lease) = holder.upgrade().map(Lease) else {
+            return;
+        };
+        let before = lease.state();
+        let after = match before {
+            LeaseState::Held | LeaseState::Regained => lease.renew().await.map(|()| before.clone()),
+            LeaseState::Lost(_) => lease.reconnect().await,
+            LeaseState::Superseded | LeaseState::Released => return,
+        };
+        let after = after.unwrap_or_else(|error| LeaseState::Lost(cause(&error)));
+        pause = match after {
+            LeaseState::Lost(_) => RECONNECT_EVERY,
+            _ => RENEW_EVERY,
+        };
+        lease.0.state.send_if_modified(|state| {
+            // It may have been released meanwhile.
+            let is_new = *state == before && *state != after;
+            if is_new {
+                log(&after);
+                *state = after;
+            }
+            is_new
+        });
+    }
+}
+
+fn log(state: &LeaseState) {
+    match state {
+        LeaseState::Lost(cause) => {
+            tracing::error!(
+                cause,
+                "cannot use the database: changing nothing, but still polling and notifying"
+            );
+        }
+        LeaseState::Regained => tracing::warn!("the database is back"),
+        LeaseState::Superseded => tracing::warn!("another instance has taken over"),
+        LeaseState::Held | LeaseState::Released => {}
+    }
+}

@@ -1,0 +1,144 @@
+//! Tables as numbered migrations, written once for both databases.
+
+use crate::{Connection, misconfigured, postgres::dialect, query, query_scalar, signed};
+
+/// The tables of one crate.
+pub struct Schema {
+    /// Distinguishes the schemas that share a PostgreSQL database.
+    pub name: &'static str,
+    /// In order. Never edit a released one.
+    pub migrations: &'static [Migration],
+}
+
+pub struct Migration {
+    /// SQL for SQLite, with `STRICT` tables and the types `INTEGER`, `TEXT` and `BLOB`.
+    pub tables: &'static str,
+    pub guards: &'static [Guard],
+}
+
+/// A trigger that refuses a change.
+pub struct Guard {
+    pub name: &'static str,
+    /// `INSERT`, `UPDATE` or `DELETE`.
+    pub event: &'static str,
+    pub table: &'static str,
+    /// The condition on `OLD` or `NEW` under which it refuses.
+    pub when: &'static str,
+    pub message: &'static str,
+}
+
+impl Guard {
+    fn for_sqlite(&self) -> String {
+        let Self {
+            name,
+            event,
+            table,
+            when,
+            message,
+        } = self;
+        format!(
+            "CREATE TRIGGER {name} BEFORE {event} ON {table} WHEN {when}
+             BEGIN SELECT RAISE(ABORT, '{message}'); END;"
+        )
+    }
+}
+
+impl Schema {
+    /// Migrates the database to the current version in one transaction.
+    ///
+    /// # Errors
+    /// `Configuration` for a database of a newer version, or an error of the database.
+    pub async fn migrate(&self, connection: &mut Connection) -> sqlx::Result<()> {
+        let mut transaction = connection.begin().await?;
+        self.migrate_in(&mut transaction).await?;
+        transaction.commit().await
+    }
+
+    pub(crate) async fn migrate_in(&self, transaction: &mut Connection) -> sqlx::Result<()> {
+        let is_postgres = transaction.is_postgres();
+        if is_postgres {
+            dialect::prepare(transaction).await?;
+        }
+        let done = self.version(transaction).await?;
+        let done = usize::try_from(done).unwrap_or(usize::MAX);
+        let missing = self.migrations.get(done..);
+        let missing = missing.ok_or_else(|| {
+            misconfigured("the database was created by a newer version of Quorate")
+        })?;
+        if done == 0 && !is_postgres {
+            transaction.script(PROBE).await?;
+        }
+        for migration in missing {
+            let guards = migration.guards.iter();
+            let script = match is_postgres {
+                true => {
+                    dialect::tables(migration.tables)
+                        + &String::from_iter(guards.map(dialect::guard))
+                }
+                false => {
+                    migration.tables.to_owned() + &String::from_iter(guards.map(Guard::for_sqlite))
+                }
+            };
+            transaction.script(&script).await?;
+        }
+        match missing {
+            [] => Ok(()),
+            _ => self.set_version(transaction, self.migrations.len()).await,
+        }
+    }
+
+    /// The number of migrations that the database has.
+    ///
+    /// # Errors
+    /// An error of the database.
+    pub async fn version(&self, connection: &mut Connection) -> sqlx::Result<u64> {
+        let version = match connection.is_postgres() {
+            true if !dialect::is_prepared(connection).await? => return Ok(0),
+            true => {
+                query_scalar("SELECT version FROM schema_versions WHERE name = ?").bind(self.name)
+            }
+            false => query_scalar("PRAGMA user_version"),
+        };
+        Ok(version.fetch_optional(connection).await?.unwrap_or(0))
+    }
+
+    async fn set_version(&self, connection: &mut Connection, version: usize) -> sqlx::Result<()> {
+        if !connection.is_postgres() {
+            let pragma = format!("PRAGMA user_version = {version}");
+            return connection.script(&pragma).await;
+        }
+        let upsert = query(
+            "INSERT INTO schema_versions (name, version) VALUES (?, ?)
+             ON CONFLICT (name) DO UPDATE SET version = excluded.version",
+        );
+        let version = signed(version.try_into().unwrap_or(u64::MAX));
+        let upsert = upsert.bind(self.name).bind(version);
+        upsert.execute(connection).await.map(|_| ())
+    }
+
+    /// In order of their creation, so a table comes after those that it references.
+    pub(crate) fn tables(&self) -> Vec<&'static str> {
+        let scripts = self.migrations.iter().map(|it| it.tables);
+        let starts = scripts.flat_map(|it| it.split("CREATE TABLE ").skip(1));
+        starts.filter_map(|it| it.split(' ').next()).collect()
+    }
+
+    /// Keeps the rows of PostgreSQL's tables in others whose names start with `prefix`, and starts again
+    /// with empty ones.
+    ///
+    /// # Errors
+    /// An error of the database.
+    pub async fn set_aside(&self, connection: &mut Connection, prefix: &str) -> sqlx::Result<()> {
+        let mut transaction = connection.begin().await?;
+        for table in self.tables().into_iter().rev() {
+            let keep = format!("CREATE TABLE {prefix}{table} AS TABLE {table}; DROP TABLE {table}");
+            transaction.script(&keep).await?;
+        }
+        self.set_version(&mut transaction, 0).await?;
+        self.migrate_in(&mut transaction).await?;
+        transaction.commit().await
+    }
+}
+
+/// The table of [`crate::probe`].
+pub(crate) const PROBE: &str = "CREATE TABLE probe (filling BLOB) STRICT;";

@@ -1,0 +1,140 @@
+//! SQLite: files that are written durably, and that only their owner can access.
+
+use std::{path::Path, sync::Arc, time::Duration};
+
+use futures::TryStreamExt as _;
+use sqlx::{
+    Column as _, ConnectOptions as _, Either, Executor as _, Row as _, SqliteConnection,
+    TypeInfo as _, ValueRef as _,
+    sqlite::{
+        SqliteConnectOptions, SqliteError, SqliteJournalMode, SqlitePoolOptions, SqliteRow,
+        SqliteSynchronous,
+    },
+};
+
+use crate::{
+    BUSY_TIMEOUT, Connection, Pool, Reserve, Row, Value,
+    connection::Link,
+    pool::Source,
+    query::{RowSink, Statement},
+};
+
+const READERS: u32 = 4;
+
+/// Options of a connection that writes durably; creates the file if needed.
+#[must_use]
+pub fn options(file: &Path) -> SqliteConnectOptions {
+    SqliteConnectOptions::new()
+        .filename(file)
+        .create_if_missing(true)
+        .journal_mode(SqliteJournalMode::Wal)
+        .synchronous(SqliteSynchronous::Full)
+        .foreign_keys(true)
+        .busy_timeout(BUSY_TIMEOUT)
+}
+
+/// Options of a connection that only reads.
+#[must_use]
+pub fn read_only(file: &Path) -> SqliteConnectOptions {
+    SqliteConnectOptions::new()
+        .filename(file)
+        .read_only(true)
+        .busy_timeout(BUSY_TIMEOUT)
+}
+
+/// # Errors
+/// An error of the database.
+pub async fn connect(options: &SqliteConnectOptions) -> sqlx::Result<Connection> {
+    Ok(Connection::new(Link::Sqlite(options.connect().await?)))
+}
+
+/// One connection that writes. Before each write, it releases `reserve` if the disk is full.
+///
+/// # Errors
+/// An error of the database.
+pub async fn writer(file: &Path, reserve: Arc<Reserve>) -> sqlx::Result<Pool> {
+    let one = SqlitePoolOptions::new().max_connections(1);
+    let one = one.before_acquire(move |_, _| {
+        reserve.release_if_full();
+        Box::pin(async { Ok(true) })
+    });
+    pool(one, options(file)).await
+}
+
+/// Read-only connections. A connection is reopened when `is_current` reports that its file has been
+/// replaced since it was opened.
+///
+/// # Errors
+/// An error of the database.
+pub async fn readers(
+    file: &Path,
+    is_current: impl Fn(Duration) -> bool + Send + Sync + 'static,
+) -> sqlx::Result<Pool> {
+    let some = SqlitePoolOptions::new().max_connections(READERS);
+    let some = some.before_acquire(move |_, connection| {
+        let current = is_current(connection.age);
+        Box::pin(async move { Ok(current) })
+    });
+    pool(some, read_only(file)).await
+}
+
+async fn pool(pool: SqlitePoolOptions, options: SqliteConnectOptions) -> sqlx::Result<Pool> {
+    Ok(Pool {
+        source: Source::Sqlite(pool.connect_with(options).await?),
+        serializes_writes: false,
+    })
+}
+
+/// SQLite's primary result code; `None` for other errors.
+#[must_use]
+pub fn result_code(error: &sqlx::Error) -> Option<u32> {
+    let error = error.as_database_error()?;
+    error.try_downcast_ref::<SqliteError>()?;
+    error.code()?.parse::<u32>().ok().map(|code| code & 0xff)
+}
+
+/// Whether SQLite has found that the file is damaged or not a database.
+#[must_use]
+pub fn is_damage(error: &sqlx::Error) -> bool {
+    const CORRUPT: u32 = 11;
+    const NOT_A_DATABASE: u32 = 26;
+    matches!(result_code(error), Some(CORRUPT | NOT_A_DATABASE))
+}
+
+pub(crate) async fn run(
+    connection: &mut SqliteConnection,
+    statement: Statement,
+    sink: RowSink<'_>,
+) -> sqlx::Result<u64> {
+    let mut query = sqlx::query(statement.sql);
+    for value in statement.values {
+        query = match value {
+            Value::Integer(it) => query.bind(it),
+            Value::Text(it) => query.bind(it),
+            Value::Bytes(it) => query.bind(it),
+        };
+    }
+    let (mut results, mut names, mut changed) = (connection.fetch_many(query), None, 0);
+    while let Some(result) = results.try_next().await? {
+        match result {
+            Either::Left(done) => changed += done.rows_affected(),
+            Either::Right(row) => sink(Row::of(&row, &mut names, value)?)?,
+        }
+    }
+    Ok(changed)
+}
+
+fn value(row: &SqliteRow, index: usize) -> sqlx::Result<Value> {
+    let raw = row.try_get_raw(index)?;
+    let kind = match raw.is_null() {
+        true => row.try_column(index)?.type_info().clone(),
+        false => raw.type_info().into_owned(),
+    };
+    let bytes = || row.try_get_unchecked(index).map(Value::Bytes);
+    match kind.name() {
+        "BLOB" => bytes(),
+        // SQLite does not check that a text is UTF-8.
+        "TEXT" => row.try_get(index).map(Value::Text).or_else(|_| bytes()),
+        _ => row.try_get(index).map(Value::Integer),
+    }
+}

@@ -1,0 +1,57 @@
+//! Small documents that the next active instance needs too: files in the data directory, or rows in
+//! PostgreSQL.
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+use crate::{SharedDatabase, query, query_scalar, replace_file};
+
+#[derive(Clone)]
+pub struct StateFiles {
+    directory: PathBuf,
+    shared: Option<SharedDatabase>,
+}
+
+impl StateFiles {
+    #[must_use]
+    pub fn new(directory: &Path, shared: Option<SharedDatabase>) -> Self {
+        let directory = directory.to_owned();
+        Self { directory, shared }
+    }
+
+    /// `None` if it does not exist.
+    ///
+    /// # Errors
+    /// An error of the file system or of the database.
+    pub async fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
+        let Some(shared) = &self.shared else {
+            return match tokio::fs::read(self.directory.join(name)).await {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+                read => read.map(Some),
+            };
+        };
+        let select = query_scalar("SELECT content FROM state_files WHERE name = ?").bind(name);
+        let found = select.fetch_optional(&shared.read).await;
+        found.map_err(io::Error::other)
+    }
+
+    /// Replaces it atomically and durably.
+    ///
+    /// # Errors
+    /// An error of the file system or of the database.
+    pub async fn write(&self, name: &str, content: Vec<u8>) -> io::Result<()> {
+        let Some(shared) = &self.shared else {
+            let file = self.directory.join(name);
+            let write = move || replace_file(&file, content.as_slice());
+            return tokio::task::spawn_blocking(write).await?;
+        };
+        let upsert = query(
+            "INSERT INTO state_files (name, content) VALUES (?, ?)
+             ON CONFLICT (name) DO UPDATE SET content = excluded.content",
+        );
+        let written = upsert.bind(name).bind(content).execute(&shared.write);
+        written.await.map(|_| ()).map_err(io::Error::other)
+    }
+}

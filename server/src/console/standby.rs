@@ -1,0 +1,93 @@
+//! A server with PostgreSQL while it is not the active instance: alive, not ready, and trying to take the lock.
+
+use std::time::Duration;
+
+use axum::{Router, routing::get};
+use quorate_control::{ControlError, ServerLock, Standby};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use tower::{Layer as _, util::MapRequestLayer};
+
+use crate::{
+    configuration::Configuration,
+    http::{
+        guards::inactive,
+        health,
+        listening::{OpenConnections, Socket},
+        router,
+    },
+};
+
+const TRY_EVERY: Duration = Duration::from_millis(500);
+const OTHER_IS_ACTIVE: &str = "another instance is active";
+
+/// Returns the lock once this instance has it; `None` after `stop`. Calls `on_waiting` if it has to wait.
+///
+/// # Errors
+/// If the address is taken or the data directory cannot be used.
+pub async fn wait(
+    configuration: &Configuration,
+    on_waiting: fn(),
+    stop: &CancellationToken,
+) -> anyhow::Result<Option<ServerLock>> {
+    let mut standby = Standby::new(&configuration.data_dir)?;
+    let socket = Socket::bind(&configuration.listen, configuration.certificates.as_ref()).await?;
+    let (closing, open) = (
+        CancellationToken::new(),
+        OpenConnections::within_open_files(Vec::new()),
+    );
+    let can_take_over = watch::Sender::new(true);
+    let trying = async {
+        let mut logged = String::new();
+        loop {
+            let failure = match standby.try_take_over().await {
+                Ok(Some(lock)) => return lock,
+                Ok(None) => None,
+                Err(error) => Some(describe(error)),
+            };
+            can_take_over.send_replace(failure.is_none());
+            let why = failure.as_deref().unwrap_or(OTHER_IS_ACTIVE);
+            if why != logged {
+                match failure {
+                    Some(_) => tracing::error!("standby: cannot take over: {why}"),
+                    None => tracing::info!("standby: {why}"),
+                }
+                why.clone_into(&mut logged);
+                on_waiting();
+            }
+            tokio::time::sleep(TRY_EVERY).await;
+        }
+    };
+    let trying = async {
+        let lock = stop.run_until_cancelled(trying).await;
+        closing.cancel();
+        lock
+    };
+    let base = configuration
+        .external_url
+        .as_ref()
+        .map_or("", |it| it.path().trim_end_matches('/'));
+    let service = MapRequestLayer::new(router::strip_base_path(base))
+        .layer(routes(can_take_over.subscribe()));
+    let (lock, ()) = tokio::join!(trying, socket.serve(service, None, &open, &closing));
+    Ok(lock)
+}
+
+fn describe(error: ControlError) -> String {
+    match error {
+        ControlError::Invalid { what, hint } => format!("{what}. {hint}"),
+        ControlError::Store { source, .. } => quorate_control::database_cause(&source),
+        other => other.to_string(),
+    }
+}
+
+fn routes(can_take_over: watch::Receiver<bool>) -> Router {
+    let metrics = move || {
+        let can_take_over = *can_take_over.borrow();
+        async move { health::instance_metrics(false, can_take_over) }
+    };
+    Router::new()
+        .route("/healthz", get(health::alive))
+        .route("/metrics", get(metrics))
+        .fallback(inactive::standby)
+}

@@ -1,0 +1,63 @@
+//! Only the active instance answers requests. Another one may know an outdated state, and cannot check who asks.
+
+use axum::{
+    extract::{Request, State},
+    http::{HeaderValue, StatusCode, header},
+    middleware::Next,
+    response::{IntoResponse, Response},
+};
+use quorate_app::static_page;
+
+use super::problems::HttpError;
+use crate::http::{state::Console, static_pages};
+
+/// For the routes that need the database.
+pub async fn refuse(State(console): State<Console>, request: Request, next: Next) -> Response {
+    if console.control.is_active() {
+        return next.run(request).await;
+    }
+    let error = HttpError::new(
+        StatusCode::SERVICE_UNAVAILABLE,
+        "database-down",
+        "Quorate cannot use its database.",
+        "Nothing was done. Quorate still polls and notifies, and continues when PostgreSQL is back. Meanwhile, `quorate check` on its machine shows the state of the clusters.",
+    );
+    if !wants_page(&request) {
+        return try_again(error);
+    }
+    let frame = static_pages::frame(&console, request.headers());
+    let page = static_page::failure(&frame, "Database unavailable", &error.0, "/");
+    try_again(static_pages::html(
+        StatusCode::SERVICE_UNAVAILABLE,
+        &frame,
+        page,
+    ))
+}
+
+/// The response of a standby to every request.
+pub async fn standby(request: Request) -> Response {
+    let (title, hint) = (
+        "This instance of Quorate is a standby.",
+        "Nothing was done. Send requests to the instance whose /readyz responds with 200. If there is none, try again in a few seconds: Quorate's log shows what it waits for.",
+    );
+    let status = StatusCode::SERVICE_UNAVAILABLE;
+    match wants_page(&request) {
+        true => try_again((status, format!("{title}\n\n{hint}\n"))),
+        false => try_again(HttpError::new(status, "standby", title, hint).into_document("")),
+    }
+}
+
+fn wants_page(request: &Request) -> bool {
+    let accepted = request.headers().get(header::ACCEPT);
+    let accepted = accepted.and_then(|it| it.to_str().ok());
+    !request.uri().path().starts_with("/api/")
+        && accepted.is_some_and(|it| it.contains("text/html"))
+}
+
+fn try_again(response: impl IntoResponse) -> Response {
+    let mut response = response.into_response();
+    let headers = response.headers_mut();
+    headers.insert(header::RETRY_AFTER, HeaderValue::from_static("5"));
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response
+}
