@@ -118,7 +118,7 @@ impl ChangeTable {
             .execute(&self.0.write)
             .await;
         match taken {
-            Ok(taken) if taken == 1 => Ok(SlotResult::Done),
+            Ok(1) => Ok(SlotResult::Done),
             Ok(_) => Err(ControlError::Internal {
                 doing: "saving a change",
             }),
