@@ -3,6 +3,7 @@
 use std::{
     fs::File,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use quorate_audit_log::{AUDIT_FILE, STATE_FILES, follow_as_standby};
@@ -20,6 +21,9 @@ use crate::{
 
 /// The folder in the data directory that keeps the files of SQLite after a move.
 const MOVED_FOLDER: &str = "moved-to-postgresql";
+/// After an outage, the instance that was active gets the lock first: only then can it save the events and
+/// notifications of that time. Longer than one of its attempts to connect.
+const HEAD_START: Duration = Duration::from_secs(4);
 
 /// The right to act for an installation: the lock of its data directory, and that in PostgreSQL.
 pub struct ServerLock {
@@ -52,6 +56,7 @@ pub struct Standby {
     directory: PathBuf,
     file: File,
     connection: Option<Connection>,
+    has_tried: bool,
 }
 
 impl Standby {
@@ -64,6 +69,7 @@ impl Standby {
             file: database::lock(directory)?,
             directory: directory.to_owned(),
             connection: None,
+            has_tried: false,
         })
     }
 
@@ -76,10 +82,14 @@ impl Standby {
         if let Some(postgres) = database::postgres_of(&self.directory)? {
             let mut connection = match self.connection.take() {
                 Some(connection) => connection,
-                None => postgres
-                    .connect()
-                    .await
-                    .map_err(ControlError::store(CONNECTING))?,
+                None => {
+                    let is_reconnecting = std::mem::replace(&mut self.has_tried, true);
+                    let connected = postgres.connect().await;
+                    if is_reconnecting && connected.is_ok() {
+                        tokio::time::sleep(HEAD_START).await;
+                    }
+                    connected.map_err(ControlError::store(CONNECTING))?
+                }
             };
             let following = follow_as_standby(&self.directory, &mut connection);
             let followed = tokio::time::timeout(quorate_database::BUSY_TIMEOUT, following).await;
