@@ -9,6 +9,7 @@ mod attacks;
 mod bad_day;
 mod connect;
 mod etcd;
+mod failover;
 mod hashicorp_raft;
 mod login;
 mod maintenance;

@@ -6,7 +6,7 @@ mod crowd;
 mod drain;
 mod fleet;
 mod killed;
-mod received;
+pub mod received;
 mod reloaded;
 
 use std::{
