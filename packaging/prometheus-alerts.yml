@@ -2,6 +2,9 @@
 #
 # Prometheus sees the clusters only with an API token:
 #   sudo quorate token create prometheus --role viewer --expires 365d
+#
+# Scrape each instance at its own address. If the job has several installations, give the targets of each a
+# label "installation". Without it, the rules take them for an active instance and its standbys.
 groups:
   - name: quorate
     rules:
@@ -72,7 +75,7 @@ groups:
           description: "For example with its audit log, its disk or its notifications. The Issues page lists them."
 
       - alert: QuorateDown
-        expr: up{job="quorate"} == 0
+        expr: up{job="quorate"} == 0 unless on (job, installation) quorate_active == 1
         for: 2m
         labels:
           severity: critical
@@ -80,10 +83,32 @@ groups:
           summary: "Quorate on {{ $labels.instance }} is down or rejects the token of Prometheus"
           description: "Your clusters do not depend on Quorate, but nobody is notified of their issues."
 
+      - alert: QuorateNoActiveInstance
+        expr: max by (job, installation) (quorate_active) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No instance of Quorate is active"
+          description: "Nobody can sign in, and Prometheus sees no clusters. Check PostgreSQL, and the log of each instance."
+
+      - alert: QuorateNoStandby
+        expr: >-
+          sum by (job, installation) (quorate_can_be_active) == 1
+          and count by (job, installation) (up{job="quorate"}) > 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No standby of Quorate can take over"
+          description: "It is down, cannot use PostgreSQL, or lacks the current audit.key. Its log has the cause."
+
+      # Without its database, Quorate cannot check the token.
       - alert: QuorateClustersNotVisible
         expr: >-
           sum by (job, instance) (quorate_own_findings)
           unless sum by (job, instance) (quorate_cluster_verdict)
+          unless on (job, instance) quorate_active == 0
         for: 15m
         labels:
           severity: warning

@@ -151,3 +151,68 @@ tests:
             exp_annotations:
               summary: "Prometheus sees no clusters of Quorate on b"
               description: "Prometheus needs an API token with the role viewer. Without it, alerts about clusters never fire."
+
+  - name: an active instance and its standby
+    interval: 30s
+    input_series:
+      - series: 'up{job="quorate", installation="healthy", instance="a"}'
+        values: 1x40
+      - series: 'quorate_active{job="quorate", installation="healthy", instance="a"}'
+        values: 1x40
+      - series: 'quorate_can_be_active{job="quorate", installation="healthy", instance="a"}'
+        values: 1x40
+      - series: 'up{job="quorate", installation="healthy", instance="b"}'
+        values: 1x40
+      - series: 'quorate_active{job="quorate", installation="healthy", instance="b"}'
+        values: 0x40
+      - series: 'quorate_can_be_active{job="quorate", installation="healthy", instance="b"}'
+        values: 1x40
+      - series: 'up{job="quorate", installation="standby-down", instance="c"}'
+        values: 1x40
+      - series: 'quorate_active{job="quorate", installation="standby-down", instance="c"}'
+        values: 1x40
+      - series: 'quorate_can_be_active{job="quorate", installation="standby-down", instance="c"}'
+        values: 1x40
+      - series: 'up{job="quorate", installation="standby-down", instance="d"}'
+        values: 0x40
+      - series: 'up{job="quorate", installation="single", instance="e"}'
+        values: 1x40
+      - series: 'quorate_active{job="quorate", installation="single", instance="e"}'
+        values: 1x40
+      - series: 'quorate_can_be_active{job="quorate", installation="single", instance="e"}'
+        values: 1x40
+      - series: 'up{job="quorate", installation="database-down", instance="f"}'
+        values: 1x40
+      - series: 'quorate_active{job="quorate", installation="database-down", instance="f"}'
+        values: 0x40
+      - series: 'quorate_can_be_active{job="quorate", installation="database-down", instance="f"}'
+        values: 0x40
+      - series: 'up{job="quorate", installation="database-down", instance="g"}'
+        values: 1x40
+      - series: 'quorate_active{job="quorate", installation="database-down", instance="g"}'
+        values: 0x40
+      - series: 'quorate_can_be_active{job="quorate", installation="database-down", instance="g"}'
+        values: 0x40
+      - series: 'quorate_own_findings{job="quorate", installation="database-down", instance="f", severity="critical"}'
+        values: 1x40
+    alert_rule_test:
+      - alertname: QuorateNoActiveInstance
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { job: quorate, installation: database-down, severity: critical }
+            exp_annotations:
+              summary: "No instance of Quorate is active"
+              description: "Nobody can sign in, and Prometheus sees no clusters. Check PostgreSQL, and the log of each instance."
+      - alertname: QuorateNoStandby
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { job: quorate, installation: standby-down, severity: warning }
+            exp_annotations:
+              summary: "No standby of Quorate can take over"
+              description: "It is down, cannot use PostgreSQL, or lacks the current audit.key. Its log has the cause."
+      - alertname: QuorateDown
+        eval_time: 6m
+        exp_alerts: []
+      - alertname: QuorateClustersNotVisible
+        eval_time: 16m
+        exp_alerts: []

@@ -6,6 +6,7 @@ mod break_glass;
 mod check;
 mod connect;
 mod ctl;
+mod database;
 mod demo;
 pub mod exit;
 mod instance;
@@ -52,6 +53,8 @@ enum Command {
     Check(check::Check),
     /// Make the running server apply its configuration files, and show the result
     Reload(reload::Reload),
+    /// Move an installation to PostgreSQL
+    Database(database::Database),
     /// Test the receivers of notifications
     Notify(notify::Notify),
     /// Manage local accounts
@@ -90,6 +93,7 @@ pub fn run() -> Exit {
         Command::Connect(connect) => connect.run(),
         Command::Check(check) => check.run(),
         Command::Reload(reload) => reload.run(),
+        Command::Database(database) => database.run(),
         Command::Notify(notify) => notify.run(),
         Command::User(user) => user.run(),
         Command::Token(token) => token.run(),

@@ -172,7 +172,7 @@ impl Application {
         };
         let control = Control::start_with_copies(services, settings.copies)
             .await
-            .context("cannot open the data directory")?;
+            .context("cannot open Quorate's data")?;
         control.step_up.set_rules(StepUpRules {
             site: RelyingParty::of(&external),
             ..settings.step_up

@@ -73,12 +73,12 @@ pub fn sign_in_problem(code: &str) -> (&'static str, &'static str) {
         ),
         "audit-unavailable" => (
             "Nobody can sign in, because the audit log cannot be written.",
-            "Ask an administrator to check the disk of the Quorate server.",
+            "Ask an administrator to check the disk and the database of Quorate.",
         ),
         "malformed" => ("Name or password is missing.", "Fill in both fields."),
         "store-unavailable" => (
             "Nobody can sign in, because Quorate cannot use its database.",
-            "Ask an administrator to check the disk and the permissions of the data directory.",
+            "Ask an administrator to check the database and the data directory of Quorate.",
         ),
         _ => (
             "The sign-in failed.",

@@ -51,7 +51,7 @@ pub fn problem(code: &str) -> (&'static str, &'static str) {
         ),
         "audit-unavailable" => (
             "Nothing was done, because the audit log rejects new entries.",
-            "Ask an administrator to check the disk of the Quorate server.",
+            "Ask an administrator to check the disk and the database of Quorate.",
         ),
         "sign-on-denied" => (
             "Your provider rejected the sign-in.",

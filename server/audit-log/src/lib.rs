@@ -65,7 +65,7 @@ pub use intents::Intent;
 pub use log_findings::LogFinding;
 pub use tables::SCHEMA;
 pub use trouble::describe;
-pub use verification::{people, verify_log};
+pub use verification::{people, verify_connected_log, verify_log};
 pub use witness::follow_as_standby;
 
 use clock::Clock;

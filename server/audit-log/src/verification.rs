@@ -30,7 +30,7 @@ pub async fn verify_log(directory: &Path, known: TrustedInputs<'_>) -> Result<Re
     let mut connection = connect(directory).await?;
     // One transaction, so that concurrent writes are not read half.
     let mut reading_all = connection.begin_reading().await?;
-    let report = verify(&mut reading_all, known).await;
+    let report = verify_connected_log(&mut reading_all, known).await;
     drop(reading_all);
     let _closed_anyway = connection.close().await;
     report
@@ -61,7 +61,14 @@ pub(super) async fn connect(directory: &Path) -> Result<Connection, LogError> {
     connection.map_err(LogError::unavailable)
 }
 
-async fn verify(connection: &mut Connection, known: TrustedInputs<'_>) -> Result<Report, LogError> {
+/// Like [`verify_log`], for a database that nobody writes to meanwhile.
+///
+/// # Errors
+/// Those of [`verify_log`].
+pub async fn verify_connected_log(
+    connection: &mut Connection,
+    known: TrustedInputs<'_>,
+) -> Result<Report, LogError> {
     let newest = checkpoints::newest(&mut *connection).await?;
     let damaged = |size| move |_| LogError::from(Trouble::Changed { size });
     let own = checkpoints::keys(&mut *connection).await?;

@@ -88,7 +88,7 @@ fn capitalized(text: &str) -> String {
 }
 
 /// Recorded actions with their labels. Without an English label, the recorded name is readable.
-pub const ACTIONS: [(&str, &str, &str); 85] = [
+pub const ACTIONS: [(&str, &str, &str); 86] = [
     ("add_learner", "", "添加学习成员"),
     ("promote", "", "提升为投票成员"),
     ("demote", "", "降为学习成员"),
@@ -170,6 +170,11 @@ pub const ACTIONS: [(&str, &str, &str); 85] = [
         "configuration_reloaded",
         "Configuration reloaded",
         "重新加载配置",
+    ),
+    (
+        "database_moved",
+        "Data moved to PostgreSQL",
+        "数据迁移至 PostgreSQL",
     ),
     ("clock_set", "Clock changed", "时钟被调整"),
     ("approval_requested", "", "请求批准"),

@@ -27,10 +27,11 @@ use store::ChangeTable;
 /// What a change that takes a snapshot needs from the code that keeps snapshots.
 #[async_trait]
 pub(crate) trait SnapshotKeeper: Send + Sync {
-    /// Checks the storages that a request names.
+    /// Checks the storages that a request names, and that there is one if it is needed.
     fn check_storage(&self, names: &[String], monitor: &ClusterMonitor) -> Result<()>;
 
-    /// The storages that receive a copy: the requested ones, or those of the cluster's schedules.
+    /// The storages that receive a copy: the requested ones, or those of the cluster's schedules. If there is
+    /// none and one is needed, the first.
     fn storages(&self, cluster: Scope<'_>, requested: Option<&[String]>) -> Vec<String>;
 
     /// The keys that snapshots of the cluster are encrypted to now.

@@ -6,21 +6,14 @@ use std::{
     time::Duration,
 };
 
-use quorate_audit_log::{AUDIT_FILE, STATE_FILES, follow_as_standby};
-use quorate_database::{
-    Connection, Lease, LeaseState, Postgres, SharedDatabase, StateFiles, private_directory, sqlite,
-};
+use quorate_audit_log::follow_as_standby;
+use quorate_database::{Connection, Lease, LeaseState, Postgres, private_directory};
 
 use crate::{
     Control, ControlError, Result,
-    base::{
-        database::{self, CONNECTING, STORE_FILE},
-        schema::SCHEMA,
-    },
+    base::database::{self, CONNECTING, STORE_FILE},
 };
 
-/// The folder in the data directory that keeps the files of SQLite after a move.
-const MOVED_FOLDER: &str = "moved-to-postgresql";
 /// After an outage, the instance that was active gets the lock first: only then can it save the events and
 /// notifications of that time. Longer than one of its attempts to connect.
 const HEAD_START: Duration = Duration::from_secs(4);
@@ -135,11 +128,11 @@ impl Control {
     }
 }
 
-/// Makes the configured database that of the installation in `directory`; `None` is SQLite.
+/// Checks that the installation in `directory` has no data in the other kind of database; `None` is SQLite.
 ///
 /// # Errors
-/// `Invalid` if the installation has its data in the other kind of database, `File`.
-pub fn select_database(directory: &Path, configured: Option<&Postgres>) -> Result<()> {
+/// `Invalid`.
+pub fn check_database_choice(directory: &Path, configured: Option<&Postgres>) -> Result<()> {
     let shown = directory.display();
     match configured {
         None if Postgres::pointer(directory).exists() => Err(ControlError::invalid(
@@ -148,78 +141,26 @@ pub fn select_database(directory: &Path, configured: Option<&Postgres>) -> Resul
             ),
             "Set `database.url_file` again, or use another data directory for a new installation.",
         )),
-        None => Ok(()),
         Some(_) if directory.join(STORE_FILE).exists() => Err(ControlError::invalid(
             format!(
                 "the configuration has a [database] table, but the installation in {shown} uses SQLite"
             ),
-            "Stop Quorate, and run `quorate database move` to copy its data to PostgreSQL.",
+            "Stop Quorate, and run `quorate database move` to copy its data to PostgreSQL. A standby needs a data directory that has only the audit.key of the active instance.",
         )),
-        Some(postgres) => private_directory(directory)
-            .and_then(|()| postgres.attach(directory))
-            .map_err(ControlError::file(directory)),
+        _ => Ok(()),
     }
 }
 
-/// Copies the store, the audit log and its state files from `directory` into an empty database, and makes that
-/// the database of the installation. Calls `report` with each table and the number of its rows. Returns the
-/// folder that keeps the files of SQLite.
+/// Makes the configured database that of the installation in `directory`.
 ///
 /// # Errors
-/// `AlreadyRunning`, `Invalid`, `Store`, `File`.
-pub async fn move_to_postgres(
-    directory: &Path,
-    postgres: &Postgres,
-    report: impl FnMut(&str, u64) + Send,
-) -> Result<PathBuf> {
-    if !directory.join(STORE_FILE).exists() {
-        let what = format!(
-            "{} has no {STORE_FILE}, so there is nothing to move",
-            directory.display()
-        );
-        return Err(ControlError::invalid(
-            what,
-            "Start Quorate: it creates its tables itself.",
-        ));
-    }
-    let _lock = database::lock(directory)?;
-    let copy = async {
-        let mut sources = Vec::new();
-        for (schema, file) in [
-            (&SCHEMA, STORE_FILE),
-            (&quorate_audit_log::SCHEMA, AUDIT_FILE),
-        ] {
-            let options = sqlite::options(&directory.join(file)).create_if_missing(false);
-            sources.push((schema, sqlite::connect(&options).await?));
-        }
-        quorate_database::import(&mut sources, &mut postgres.connect().await?, report).await?;
-        for (_, source) in sources {
-            source.close().await?;
-        }
-        let shared = SharedDatabase::open(postgres, None).await?;
-        let (from, to) = (
-            StateFiles::new(directory, None),
-            StateFiles::new(directory, Some(shared)),
-        );
-        for name in STATE_FILES {
-            if let Some(content) = from.read(name).await? {
-                to.write(name, content).await?;
-            }
-        }
-        Ok(())
+/// Those of [`check_database_choice`], `File`.
+pub fn select_database(directory: &Path, configured: Option<&Postgres>) -> Result<()> {
+    check_database_choice(directory, configured)?;
+    let Some(postgres) = configured else {
+        return Ok(());
     };
-    copy.await
-        .map_err(ControlError::store("moving to PostgreSQL"))?;
-    let folder = directory.join(MOVED_FOLDER);
-    let switch = || {
-        postgres.attach(directory)?;
-        private_directory(&folder)?;
-        let files = [AUDIT_FILE, STORE_FILE].into_iter().chain(STATE_FILES);
-        for name in files.filter(|name| directory.join(name).exists()) {
-            std::fs::rename(directory.join(name), folder.join(name))?;
-        }
-        File::open(directory)?.sync_all()
-    };
-    switch().map_err(ControlError::file(&folder))?;
-    Ok(folder)
+    private_directory(directory)
+        .and_then(|()| postgres.attach(directory))
+        .map_err(ControlError::file(directory))
 }

@@ -15,6 +15,7 @@ mod audit;
 mod auth;
 mod base;
 mod changes;
+mod database_move;
 mod housekeeping;
 mod instances;
 #[cfg(test)]
@@ -64,7 +65,8 @@ pub use changes::{
     Changes,
     approvals::{ApprovalPolicy, Decision},
 };
-pub use instances::{ServerLock, Standby, move_to_postgres, select_database};
+pub use database_move::{move_to_postgres, preview_move};
+pub use instances::{ServerLock, Standby, check_database_choice, select_database};
 pub use monitor::{
     Monitor,
     clusters::ClusterSetup,
@@ -98,7 +100,7 @@ pub use quorate_audit_log::{
     verify_copied_entries, verify_log,
 };
 pub use quorate_audit_report::Language;
-pub use quorate_database::{Postgres, cause as database_cause};
+pub use quorate_database::{Postgres, PostgresFacts, cause as database_cause};
 pub use quorate_domain::operator::Operator;
 pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;

@@ -28,6 +28,7 @@ pub use pool::Pool;
 pub use postgres::{
     Postgres, SharedDatabase,
     import::import,
+    inspection::PostgresFacts,
     lease::{Lease, LeaseState},
 };
 pub use query::{Executor, Query, query, query_as, query_scalar};

@@ -26,6 +26,7 @@ use crate::{
 
 pub(crate) mod dialect;
 pub(crate) mod import;
+pub(crate) mod inspection;
 pub(crate) mod lease;
 
 /// In the data directory. It has the path of the file with the URL, so that commands find the database.

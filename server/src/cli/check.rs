@@ -1,6 +1,7 @@
 //! `quorate check`: finds problems that would prevent a start, and the issues of each cluster. Changes
 //! nothing.
 
+mod database;
 mod line;
 
 use std::path::PathBuf;
@@ -66,7 +67,7 @@ async fn check(configuration: &Configuration) -> anyhow::Result<Vec<Line>> {
     let receivers = notifications::receivers(&configuration.notify)?;
     let setups = serve::setups(configuration)?;
     let diagnoses = diagnose(&setups, &configuration.data_dir).await;
-    let mut lines = Vec::new();
+    let mut lines = database::lines(configuration).await;
     if let Some(oidc) = identity.oidc() {
         let (issuer, result) = (oidc.issuer().to_string(), oidc.diagnose().await);
         lines.push(Line::of_connection("identity", &issuer, result));
@@ -90,7 +91,8 @@ async fn check(configuration: &Configuration) -> anyhow::Result<Vec<Line>> {
             "That needs a copy in a file on another disk, or in object storage that Quorate can read.",
         )));
     }
-    lines.extend(diagnoses.saved_state_error.map(saved_state_line));
+    let unreadable = diagnoses.saved_state_error;
+    lines.extend(unreadable.map(|error| saved_state_line(error, configuration)));
     for (cluster, diagnosis) in configuration.clusters.iter().zip(&diagnoses.clusters) {
         lines.extend(cluster_lines(cluster, diagnosis));
     }
@@ -109,15 +111,19 @@ async fn check_storage(settings: &StorageSettings) -> Line {
     Line::of_connection("storage", &target, result)
 }
 
-fn saved_state_line(error: ControlError) -> Line {
+fn saved_state_line(error: ControlError, configuration: &Configuration) -> Line {
     if let ControlError::StoreDamaged { .. } = error {
         return Line::new(Mark::Problem, "server.data_dir", error.to_string());
     }
     let why = anyhow::Error::from(error);
+    let (subject, place) = match configuration.database {
+        Some(_) => ("database", "PostgreSQL"),
+        None => ("server.data_dir", "the data directory"),
+    };
     let text = format!(
-        "Cannot read the saved state ({why:#}), so this check can miss a split or a restore. Run it with sudo, and check the data directory."
+        "Cannot read the saved state ({why:#}), so this check can miss a split or a restore. Run it with sudo, and check {place}."
     );
-    Line::new(Mark::Warning, "server.data_dir", text)
+    Line::new(Mark::Warning, subject, text)
 }
 
 /// The results for a cluster, each with its next steps.

@@ -19,6 +19,7 @@ use quorate_domain::plan::Goal;
 
 use super::output;
 use crate::cli::exit::Exit;
+pub use change::confirmed;
 pub use client::Client;
 use client::Failure;
 pub use plans::{recovery::RecoveryArgs, runbook};

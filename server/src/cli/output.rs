@@ -9,7 +9,8 @@ use std::{
     sync::OnceLock,
 };
 
-use quorate_domain::control_chars::is_control_or_bidi;
+use quorate_control::ControlError;
+use quorate_domain::{control_chars::is_control_or_bidi, text::CHECK_DATABASE};
 use rustix::process::getuid;
 
 use crate::{cli::exit::Exit, configuration::ConfigurationError};
@@ -98,8 +99,12 @@ pub fn failed(error: &anyhow::Error) -> Exit {
         return misconfigured(error);
     }
     print_failure(&format!("{error:#}"));
-    if let Some(quorate_control::ControlError::Invalid { hint, .. }) = error.downcast_ref() {
-        print_error(format!("quorate: {}", plain(hint)));
+    match error.downcast_ref::<ControlError>() {
+        Some(ControlError::Invalid { hint, .. }) => {
+            print_error(format!("quorate: {}", plain(hint)));
+        }
+        Some(ControlError::Store { .. }) => print_error(format!("quorate: {CHECK_DATABASE}")),
+        _ => {}
     }
     Exit::Failed
 }

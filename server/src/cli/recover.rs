@@ -3,7 +3,7 @@
 
 use anyhow::Context as _;
 use clap::Args;
-use quorate_control::recovery_without_server;
+use quorate_control::{database_cause, recovery_without_server};
 use serde_json::json;
 
 use super::{
@@ -60,6 +60,14 @@ impl Recover {
                 output::print_error(output::plain_lines(&warning));
                 Vec::new()
             });
+        if let Some(postgres) = &configuration.database
+            && let Err(error) = postgres.inspect().await
+        {
+            output::print_error(output::plain(&format!(
+                "warning: cannot use PostgreSQL ({}), so the plan lacks what Quorate has saved about {name}",
+                database_cause(&error)
+            )));
+        }
         output::print_error(format!("quorate: polling {name} for some seconds"));
         let (options, plan) = recovery_without_server(
             (&setup, &configuration.data_dir),

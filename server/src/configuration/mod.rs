@@ -291,8 +291,11 @@ impl Configuration {
             listen.as_ref(),
             &mut problems,
         );
-        let limits = snapshots.limits(&mut problems);
+        let limits = snapshots.limits(database.is_some(), &mut problems);
         let schedules = snapshots.schedules(&clusters, &storage, &mut problems);
+        if database.is_some() {
+            snapshots::require_storages(&schedules, &clusters, &mut problems);
+        }
         let approvals = approvals::read(approvals, &clusters, &mut problems);
         let notify = notify::read(notify, &clusters, &mut problems);
         match listen {

@@ -36,7 +36,7 @@ struct ScheduleSection {
 }
 
 impl SnapshotsSection {
-    pub fn limits(&self, problems: &mut Problems) -> SnapshotLimits {
+    pub fn limits(&self, needs_storage: bool, problems: &mut Problems) -> SnapshotLimits {
         if self.keep == Some(0) {
             let problem = "expected 1 or more";
             problems.add("snapshots.keep", problem);
@@ -47,6 +47,7 @@ impl SnapshotsSection {
             count: self.keep.unwrap_or(default.count),
             bytes: kept,
             largest: self.max_mb.map_or(default.largest.max(kept), megabytes),
+            needs_storage,
         }
     }
 
@@ -81,6 +82,26 @@ impl SnapshotsSection {
             }
         }
         schedules
+    }
+}
+
+/// With PostgreSQL. Such snapshots would go to the first storage, where no rule of the schedule deletes them.
+pub fn require_storages(
+    schedules: &[SnapshotSchedule],
+    clusters: &[Cluster],
+    problems: &mut Problems,
+) {
+    for schedule in schedules.iter().filter(|it| it.storage.is_empty()) {
+        let mut covered = clusters
+            .iter()
+            .filter(|it| it.is_selected_by(&schedule.selector));
+        if covered.any(|it| !it.registration.kind.profile().keeps_snapshots) {
+            let problem = format!(
+                "\"{}\" has no storage; with [database], snapshots need one that all instances can reach",
+                schedule.name
+            );
+            problems.add("snapshots.schedules", problem);
+        }
     }
 }
 

@@ -9,9 +9,13 @@ use std::{
     time::Duration,
 };
 
-use axum::{Json, Router, http::StatusCode, routing::post};
+use axum::{
+    Json, Router,
+    http::StatusCode,
+    routing::{MethodRouter, post},
+};
 use quorate::configuration::Listen;
-use quorate_domain::permission::AccessRole;
+use quorate_domain::{permission::AccessRole, problem::Problem};
 use quorate_test_support::{
     console::{Running, until},
     ports,
@@ -125,6 +129,49 @@ async fn request_that_may_have_worked_is_not_reported_as_failed() {
     for line in ["approve 1 --wait", "approve 2", "plan approve 2"] {
         ctl.expect(5, line).await;
     }
+}
+
+/// Responds with these statuses in turn, and counts its calls. 503 is that of a standby.
+fn in_turn(statuses: &'static [u16], calls: &Arc<AtomicUsize>) -> MethodRouter {
+    let calls = Arc::clone(calls);
+    post(move || {
+        let status = statuses[calls.fetch_add(1, Ordering::Relaxed)];
+        let body = match status {
+            503 => json!(Problem::new(
+                503,
+                "standby",
+                "standby".to_owned(),
+                String::new()
+            )),
+            _ => json!({ "id": "1", "cluster": "sim" }),
+        };
+        std::future::ready((StatusCode::from_u16(status).unwrap(), Json(body)))
+    })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failover_repeats_only_requests_that_are_safe() {
+    let [previews, changes, plans] = [(); 3].map(|()| Arc::new(AtomicUsize::new(0)));
+    let proxy = Router::new()
+        .route(
+            "/api/v1/clusters/sim/preview",
+            in_turn(&[502, 503, 200], &previews),
+        )
+        .route(
+            "/api/v1/clusters/sim/changes",
+            in_turn(&[502, 503, 200], &changes),
+        )
+        // The first is the preview.
+        .route(
+            "/api/v1/clusters/sim/plans",
+            in_turn(&[200, 503, 502], &plans),
+        )
+        .fallback(|| std::future::ready(Json(json!({ "state": "succeeded" }))));
+    let ctl = client_of(proxy).await;
+    ctl.expect(0, PROMOTE).await;
+    ctl.expect(5, "restart sim --reason x --yes --wait").await;
+    let calls = [previews, changes, plans].map(|it| it.load(Ordering::Relaxed));
+    assert_eq!(calls, [3, 3, 3]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

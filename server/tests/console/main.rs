@@ -22,6 +22,7 @@ mod configuration;
 mod control_chars;
 mod cross_site;
 mod ctl;
+mod database_commands;
 mod demo;
 mod discovery;
 mod disk_full;

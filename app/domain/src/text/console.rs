@@ -45,6 +45,7 @@ pub fn disk_full_fix(wanted: u64) -> String {
 }
 pub const DATABASE_DAMAGED: &str = "The database quorate.db is damaged. Sign-in may fail.";
 pub const DATABASE_FIX: &str = "Stop Quorate, and restore the data directory from a backup. Without a backup, run `mv quorate.db* \"$(mktemp -d damaged-XXXXXX)\"` in the data directory, start Quorate, run `quorate audit acknowledge --reason \"quorate.db was lost\"`, and create the accounts and tokens again. The audit log stays.";
+pub const CHECK_DATABASE: &str = "Check the disk and the permissions of the data directory, or PostgreSQL if Quorate uses it. `quorate check` tests the database.";
 pub const DATABASE_DOWN: &str = "Quorate cannot use its PostgreSQL database. It still polls and notifies, but changes nothing, and nobody can sign in.";
 /// `cause` is a clause.
 #[must_use]

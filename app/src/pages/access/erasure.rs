@@ -24,6 +24,7 @@ pub struct ErasureRequest<'a> {
 pub fn form(frame: &Frame, holds: &[Hold], done: Option<&str>, problem: Option<&str>) -> String {
     page(frame, words::TITLE, None, || {
         let done = done.map(|code| match code {
+            "postgresql" => words::IN_POSTGRES,
             "unsettled" => words::UNSETTLED,
             _ => words::DONE,
         });

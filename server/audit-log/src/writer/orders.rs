@@ -83,6 +83,8 @@ pub struct Erasure {
     /// Whether the keys were removed from the WAL too. A reader of the log can prevent that. Then the server
     /// retries, and at the latest they are removed when the last process closes the log.
     pub settled: bool,
+    /// PostgreSQL keeps deleted rows until a vacuum, and in its WAL. Quorate cannot end either.
+    pub is_in_postgres: bool,
 }
 
 /// Result of an erasure.

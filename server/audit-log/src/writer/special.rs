@@ -97,6 +97,7 @@ impl Writer {
         Ok(ErasureResult::Done(Erasure {
             keys: ids.len(),
             settled: false,
+            is_in_postgres: self.database.is_some(),
         }))
     }
 

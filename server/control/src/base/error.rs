@@ -6,7 +6,7 @@ use quorate_domain::{
     maintenance::StopPreview,
     preflight::{Check, Level},
     problem::Problem,
-    text::CONFIRM_RESTORE,
+    text::{CHECK_DATABASE, CONFIRM_RESTORE},
 };
 
 /// The result of a use case.
@@ -151,7 +151,7 @@ impl ControlError {
             Self::StoreDamaged { .. } => "the database of Quorate is damaged".to_owned(),
             Self::File { .. } => "a file of Quorate cannot be used".to_owned(),
             Self::AlreadyRunning { .. } => {
-                "another Quorate process uses this data directory".to_owned()
+                "another Quorate process uses this data directory or database".to_owned()
             }
             _ => self.to_string(),
         }
@@ -274,8 +274,7 @@ impl ControlError {
             Self::Store { .. } | Self::StoreDamaged { .. } => (
                 503,
                 "store-unavailable",
-                "Check disk and permissions of the data directory; the log has the cause."
-                    .to_owned(),
+                format!("{CHECK_DATABASE} Quorate's log has the cause."),
             ),
             Self::File { .. } => (
                 500,
@@ -286,7 +285,7 @@ impl ControlError {
             Self::AlreadyRunning { .. } => (
                 503,
                 "already-running",
-                "Stop the other process first, or use another data directory.".to_owned(),
+                "Stop the other process first, or use another data directory and database.".to_owned(),
             ),
             Self::Internal { .. } => (
                 500,

@@ -55,7 +55,13 @@ impl Snapshots {
             };
             // The change itself is still storing them.
             let is_running = monitor.running_snapshot.lock().as_ref() == Some(&snapshot.change);
-            if is_running || !snapshot.here {
+            if is_running {
+                continue;
+            }
+            if !snapshot.here {
+                if self.fail_unattempted_copies(&snapshot).await? {
+                    self.update_status(&monitor).await?;
+                }
                 continue;
             }
             // Retention must not delete a file while it is replaced.
@@ -82,6 +88,23 @@ impl Snapshots {
             }
         }
         self.encrypt_unlisted_files().await
+    }
+
+    /// Without an error, a copy seems to be in progress for good, and is no issue. Returns whether there was one.
+    async fn fail_unattempted_copies(&self, snapshot: &Snapshot) -> Result<bool> {
+        let mut failed = Vec::new();
+        for copy in &snapshot.copies {
+            if copy.state == CopyState::Pending && copy.error.is_none() {
+                let copy = SnapshotCopy {
+                    error: Some("its file is gone, or on another instance of Quorate".to_owned()),
+                    failed_at: Some(self.core.now()),
+                    ..copy.clone()
+                };
+                failed.push((snapshot.id.as_str(), copy));
+            }
+        }
+        self.snapshot_table.update_copies(&failed).await?;
+        Ok(!failed.is_empty())
     }
 
     async fn record_late_copies(&self, snapshot: &Snapshot, storages: &[&str]) -> Result<()> {

@@ -34,11 +34,30 @@ impl SnapshotKeeper for Snapshots {
             );
             return Err(ControlError::invalid(problem, "Leave out the storage."));
         }
-        self.plan.get().check_storage(names, monitor.scope().get())
+        let scope = monitor.scope();
+        self.plan.get().check_storage(names, scope.get())?;
+        if self.local.needs_storage()
+            && !monitor.keeps_snapshots()
+            && self.storages(scope.get(), Some(names)).is_empty()
+        {
+            return Err(ControlError::invalid(
+                format!(
+                    "with PostgreSQL, snapshots need a storage, and {} has none",
+                    monitor.name()
+                ),
+                "Add a [[storage]] block that all instances can reach, and reload the configuration.",
+            ));
+        }
+        Ok(())
     }
 
     fn storages(&self, cluster: Scope<'_>, requested: Option<&[String]>) -> Vec<String> {
-        requested.map_or_else(|| self.plan.get().storages_of(cluster), distinct_names)
+        let plan = self.plan.get();
+        let mut names = requested.map_or_else(|| plan.storages_of(cluster), distinct_names);
+        if names.is_empty() && self.local.needs_storage() {
+            names.extend(plan.storages_for(cluster).next().map(|it| it.name.clone()));
+        }
+        names
     }
 
     fn keys(&self, cluster: Scope<'_>) -> Vec<String> {
@@ -102,10 +121,7 @@ impl SnapshotKeeper for Snapshots {
                 };
                 self.keep(job, receipt, Exchange::default()).await
             }
-            Err(_absent) => Some(Ending::unknown(
-                "Quorate was restarted while the snapshot was taken. There is no file.",
-                None,
-            )),
+            Err(_absent) => Some(self.ending_without_file(job).await),
         }
     }
 }
@@ -113,6 +129,19 @@ impl SnapshotKeeper for Snapshots {
 impl Snapshots {
     fn file_of(&self, job: &Job) -> PathBuf {
         self.file_named(job.monitor.name(), &job.id.0)
+    }
+
+    /// The instance that was active before may have stored the snapshot.
+    async fn ending_without_file(&self, job: &Job) -> Ending {
+        let row = self.snapshot_table.by_id(&job.id.0).await.ok().flatten();
+        let Some(stored) = row.filter(|it| !it.here && !it.foreign && it.exists()) else {
+            let text = "Quorate was restarted while the snapshot was taken. There is no file.";
+            return Ending::unknown(text, None);
+        };
+        let copies = describe_copies(&stored.copies);
+        let mut ending = Ending::succeeded(format!("Snapshot saved and verified.{copies}"));
+        ending.snapshot = Some(stored.id);
+        ending
     }
 
     /// Lists, encrypts and copies a snapshot. Also returns whether it ends a history with earlier ones.

@@ -31,6 +31,8 @@ pub struct SnapshotLimits {
     pub bytes: u64,
     /// Maximum size of one file in bytes. A larger snapshot is discarded while it is received.
     pub largest: u64,
+    /// Another instance may take over, and would not have the files.
+    pub needs_storage: bool,
 }
 
 impl Default for SnapshotLimits {
@@ -39,6 +41,7 @@ impl Default for SnapshotLimits {
             count: 10,
             bytes: 10 * 1024 * 1024 * 1024,
             largest: SNAPSHOT_BYTES.most,
+            needs_storage: false,
         }
     }
 }
@@ -58,6 +61,10 @@ impl LocalFiles {
         self.limits
             .lock()
             .map_or(SNAPSHOT_BYTES.most, |limits| limits.largest)
+    }
+
+    pub(super) fn needs_storage(&self) -> bool {
+        self.limits.lock().is_some_and(|it| it.needs_storage)
     }
 }
 

@@ -32,6 +32,7 @@ mod plan_access;
 mod plan_interruptions;
 mod plans;
 mod policies;
+mod postgresql;
 mod reload;
 mod restart;
 mod restore_tests;

@@ -9,7 +9,7 @@ use quorate_audit_verify::{
     personal::People,
     verify::{self, VerifyError},
 };
-use quorate_control::{Control, Hold, audit_people};
+use quorate_control::{Control, ControlError, Hold, audit_people};
 use quorate_domain::timestamp::Timestamp;
 use serde_json::json;
 
@@ -42,7 +42,7 @@ impl Erase {
     pub async fn execute(self, control: &Control) -> anyhow::Result<Exit> {
         if !self.yes {
             output::print_error(
-                "This permanently destroys the encryption keys of this person's data in the log.\nThe entries stay and show (erased) instead of the name. Earlier exports, copies of the data\ndirectory, and entries of schema 1 (not encrypted) still contain the name.\nTo continue, add --yes.",
+                "This permanently destroys the encryption keys of this person's data in the log.\nThe entries stay and show (erased) instead of the name. Earlier exports, backups,\nand entries of schema 1 (not encrypted) still contain the name.\nTo continue, add --yes.",
             );
             return Ok(Exit::Failed);
         }
@@ -56,7 +56,9 @@ impl Erase {
             "Destroyed {} keys. The data that they encrypted can no longer be read.",
             erased.keys
         ));
-        if !erased.settled {
+        if erased.is_in_postgres {
+            output::print_error(quorate_app::words::erasure::IN_POSTGRES);
+        } else if !erased.settled {
             output::print_error(
                 "The log is being read at the moment, so quorate-audit.db-wal still contains the keys. Quorate removes them with its next write, or when the log is closed.",
             );
@@ -149,7 +151,7 @@ impl Read {
 
     async fn execute(&self) -> anyhow::Result<Exit> {
         let more = match &self.people {
-            Some(directory) => audit_people(directory).await?,
+            Some(directory) => audit_people(directory).await.map_err(ControlError::from)?,
             None => People::default(),
         };
         let file = privileges::as_caller(|| std::fs::File::open(&self.bundle))

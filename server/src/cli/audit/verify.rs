@@ -64,7 +64,9 @@ impl Verify {
             keys: &keys,
             outside: &copies.checkpoints,
         };
-        let mut report = quorate_control::verify_log(&self.what, known).await?;
+        let mut report = quorate_control::verify_log(&self.what, known)
+            .await
+            .map_err(quorate_control::ControlError::from)?;
         quorate_control::verify_copied_entries(&self.what, &copies, &mut report).await?;
         Ok(print_report(&report))
     }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::{
     client::{Client, Failure},
     show::{self, list},
-    wait::{WaitLimit, Waiter},
+    wait::{Repetition, WaitLimit, Waiter},
 };
 use crate::cli::{
     exit::Exit,
@@ -74,6 +74,21 @@ pub struct ChangeArgs {
     pub storage: Vec<String>,
 }
 
+impl ChangeArgs {
+    /// Sends a preview or a request. With `--wait`, it survives a failover.
+    pub async fn post(
+        &self,
+        client: &Client,
+        (path, body): (&[&str], &Value),
+        repetition: Repetition<'_>,
+    ) -> Result<Value, Failure> {
+        match self.wait {
+            true => self.limit.post(client, (path, body), repetition).await,
+            false => client.post(path, body, repetition.key()).await,
+        }
+    }
+}
+
 pub async fn request(
     client: &Client,
     cluster: &str,
@@ -88,8 +103,9 @@ pub async fn request(
     if let Some(group) = &args.group {
         body["group"] = json!(group);
     }
-    let preview = client
-        .post(&["clusters", cluster, "preview"], &body, None)
+    let path = ["clusters", cluster, "preview"];
+    let preview = args
+        .post(client, (path.as_slice(), &body), Repetition::Harmless)
         .await?;
     if let Some(exit) = review(&preview, step_text, args)? {
         return Ok(exit);
@@ -153,7 +169,13 @@ async fn submit(
 ) -> Result<Exit, Failure> {
     let path = ["clusters", cluster, "changes"];
     let idempotency_key = format!("{:032x}", rand::random::<u128>());
-    let submitted = client.post(&path, body, Some(&idempotency_key)).await;
+    let submitted = args
+        .post(
+            client,
+            (path.as_slice(), body),
+            Repetition::Recognized(&idempotency_key),
+        )
+        .await;
     let accepted = submitted.map_err(|failure| failure.or_unknown("changes"))?;
     let id = show::text(&accepted, "/id");
     if !args.wait {

@@ -66,7 +66,7 @@ impl Failure {
         )
     }
 
-    /// The cause, if the server is away as it is during a restart. Every wait goes on then.
+    /// The cause, if the server is away as it is during a restart or a failover. Every wait goes on then.
     pub fn outage(&self) -> Option<&str> {
         match self {
             // The server is there, and waiting does not make its certificate trusted.
@@ -78,7 +78,17 @@ impl Failure {
             {
                 Some(problem.title.as_str())
             }
+            Self::Problem(problem) if self.is_unprocessed() => Some(problem.title.as_str()),
             Self::Problem(_) | Self::NotUnderstood(_) | Self::Ended(..) => None,
+        }
+    }
+
+    /// Whether it is certain that no active instance has seen the request.
+    pub fn is_unprocessed(&self) -> bool {
+        match self {
+            Self::NobodyAnswered(_) => true,
+            Self::Problem(problem) => matches!(problem.code.as_str(), "standby" | "database-down"),
+            Self::NoAnswer(_) | Self::NotUnderstood(_) | Self::Ended(..) => false,
         }
     }
 

@@ -17,7 +17,7 @@ use super::{
     change::{self, ChangeArgs},
     client::{Client, Failure},
     show::{self, list, text},
-    wait::WaitLimit,
+    wait::{Repetition, WaitLimit},
 };
 use crate::cli::{exit::Exit, output};
 
@@ -146,8 +146,8 @@ async fn preview(
     let mut body = json!(goal);
     body["group"] = json!(args.group);
     body["dry_run"] = json!(true);
-    client
-        .post(&["clusters", cluster, "plans"], &body, None)
+    let path = ["clusters", cluster, "plans"];
+    args.post(client, (path.as_slice(), &body), Repetition::Harmless)
         .await
 }
 
@@ -165,8 +165,9 @@ async fn submit(
     body["reason"] = json!(args.reason);
     body["ticket"] = json!(args.ticket);
     let cluster = text(preview, "/cluster");
-    let submitted = client
-        .post(&["clusters", &cluster, "plans"], &body, None)
+    let path = ["clusters", cluster.as_str(), "plans"];
+    let submitted = args
+        .post(client, (path.as_slice(), &body), Repetition::Harmful)
         .await;
     let plan = submitted.map_err(|failure| failure.or_unknown("plans"))?;
     let id = text(&plan, "/id");

@@ -23,6 +23,17 @@ const POLL_EVERY: Duration = Duration::from_millis(300);
 const LONGEST_OUTAGE: Duration = Duration::from_secs(3_600);
 /// The time for a request near or after the end of a wait, such as the one that withdraws a maintenance.
 const LAST_REQUEST: Duration = Duration::from_secs(10);
+/// How long the requests before a wait are repeated. Longer would only delay the report of a wrong URL.
+const FAILOVER: Duration = Duration::from_secs(30);
+
+/// What happens if a request arrives twice.
+#[derive(Clone, Copy)]
+pub enum Repetition<'a> {
+    Harmless,
+    /// The server recognizes it by this idempotency key.
+    Recognized(&'a str),
+    Harmful,
+}
 
 // For changes and plans, whose steps have time limits on the server.
 #[derive(Clone, Copy, Debug, Args)]
@@ -37,6 +48,49 @@ impl WaitLimit {
         Waiter {
             timeout: self.timeout.map(TimeSpan::duration),
             ..Waiter::unlimited(client)
+        }
+    }
+
+    /// Sends a request that leads to a wait, and repeats it during a failover as far as that is safe.
+    pub async fn post(
+        self,
+        client: &Client,
+        (path, body): (&[&str], &Value),
+        repetition: Repetition<'_>,
+    ) -> Result<Value, Failure> {
+        let timeout = self
+            .timeout
+            .map_or(FAILOVER, |it| it.duration().min(FAILOVER));
+        let (mut waiter, mut unanswered) = (Waiter::new(client, timeout), None);
+        let mut is_first = true;
+        loop {
+            let failure = match client.post(path, body, repetition.key()).await {
+                Ok(response) => return Ok(response),
+                Err(failure) => failure,
+            };
+            let is_safe = failure.is_unprocessed() || !matches!(repetition, Repetition::Harmful);
+            let Some(cause) = failure.outage().filter(|_| is_safe) else {
+                return Err(failure);
+            };
+            if std::mem::take(&mut is_first) {
+                waiter.report(&format!("waiting for the server: {cause}"));
+            }
+            if !waiter.pause().await {
+                // A later refusal must not hide that an earlier attempt may have worked.
+                return Err(unanswered.unwrap_or(failure));
+            }
+            if !failure.is_unprocessed() {
+                unanswered.get_or_insert(failure);
+            }
+        }
+    }
+}
+
+impl<'a> Repetition<'a> {
+    pub const fn key(self) -> Option<&'a str> {
+        match self {
+            Self::Recognized(key) => Some(key),
+            Self::Harmless | Self::Harmful => None,
         }
     }
 }

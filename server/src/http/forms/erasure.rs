@@ -124,7 +124,9 @@ async fn erase(
 
 /// The page to show after the erasure.
 pub fn done(erased: Erasure) -> String {
-    let how = if erased.settled {
+    let how = if erased.is_in_postgres {
+        "postgresql"
+    } else if erased.settled {
         "erased"
     } else {
         "unsettled"

@@ -80,7 +80,7 @@ fn error_names_the_invalid_environment_variable() {
         (
             "QUORATE_SERVER__DATABASE",
             "x",
-            "QUORATE_SERVER__DATABASE: not available in this version",
+            "QUORATE_SERVER__DATABASE: unknown key",
         ),
     ] {
         let problems = from_environment("", &[(name, value)]).unwrap_err();

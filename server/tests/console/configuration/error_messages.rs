@@ -53,10 +53,7 @@ fn every_error_names_key_and_expected_value() {
             "[identity]\nmode = \"jwt-header\"\nclient_id = \"x\"",
             "identity.client_id: cannot be used with the mode \"jwt-header\"",
         ),
-        (
-            "[server]\ndatabase = \"postgres://x\"",
-            "server.database: not available in this version",
-        ),
+        ("[database]", "database.url_file: missing"),
         (
             "[[clusters]]\nkind = \"simulated\"",
             "clusters[0].name: missing",

@@ -142,7 +142,9 @@ impl ChangeRequest {
         let monitor = monitors
             .target_of(&self.operator, (cluster, group), &self.action)
             .await?;
-        if let Some(storage) = &self.request.storage {
+        // A missing storage must not stop a recovery at the snapshot that it saves.
+        if self.request.storage.is_some() || matches!(self.action, Action::Snapshot) {
+            let storage = self.request.storage.as_deref().unwrap_or_default();
             self.changes.snapshots.check_storage(storage, &monitor)?;
         }
         Ok(monitor)

@@ -1,0 +1,176 @@
+//! The move from SQLite to PostgreSQL, and snapshots when another instance takes over.
+
+use std::{fs, path::Path, time::Duration};
+
+use quorate_control::{
+    ControlError, CopyState, Postgres, Retention, SnapshotLimits, everywhere, move_to_postgres,
+    select_database,
+};
+use quorate_domain::{
+    action::Action,
+    job::ChangeState,
+    maintenance::{MaintenanceEnd, MaintenanceState},
+    permission::AccessRole,
+};
+use quorate_simulated::Cluster;
+use quorate_test_support::postgres::PostgresServer;
+
+use crate::{
+    audit_signed::{keys, verified},
+    fixture::{Fixture, promote, session_of, source, until},
+    maintenance::request,
+    snapshots::storage,
+};
+
+/// With its data in `data`, and a storage if there is a `folder`.
+async fn start(cluster: Cluster, data: &Path, folder: Option<&Path>) -> Fixture {
+    Fixture::with(cluster, |settings| {
+        settings.data_dir = data.to_owned();
+        settings.storage = Vec::from_iter(folder.map(|it| storage("backups", it)));
+    })
+    .await
+}
+
+fn new_database() -> Postgres {
+    Postgres::new(&PostgresServer::shared().create_database().url_file)
+}
+
+/// Fills one block of the log, and removes it.
+async fn remove_old_entries(fixture: &Fixture) {
+    let (control, log) = (&fixture.control, &fixture.control.audit_log);
+    for _ in 0..300 {
+        let written = log.append_benchmark_entry("old", Default::default());
+        written.await.unwrap();
+    }
+    let machine = control.access.command_line_operator();
+    log.sign(&machine).await.unwrap();
+    let retention = Retention {
+        keep_days: 400,
+        archive_dir: None,
+    };
+    let later = control.now().plus_ms(401 * 24 * 3_600_000);
+    assert_eq!(log.remove_old(&retention, later).await.unwrap(), Some(256));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn everything_continues_after_the_move() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let fixture = start(Cluster::healthy(3, 1), &data, None).await;
+    remove_old_entries(&fixture).await;
+    let (control, ada) = (&fixture.control, &fixture.ada.clone());
+    let (admin, hour) = (everywhere(&[AccessRole::Admin]), Duration::from_secs(3_600));
+    let made = control.accounts.create(ada, "grace", admin.clone()).await;
+    let session = session_of(control, &made.unwrap().0.id);
+    control.sessions.insert("s1", session).await.unwrap();
+    let made = control.accounts.create_token(ada, "ci", admin, hour).await;
+    let token = made.unwrap().1;
+    let snapshot = fixture.done(&Action::Snapshot).await;
+    let open = control.maintenance.start(ada, &request("n2")).await;
+    let open = open.unwrap();
+    let (public, entries) = (keys(control).await, fixture.entries().await);
+    let (_, cluster) = fixture.stop().await;
+
+    let postgres = new_database();
+    let moved = until("the server has let go of its files", || async {
+        match move_to_postgres(&data, &postgres, |_, _| {}).await {
+            Err(error) if error.to_string().contains("is running") => None,
+            moved => Some(moved.unwrap()),
+        }
+    })
+    .await;
+    assert!(moved.join("quorate-audit.db").is_file());
+
+    let fixture = start(cluster, &data, None).await;
+    let control = &fixture.control;
+    assert!(!data.join("quorate.db").exists() && !data.join("quorate-audit.db").exists());
+    let now = fixture.entries().await;
+    assert_eq!(now[..entries.len()], entries[..]);
+    assert!(now.iter().any(|it| it.action == "database_moved"));
+    assert_eq!(control.accounts.list(ada).await.unwrap()[0].name, "grace");
+    assert!(control.sessions.is_valid("s1").await.unwrap());
+    let by_token = control.access.operator_by_token(&token, source("10.0.9.9"));
+    by_token.await.unwrap();
+    assert_eq!(fixture.ended(&snapshot).await.outcome, snapshot.outcome);
+    let id = snapshot.snapshot.unwrap();
+    control.snapshots.file(ada, &id, None).await.unwrap();
+    let id = open.id.to_string();
+    let still_open = control.maintenance.get(ada, &id).await.unwrap();
+    assert_eq!(still_open.state, MaintenanceState::Active);
+    let at_once = MaintenanceEnd {
+        confirm: true,
+        force: true,
+    };
+    control.maintenance.end(ada, &id, at_once).await.unwrap();
+    let promoted = fixture.done(&promote("n4")).await;
+    assert_eq!(promoted.state, ChangeState::Succeeded);
+    fixture.stop().await;
+    let report = verified(&data, &public, &[]).await;
+    assert!(report.is_complete(), "{report}");
+    assert_eq!(report.removed.map(|it| it.upto), Some(256));
+}
+
+/// One of the instances of `postgres`, with the rule that its configuration sets.
+async fn instance(
+    cluster: Cluster,
+    (data, postgres): (&Path, &Postgres),
+    folder: Option<&Path>,
+) -> Fixture {
+    select_database(data, Some(postgres)).unwrap();
+    let fixture = start(cluster, data, folder).await;
+    fixture.control.snapshots.set_limits(SnapshotLimits {
+        needs_storage: true,
+        ..SnapshotLimits::default()
+    });
+    fixture
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshot_without_any_storage_is_refused() {
+    let (data, postgres) = (tempfile::tempdir().unwrap(), new_database());
+    let fixture = instance(Cluster::healthy(3, 1), (data.path(), &postgres), None).await;
+    let refused = fixture.ask(&fixture.ada, &Action::Snapshot).await;
+    let Err(ControlError::Invalid { hint, .. }) = refused else {
+        panic!("{refused:?}");
+    };
+    assert!(hint.contains("[[storage]]"), "{hint}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stored_snapshot_survives_the_loss_of_its_instance() {
+    let [first, second, backups] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let (postgres, folder) = (new_database(), Some(backups.path()));
+    let fixture = instance(Cluster::healthy(3, 1), (first.path(), &postgres), folder).await;
+    let taken = fixture.done(&Action::Snapshot).await;
+    let (_, cluster) = fixture.stop().await;
+    let key = |data: &Path| data.join("audit.key");
+    fs::copy(key(first.path()), key(second.path())).unwrap();
+    fs::remove_dir_all(first.path().join("snapshots")).unwrap();
+
+    let fixture = instance(cluster, (second.path(), &postgres), folder).await;
+    let snapshots = &fixture.control.snapshots;
+    snapshots.take_inventory_for_tests().await;
+    snapshots.repeat_copies_for_tests().await.unwrap();
+    let id = taken.snapshot.unwrap();
+    let kept = snapshots.get(&fixture.ada, &id).await.unwrap();
+    assert!(kept.exists() && !kept.here);
+    assert_eq!(kept.copies[0].state, CopyState::Stored);
+    assert_eq!(kept.copies[0].error, None);
+    let entries = fixture.entries().await;
+    let is_loss = |action: &str| matches!(action, "snapshots_lost" | "snapshot_removed");
+    assert!(!entries.iter().any(|it| is_loss(&it.action)));
+
+    // As if the first instance had ended in the middle of the upload.
+    let interrupt = r#"UPDATE snapshots SET document = replace(document, '"stored"', '"pending"')"#;
+    postgres
+        .connect()
+        .await
+        .unwrap()
+        .script(interrupt)
+        .await
+        .unwrap();
+    snapshots.repeat_copies_for_tests().await.unwrap();
+    let stuck = snapshots.get(&fixture.ada, &id).await.unwrap();
+    let error = stuck.copies[0].error.clone().unwrap();
+    assert!(error.contains("another instance"), "{error}");
+}
