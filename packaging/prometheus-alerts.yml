@@ -101,7 +101,7 @@ groups:
           severity: warning
         annotations:
           summary: "No standby of Quorate can take over"
-          description: "It is down, cannot use PostgreSQL, or lacks the current audit.key. Its log has the cause."
+          description: "It is down, cannot use PostgreSQL, or lacks audit.key. Its log has the cause."
 
       # Without its database, Quorate cannot check the token.
       - alert: QuorateClustersNotVisible

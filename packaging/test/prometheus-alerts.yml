@@ -209,7 +209,7 @@ tests:
           - exp_labels: { job: quorate, installation: standby-down, severity: warning }
             exp_annotations:
               summary: "No standby of Quorate can take over"
-              description: "It is down, cannot use PostgreSQL, or lacks the current audit.key. Its log has the cause."
+              description: "It is down, cannot use PostgreSQL, or lacks audit.key. Its log has the cause."
       - alertname: QuorateDown
         eval_time: 6m
         exp_alerts: []

@@ -94,7 +94,7 @@ async fn everything_continues_after_the_move() {
     assert_eq!(fixture.ended(&snapshot).await.outcome, snapshot.outcome);
     let id = snapshot.snapshot.unwrap();
     control.snapshots.file(ada, &id, None).await.unwrap();
-    let id = open.id.to_string();
+    let id = open.id;
     let still_open = control.maintenance.get(ada, &id).await.unwrap();
     assert_eq!(still_open.state, MaintenanceState::Active);
     let at_once = MaintenanceEnd {
