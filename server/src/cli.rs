@@ -2,6 +2,7 @@
 
 mod accounts;
 mod audit;
+mod backup;
 mod break_glass;
 mod check;
 mod connect;
@@ -17,6 +18,7 @@ mod output;
 mod privileges;
 mod recover;
 mod reload;
+mod restore;
 mod serve;
 mod service_manager;
 mod signals;
@@ -63,6 +65,10 @@ enum Command {
     Token(tokens::Token),
     /// Create a one-time emergency sign-in link for the local socket
     BreakGlass(break_glass::BreakGlass),
+    /// Back up Quorate's own data to a file or a storage, also while the server runs
+    Backup(backup::Backup),
+    /// Restore Quorate's own data from a backup
+    Restore(restore::RestoreCommand),
     /// Fetch snapshots from object storage, and check snapshot files
     Snapshot(snapshot::Snapshot),
     /// Print the steps that recover a cluster, without a server
@@ -98,6 +104,8 @@ pub fn run() -> Exit {
         Command::User(user) => user.run(),
         Command::Token(token) => token.run(),
         Command::BreakGlass(break_glass) => break_glass.run(),
+        Command::Backup(backup) => backup.run(),
+        Command::Restore(restore) => restore.run(),
         Command::Snapshot(snapshot) => snapshot.run(),
         Command::Recover(recover) => recover.run(),
         Command::Ctl(ctl) => ctl.run(),

@@ -11,8 +11,9 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use quorate_control::{
-    ApprovalPolicy, AuditSink, ClusterSetup, Control, DefragmentSchedule, ReportPlan,
-    ReportRecipient, Retention, ServerLock, SnapshotLimits, SnapshotSchedule, StorageSettings,
+    ApprovalPolicy, AuditSink, BackupSchedule, ClusterSetup, Control, DefragmentSchedule,
+    ReportPlan, ReportRecipient, Retention, ServerLock, SnapshotLimits, SnapshotSchedule,
+    StorageSettings,
     step_up::{RelyingParty, StepUpRules},
 };
 use tokio_util::sync::CancellationToken;
@@ -78,6 +79,7 @@ pub struct Settings {
     pub snapshots: SnapshotLimits,
     /// Where snapshots can be stored.
     pub storage: Vec<StorageSettings>,
+    pub backup: Option<BackupSchedule>,
     pub schedules: Vec<SnapshotSchedule>,
     pub defragmentation: Vec<DefragmentSchedule>,
     pub session_idle: Duration,
@@ -113,6 +115,7 @@ impl Settings {
             recipients: Vec::new(),
             snapshots: SnapshotLimits::default(),
             storage: Vec::new(),
+            backup: None,
             schedules: Vec::new(),
             defragmentation: Vec::new(),
             session_idle: sessions::IDLE,
@@ -184,6 +187,7 @@ impl Application {
             control.audit_log.start_retention(retention);
         }
         control.snapshots.set_limits(settings.snapshots);
+        control.backups.set_schedule(settings.backup);
         let receivers = settings.notify.into_iter();
         let receivers = receivers.map(|receiver| receiver.linking_to(&external));
         control

@@ -17,7 +17,7 @@ use quorate_domain::secret::Secret;
 
 use super::trouble::Trouble;
 
-const KEY_FILE: &str = "audit.key";
+pub const KEY_FILE: &str = "audit.key";
 const HEAD: &str = "# Private keys that sign Quorate's audit log. Keep a copy in a safe place.\n";
 
 /// Path of the key file and its content when last read.

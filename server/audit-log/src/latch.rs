@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Log, json_file::write_json, tables::acknowledgements, trouble::Trouble};
 
-const FILE: &str = "audit-latch.json";
+pub const FILE: &str = "audit-latch.json";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Latch {
@@ -171,6 +171,26 @@ impl Log {
         }
         Ok(())
     }
+}
+
+/// Sets the latch of a restore in `directory`, which has the files of a backup from the time `at`.
+///
+/// # Errors
+/// An error of the file system.
+pub fn mark_restored(directory: &Path, at: Timestamp, now: Timestamp) -> std::io::Result<()> {
+    let found = format!("the backup of {} was restored", at.in_words());
+    // Not the time of a latch in the backup: its log may have the acknowledgement of that.
+    let mut latch = Latch {
+        since: now,
+        found: BTreeMap::from([(format!("backup {}", now.unix_ms()), found)]),
+        evidence: BTreeSet::new(),
+        is_restore: true,
+    };
+    let file = LatchFile::of(directory);
+    if let Some(earlier) = file.get() {
+        latch = latch.merged(earlier);
+    }
+    write_json(&file.path, &latch)
 }
 
 /// An unreadable file keeps the latch set.

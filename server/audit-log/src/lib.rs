@@ -62,6 +62,8 @@ pub use deletion::DeletionPermit;
 pub use draft::{Draft, console, nobody};
 pub use error::LogError;
 pub use intents::Intent;
+pub use keys::KEY_FILE;
+pub use latch::{FILE as LATCH_FILE, mark_restored};
 pub use log_findings::LogFinding;
 pub use tables::SCHEMA;
 pub use trouble::describe;

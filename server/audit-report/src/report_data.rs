@@ -31,12 +31,13 @@ const ACCESS: [&str; 9] = [
     "token_",
 ];
 /// The same of other actions of administrators that auditors ask about.
-const ADMINISTRATION: [&str; 12] = [
+const ADMINISTRATION: [&str; 13] = [
     "audit_acknowledged",
     "audit_entries_removed",
     "audit_hold_",
     "audit_key_",
     "audit_person_erased",
+    "backup_restored",
     "clock_set",
     "configuration_",
     "maintenance_",

@@ -10,6 +10,7 @@ const FOLDERS: &[(&str, &[&str])] = &[
     ("auth", &["base"]),
     ("monitor", &["base", "auth"]),
     ("audit", &["base", "auth", "monitor"]),
+    ("backups", &["base", "auth", "monitor"]),
     ("notify", &["base", "auth", "monitor"]),
     ("changes", &["base", "auth", "monitor"]),
     (

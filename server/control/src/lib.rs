@@ -2,7 +2,7 @@
 //!
 //! [`Services`] has one service per subject, and each holds only the services that it needs. The
 //! folders import in one direction, which `layers.rs` tests: `plans → snapshots → changes → monitor → auth →
-//! base`. `audit` and `notify` use `monitor`. Only the files next to this one use all of them.
+//! base`. `audit`, `backups` and `notify` use `monitor`. Only the files next to this one use all of them.
 //!
 //! Authorization and audit happen here: the browser, the REST API and the command line call the
 //! same functions, whose first parameter is always the caller.
@@ -13,6 +13,7 @@ use quorate_domain::timestamp::Timestamp;
 
 mod audit;
 mod auth;
+mod backups;
 mod base;
 mod changes;
 mod database_move;
@@ -26,6 +27,7 @@ mod notify;
 mod plans;
 mod reload;
 mod reloaded;
+mod restore;
 mod settings;
 mod snapshots;
 #[cfg(feature = "test-hooks")]
@@ -49,6 +51,9 @@ pub use auth::{
     sessions::{SessionRotation, Sessions},
     sign_in::SignIn,
     step_up::{self, StepUp},
+};
+pub use backups::{
+    BackupTarget, Backups, require_installation, require_sqlite, schedule::BackupSchedule,
 };
 use base::{
     Core,
@@ -106,6 +111,7 @@ pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;
 pub use reload::Reload;
 pub use reloaded::Reloaded;
+pub use restore::{Restore, RestoreOptions, RestoredBackup};
 pub use settings::Settings;
 pub use snapshots::{
     DIRECTORY as SNAPSHOT_DIRECTORY, HeldSnapshots, SnapshotLimits, SnapshotSchedule, Snapshots,
@@ -123,6 +129,7 @@ pub struct Services {
     pub accounts: Accounts,
     pub audit_administration: AuditAdministration,
     pub audit_log: AuditLog,
+    pub backups: Backups,
     pub changes: Changes,
     pub maintenance: Maintenances,
     pub monitor: Monitor,

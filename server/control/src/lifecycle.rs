@@ -7,9 +7,9 @@ use tokio::sync::watch::Sender;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    Access, Accounts, AuditAdministration, AuditLog, AuditSink, Changes, Control, ControlError,
-    Core, Current, Database, Monitor, Notifications, Plans, Policies, Result, Schedules,
-    ServerLock, Services, Sessions, Settings, SignIn, Snapshots, StepUp,
+    Access, Accounts, AuditAdministration, AuditLog, AuditSink, Backups, Changes, Control,
+    ControlError, Core, Current, Database, Monitor, Notifications, Plans, Policies, Result,
+    Schedules, ServerLock, Services, Sessions, Settings, SignIn, Snapshots, StepUp,
     auth::{
         passwords::Passwords,
         store::{
@@ -181,6 +181,7 @@ impl Control {
             identities: Arc::default(),
             known_problems: Arc::default(),
             failing_receivers: Arc::default(),
+            backup_failure: Arc::default(),
             reload_status: Arc::default(),
             reserve: Arc::clone(&database.reserve),
         };
@@ -234,6 +235,7 @@ impl Control {
                 saving: Arc::default(),
                 running: Arc::default(),
             },
+            backups: Backups::new(&monitor, &database),
             notifications: Notifications::new(&monitor, NotificationTable(database.clone())),
             access,
             accounts,
@@ -280,6 +282,7 @@ impl Control {
         self.policies.start();
         loops.spawn(plans::defragmentation::run(self.plans.clone()));
         loops.spawn(self.snapshots.clone().run());
+        loops.spawn(self.backups.clone().run());
         loops.spawn(schedules::run(self.schedules.clone()));
     }
 

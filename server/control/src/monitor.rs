@@ -46,6 +46,8 @@ pub struct Monitor {
     pub(crate) known_problems: Arc<KnownProblems>,
     /// Receivers of notifications that cannot be reached.
     pub(crate) failing_receivers: Arc<FailingReceivers>,
+    /// Why the scheduled backup of Quorate fails.
+    pub(crate) backup_failure: Arc<Mutex<Option<String>>>,
     pub(crate) reload_status: Arc<Mutex<ReloadStatus>>,
     /// Reserved disk space, in use while the disk is full.
     pub(crate) reserve: Arc<Reserve>,

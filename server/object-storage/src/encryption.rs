@@ -102,11 +102,10 @@ fn recipient(key: &str) -> Result<Box<dyn Recipient>, String> {
 
 /// Decrypts `source` to `target` with a file of identities, as `age-keygen` creates it. Returns the digest
 /// of the decrypted content.
-pub(crate) fn decrypt(
-    source: File,
-    identities: &Path,
-    mut target: File,
-) -> Result<Digest, StorageError> {
+///
+/// # Errors
+/// `Encryption` for a wrong identity, `Changed`, `File`.
+pub fn decrypt(source: File, identities: &Path, mut target: File) -> Result<Digest, StorageError> {
     let keys = IdentityFile::from_file(identities.display().to_string());
     let keys = keys.map_err(StorageError::file(identities))?;
     let keys = keys.into_identities().map_err(encryption_error)?;

@@ -4,6 +4,7 @@
 //! An object becomes visible only when it is complete, and is read back after the upload. A snapshot
 //! counts as stored once its signed manifest exists, which is written last.
 
+mod backups;
 mod connection;
 mod data_directory;
 mod digest;
@@ -14,9 +15,10 @@ mod manifest;
 mod objects;
 mod snapshots;
 
+pub use backups::BackupName;
 pub use connection::StorageSettings;
 pub use digest::Digest;
-pub use encryption::Recipients;
+pub use encryption::{Recipients, decrypt};
 pub use error::StorageError;
 pub use manifest::{Manifest, Signature};
 pub use objects::Storage;

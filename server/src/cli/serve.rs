@@ -170,6 +170,7 @@ fn settings(reloader: &mut Reloader) -> anyhow::Result<Settings> {
     settings.retention = configuration.retention;
     settings.snapshots = configuration.snapshots;
     settings.storage = configuration.storage;
+    settings.backup = configuration.backup;
     settings.schedules = configuration.schedules;
     let configured = configuration.clusters.into_iter();
     settings.defragmentation = configured.filter_map(|it| it.defragment).collect();

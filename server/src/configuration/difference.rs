@@ -8,8 +8,9 @@ use toml::{Table, Value};
 use super::{Configuration, storage_recipient};
 
 /// The sections that a reload applies. A new section needs a restart until it is listed here.
-const RELOADED: [&str; 6] = [
+const RELOADED: [&str; 7] = [
     "approvals",
+    "backup",
     "clusters",
     "notify",
     "polling",
@@ -66,6 +67,7 @@ impl Configuration {
     pub fn with_reloaded(&self, running: &Self) -> Self {
         Self {
             approvals: running.approvals.clone(),
+            backup: running.backup.clone(),
             clusters: running.clusters.clone(),
             notify: running.notify.clone(),
             schedules: running.schedules.clone(),

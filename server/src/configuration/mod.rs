@@ -10,6 +10,7 @@
 
 mod approvals;
 mod audit;
+mod backup;
 mod clusters;
 mod database;
 mod defragment;
@@ -37,7 +38,7 @@ use std::{
 };
 
 use quorate_control::{
-    ApprovalPolicy, PollIntervals, Postgres, ReportPlan, Retention, SnapshotLimits,
+    ApprovalPolicy, BackupSchedule, PollIntervals, Postgres, ReportPlan, Retention, SnapshotLimits,
     SnapshotSchedule, StorageSettings, step_up::StepUpRules,
 };
 use quorate_drivers::Connection;
@@ -60,6 +61,7 @@ pub use time_span::TimeSpan;
 
 use approvals::ApprovalSection;
 use audit::AuditSection;
+use backup::BackupSection;
 use clusters::ClusterSection;
 use database::DatabaseSection;
 use identity::IdentitySection;
@@ -113,6 +115,7 @@ struct Sections {
     identity: IdentitySection,
     audit: AuditSection,
     storage: Vec<StorageSection>,
+    backup: Option<BackupSection>,
     snapshots: SnapshotsSection,
     polling: PollingSection,
     clusters: Vec<ClusterSection>,
@@ -150,6 +153,7 @@ pub struct Configuration {
     pub retention: Option<Retention>,
     /// Where snapshots can be stored.
     pub storage: Vec<StorageSettings>,
+    pub backup: Option<BackupSchedule>,
     pub snapshots: SnapshotLimits,
     pub schedules: Vec<SnapshotSchedule>,
     pub clusters: Vec<Cluster>,
@@ -258,6 +262,7 @@ impl Configuration {
             identity,
             audit,
             storage,
+            backup,
             snapshots,
             polling,
             clusters,
@@ -284,6 +289,7 @@ impl Configuration {
         let step_up = identity.step_up(&mut problems);
         let sessions = identity.sessions(&mut problems);
         let storage = storage::read(storage, &clusters, &mut problems);
+        let backup = backup.and_then(|it| it.read(&storage, database.is_some(), &mut problems));
         let (copies, reports, retention) = audit.read(&storage, &mut problems);
         audit::check_targets(
             &copies,
@@ -317,6 +323,7 @@ impl Configuration {
                 reports,
                 retention,
                 storage,
+                backup,
                 snapshots: limits,
                 schedules,
                 clusters,

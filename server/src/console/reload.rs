@@ -120,6 +120,7 @@ impl Reloader {
             .reload(reload)
             .await
             .map_err(|error| error.problem().with_hint())?;
+        control.backups.set_schedule(new.backup.clone());
         for cluster in &new.clusters {
             if let Some(driver) = drivers.get(cluster.name()) {
                 driver.read_files_of(cluster);

@@ -44,8 +44,8 @@ pub fn disk_full_fix(wanted: u64) -> String {
     )
 }
 pub const DATABASE_DAMAGED: &str = "The database quorate.db is damaged. Sign-in may fail.";
-pub const DATABASE_FIX: &str = "Stop Quorate, and restore the data directory from a backup. Without a backup, run `mv quorate.db* \"$(mktemp -d damaged-XXXXXX)\"` in the data directory, start Quorate, run `quorate audit acknowledge --reason \"quorate.db was lost\"`, and create the accounts and tokens again. The audit log stays.";
 pub const CHECK_DATABASE: &str = "Check the disk and the permissions of the data directory, or PostgreSQL if Quorate uses it. `quorate check` tests the database.";
+pub const DATABASE_FIX: &str = "Stop Quorate, and restore a backup with `quorate restore FILE`. Without a backup, run `mv quorate.db* \"$(mktemp -d damaged-XXXXXX)\"` in the data directory, start Quorate, run `quorate audit acknowledge --reason \"quorate.db was lost\"`, and create the accounts and tokens again. The audit log stays.";
 pub const DATABASE_DOWN: &str = "Quorate cannot use its PostgreSQL database. It still polls and notifies, but changes nothing, and nobody can sign in.";
 /// `cause` is a clause.
 #[must_use]
@@ -120,6 +120,20 @@ pub fn audit_aside_hint(count: u64) -> String {
 pub fn notification_fails(receiver: &str) -> String {
     format!("Cannot deliver notifications to {receiver}. Quorate retries automatically.")
 }
+
+pub const BACKUP_FAILS: &str = "Cannot back up Quorate's data. Quorate retries automatically.";
+
+/// `why` is an error.
+#[must_use]
+pub fn backup_fix(why: &str) -> String {
+    format!(
+        "{} Then run `sudo quorate reload` to retry at once.",
+        audit_fix(why)
+    )
+}
+
+pub const USE_PG_DUMP: &str =
+    "Back up PostgreSQL with pg_dump, restore it with pg_restore, and keep a copy of audit.key.";
 
 pub const CONFIGURATION_REJECTED: &str =
     "Quorate could not reload its configuration. It continues with the previous one.";

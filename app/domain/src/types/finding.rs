@@ -114,6 +114,7 @@ pub enum FindingCode {
     AuditCopyBehind,
     AuditCopyFails,
     AuditReportFails,
+    BackupFails,
     ClockUnconfirmed,
     DiskFull,
     DataDamaged,
@@ -198,6 +199,7 @@ impl FindingCode {
             Self::AuditCopyBehind => "audit-copy-behind",
             Self::AuditCopyFails => "audit-copy-fails",
             Self::AuditReportFails => "audit-report-fails",
+            Self::BackupFails => "backup-fails",
             Self::ClockUnconfirmed => "clock-unconfirmed",
             Self::DiskFull => "disk-full",
             Self::DataDamaged => "data-damaged",
@@ -252,6 +254,7 @@ impl FindingCode {
                 | Self::AuditCopyBehind
                 | Self::AuditCopyFails
                 | Self::AuditReportFails
+                | Self::BackupFails
                 | Self::ClockUnconfirmed
                 | Self::DiskFull
                 | Self::DataDamaged

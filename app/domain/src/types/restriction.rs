@@ -144,6 +144,7 @@ impl FindingCode {
             | Self::AuditCopyBehind
             | Self::AuditCopyFails
             | Self::AuditReportFails
+            | Self::BackupFails
             | Self::ClockUnconfirmed
             | Self::DiskFull
             | Self::DataDamaged

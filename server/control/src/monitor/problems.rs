@@ -157,8 +157,18 @@ impl Monitor {
         findings.extend(self.reserve.is_in_use().then(disk_full));
         findings.extend(self.core.files.findings());
         findings.extend(self.failing_receivers.findings());
+        findings.extend(self.backup_failure.lock().as_deref().map(backup_fails));
         findings.extend(self.reload_status.lock().findings());
         self.known_problems.update(findings, now)
+    }
+}
+
+fn backup_fails(error: &str) -> LogFinding {
+    LogFinding {
+        code: FindingCode::BackupFails,
+        severity: Severity::Warning,
+        text: text::BACKUP_FAILS.to_owned(),
+        why: text::backup_fix(error),
     }
 }
 

@@ -72,6 +72,19 @@ impl Plans {
         self.command(Command::Claim, operator, id, decision).await
     }
 
+    /// Pauses the running plans of a restored store, without a server: they may have ended or gone on since.
+    /// Returns their number.
+    pub(crate) async fn pause_saved(&self, operator: &Operator, reason: &str) -> Result<usize> {
+        self.load().await?;
+        let mut active = self.all_open();
+        active.retain(|plan| plan.state.is_active());
+        for plan in &active {
+            self.carry_out(Command::Pause, operator, plan, Some(reason.to_owned()))
+                .await?;
+        }
+        Ok(active.len())
+    }
+
     async fn command(
         &self,
         command: Command,

@@ -1,0 +1,104 @@
+#![allow(clippy::unwrap_used)]
+
+use quorate_audit_verify::note::SigningKey;
+use tar::EntryType;
+
+use super::*;
+
+const CONTENT: &[u8] = b"content";
+const NAMES: [&str; 3] = [KEY_FILE, AUDIT_FILE, STORE_FILE];
+
+fn key(seed: u8) -> SigningKey {
+    SigningKey::of_seed("log", [seed; 32]).unwrap()
+}
+
+fn text_of(names: &[&str]) -> String {
+    let file = |name: &&str| ((*name).to_owned(), Digest::of(CONTENT));
+    let manifest = Manifest {
+        at: Timestamp::default(),
+        version: "1".to_owned(),
+        files: names.iter().map(file).collect(),
+    };
+    manifest.text()
+}
+
+type Member = (&'static str, EntryType, &'static [u8]);
+
+fn regular() -> Vec<Member> {
+    NAMES.map(|name| (name, EntryType::Regular, CONTENT)).into()
+}
+
+fn archive(text: &str, members: &[Member]) -> Vec<u8> {
+    let note = Note::sign(text, &[key(1)]).unwrap();
+    let mut all = vec![(MANIFEST, EntryType::Regular, note.as_bytes())];
+    all.extend(members.iter().copied());
+    let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
+    for (name, kind, content) in all {
+        let mut header = tar::Header::new_gnu();
+        // `set_path` refuses hostile names.
+        header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
+        header.set_entry_type(kind);
+        header.set_size(content.len().try_into().unwrap());
+        header.set_cksum();
+        archive.append(&header, content).unwrap();
+    }
+    archive.into_inner().unwrap().finish().unwrap()
+}
+
+/// The error, or an empty text. Nothing may appear next to the folder.
+fn refusal(bytes: &[u8], keys: &[VerifierKey]) -> String {
+    let outside = tempfile::tempdir().unwrap();
+    let folder = outside.path().join("work");
+    fs::create_dir(&folder).unwrap();
+    let error = unpack(bytes, &folder, keys).err();
+    assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 1);
+    error.map(|it| it.to_string()).unwrap_or_default()
+}
+
+#[test]
+fn backup_needs_signature_of_a_given_key() {
+    let bytes = archive(&text_of(&NAMES), &regular());
+    assert_eq!(refusal(&bytes, &[]), "");
+    assert_eq!(refusal(&bytes, &[key(1).public().clone()]), "");
+    assert!(refusal(&bytes, &[key(2).public().clone()]).contains("none of the given keys"));
+}
+
+#[test]
+fn backup_with_hostile_members_is_refused() {
+    let hostile: [(Member, &str); 5] = [
+        (("../audit.key", EntryType::Regular, CONTENT), "differ"),
+        (("/audit.key", EntryType::Regular, CONTENT), "differ"),
+        ((KEY_FILE, EntryType::Symlink, CONTENT), "differ"),
+        ((KEY_FILE, EntryType::Regular, b"more content"), "differ"),
+        ((KEY_FILE, EntryType::Regular, b"changed"), "was changed"),
+    ];
+    for (member, expected) in hostile {
+        let mut members = regular();
+        members[0] = member;
+        let found = refusal(&archive(&text_of(&NAMES), &members), &[]);
+        assert!(found.contains(expected), "{member:?}: {found}");
+    }
+    let members = [regular(), regular()].concat();
+    assert!(refusal(&archive(&text_of(&NAMES), &members), &[]).contains("does not list"));
+}
+
+#[test]
+fn backup_with_unusable_manifest_is_refused() {
+    for (text, expected) in [
+        (text_of(&["../audit.key"]), "unknown file"),
+        (text_of(&DATABASES), "lacks"),
+        (text_of(&NAMES).replace(" v1\n", " v2\n"), "newer version"),
+        ("quorate snapshot manifest v1\n".to_owned(), "no manifest"),
+    ] {
+        let found = refusal(&archive(&text, &regular()), &[]);
+        assert!(found.contains(expected), "{text}: {found}");
+    }
+}
+
+#[test]
+fn truncated_backup_is_refused() {
+    let bytes = archive(&text_of(&NAMES), &regular());
+    for length in [0, 5, bytes.len() / 4, bytes.len() / 2] {
+        assert!(refusal(&bytes[..length], &[]).contains("not a usable backup"));
+    }
+}

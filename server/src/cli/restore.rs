@@ -1,0 +1,179 @@
+//! `quorate restore`: fetches and decrypts a backup, and hands it to `control`.
+
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    io::Seek as _,
+    os::unix::fs::FileExt as _,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, bail};
+use clap::Args;
+use quorate_control::{Clock, Restore, RestoreOptions, StorageSettings};
+use quorate_domain::{text::CONFIRM_RESTORE, timestamp::Timestamp};
+use quorate_object_storage::{BackupName, decrypt};
+
+use super::{
+    audit::public_keys,
+    backup::{SqliteArgs, SqliteInstallation},
+    exit::Exit,
+    output, privileges,
+};
+
+const LATEST: &str = "latest";
+const AGE_HEADER: [u8; 18] = *b"age-encryption.org";
+/// How far the clock of the lost machine may have been ahead of this one.
+const CLOCK_TOLERANCE_MS: u64 = 60 * 60 * 1_000;
+
+#[derive(Debug, Args)]
+pub struct RestoreCommand {
+    /// The file of the backup. With --storage: its name there, or `latest`
+    #[arg(value_name = "FILE")]
+    backup: PathBuf,
+    /// Download the backup from this storage of the configuration
+    #[arg(long, value_name = "NAME")]
+    storage: Option<String>,
+    /// File with the secret key of age that decrypts the backup
+    #[arg(long, value_name = "FILE")]
+    identity: Option<PathBuf>,
+    /// Public key of the audit log that must have signed the backup, or a file of such keys
+    #[arg(long = "key", value_name = "KEYS")]
+    keys: Vec<String>,
+    /// Restore the backup even if its audit log fails the verification
+    #[arg(long)]
+    accept_log_faults: bool,
+    #[command(flatten)]
+    installation: SqliteArgs,
+}
+
+impl RestoreCommand {
+    pub fn run(self) -> Exit {
+        self.installation.run(|it| self.execute(it))
+    }
+
+    async fn execute(&self, installation: SqliteInstallation) -> anyhow::Result<Exit> {
+        let configuration = installation.configuration.as_ref();
+        let has_policies = configuration.is_none_or(|it| {
+            let mut clusters = it.clusters.iter();
+            clusters.any(|cluster| cluster.registration.policy.is_some())
+        });
+        let options = RestoreOptions {
+            keys: privileges::as_caller(|| Ok(public_keys(&self.keys)))??,
+            accepts_log_faults: self.accept_log_faults,
+            has_policies,
+        };
+        let restore = Restore::begin(&installation.data_dir).await?;
+        let source = match &self.storage {
+            Some(name) => {
+                let download = self.download(installation.storage(name)?, &restore).await;
+                download.with_context(|| format!("cannot download a backup from {name}"))?
+            }
+            None => privileges::as_caller(|| File::open(&self.backup))
+                .with_context(|| format!("cannot read {}", self.backup.display()))?,
+        };
+        let source = decrypted(source, self.identity.as_deref(), &restore)?;
+        let restored = restore.finish(source, options).await?;
+        output::print(format!("restored the backup of {}", restored.at.in_words()));
+        output::print(output::plain_lines(restored.report.to_string().trim_end()));
+        if let Some(folder) = restored.set_aside {
+            output::print(format!("The previous data is in {}.", folder.display()));
+        }
+        if restored.paused_plans > 0 {
+            let count = restored.paused_plans;
+            output::print(format!(
+                "Paused plans: {count}. Check each before you resume it."
+            ));
+        }
+        if has_policies {
+            output::print("All policies are paused until `quorate ctl policy resume --all`.");
+        }
+        output::print(format!(
+            "\nAll access is suspended. Start Quorate. {CONFIRM_RESTORE}"
+        ));
+        if self.storage.is_some() && self.keys.is_empty() {
+            output::print_error(
+                "warning: the origin is unchecked: anybody who can write to the storage may have replaced \
+                 this backup. Give Quorate's public key with --key",
+            );
+        }
+        Ok(Exit::Done)
+    }
+
+    async fn download(&self, storage: &StorageSettings, restore: &Restore) -> anyhow::Result<File> {
+        let (storage, wanted) = (storage.connect()?, self.backup.to_string_lossy());
+        let name = match wanted == LATEST {
+            true => latest(storage.backups().await?, Clock::new().now())?,
+            false => BackupName::parse(&wanted)
+                .context("expected `latest`, or the name of an object in its folder backups")?,
+        };
+        let mut file = restore.temporary_file()?;
+        storage.fetch_backup(&name, file.try_clone()?).await?;
+        file.rewind()?;
+        Ok(file)
+    }
+}
+
+/// `all` is sorted by time. The new machine may have stored a backup of its own, empty installation, so this
+/// never chooses between installations.
+fn latest(all: Vec<BackupName>, now: Timestamp) -> anyhow::Result<BackupName> {
+    let mut newest = BTreeMap::new();
+    for name in all {
+        let is_past = name.at <= now.plus_ms(CLOCK_TOLERANCE_MS);
+        if is_past || !newest.contains_key(&name.installation) {
+            newest.insert(name.installation.clone(), name);
+        }
+    }
+    if newest.len() > 1 {
+        let names: Vec<String> = newest.values().map(ToString::to_string).collect();
+        bail!(
+            "it has backups of several installations. Name one in place of `latest`. The newest of each:\n{}",
+            names.join("\n")
+        );
+    }
+    newest.into_values().next().context("it has no backups")
+}
+
+fn decrypted(source: File, identity: Option<&Path>, restore: &Restore) -> anyhow::Result<File> {
+    let mut header = [0; AGE_HEADER.len()];
+    let is_encrypted = source.read_exact_at(&mut header, 0).is_ok() && header == AGE_HEADER;
+    match (is_encrypted, identity) {
+        (false, None) => Ok(source),
+        (true, None) => bail!("the backup is encrypted. Give its secret key with --identity FILE"),
+        (false, Some(_)) => bail!(
+            "the backup is not encrypted, so it may have been replaced. If it never was, leave out --identity"
+        ),
+        (true, Some(identity)) => {
+            let mut file = restore.temporary_file()?;
+            let target = file.try_clone()?;
+            privileges::as_caller(|| Ok(decrypt(source, identity, target)))?.with_context(
+                || format!("cannot decrypt the backup with {}", identity.display()),
+            )?;
+            file.rewind()?;
+            Ok(file)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn latest_backup_skips_future_and_never_guesses_installation() {
+        let name = |(installation, day): (&str, i64)| BackupName {
+            at: Timestamp::from_unix_ms(day * 86_400_000),
+            installation: installation.to_owned(),
+            is_encrypted: true,
+        };
+        let now = name(("", 5)).at;
+        let own = [("a", 1), ("a", 2), ("a", 9)].map(name);
+        assert_eq!(latest(own.to_vec(), now).unwrap(), own[1]);
+        let mixed = [("a", 1), ("b", 2)].map(name);
+        let error = latest(mixed.to_vec(), now).unwrap_err().to_string();
+        assert!(mixed.iter().all(|it| error.contains(&it.to_string())));
+        assert!(latest(Vec::new(), now).is_err());
+    }
+}
