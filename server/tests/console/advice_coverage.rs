@@ -65,7 +65,7 @@ fn findings() -> Vec<String> {
         MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused,
         PolicyActs, PolicyWaits, PolicyConflict,
         SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, AuditRefuses,
-        AuditCopyBehind, AuditCopyFails, AuditReportFails, DiskFull, NotificationFails,
+        AuditCopyBehind, AuditCopyFails, AuditReportFails, BackupFails, DiskFull, NotificationFails,
         CredentialUnreadable, ConfigurationRejected, RestartNeeded,
         DataDamaged, DataFileReplaced, DatabaseDown, RestoreTestFailed, RestoreTestOverdue,
         ClusterSplit, FormerVoterRunning, DataWentBack, MemberStarting, BackendError, EvidenceMissing,

@@ -12,6 +12,7 @@ mod audit_coverage;
 mod audit_killed;
 mod audit_log;
 mod audit_log_replaced;
+mod backups;
 mod base_path;
 mod client_address;
 mod command_line;

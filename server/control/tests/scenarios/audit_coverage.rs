@@ -52,6 +52,7 @@ const READ_ONLY: &[&str] = &[
     "audit_administration.holds",
     "audit_administration.preview_erasure",
     "audit_administration.suspicion",
+    "backups.set_schedule",
     "notifications.set_receivers",
     "notifications.start_for_tests",
     "snapshots.list",
@@ -167,6 +168,8 @@ const COVERED: &[&str] = &[
     "audit_administration.release_hold",
     // Its refusals are those of the use cases that call it.
     "monitor.require_permission",
+    // Tested with the program in `backups`.
+    "backups.create",
     // Tested over HTTP in `audit_log_replaced`.
     "audit_administration.acknowledge",
     "audit_administration.acknowledge_with_proof",

@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
-use quorate_control::{Control, ControlError, Format, Language, Operator, everywhere};
+use quorate_control::{
+    BackupTarget, Control, ControlError, Format, Language, Operator, everywhere,
+};
 use quorate_domain::{
     audit::{EntryKind, Filter},
     permission::{AccessRole, Permission, roles_with},
@@ -39,6 +41,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("audit_administration.add_key", Permission::Administer),
     ("audit_administration.retire_key", Permission::Administer),
     ("audit_administration.renew_key", Permission::Administer),
+    ("backups.create", Permission::Administer),
     ("audit_log.entries", Permission::ReadAudit),
     ("audit_log.rows", Permission::ReadAudit),
     ("audit_log.entry", Permission::ReadAudit),
@@ -191,6 +194,15 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
             .create_link(operator, "none", None)
             .await
             .map(drop),
+        "backups.create" => {
+            let discard = |_: std::fs::File| -> std::io::Result<()> { Ok(()) };
+            let target = BackupTarget::File(std::path::Path::new("none"), &discard);
+            control
+                .backups
+                .create(operator, target, None)
+                .await
+                .map(drop)
+        }
         "accounts.disable" => control.accounts.disable(operator, "none", true).await,
         "accounts.set_grants" => control.accounts.set_grants(operator, "none", viewer).await,
         "accounts.create_token" => control

@@ -56,8 +56,9 @@ async fn until_not_ready(program: &Program) {
     .await;
 }
 
-/// Runs the two commands of the advice for a lost database, and then changes the cluster.
+/// Runs the two commands of the advice for a lost database without a backup, and then changes the cluster.
 async fn follow_advice(site: &Site, advice: &str) {
+    let (_, advice) = advice.split_once("Without a backup").unwrap();
     let commands: Vec<&str> = advice.split('`').skip(1).step_by(2).collect();
     assert_eq!(commands.len(), 2, "{advice}");
     shell(site, commands[0]);

@@ -20,34 +20,6 @@ fn set_mode(path: &Path, mode: u32) {
     fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
 }
 
-#[test]
-fn documented_backup_is_private() {
-    let docs = include_str!("../../../../docs/operations.md");
-    let (_, section) = docs.split_once("## Back up and restore").unwrap();
-    let (_, commands) = section.split_once("```sh\n").unwrap();
-    let (commands, _) = commands.split_once("```").unwrap();
-    let commands = commands
-        .replace("/etc/quorate", "etc")
-        .replace("/var/lib/quorate", "data");
-    let script = format!("umask 022\nsudo() {{ \"$@\"; }}\nsystemctl() {{ :; }}\n{commands}");
-    let folder = tempfile::tempdir().unwrap();
-    for name in ["etc", "data"] {
-        fs::create_dir(folder.path().join(name)).unwrap();
-    }
-    let archive = folder.path().join("quorate-backup.tar.gz");
-    // The second backup replaces an archive that everybody can read.
-    for _ in 0..2 {
-        let mut shell = Command::new("sh");
-        shell.args(["-ec", &script]).current_dir(folder.path());
-        let output = shell.output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        let found = fs::metadata(&archive).unwrap();
-        assert_eq!(found.mode() & 0o077, 0);
-        assert!(found.len() > 0);
-        set_mode(&archive, 0o644);
-    }
-}
-
 #[tokio::test]
 async fn storage_follows_no_links() {
     const OBJECT: &str = "snapshots/blue/1.json";

@@ -1,4 +1,4 @@
-//! The whole data directory is restored from a backup, with access that was removed since.
+//! The whole data directory is put back without `quorate restore`, with access that was removed since.
 
 use std::{path::Path, process::Command, sync::Arc, time::Duration};
 
@@ -15,25 +15,21 @@ use crate::{
 
 const KINDS: [CopyKind; 2] = [CopyKind::Entries, CopyKind::Checkpoints];
 const PASSWORD: &str = "kelp violin tundra";
-const BACK_UP: usize = 0;
-const RESTORE: usize = 1;
-const REVIEW: usize = 2;
-const CONFIRM: usize = 3;
+const REVIEW: usize = 0;
+const CONFIRM: usize = 1;
 
-/// Runs a block of commands from the documentation, with the paths of the console in `folder`.
-/// The test itself starts and stops the console.
+/// Runs a block of commands from the documentation on the console in `folder`.
 fn run_documented(block: usize, folder: &Path) -> String {
     let page = include_str!("../../../../docs/operations.md");
-    let (_, section) = page.split_once("## Back up and restore").unwrap();
+    let (_, section) = page.split_once("### Confirm a restore").unwrap();
     let commands = section.split("```sh\n").nth(block + 1).unwrap();
-    let (commands, _) = commands.split_once("```").unwrap();
-    let (data, etc) = (folder.join("data"), folder.join("etc"));
-    std::fs::create_dir_all(&etc).unwrap();
-    let commands = commands
-        .replace("/var/lib/quorate", data.to_str().unwrap())
-        .replace("/etc/quorate", etc.to_str().unwrap());
+    run(commands.split_once("```").unwrap().0, folder)
+}
+
+fn run(commands: &str, folder: &Path) -> String {
+    let data = folder.join("data");
     let script = format!(
-        "sudo() {{ \"$@\"; }}\nsystemctl() {{ :; }}\n\
+        "sudo() {{ \"$@\"; }}\n\
          quorate() {{ \"$PROGRAM\" \"$@\" --data \"$DATA\"; }}\n{commands}"
     );
     let mut shell = Command::new("sh");
@@ -84,11 +80,11 @@ async fn restored(
     before_start: impl FnOnce(&Path),
 ) -> Running {
     let stopped = closed(console).await;
-    run_documented(BACK_UP, stopped.0.path());
+    run("cp -a data earlier", stopped.0.path());
     let console = Running::on(stopped, configure).await;
     meanwhile(&console).await;
     let stopped = closed(console).await;
-    run_documented(RESTORE, stopped.0.path());
+    run("mv data later; mv earlier data", stopped.0.path());
     before_start(&stopped.0.path().join("data"));
     Running::on(stopped, configure).await
 }
