@@ -8,6 +8,7 @@ use quorate_domain::{
     audit::{Actor, AuthMethod, Source},
     operator::Operator,
 };
+use quorate_test_support::{postgres, stored};
 use tokio_util::sync::CancellationToken;
 
 use crate::{DeletionPermit, Draft, Log, clock::Clock};
@@ -16,10 +17,11 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// Opens the log in `directory` like a command-line command.
 pub(crate) async fn open(directory: &Path) -> Log {
+    postgres::attach_if_selected(directory);
     let clock = Arc::new(Clock::new());
     let reserve = Arc::new(Reserve::of(directory));
     Log::open(
-        (directory, None),
+        (directory, stored::shared_database(directory).await),
         clock,
         reserve,
         CancellationToken::new(),

@@ -89,3 +89,145 @@ pub(crate) async fn watch_clock(core: Arc<Core>) {
         }
     }
 }
+
+/// The statements that run only after a long time or in rare situations, which no quick scenario reaches.
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use quorate_database::{query, query_scalar};
+    use quorate_domain::{job::ChangeId, timestamp::Timestamp};
+    use quorate_test_support::stored::{Part, data_directory};
+    use sqlx::AssertSqlSafe;
+    use tempfile::TempDir;
+
+    use super::delete_expired;
+    use crate::{
+        Control, Database,
+        auth::store::{AccountTable, BreakGlassTable, ExternalUserTable, SessionTable, TokenTable},
+        base::{anchor::AnchorTable, data_files::UNREADABLE_FILE},
+        changes::store::ChangeTable,
+        notify::{ReceiverState, store::NotificationTable},
+        unreadable,
+    };
+
+    /// The time `4102444800000` is in the year 2100.
+    const ROWS: &str = "
+    INSERT INTO accounts (id, name, grants, password, created_at) VALUES ('a', 'ada', '[]', 'first', 1);
+    INSERT INTO tokens (id, name, hash, grants, creator, created_at, expires_at)
+        VALUES ('t', 'ci', 'h', '[]', 'a', 1, 2);
+    INSERT INTO links (hash, account, expires_at) VALUES ('old', 'a', 1), ('new', 'a', 4102444800000);
+    INSERT INTO sessions (hash, data, created_at, last_seen, expires_at)
+        VALUES ('old', '{}', 1, 1, 1), ('new', '{}', 4102444800000, 4102444800000, 4102444800000);
+    INSERT INTO external_users (person, member_of, seen_at) VALUES ('old', '[]', 1), ('new', '[]', 4102444800000);";
+
+    async fn filled() -> (TempDir, Database) {
+        let directory = data_directory();
+        let database = Database::open(directory.path(), None).await.unwrap();
+        Part::Store.execute(directory.path(), ROWS).await;
+        (directory, database)
+    }
+
+    /// The sorted values of a column, with `-` for NULL.
+    async fn column(database: &Database, table: &str, name: &str) -> Vec<String> {
+        let select = format!("SELECT COALESCE(CAST({name} AS TEXT), '-') FROM {table} ORDER BY 1");
+        let values = query_scalar(AssertSqlSafe(select)).fetch_all(&database.read);
+        values.await.unwrap()
+    }
+
+    #[tokio::test]
+    async fn deletes_only_expired_rows() {
+        let (directory, database) = filled().await;
+        let control = Control::offline(directory.path().to_owned()).await.unwrap();
+        delete_expired(&control, &control.core.log.deletion_permit().unwrap()).await;
+        assert_eq!(column(&database, "links", "hash").await, ["new"]);
+        assert_eq!(column(&database, "sessions", "hash").await, ["new"]);
+        assert_eq!(column(&database, "external_users", "person").await, ["new"]);
+    }
+
+    #[tokio::test]
+    async fn unreadable_rows_are_set_aside() {
+        let (directory, database) = filled().await;
+        let damage = "UPDATE accounts SET grants = 'no roles';
+        UPDATE sessions SET data = 'no data' WHERE hash = 'old';
+        INSERT INTO clusters (cluster, summary) VALUES ('blue', 'no summary')";
+        Part::Store.execute(directory.path(), damage).await;
+        let set_aside = unreadable::set_aside(&database, directory.path());
+        set_aside.await.unwrap();
+        assert_eq!(column(&database, "accounts", "grants").await, ["[]"]);
+        assert_eq!(column(&database, "sessions", "hash").await, ["new"]);
+        assert_eq!(column(&database, "clusters", "summary").await, ["-"]);
+        let kept = std::fs::read_to_string(directory.path().join(UNREADABLE_FILE));
+        assert_eq!(kept.unwrap().lines().count(), 3);
+    }
+
+    #[tokio::test]
+    async fn restored_store_loses_its_sessions_links_and_passwords() {
+        let (_directory, database) = filled().await;
+        let (anchor, accounts) = (
+            AnchorTable(database.clone()),
+            AccountTable(database.clone()),
+        );
+        anchor.catch_up(7).await.unwrap();
+        accounts.restore("a", &[], true).await.unwrap();
+        accounts.clear_password("a").await.unwrap();
+        assert_eq!(anchor.read().await.unwrap().generation, 7);
+        assert!(column(&database, "sessions", "hash").await.is_empty());
+        assert!(column(&database, "links", "hash").await.is_empty());
+        assert_eq!(column(&database, "accounts", "disabled").await, ["1"]);
+        assert_eq!(column(&database, "accounts", "password").await, ["-"]);
+    }
+
+    #[tokio::test]
+    async fn use_of_credentials_is_saved() {
+        let (_directory, database) = filled().await;
+        let now = Timestamp::from_unix_ms(5_000);
+        let accounts = AccountTable(database.clone());
+        let replaced = accounts.replace_password_hash("a", "first", "second");
+        replaced.await.unwrap();
+        assert_eq!(column(&database, "accounts", "password").await, ["second"]);
+        let tokens = TokenTable(database.clone());
+        tokens.set_last_used("t", now).await.unwrap();
+        assert_eq!(column(&database, "tokens", "last_used").await, ["5000"]);
+        let sessions = SessionTable(database.clone());
+        sessions.set_last_seen("new", now).await.unwrap();
+        let seen = column(&database, "sessions", "last_seen").await;
+        assert_eq!(seen, ["1", "5000"]);
+
+        let (users, groups) = (ExternalUserTable(database.clone()), ["ops".to_owned()]);
+        users.set_groups("old", &groups, now).await.unwrap();
+        assert_eq!(users.groups("old").await.unwrap().unwrap(), groups);
+
+        let links = BreakGlassTable(database);
+        let inserted = links.insert("h", "outage", "root", now.plus_ms(1_000));
+        inserted.await.unwrap();
+        assert!(links.use_up("h", now).await.unwrap().is_some());
+        let newest = links.newest_sign_in(now.minus_ms(1)).await.unwrap();
+        assert_eq!(newest, Some(("root".to_owned(), "outage".to_owned(), now)));
+    }
+
+    #[tokio::test]
+    async fn removed_receivers_and_withdrawn_changes_are_deleted() {
+        let (_directory, database) = filled().await;
+        let (receivers, state) = (
+            NotificationTable(database.clone()),
+            ReceiverState::default(),
+        );
+        for name in ["chat", "mail", "chat"] {
+            receivers.save(name, &state).await.unwrap();
+        }
+        receivers.keep_only(&["chat"]).await.unwrap();
+        assert_eq!(receivers.state("chat").await.unwrap(), Some(state));
+        assert_eq!(receivers.state("mail").await.unwrap(), None);
+
+        let insert = query(
+            "INSERT INTO changes (id, cluster, final, slot, document)
+         VALUES ('open', 'blue', 0, 1, '{}'), ('ended', 'blue', 1, 1, '{}')",
+        );
+        database.execute("filling", insert).await.unwrap();
+        let changes = ChangeTable(database.clone());
+        for id in ["open", "ended"] {
+            changes.delete(&ChangeId(id.to_owned())).await.unwrap();
+        }
+        assert_eq!(column(&database, "changes", "id").await, ["ended"]);
+    }
+}

@@ -29,6 +29,7 @@ pub mod postgres;
 pub mod process;
 pub mod raftadmin;
 pub mod relay;
+pub mod stored;
 pub mod tools;
 pub mod wait;
 

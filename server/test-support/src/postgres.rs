@@ -137,6 +137,15 @@ impl PostgresServer {
         writeln!(file.unwrap(), "{lines}").unwrap();
     }
 
+    /// Writes a private file into its data directory, for example `pg_hba.conf` or `server.key`.
+    pub fn write_file(&self, name: &str, content: &str) {
+        let file = self.data().join(name);
+        quorate_database::replace_file(&file, content.as_bytes()).unwrap();
+        if is_root() {
+            std::os::unix::fs::chown(&file, Some(NOBODY), Some(NOBODY)).unwrap();
+        }
+    }
+
     pub fn start(&self) {
         let (log, port) = (self.folder.join("log"), format!("-p {}", self.port));
         output(

@@ -312,7 +312,7 @@ mod tests {
 
     #[tokio::test]
     async fn deletes_only_keys_of_old_finished_changes() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = quorate_test_support::stored::data_directory();
         let table = super::ChangeTable(Database::open(directory.path(), None).await.unwrap());
         let moment = 1_800_000_000_u64;
         for (key, seconds, ended) in [

@@ -260,7 +260,7 @@ mod tests {
 
     #[tokio::test]
     async fn copies_are_updated_independently() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = quorate_test_support::stored::data_directory();
         let table = &SnapshotTable(Database::open(directory.path(), None).await.unwrap());
         let pending = |name: &str| SnapshotCopy::pending(name.to_owned());
         let mut expected = Snapshot {

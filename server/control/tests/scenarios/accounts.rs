@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_control::{ControlError, everywhere};
 use quorate_domain::{audit::AuthMethod, permission::AccessRole};
+use quorate_test_support::stored::Part;
 
 use crate::{
     account_fixture::{AccountFixture, PASSWORD},
@@ -246,13 +247,19 @@ async fn secrets_are_never_written_to_files() {
     let _refused = fixture
         .sign_in("ada", "wrong pass phrase", &source(""))
         .await;
+    let secrets = [link.reveal(), token.reveal(), PASSWORD, "wrong pass phrase"];
+    for part in [Part::Store, Part::AuditLog] {
+        for secret in secrets {
+            assert!(!part.contains(fixture.directory.path(), secret).await);
+        }
+    }
     for file in std::fs::read_dir(fixture.directory.path()).unwrap() {
         let path = file.unwrap().path();
         let Ok(bytes) = std::fs::read(&path) else {
             continue;
         };
         let text = String::from_utf8_lossy(&bytes);
-        for secret in [link.reveal(), token.reveal(), PASSWORD, "wrong pass phrase"] {
+        for secret in secrets {
             assert!(!text.contains(secret), "{secret} in {path:?}");
         }
     }

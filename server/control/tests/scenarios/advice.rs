@@ -49,55 +49,6 @@ async fn is_settled(fixture: &Fixture, code: FindingCode) {
     .await;
 }
 
-#[tokio::test]
-async fn audit_findings_end_when_their_cause_is_fixed() {
-    let fixture = Fixture::small().await;
-    fill_up(&fixture).await;
-    let code = FindingCode::AuditRefuses;
-    wait_for_advice(&fixture, code, "disk with the audit log is full. Fix this").await;
-    fixture
-        .control
-        .audit_log
-        .limit_size(1_000_000)
-        .await
-        .unwrap();
-    is_settled(&fixture, code).await;
-
-    let folder = tempfile::tempdir().unwrap();
-    let missing = folder.path().join("not mounted");
-    let copy = FileSink::new(missing.join("copy"));
-    fixture
-        .control
-        .audit_log
-        .start_copies(vec![Arc::new(copy)])
-        .await
-        .unwrap();
-    let plan = ReportPlan {
-        name: "daily".to_owned(),
-        timing: Schedule::new("0 0 * * *", "UTC", 0).unwrap(),
-        format: Format::Pdf,
-        language: Language::English,
-        filter: Filter::default(),
-        deliver_to: vec!["archive".to_owned()],
-    };
-    let not_a_folder = fixture.directory.path().join("audit-outbox");
-    std::fs::write(&not_a_folder, "").unwrap();
-    let memory = serde_json::json!({ "daily": { "up_to": "2020-01-01T00:00:00Z" } });
-    let file = fixture.directory.path().join("audit-reports.json");
-    std::fs::write(file, memory.to_string()).unwrap();
-    let control = &fixture.control;
-    control.audit_log.start_reports(vec![plan], Vec::new());
-    let codes = [FindingCode::AuditCopyFails, FindingCode::AuditReportFails];
-    for code in codes {
-        wait_for_advice(&fixture, code, "Fix the cause: ").await;
-    }
-    std::fs::create_dir(missing).unwrap();
-    std::fs::remove_file(not_a_folder).unwrap();
-    for code in codes {
-        is_settled(&fixture, code).await;
-    }
-}
-
 type Change = fn(&mut Observation);
 
 /// The simulated cluster, with modified reports.
@@ -211,4 +162,58 @@ async fn c3_ambiguous_name_lists_candidates_with_addresses() {
         hint,
         "Use an ID instead: twin (n2) at 10.0.0.2:7000, twin (n4) at 10.0.0.4:7000."
     );
+}
+
+/// It limits the size of the log's file.
+mod sqlite {
+    use super::*;
+
+    #[tokio::test]
+    async fn audit_findings_end_when_their_cause_is_fixed() {
+        let fixture = Fixture::small().await;
+        fill_up(&fixture).await;
+        let code = FindingCode::AuditRefuses;
+        wait_for_advice(&fixture, code, "disk with the audit log is full. Fix this").await;
+        fixture
+            .control
+            .audit_log
+            .limit_size(1_000_000)
+            .await
+            .unwrap();
+        is_settled(&fixture, code).await;
+
+        let folder = tempfile::tempdir().unwrap();
+        let missing = folder.path().join("not mounted");
+        let copy = FileSink::new(missing.join("copy"));
+        fixture
+            .control
+            .audit_log
+            .start_copies(vec![Arc::new(copy)])
+            .await
+            .unwrap();
+        let plan = ReportPlan {
+            name: "daily".to_owned(),
+            timing: Schedule::new("0 0 * * *", "UTC", 0).unwrap(),
+            format: Format::Pdf,
+            language: Language::English,
+            filter: Filter::default(),
+            deliver_to: vec!["archive".to_owned()],
+        };
+        let not_a_folder = fixture.directory.path().join("audit-outbox");
+        std::fs::write(&not_a_folder, "").unwrap();
+        let memory = serde_json::json!({ "daily": { "up_to": "2020-01-01T00:00:00Z" } });
+        let file = fixture.directory.path().join("audit-reports.json");
+        std::fs::write(file, memory.to_string()).unwrap();
+        let control = &fixture.control;
+        control.audit_log.start_reports(vec![plan], Vec::new());
+        let codes = [FindingCode::AuditCopyFails, FindingCode::AuditReportFails];
+        for code in codes {
+            wait_for_advice(&fixture, code, "Fix the cause: ").await;
+        }
+        std::fs::create_dir(missing).unwrap();
+        std::fs::remove_file(not_a_folder).unwrap();
+        for code in codes {
+            is_settled(&fixture, code).await;
+        }
+    }
 }

@@ -1,6 +1,6 @@
 //! Erasing a person from the log: their identity becomes unreadable, and every proof stays valid.
 
-use std::{io::Cursor, path::Path};
+use std::io::Cursor;
 
 use quorate_audit_verify::{personal::People, table, verify};
 use quorate_control::{Control, ControlError, Format, Operator, verify_log};
@@ -9,6 +9,7 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_drivers::Secret;
+use quorate_test_support::stored::Part;
 
 use crate::{
     audit_signed::{bundle, export, keys, verified},
@@ -34,14 +35,6 @@ async fn erased(control: &Control, subject: &str) -> Result<usize, ControlError>
         .erase(&machine, whom, REASON)
         .await?;
     Ok(erased.keys)
-}
-
-/// Whether this text occurs anywhere in the log's files.
-fn occurs_in(directory: &Path, word: &str) -> bool {
-    ["quorate-audit.db", "quorate-audit.db-wal"]
-        .iter()
-        .filter_map(|name| std::fs::read(directory.join(name)).ok())
-        .any(|bytes| bytes.windows(word.len()).any(|it| it == word.as_bytes()))
 }
 
 fn of<'a>(entries: &'a [Entry], action: &str) -> &'a Entry {
@@ -172,7 +165,7 @@ async fn erasure_hides_identity_and_keeps_proofs_valid() {
     let directory = fixture.directory.path();
     for word in [NAME, "Adelheids", "10.9.8.7"] {
         until(&format!("{word} is nowhere"), || async {
-            (!occurs_in(directory, word)).then_some(())
+            (!Part::AuditLog.contains(directory, word).await).then_some(())
         })
         .await;
     }

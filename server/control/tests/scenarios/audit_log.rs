@@ -3,12 +3,13 @@
 use std::{os::unix::fs::PermissionsExt as _, path::Path};
 
 use quorate_control::{Control, ControlError};
+use quorate_database::{query, query_as};
 use quorate_domain::{
     audit::{Entry, EntryKind, Filter, Outcome},
     permission::{AccessRole, Grant},
     selector::ClusterSelector,
 };
-use sqlx::{Connection as _, SqliteConnection};
+use quorate_test_support::stored::{Part, literal};
 
 use crate::fixture::{CLUSTER, Fixture, granted, person, promote, source, until};
 
@@ -58,25 +59,28 @@ async fn entries_are_append_only() {
         .entry(&fixture.ada, 1)
         .await
         .unwrap();
-    let mut raw = open(fixture.directory.path()).await;
-    for attack in [
-        "UPDATE entries SET bytes = x'00' WHERE seq = 1",
-        "UPDATE entries SET seq = 77 WHERE seq = 1",
-        "DELETE FROM entries",
-        "INSERT OR REPLACE INTO entries (seq, bytes, time, kind, action, actor, actor_name)
-         VALUES (1, x'00', 0, 'intent', '', '', '')",
-        "INSERT INTO entries (seq, bytes, time, kind, action, actor, actor_name)
-         VALUES (99, x'00', 0, 'intent', '', '', '')",
-        "INSERT INTO entries (bytes, time, kind, action, actor, actor_name)
-         SELECT bytes, time, kind, action, actor, actor_name FROM entries WHERE seq = 77",
-    ] {
-        let attempt = sqlx::raw_sql(sqlx::AssertSqlSafe(attack))
-            .execute(&mut raw)
-            .await;
-        assert!(
-            attempt.map_or(true, |done| done.rows_affected() == 0),
-            "{attack}"
-        );
+    let mut raw = Part::AuditLog.connect(fixture.directory.path()).await;
+    let zero = literal(&[0]);
+    let into = "INTO entries (seq, bytes, time, kind, action, actor, actor_name)";
+    let values = |seq: u64| format!("{into} VALUES ({seq}, {zero}, 0, 'intent', '', '', '')");
+    let mut attacks = vec![
+        format!("UPDATE entries SET bytes = {zero} WHERE seq = 1"),
+        "UPDATE entries SET seq = 77 WHERE seq = 1".to_owned(),
+        "DELETE FROM entries".to_owned(),
+        format!("INSERT {}", values(99)),
+        format!(
+            "INSERT {} ON CONFLICT (seq) DO UPDATE SET bytes = excluded.bytes",
+            values(1)
+        ),
+    ];
+    attacks.push(match quorate_test_support::postgres::is_selected() {
+        true => "TRUNCATE entries".to_owned(),
+        false => format!("INSERT OR REPLACE {}", values(1)),
+    });
+    for attack in attacks {
+        let attempt = query(sqlx::AssertSqlSafe(attack.clone())).execute(&mut raw);
+        let refusal = attempt.await.expect_err(&attack).to_string();
+        assert!(refusal.contains("audit entries"), "{attack}: {refusal}");
     }
     let (same_row, same_bytes) = fixture
         .control
@@ -145,8 +149,8 @@ async fn startup_entry_reports_configuration_changes() {
 async fn returns_entries_exactly_as_stored() {
     let fixture = Fixture::small().await;
     fixture.done(&promote("n4")).await;
-    let mut raw = open(fixture.directory.path()).await;
-    let stored: Vec<(i64, Vec<u8>)> = sqlx::query_as("SELECT seq, bytes FROM entries ORDER BY seq")
+    let mut raw = Part::AuditLog.connect(fixture.directory.path()).await;
+    let stored: Vec<(i64, Vec<u8>)> = query_as("SELECT seq, bytes FROM entries ORDER BY seq")
         .fetch_all(&mut raw)
         .await
         .unwrap();
@@ -370,31 +374,31 @@ async fn untrusted_text_is_truncated_and_escaped() {
     assert!(entry.source.user_agent.unwrap().chars().count() < 300);
 }
 
-#[tokio::test]
-async fn data_files_are_readable_by_owner_only() {
-    let directory = tempfile::tempdir().unwrap();
-    let data = directory.path().join("data");
-    let control = Control::offline(data.clone()).await.unwrap();
-    control.ready().await.unwrap();
-    let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
-    assert_eq!(mode(&data), 0o700);
-    let files: Vec<_> = std::fs::read_dir(&data)
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .collect();
-    assert!(files.len() >= 4, "{files:?}");
-    for file in files.iter().filter(|file| file.is_file()) {
-        assert_eq!(mode(file), 0o600, "{file:?}");
-    }
-}
-
 pub fn assert_gapless(entries: &[Entry]) {
     for (expected, entry) in (1..).zip(entries) {
         assert_eq!(entry.seq, expected);
     }
 }
 
-pub async fn open(directory: &Path) -> SqliteConnection {
-    let address = format!("sqlite://{}/quorate-audit.db", directory.display());
-    SqliteConnection::connect(&address).await.unwrap()
+/// It counts SQLite's files.
+mod sqlite {
+    use super::*;
+
+    #[tokio::test]
+    async fn data_files_are_readable_by_owner_only() {
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("data");
+        let control = Control::offline(data.clone()).await.unwrap();
+        control.ready().await.unwrap();
+        let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
+        assert_eq!(mode(&data), 0o700);
+        let files: Vec<_> = std::fs::read_dir(&data)
+            .unwrap()
+            .map(|entry| entry.unwrap().path())
+            .collect();
+        assert!(files.len() >= 4, "{files:?}");
+        for file in files.iter().filter(|file| file.is_file()) {
+            assert_eq!(mode(file), 0o600, "{file:?}");
+        }
+    }
 }

@@ -21,6 +21,7 @@ use quorate_domain::{
     audit::{Entry, Filter, Outcome, ReportStatus},
     timestamp::Timestamp,
 };
+use quorate_test_support::stored::state_files;
 use serde_json::{Value, json};
 
 use crate::fixture::{CLUSTER, Fixture, promote, until};
@@ -97,27 +98,6 @@ async fn report_includes_bundle_and_is_deterministic() {
 }
 
 #[tokio::test]
-async fn report_is_withheld_when_audit_entry_fails() {
-    let fixture = Fixture::small().await;
-    // A signed checkpoint exists; only the space for a new entry is missing.
-    let operator = fixture.control.access.command_line_operator();
-    fixture.control.audit_log.sign(&operator).await.unwrap();
-    crate::audit_failures::fill_up(&fixture).await;
-    let everything = Filter::default();
-    for format in Format::ALL {
-        let export = fixture
-            .control
-            .audit_log
-            .export(&fixture.ada, format, &everything, None);
-        let refused = export.await;
-        assert!(
-            matches!(refused, Err(ControlError::AuditUnavailable { .. })),
-            "{refused:?}"
-        );
-    }
-}
-
-#[tokio::test]
 async fn exports_one_siem_event_per_line() {
     let fixture = Fixture::small().await;
     fixture.done(&promote("n4")).await;
@@ -142,16 +122,18 @@ async fn exports_one_siem_event_per_line() {
     assert_eq!(stored.seq, seq);
 }
 
+const STATE: &str = "audit-reports.json";
+
 /// A daily report, due twelve hours ago, whose last one was created `days` before that.
-fn plan(fixture: &Fixture, days: u64) -> ReportPlan {
+async fn plan(fixture: &Fixture, days: u64) -> ReportPlan {
     const MINUTE: u64 = 60_000;
     const DAY: u64 = 1_440 * MINUTE;
     let epoch = Timestamp::from_unix_ms(0);
     let minutes = fixture.control.now().minus_ms(DAY / 2).since(epoch) / MINUTE;
     let made = epoch.plus_ms(minutes * MINUTE - days * DAY);
     let memory = json!({ "daily": { "up_to": made } });
-    let file = fixture.directory.path().join("audit-reports.json");
-    std::fs::write(file, memory.to_string()).unwrap();
+    let files = state_files(fixture.directory.path()).await;
+    files.write(STATE, memory.to_string().into()).await.unwrap();
     let daily = format!("{} {} * * *", minutes % 60, minutes / 60 % 24);
     ReportPlan {
         name: "daily".to_owned(),
@@ -202,17 +184,18 @@ async fn first_report(fixture: &Fixture, plan: ReportPlan) -> (ReportStatus, Vec
 #[tokio::test]
 async fn reports_continue_after_clock_was_years_ahead() {
     let fixture = Fixture::small().await;
-    let plan = plan(&fixture, 3);
-    let file = fixture.directory.path().join("audit-reports.json");
+    let plan = plan(&fixture, 3).await;
+    let files = state_files(fixture.directory.path()).await;
     let years_ahead = fixture.control.now().plus_ms(5 * 365 * 86_400_000);
     let memory = json!({ "daily": { "up_to": years_ahead } });
-    std::fs::write(&file, memory.to_string()).unwrap();
+    files.write(STATE, memory.to_string().into()).await.unwrap();
     let log = &fixture.control.audit_log;
     log.start_reports(vec![plan], Vec::new());
     until(
         "the next report begins at the last planned time",
         || async {
-            let state: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+            let state = files.read(STATE).await.unwrap().unwrap();
+            let state: Value = serde_json::from_slice(&state).unwrap();
             let up_to: Timestamp = serde_json::from_value(state["daily"]["up_to"].clone()).unwrap();
             (up_to < fixture.control.now()).then_some(())
         },
@@ -223,7 +206,7 @@ async fn reports_continue_after_clock_was_years_ahead() {
 #[tokio::test]
 async fn missed_scheduled_report_is_created_once() {
     let fixture = Fixture::small().await;
-    let (shown, got) = first_report(&fixture, plan(&fixture, 3)).await;
+    let (shown, got) = first_report(&fixture, plan(&fixture, 3).await).await;
     assert_eq!(shown.error, None);
     assert!(shown.next > fixture.control.now());
     let file = shown.file.unwrap();
@@ -249,7 +232,7 @@ async fn missed_scheduled_report_is_created_once() {
 #[tokio::test]
 async fn scheduled_zip_report_holds_its_bundle() {
     let fixture = Fixture::small().await;
-    let mut plan = plan(&fixture, 1);
+    let mut plan = plan(&fixture, 1).await;
     plan.format = Format::Zip;
     let (shown, got) = first_report(&fixture, plan).await;
     let file = shown.file.unwrap();
@@ -264,7 +247,7 @@ async fn unwritable_report_is_audited_once_and_shown() {
     let fixture = Fixture::small().await;
     let not_a_folder = fixture.directory.path().join("audit-outbox");
     std::fs::write(not_a_folder, "").unwrap();
-    let plan = plan(&fixture, 1);
+    let plan = plan(&fixture, 1).await;
     fixture
         .control
         .audit_log
@@ -306,7 +289,7 @@ impl ReportRecipient for Archive {
 #[tokio::test]
 async fn queued_report_survives_restart_and_arrives_unchanged() {
     let fixture = Fixture::small().await;
-    let plan = plan(&fixture, 1);
+    let plan = plan(&fixture, 1).await;
     let (takes, got) = (Arc::new(AtomicBool::new(false)), Arc::default());
     let archive = || -> Vec<Arc<dyn ReportRecipient>> {
         vec![Arc::new(Archive {
@@ -372,7 +355,7 @@ async fn queued_report_survives_restart_and_arrives_unchanged() {
 #[tokio::test]
 async fn modified_queued_report_is_quarantined() {
     let fixture = Fixture::small().await;
-    let plan = plan(&fixture, 1);
+    let plan = plan(&fixture, 1).await;
     // Two older reports are queued already: one with a missing file, one with an unreadable
     // manifest.
     let outbox = fixture.directory.path().join("audit-outbox/archive");
@@ -441,7 +424,7 @@ impl ReportRecipient for SelectiveRecipient {
 #[tokio::test]
 async fn rejected_report_does_not_block_later_ones() {
     let fixture = Fixture::small().await;
-    let plan = plan(&fixture, 1);
+    let plan = plan(&fixture, 1).await;
     let own = fixture
         .directory
         .path()
@@ -466,4 +449,30 @@ async fn rejected_report_does_not_block_later_ones() {
     assert_eq!((standing.waiting, standing.set_aside), (1, 0));
     assert!(standing.error.unwrap().contains("413"));
     assert!(own.is_dir(), "it is tried again");
+}
+
+/// It limits the size of the log's file.
+mod sqlite {
+    use super::*;
+
+    #[tokio::test]
+    async fn report_is_withheld_when_audit_entry_fails() {
+        let fixture = Fixture::small().await;
+        // A signed checkpoint exists; only the space for a new entry is missing.
+        let operator = fixture.control.access.command_line_operator();
+        fixture.control.audit_log.sign(&operator).await.unwrap();
+        crate::audit_failures::fill_up(&fixture).await;
+        let everything = Filter::default();
+        for format in Format::ALL {
+            let export = fixture
+                .control
+                .audit_log
+                .export(&fixture.ada, format, &everything, None);
+            let refused = export.await;
+            assert!(
+                matches!(refused, Err(ControlError::AuditUnavailable { .. })),
+                "{refused:?}"
+            );
+        }
+    }
 }

@@ -9,9 +9,10 @@ use quorate_domain::{
     permission::AccessRole,
     timestamp::Timestamp,
 };
+use quorate_test_support::stored::{Part, attack, literal};
 
 use crate::{
-    audit_signed::{attack, bundle, export, keys, outside, standing, verified, with_entries},
+    audit_signed::{bundle, export, keys, outside, standing, verified, with_entries},
     fixture::{Fixture, person, promote, until},
 };
 
@@ -167,8 +168,11 @@ async fn remaining_entries_and_old_checkpoints_verify_after_removal() {
     fixture.control.stop().await;
 
     // Removed entries cannot be replaced: every root covers their hashes.
-    let forged = "UPDATE leaves SET hashes = zeroblob(8192) WHERE block = 0";
-    attack(fixture.directory.path(), forged).await;
+    let forged = format!(
+        "UPDATE leaves SET hashes = {} WHERE block = 0",
+        literal(&[0; 8192])
+    );
+    attack(fixture.directory.path(), &forged).await;
     assert!(
         !verified(fixture.directory.path(), &public, &[])
             .await
@@ -183,24 +187,16 @@ async fn store_rejects_removal_beyond_declared_range() {
     fixture.control.stop().await;
     let public = keys(&fixture.control).await;
     let path = fixture.directory.path();
-    let address = format!("sqlite://{}/quorate-audit.db", path.display());
-    let mut raw = <sqlx::SqliteConnection as sqlx::Connection>::connect(&address)
-        .await
-        .unwrap();
-    let mut attempt = 0;
+    let mut raw = Part::AuditLog.connect(path).await;
     for statement in [
         "DELETE FROM entries WHERE seq = 513",
         "DELETE FROM removals",
         "DELETE FROM leaves",
-        "UPDATE leaves SET hashes = zeroblob(8192)",
+        "UPDATE leaves SET hashes = hashes",
     ] {
-        assert!(
-            sqlx::raw_sql(statement).execute(&mut raw).await.is_err(),
-            "{statement}"
-        );
-        attempt += 1;
+        let refusal = raw.script(statement).await.expect_err(statement);
+        assert!(refusal.to_string().contains(" never "), "{refusal}");
     }
-    assert_eq!(attempt, 4);
     drop(raw);
     // Without the triggers, and without the entry about the removal.
     attack(path, "DELETE FROM entries WHERE seq <= 520").await;

@@ -17,7 +17,7 @@ use quorate_domain::{
     audit::{EntryKind, Filter, LogStatus},
     permission::AccessRole,
 };
-use sqlx::{Connection as _, SqliteConnection};
+use quorate_test_support::stored::{attack, edit_entry, literal};
 
 use crate::fixture::{Fixture, person, promote, source, until};
 
@@ -89,27 +89,6 @@ pub fn bundle(bytes: &[u8], keys: &[VerifierKey]) -> Report {
     verify::bundle(std::io::Cursor::new(bytes), known).unwrap()
 }
 
-/// Executes SQL like an attacker with access to the disk, without the log's own triggers.
-pub async fn attack(directory: &Path, statements: &str) {
-    let address = format!("sqlite://{}/quorate-audit.db", directory.display());
-    let mut raw = SqliteConnection::connect(&address).await.unwrap();
-    let triggers: Vec<String> =
-        sqlx::query_scalar("SELECT name FROM sqlite_master WHERE type = 'trigger'")
-            .fetch_all(&mut raw)
-            .await
-            .unwrap();
-    let mut all: String = triggers
-        .iter()
-        .map(|name| format!("DROP TRIGGER {name};"))
-        .collect();
-    all.push_str(statements);
-    sqlx::raw_sql(sqlx::AssertSqlSafe(all))
-        .execute(&mut raw)
-        .await
-        .unwrap();
-    raw.close().await.unwrap();
-}
-
 pub async fn standing(control: &Control) -> LogStatus {
     let operator = control.access.command_line_operator();
     control.audit_log.status(&operator).await.unwrap()
@@ -146,8 +125,12 @@ async fn signs_log_while_running_and_at_shutdown() {
 /// AU-9(3): entries changed, removed or moved, and all checkpoints deleted.
 #[tokio::test]
 async fn tampered_log_is_detected_and_blocks_changes() {
+    let edit = edit_entry(270, "=1+1", "=9+9");
+    let empty = literal(b"{}");
+    let unsign =
+        format!("DELETE FROM checkpoints; UPDATE entries SET bytes = {empty} WHERE seq = 3");
     for (statements, words) in [
-        ("UPDATE entries SET bytes = CAST(replace(bytes, '=1+1', '=9+9') AS BLOB) WHERE seq = 270", "does not match: one of the first"),
+        (edit.as_str(), "does not match: one of the first"),
         ("DELETE FROM entries WHERE seq > 290", "are missing"),
         ("DELETE FROM entries WHERE seq = 280", "is in the place of"),
         (
@@ -155,7 +138,7 @@ async fn tampered_log_is_detected_and_blocks_changes() {
              UPDATE entries SET seq = 286 WHERE seq = 9999",
             "is in the place of",
         ),
-        ("DELETE FROM checkpoints; UPDATE entries SET bytes = x'7b7d' WHERE seq = 3", "this log was never signed"),
+        (unsign.as_str(), "this log was never signed"),
     ] {
         let fixture = with_entries(300).await;
         fixture.control.stop().await;
@@ -169,15 +152,13 @@ async fn tampered_log_is_detected_and_blocks_changes() {
 
 #[tokio::test]
 async fn refuses_to_write_to_log_that_contradicts_checkpoint() {
+    let edit = edit_entry(30, "=1+1", "=9+9");
     for (statements, words) in [
         (
             "DELETE FROM entries WHERE seq > 20",
             "the newest are missing",
         ),
-        (
-            "UPDATE entries SET bytes = CAST(replace(bytes, '=1+1', '=9+9') AS BLOB) WHERE seq = 30",
-            "the log was changed",
-        ),
+        (edit.as_str(), "the log was changed"),
     ] {
         let fixture = with_entries(40).await;
         let (directory, cluster) = fixture.stop().await;
@@ -228,9 +209,7 @@ async fn entry_changed_at_runtime_is_detected_by_next_start() {
     let fixture = with_entries(600).await;
     let (directory, cluster) = fixture.stop().await;
     // Far before the newest checkpoint's last block, where only a complete check finds it.
-    let statement =
-        "UPDATE entries SET bytes = CAST(replace(bytes, '=1+1', '=9+9') AS BLOB) WHERE seq = 9";
-    attack(directory.path(), statement).await;
+    attack(directory.path(), &edit_entry(9, "=1+1", "=9+9")).await;
     let Fixture {
         control,
         directory: _kept,
@@ -244,22 +223,6 @@ async fn entry_changed_at_runtime_is_detected_by_next_start() {
     let ready = control.ready().await;
     assert!(matches!(ready, Err(ControlError::AuditUnavailable { .. })));
     control.stop().await;
-}
-
-/// A deleted log went on accepting entries through its open file descriptor: vault#31718.
-#[tokio::test]
-async fn rejects_entries_when_log_file_is_replaced_or_removed() {
-    let fixture = with_entries(3).await;
-    let file = fixture.directory.path().join("quorate-audit.db");
-    std::fs::rename(&file, fixture.directory.path().join("elsewhere.db")).unwrap();
-    let refused = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap_err();
-    assert!(
-        refused.problem().hint.contains("replaced or deleted"),
-        "{refused:?}"
-    );
-    std::fs::write(&file, b"").unwrap();
-    assert!(fixture.ask(&fixture.ada, &promote("n4")).await.is_err());
-    assert!(fixture.cluster.sent().is_empty());
 }
 
 pub fn outside(directory: &Path) -> (PathBuf, Vec<Arc<dyn AuditSink>>) {
@@ -448,36 +411,6 @@ async fn old_key_signs_its_successor_on_rotation() {
 }
 
 #[tokio::test]
-async fn missing_key_blocks_log_until_replaced_explicitly() {
-    let fixture = with_entries(3).await;
-    fixture.control.stop().await;
-    let old = keys(&fixture.control).await;
-    let (directory, cluster) = (fixture.directory, fixture.cluster);
-    drop(fixture.control);
-    std::fs::remove_file(directory.path().join("audit.key")).unwrap();
-    let Fixture {
-        control, directory, ..
-    } = Fixture::again(directory, cluster).await;
-    let trouble = standing(&control).await.trouble.unwrap();
-    assert!(trouble.contains("audit.key"), "{trouble}");
-    assert!(
-        !directory.path().join("audit.key").exists(),
-        "no key is made in secret"
-    );
-    let machine = control.access.command_line_operator();
-    control
-        .audit_administration
-        .renew_key(&machine)
-        .await
-        .unwrap();
-    control.stop().await;
-    let new = keys(&control).await;
-    assert!(verified(directory.path(), &new, &[]).await.holds());
-    let report = verified(directory.path(), &old, &[]).await;
-    assert!(!report.holds(), "nobody vouches for the new key");
-}
-
-#[tokio::test]
 async fn log_that_was_never_signed_gets_first_key() {
     let fixture = with_entries(300).await;
     let (directory, cluster) = fixture.stop().await;
@@ -492,4 +425,55 @@ async fn log_that_was_never_signed_gets_first_key() {
     let report = verified(directory.path(), &keys(&control).await, &[]).await;
     assert!(report.holds(), "{report}");
     assert_eq!(report.size, 304);
+}
+
+/// With PostgreSQL, the log has no file, and an instance without the key does not become active.
+mod sqlite {
+    use super::*;
+
+    /// A deleted log went on accepting entries through its open file descriptor: vault#31718.
+    #[tokio::test]
+    async fn rejects_entries_when_log_file_is_replaced_or_removed() {
+        let fixture = with_entries(3).await;
+        let file = fixture.directory.path().join("quorate-audit.db");
+        std::fs::rename(&file, fixture.directory.path().join("elsewhere.db")).unwrap();
+        let refused = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap_err();
+        assert!(
+            refused.problem().hint.contains("replaced or deleted"),
+            "{refused:?}"
+        );
+        std::fs::write(&file, b"").unwrap();
+        assert!(fixture.ask(&fixture.ada, &promote("n4")).await.is_err());
+        assert!(fixture.cluster.sent().is_empty());
+    }
+
+    #[tokio::test]
+    async fn missing_key_blocks_log_until_replaced_explicitly() {
+        let fixture = with_entries(3).await;
+        fixture.control.stop().await;
+        let old = keys(&fixture.control).await;
+        let (directory, cluster) = (fixture.directory, fixture.cluster);
+        drop(fixture.control);
+        std::fs::remove_file(directory.path().join("audit.key")).unwrap();
+        let Fixture {
+            control, directory, ..
+        } = Fixture::again(directory, cluster).await;
+        let trouble = standing(&control).await.trouble.unwrap();
+        assert!(trouble.contains("audit.key"), "{trouble}");
+        assert!(
+            !directory.path().join("audit.key").exists(),
+            "no key is made in secret"
+        );
+        let machine = control.access.command_line_operator();
+        control
+            .audit_administration
+            .renew_key(&machine)
+            .await
+            .unwrap();
+        control.stop().await;
+        let new = keys(&control).await;
+        assert!(verified(directory.path(), &new, &[]).await.holds());
+        let report = verified(directory.path(), &old, &[]).await;
+        assert!(!report.holds(), "nobody vouches for the new key");
+    }
 }

@@ -112,41 +112,6 @@ async fn time_polls(fixture: &Fixture, count: u64) -> Duration {
 }
 
 #[tokio::test]
-async fn unwritable_store_does_not_delay_polls() {
-    let fixture = Fixture::small().await;
-    let monitor = &fixture.control.monitor;
-    let page = monitor.add_viewer(&fixture.ada, CLUSTER, Attention::Page);
-    let _page = page.unwrap();
-    let url = format!(
-        "sqlite://{}",
-        fixture.directory.path().join("quorate.db").display()
-    );
-    let mut other = SqliteConnection::connect(&url).await.unwrap();
-    // The store's timeout is five seconds.
-    let given_up = Duration::from_millis(4_500);
-    let mut took = Vec::new();
-    while took.iter().all(|each| *each >= given_up) {
-        assert!(took.len() < TRIES, "{took:?}");
-        fixture.settled().await;
-        other.execute("BEGIN IMMEDIATE").await.unwrap();
-        // Change something, so that there is state to save.
-        let silent = took.len() % 2 == 0;
-        match silent {
-            true => fixture.cluster.kill("n4"),
-            false => fixture.cluster.revive("n4"),
-        }
-        fixture
-            .wait_for_view(|view| {
-                let mut findings = view.findings.iter();
-                findings.any(|it| it.code == FindingCode::MemberUnreachable) == silent
-            })
-            .await;
-        took.push(time_polls(&fixture, 5).await);
-        other.execute("ROLLBACK").await.unwrap();
-    }
-}
-
-#[tokio::test]
 async fn search_returns_the_best_clusters_by_keywords() {
     let (blue, green) = (Cluster::healthy(3, 0), Cluster::healthy(3, 1));
     let directory = tempfile::tempdir().unwrap();
@@ -299,4 +264,44 @@ async fn inaccessible_cluster_is_reported_as_not_found() {
             .len(),
         1
     );
+}
+
+/// It locks the store's file.
+mod sqlite {
+    use super::*;
+
+    #[tokio::test]
+    async fn unwritable_store_does_not_delay_polls() {
+        let fixture = Fixture::small().await;
+        let monitor = &fixture.control.monitor;
+        let page = monitor.add_viewer(&fixture.ada, CLUSTER, Attention::Page);
+        let _page = page.unwrap();
+        let url = format!(
+            "sqlite://{}",
+            fixture.directory.path().join("quorate.db").display()
+        );
+        let mut other = SqliteConnection::connect(&url).await.unwrap();
+        // The store's timeout is five seconds.
+        let given_up = Duration::from_millis(4_500);
+        let mut took = Vec::new();
+        while took.iter().all(|each| *each >= given_up) {
+            assert!(took.len() < TRIES, "{took:?}");
+            fixture.settled().await;
+            other.execute("BEGIN IMMEDIATE").await.unwrap();
+            // Change something, so that there is state to save.
+            let silent = took.len() % 2 == 0;
+            match silent {
+                true => fixture.cluster.kill("n4"),
+                false => fixture.cluster.revive("n4"),
+            }
+            fixture
+                .wait_for_view(|view| {
+                    let mut findings = view.findings.iter();
+                    findings.any(|it| it.code == FindingCode::MemberUnreachable) == silent
+                })
+                .await;
+            took.push(time_polls(&fixture, 5).await);
+            other.execute("ROLLBACK").await.unwrap();
+        }
+    }
 }

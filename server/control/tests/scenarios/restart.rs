@@ -10,7 +10,7 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_simulated::{Cluster, Fault};
-use sqlx::{Connection as _, Executor as _, SqliteConnection};
+use quorate_test_support::stored::{accept, refuse};
 
 use crate::fixture::{Fixture, assert_ended, person, promote, settings, until};
 
@@ -67,9 +67,7 @@ impl CrashingServer {
                 ada: person("ada", AccessRole::Admin),
             };
             fixture.settled().await;
-            let refuses = "CREATE TRIGGER full BEFORE UPDATE ON changes \
-                           BEGIN SELECT RAISE(ABORT, 'database or disk is full'); END";
-            in_store(&path, refuses).await;
+            refuse(&path, "UPDATE", "changes").await;
             let change = fixture.ask(&fixture.ada, &action).await.unwrap();
             fixture.ended(&change).await
         });
@@ -164,39 +162,6 @@ async fn change_without_response_or_evidence_ends_unknown() {
 }
 
 #[tokio::test]
-async fn open_intent_without_change_closes_as_unknown() {
-    let cluster = Cluster::healthy(3, 1);
-    let directory = tempfile::tempdir().unwrap();
-    cluster.apply_after(Duration::from_millis(50));
-    let doomed = CrashingServer::new();
-    doomed
-        .submit_change(directory.path(), &cluster, promote("n4"))
-        .await;
-    doomed.crash().await;
-    // The store is lost, but not the audit log.
-    for ending in ["", "-wal", "-shm"] {
-        let _absent = std::fs::remove_file(directory.path().join(format!("quorate.db{ending}")));
-    }
-    // If the outcome was recorded before the crash, there is nothing to close.
-    let fixture = Fixture::again(directory, cluster).await;
-    let closed = until("the intent is closed", || async {
-        fixture
-            .story()
-            .await
-            .into_iter()
-            .find(|entry| entry.kind == EntryKind::Outcome)
-    })
-    .await;
-    assert_eq!(closed.intent_seq, Some(fixture.story().await[0].seq));
-    assert!(
-        closed.text.contains("Current state: n4 is a voter"),
-        "{}",
-        closed.text
-    );
-    assert_eq!(fixture.cluster.sent().len(), 1);
-}
-
-#[tokio::test]
 async fn audited_outcome_missing_in_store_is_not_audited_again() {
     let cluster = Cluster::healthy(3, 1);
     let directory = tempfile::tempdir().unwrap();
@@ -205,7 +170,7 @@ async fn audited_outcome_missing_in_store_is_not_audited_again() {
         .ends_unsaved(directory.path(), &cluster, promote("n4"))
         .await;
     doomed.crash().await;
-    in_store(directory.path(), "DROP TRIGGER full").await;
+    accept(directory.path(), "changes").await;
 
     let fixture = Fixture::again(directory, cluster).await;
     let again = fixture.ended(&change).await;
@@ -220,12 +185,6 @@ async fn audited_outcome_missing_in_store_is_not_audited_again() {
     // The slot is free again.
     let next = fixture.done(&crate::fixture::demote("n4")).await;
     assert_ended(&next, ChangeState::Succeeded, &[]);
-}
-
-async fn in_store(directory: &Path, statement: &'static str) {
-    let url = format!("sqlite://{}", directory.join("quorate.db").display());
-    let mut connection = SqliteConnection::connect(&url).await.unwrap();
-    connection.execute(statement).await.unwrap();
 }
 
 #[tokio::test]
@@ -322,4 +281,43 @@ async fn last_membership_is_shown_when_no_node_responds() {
         .await;
     assert_eq!(view.members.len(), 4);
     assert_eq!(view.verdict, quorate_domain::health::Verdict::Unknown);
+}
+
+/// Only files can be lost one without the other.
+mod sqlite {
+    use super::*;
+
+    #[tokio::test]
+    async fn open_intent_without_change_closes_as_unknown() {
+        let cluster = Cluster::healthy(3, 1);
+        let directory = tempfile::tempdir().unwrap();
+        cluster.apply_after(Duration::from_millis(50));
+        let doomed = CrashingServer::new();
+        doomed
+            .submit_change(directory.path(), &cluster, promote("n4"))
+            .await;
+        doomed.crash().await;
+        // The store is lost, but not the audit log.
+        for ending in ["", "-wal", "-shm"] {
+            let _absent =
+                std::fs::remove_file(directory.path().join(format!("quorate.db{ending}")));
+        }
+        // If the outcome was recorded before the crash, there is nothing to close.
+        let fixture = Fixture::again(directory, cluster).await;
+        let closed = until("the intent is closed", || async {
+            fixture
+                .story()
+                .await
+                .into_iter()
+                .find(|entry| entry.kind == EntryKind::Outcome)
+        })
+        .await;
+        assert_eq!(closed.intent_seq, Some(fixture.story().await[0].seq));
+        assert!(
+            closed.text.contains("Current state: n4 is a voter"),
+            "{}",
+            closed.text
+        );
+        assert_eq!(fixture.cluster.sent().len(), 1);
+    }
 }

@@ -9,7 +9,7 @@ use std::{
 use quorate_control::{Settings, diagnose};
 use quorate_domain::{cluster::Kind, health::FindingCode, view::ClusterView};
 use quorate_simulated::Cluster;
-use sqlx::{Connection as _, SqliteConnection};
+use quorate_test_support::stored::Part;
 
 use crate::fixture::{Fixture, settings, until};
 
@@ -33,15 +33,12 @@ async fn write(fixture: &Fixture) -> u64 {
 }
 
 async fn saved_index(directory: &Path) -> u64 {
-    let url = format!("sqlite://{}", directory.join("quorate.db").display());
-    let mut connection = SqliteConnection::connect(&url).await.unwrap();
-    let select = "SELECT json_extract(summary, '$.history.highest.index') FROM clusters";
-    let index: i64 = sqlx::query_scalar(select)
-        .fetch_one(&mut connection)
-        .await
-        .unwrap();
+    let mut connection = Part::Store.connect(directory).await;
+    let select = quorate_database::query_scalar::<String>("SELECT summary FROM clusters");
+    let summary = select.fetch_one(&mut connection).await.unwrap();
     connection.close().await.unwrap();
-    index.try_into().unwrap()
+    let summary: serde_json::Value = serde_json::from_str(&summary).unwrap();
+    summary["history"]["highest"]["index"].as_u64().unwrap()
 }
 
 #[tokio::test]
@@ -72,25 +69,30 @@ fn store_files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         .collect()
 }
 
-#[tokio::test]
-async fn check_finds_lower_index_and_writes_nothing() {
-    let fixture = Fixture::with(Cluster::healthy(3, 0), register_as_real).await;
-    write(&fixture).await;
-    let (directory, _) = fixture.stop().await;
-    let before = until("the write-ahead file is gone", || async {
-        let files = store_files(directory.path());
-        (files.len() == 1).then_some(files)
-    })
-    .await;
+/// It compares the store's files.
+mod sqlite {
+    use super::*;
 
-    let mut restored = settings(directory.path(), &Cluster::healthy(3, 0));
-    register_as_real(&mut restored);
-    let diagnoses = diagnose(&restored.clusters, directory.path()).await;
-    let mut findings = diagnoses.clusters[0].findings.iter();
-    assert!(
-        findings.any(|it| it.code == FindingCode::DataWentBack),
-        "{diagnoses:#?}"
-    );
-    let after = store_files(directory.path());
-    assert!(after == before, "{:?}", after.keys());
+    #[tokio::test]
+    async fn check_finds_lower_index_and_writes_nothing() {
+        let fixture = Fixture::with(Cluster::healthy(3, 0), register_as_real).await;
+        write(&fixture).await;
+        let (directory, _) = fixture.stop().await;
+        let before = until("the write-ahead file is gone", || async {
+            let files = store_files(directory.path());
+            (files.len() == 1).then_some(files)
+        })
+        .await;
+
+        let mut restored = settings(directory.path(), &Cluster::healthy(3, 0));
+        register_as_real(&mut restored);
+        let diagnoses = diagnose(&restored.clusters, directory.path()).await;
+        let mut findings = diagnoses.clusters[0].findings.iter();
+        assert!(
+            findings.any(|it| it.code == FindingCode::DataWentBack),
+            "{diagnoses:#?}"
+        );
+        let after = store_files(directory.path());
+        assert!(after == before, "{:?}", after.keys());
+    }
 }

@@ -12,7 +12,7 @@ use crate::{Control, Settings};
 const DAY_MS: u64 = 24 * 3_600_000;
 
 async fn console() -> (tempfile::TempDir, Control, DeletionPermit) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = quorate_test_support::stored::data_directory();
     let settings = Settings::offline(directory.path().to_owned());
     let control = Control::start(settings).await.unwrap();
     control.monitor.events.flush(Duration::from_secs(120)).await;
@@ -38,6 +38,12 @@ async fn events_are_deleted_by_age_and_count() {
     table.delete_old(&permit, 2).await.unwrap();
     let kept = table.newest(&name, 9).await.unwrap();
     assert_eq!(kept.iter().map(|it| it.id).collect::<Vec<_>>(), [104, 103]);
+
+    table.prune(&name, 1).await.unwrap();
+    let all = ActivityQuery::default();
+    let kept = table.matching(std::slice::from_ref(&name), &all, 9);
+    let kept = kept.await.unwrap();
+    assert_eq!(kept.iter().map(|it| it.id).collect::<Vec<_>>(), [104]);
 
     table.insert(&[event((105, 31))]).await.unwrap();
     control.monitor.delete_old_activity(&permit).await.unwrap();

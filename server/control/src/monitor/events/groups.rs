@@ -108,7 +108,7 @@ mod tests {
     };
 
     async fn log() -> (tempfile::TempDir, EventTable, EventLog, StoreQueue) {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = quorate_test_support::stored::data_directory();
         let events = EventTable(Database::open(folder.path(), None).await.unwrap());
         let program = ClusterName::from("many");
         let (log, waiting) = EventLog::load(events.clone(), std::iter::once(&program))
