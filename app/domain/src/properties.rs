@@ -217,6 +217,14 @@ fn has_majority(answering: &BTreeSet<String>, voters: &BTreeSet<String>) -> bool
     answering.intersection(voters).count() * 2 > voters.len()
 }
 
+/// The quick and the default tier try a fifth of the cases. They are other ones in each run.
+fn cases(all: u32) -> u32 {
+    match std::env::var("NEXTEST_PROFILE").as_deref() {
+        Ok("quick" | "main") => all / 5,
+        _ => all,
+    }
+}
+
 /// Prints its seed, like `quorate_test_support::seed`. That crate would make these tests wait for
 /// most of the workspace to compile.
 fn seeded_configuration() -> ProptestConfig {
@@ -228,7 +236,7 @@ fn seeded_configuration() -> ProptestConfig {
     ProptestConfig {
         rng_seed: RngSeed::Fixed(seed),
         failure_persistence: None,
-        ..ProptestConfig::with_cases(500)
+        ..ProptestConfig::with_cases(cases(500))
     }
 }
 

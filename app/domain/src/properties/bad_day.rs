@@ -282,7 +282,7 @@ fn contradiction(day: &Day, view: &ClusterView, action: &Action) -> Option<&'sta
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 3_000, ..seeded_configuration() })]
+    #![proptest_config(ProptestConfig { cases: super::cases(3_000), ..seeded_configuration() })]
 
     #[test]
     fn no_allowed_action_contradicts_a_fault(day in day()) {

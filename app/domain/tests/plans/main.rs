@@ -19,16 +19,18 @@ mod search;
 mod year;
 
 macro_rules! check_backends {
-    ($($name:ident: $kind:ident),*) => {$(
+    ($($name:ident: $kind:ident $($quick:ident)?),*) => {$(
         mod $name {
             use quorate_domain::cluster::Kind;
 
             use crate::search::{Faults, check};
 
-            #[test]
-            fn three_voters_with_any_fault() {
-                check(Kind::$kind, Faults::One, |it| it.voters == 3 && it.learners == 0);
-            }
+            $(
+                #[test]
+                fn $quick() {
+                    check(Kind::$kind, Faults::One, |it| it.voters == 3 && it.learners == 0);
+                }
+            )?
 
             mod full {
                 use super::{Faults, Kind, check};
@@ -53,4 +55,12 @@ macro_rules! check_backends {
     )*};
 }
 
-check_backends!(agent: Agent, etcd: Etcd, openbao: Openbao, openziti: Openziti, raftadmin: Raftadmin, vault: Vault);
+// The full tier checks three voters of every backend.
+check_backends!(
+    agent: Agent three_voters_with_any_fault,
+    etcd: Etcd three_voters_with_any_fault,
+    openbao: Openbao three_voters_with_any_fault,
+    openziti: Openziti,
+    raftadmin: Raftadmin,
+    vault: Vault
+);

@@ -62,8 +62,13 @@ impl Subject {
     }
 }
 
-async fn assert_needs_evidence(line: &'static str, file: &str, evidence: &[&str]) {
-    for folder in ALL {
+async fn assert_needs_evidence(
+    folders: &[&str],
+    line: &'static str,
+    file: &str,
+    evidence: &[&str],
+) {
+    for &folder in folders {
         // The leader and a follower.
         for node in ["n1", "n3"] {
             let subject = Subject::new(folder, node, line, file).await;
@@ -82,12 +87,22 @@ async fn assert_needs_evidence(line: &'static str, file: &str, evidence: &[&str]
 
 #[tokio::test]
 async fn etcd_status_without_evidence_is_never_ok() {
-    assert_needs_evidence(STATUS, "status", &STATUS_EVIDENCE).await;
+    assert_needs_evidence(&ALL[2..], STATUS, "status", &STATUS_EVIDENCE).await;
 }
 
 #[tokio::test]
 async fn etcd_member_list_without_evidence_is_never_ok() {
-    assert_needs_evidence(LIST, "list", &LIST_EVIDENCE).await;
+    assert_needs_evidence(&ALL[2..], LIST, "list", &LIST_EVIDENCE).await;
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test]
+    async fn older_etcd_without_evidence_is_never_ok() {
+        assert_needs_evidence(&ALL[..2], STATUS, "status", &STATUS_EVIDENCE).await;
+        assert_needs_evidence(&ALL[..2], LIST, "list", &LIST_EVIDENCE).await;
+    }
 }
 
 #[tokio::test]

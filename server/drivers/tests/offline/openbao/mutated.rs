@@ -15,6 +15,7 @@ use quorate_test_support::contract::{
     console_view::first_view_of,
     replay::{Replay, connection, recording},
 };
+use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
 use serde_json::{Value, json};
 
 use super::four_nodes;
@@ -102,7 +103,9 @@ impl Recorded {
     }
 }
 
-async fn assert_needs_evidence(kind: Kind) {
+/// Tries all mutations that remove evidence, and this share of the others.
+async fn assert_needs_evidence(kind: Kind, share: f64) {
+    let mut random = StdRng::seed_from_u64(quorate_test_support::seed());
     let recorded = Recorded::start(kind).await;
     let mut needed = 0;
     for request in POLLED {
@@ -111,6 +114,9 @@ async fn assert_needs_evidence(kind: Kind) {
             let is_within = |it: &&str| format!("{it}/").starts_with(&format!("{field}/"));
             let is_evidence = recorded.evidence(request).iter().any(is_within);
             needed += usize::from(is_evidence);
+            if !is_evidence && !random.random_bool(share) {
+                continue;
+            }
             let mut changed = response.clone();
             changed["body"] = body;
             let view = recorded.view_with(request, changed).await;
@@ -126,7 +132,7 @@ async fn assert_needs_evidence(kind: Kind) {
 
 #[tokio::test]
 async fn openbao_is_never_ok_without_evidence() {
-    assert_needs_evidence(Kind::Openbao).await;
+    assert_needs_evidence(Kind::Openbao, 0.1).await;
 }
 
 mod full {
@@ -134,7 +140,12 @@ mod full {
 
     #[tokio::test]
     async fn vault_is_never_ok_without_evidence() {
-        assert_needs_evidence(Kind::Vault).await;
+        assert_needs_evidence(Kind::Vault, 1.0).await;
+    }
+
+    #[tokio::test]
+    async fn openbao_is_never_wrongly_ok_after_any_mutation() {
+        assert_needs_evidence(Kind::Openbao, 1.0).await;
     }
 }
 

@@ -359,13 +359,14 @@ fn repairs_wait_after_repairs_and_stopped_plans() {
         (with_purpose(Purpose::Lead), PlanState::Succeeded, false),
     ] {
         let case = || due().with_ended(plan.clone(), state);
+        let almost = case().after(59 * MINUTE);
         assert_eq!(
-            case().after(59 * MINUTE).decision().status.can_resume,
+            almost.decision().status.can_resume,
             waits,
             "{:?} {state:?}",
             plan.goal
         );
-        case().after(60 * MINUTE).plan();
+        almost.after(MINUTE).plan();
         case()
             .with(|it| it.restraint.resumed = it.restraint.waiting(&it.policy, it.cluster.at))
             .plan();
