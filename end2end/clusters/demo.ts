@@ -1,8 +1,9 @@
 // `quorate demo`: a real openraft cluster with its console.
 
-import { readFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Program, signal, until } from "./program.ts";
+import { type Database, startDatabase } from "../console/database.ts";
 import { quorate } from "../console/quorate.ts";
 
 export interface DemoNode {
@@ -30,6 +31,7 @@ const NODE_LINE = /^(node-\d+)\s+\S+\s+(http:\/\/\S+)\s+pid (\d+)(\s+spare)?\s*$
 export class Demo {
   private constructor(
     private readonly program: Program,
+    private readonly database: Database | undefined,
     readonly data: string,
     /** The console's address, without a trailing slash. */
     readonly address: string,
@@ -39,15 +41,22 @@ export class Demo {
   /** @param args in addition to `--port 0 --data DIR`, for example `--restart-after 0` */
   static async start(folder: string, args: string[] = []): Promise<Demo> {
     const data = join(folder, "data");
+    const database = await startDatabase(folder);
+    if (database) {
+      // The demo has no configuration. This file names the database of a data directory.
+      mkdirSync(data, { recursive: true, mode: 0o700 });
+      writeFileSync(join(data, "postgresql"), `${database.urlFile}\n`, { mode: 0o600 });
+    }
     const program = new Program(quorate(), ["demo", "--port", "0", "--data", data, ...args], { log: join(folder, "demo.log") });
     try {
       const link = await program.until("its link", (lines) => lines.find((line) => line.includes("/sign-in/link/"))?.trim(), 60_000);
       await program.until("its nodes", (lines) => (readNodes(lines).size >= expectedNodes(args) ? true : undefined), 60_000);
-      const demo = new Demo(program, data, new URL(link).origin, link);
+      const demo = new Demo(program, database, data, new URL(link).origin, link);
       await until("ready", async () => ((await answers(`${demo.address}/readyz`)) ? true : undefined));
       return demo;
     } catch (error) {
       await program.stop();
+      await database?.stop();
       throw error;
     }
   }
@@ -133,6 +142,7 @@ export class Demo {
 
   async stop(): Promise<void> {
     await this.program.stop();
+    await this.database?.stop();
   }
 }
 

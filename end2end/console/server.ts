@@ -1,14 +1,16 @@
 // `quorate serve` with its own configuration.
 
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { reservePort } from "../clusters/ports.ts";
 import { Program, until } from "../clusters/program.ts";
+import { type Database, startDatabase } from "./database.ts";
 import { Rest, quorate, run } from "./quorate.ts";
 
 export class ConsoleServer {
   private constructor(
     private readonly program: Program,
+    private readonly database: Database | undefined,
     readonly config: string,
     readonly address: string,
     /** The address for browsers. */
@@ -24,12 +26,14 @@ export class ConsoleServer {
     const address = `http://127.0.0.1:${port}`;
     const reached = typeof outside === "function" ? outside(port) : outside ?? address;
     const config = join(folder, "quorate.toml");
+    const database = await startDatabase(folder);
+    const tables = database ? onPostgres(clusters, database, folder) : clusters;
     writeFileSync(
       config,
-      `[server]\nlisten = "127.0.0.1:${port}"\nexternal_url = "${reached}/"\ndata_dir = "${join(folder, "console")}"\n\n${clusters}\n`,
+      `[server]\nlisten = "127.0.0.1:${port}"\nexternal_url = "${reached}/"\ndata_dir = "${join(folder, "console")}"\n\n${tables}\n`,
     );
     const program = new Program(quorate(), ["serve", "--config", config], { log: join(folder, "console.log") });
-    const served = new ConsoleServer(program, config, address, reached);
+    const served = new ConsoleServer(program, database, config, address, reached);
     try {
       await until("the console is ready", async () => {
         try {
@@ -39,7 +43,7 @@ export class ConsoleServer {
         }
       });
     } catch (error) {
-      await program.stop();
+      await served.stop();
       throw error;
     }
     return served;
@@ -64,5 +68,15 @@ export class ConsoleServer {
 
   async stop(): Promise<void> {
     await this.program.stop();
+    await this.database?.stop();
   }
+}
+
+/** Adds the database, and a storage unless there is one: with PostgreSQL, snapshots need it. */
+function onPostgres(tables: string, database: Database, folder: string): string {
+  const added = `${tables}\n\n[database]\nurl_file = ${JSON.stringify(database.urlFile)}\n`;
+  if (tables.includes("[[storage]]")) return added;
+  const storage = join(folder, "storage");
+  mkdirSync(storage, { recursive: true });
+  return `${added}\n[[storage]]\nname = "shared"\nurl = "file://${storage}"\n`;
 }

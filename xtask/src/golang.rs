@@ -1,6 +1,6 @@
 //! The Go toolchain. If the machine's Go is missing or too old, Go is installed from conda-forge.
 
-use std::{fs, process::Command};
+use std::{fs, path::PathBuf, process::Command};
 
 use anyhow::ensure;
 
@@ -53,8 +53,15 @@ fn is_new_enough(version: &str) -> bool {
 
 /// `go` in the folder of a module. All calls have the same options, so they share compiled packages.
 pub fn go(workspace: &Workspace, module: &str) -> Command {
+    in_module(workspace, module, Command::new(program(workspace)))
+}
+
+fn program(workspace: &Workspace) -> PathBuf {
     let link = workspace.tools().join("go");
-    let mut command = Command::new(fs::read_link(&link).unwrap_or(link));
+    fs::read_link(&link).unwrap_or(link)
+}
+
+fn in_module(workspace: &Workspace, module: &str, mut command: Command) -> Command {
     command
         .current_dir(workspace.path(module))
         .env("CGO_ENABLED", "0")
@@ -78,9 +85,12 @@ pub fn build(
     package: &str,
     tags: &str,
 ) -> anyhow::Result<()> {
+    // It takes the cores that cargo leaves idle.
+    let mut nice = Command::new("nice");
+    nice.args(["-n", "19"]).arg(program(workspace));
     step::run(
         &format!("building {name}"),
-        go(workspace, module)
+        in_module(workspace, module, nice)
             .args(["build", "-tags", tags, "-o"])
             .arg(workspace.tools().join(name))
             .arg(package),

@@ -1,6 +1,10 @@
 //! Programs that must be installed on the machine, because they cannot live in the checkout.
 
-use std::{env, path::PathBuf, process::Command};
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use anyhow::bail;
 
@@ -12,6 +16,12 @@ pub type Program = (&'static str, &'static str);
 pub const CHROMIUM: Program = ("chromium", "chromium");
 /// A module of Python, and not always a program.
 pub const PIP: Program = ("pip", "python3-pip");
+/// Debian has it in a folder for each version.
+pub const POSTGRESQL: Program = ("initdb", "postgresql");
+
+/// While this file has [`NO_CLUSTER`], the package `postgresql` creates and starts no server.
+const CLUSTER_SETTINGS: &str = "/etc/postgresql-common/createcluster.d/quorate-tests.conf";
+const NO_CLUSTER: &str = "create_main_cluster = false\n";
 
 const CHROMIUM_NAMES: [&str; 4] = [
     "chromium",
@@ -37,14 +47,23 @@ pub fn require(programs: &[Program]) -> anyhow::Result<()> {
         "reading Debian's package lists",
         Command::new("apt-get").args(["update", "-qq"]),
     )?;
+    let settings = missing
+        .contains(&POSTGRESQL)
+        .then(|| Path::new(CLUSTER_SETTINGS));
+    if let Some(file) = settings {
+        file.parent().map_or(Ok(()), fs::create_dir_all)?;
+        fs::write(file, NO_CLUSTER)?;
+    }
     let packages = packages(&missing);
-    step::run(
+    let installed = step::run(
         &format!("installing {}", packages.join(" ")),
         Command::new("apt-get")
             .args(["install", "-qq", "-y", "--no-install-recommends"])
             .args(packages)
             .env("DEBIAN_FRONTEND", "noninteractive"),
-    )
+    );
+    settings.map_or(Ok(()), fs::remove_file)?;
+    installed
 }
 
 fn packages(programs: &[Program]) -> Vec<&'static str> {
@@ -68,6 +87,13 @@ fn is_installed(program: Program) -> bool {
     match program {
         CHROMIUM => chromium().is_some(),
         PIP => step::succeeds("python3", &["-m", "pip", "--version"]),
+        POSTGRESQL => {
+            let mut versions = fs::read_dir("/usr/lib/postgresql")
+                .into_iter()
+                .flatten()
+                .flatten();
+            versions.any(|it| it.path().join("bin/initdb").is_file()) || find("initdb").is_some()
+        }
         (name, _) => find(name).is_some(),
     }
 }

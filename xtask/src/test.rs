@@ -7,7 +7,10 @@ mod rust;
 pub mod summary;
 mod truth_table;
 
-use std::{process::ExitCode, thread};
+use std::{
+    process::{Command, ExitCode},
+    thread,
+};
 
 use anyhow::{anyhow, bail};
 
@@ -25,6 +28,34 @@ pub enum Tier {
     Default,
     Full,
     Soak,
+}
+
+/// Where the fixtures keep Quorate's state. Some tests run a second time, on PostgreSQL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Database {
+    Sqlite,
+    Postgres,
+}
+
+impl Database {
+    fn select(self, tests: &mut Command) {
+        let name = match self {
+            Self::Sqlite => "sqlite",
+            Self::Postgres => "postgresql",
+        };
+        tests.env("QUORATE_TEST_DATABASE", name);
+    }
+
+    /// What a test of this pass adds to the summary. The first pass has counted those that are skipped.
+    fn count(self, mut result: TestResult) -> Option<TestResult> {
+        if self == Self::Postgres {
+            if result.outcome == Outcome::NotSelected {
+                return None;
+            }
+            result.name.push_str(" (on PostgreSQL)");
+        }
+        Some(result)
+    }
 }
 
 /// What to run.
@@ -67,24 +98,19 @@ pub fn run(workspace: &Workspace, arguments: &[&str]) -> anyhow::Result<ExitCode
 /// Stops when a stage fails that later ones need.
 fn run_stages(workspace: &Workspace, selection: Selection, summary: &mut Summary) -> Option<()> {
     let Selection { tier, filter } = selection;
-    summary.stage("download tools", |_| tools::download(workspace, tier))?;
+    summary.stage("check the machine", |_| tools::check_machine(tier))?;
     let is_whole = filter.is_none() && matches!(tier, Tier::Default | Tier::Full);
     if is_whole {
         summary.stage("format and vocabulary", |summary| {
             summary.check("format", check::format(workspace));
-            summary.check("format of Go", golang::check_format(workspace));
             summary.check("vocabulary", vocabulary::check(workspace));
             Ok(())
         });
     }
-    if tier > Tier::Quick {
-        summary.stage("build site and Go programs", |_| {
-            build_site_and_tools(workspace, tier)
-        })?;
+    summary.stage("tools, build and lints", |_| build(workspace, tier))?;
+    if is_whole {
+        summary.check("format of Go", golang::check_format(workspace));
     }
-    summary.stage("build and lint Rust tests", |_| {
-        rust::build(workspace, tier)
-    })?;
     truth_table::clear(workspace);
     summary.stage("Rust tests", |summary| {
         rust::run(workspace, selection, summary)
@@ -94,34 +120,63 @@ fn run_stages(workspace: &Workspace, selection: Selection, summary: &mut Summary
         Tier::Soak => return summary.stage("truth table", |_| truth_table::print(workspace)),
         Tier::Default | Tier::Full => {}
     }
-    summary.stage("Go tests", |summary| go::run(workspace, selection, summary));
+    summary.stage("Rust tests on PostgreSQL", |summary| {
+        rust::run_on_postgresql(workspace, selection, summary)
+    });
     let journeys = summary.stage("list journeys", |summary| {
         journeys::list(workspace, selection, summary)
     })?;
+    if tier == Tier::Default && (journeys > 0 || is_whole) {
+        return summary.stage("Go tests and journeys", |summary| {
+            run_go_and_journeys(workspace, selection, summary)
+        });
+    }
+    summary.stage("Go tests", |summary| go::run(workspace, selection, summary));
     if journeys == 0 && !is_whole {
         return Some(());
     }
-    let program = match tier {
-        Tier::Full => summary.stage("release build", |_| compile::release(workspace))?,
-        _ => workspace.target().join("debug/quorate"),
-    };
-    if tier == Tier::Full && is_whole {
+    let program = summary.stage("release build", |_| compile::release(workspace))?;
+    if is_whole {
         summary.stage("size and packages", |summary| {
             check_release(workspace, summary)
         });
     }
     summary.stage("journeys", |summary| {
-        journeys::run(workspace, selection, &program, summary)
+        journeys::run(workspace, selection, Database::Sqlite, &program, summary)
+    });
+    summary.stage("journeys on PostgreSQL", |summary| {
+        journeys::run(workspace, selection, Database::Postgres, &program, summary)
     })
 }
 
-/// Both at once, because each of them leaves a core idle now and then.
-fn build_site_and_tools(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
+/// The tools are downloaded and built meanwhile, because cargo leaves a core idle now and then.
+fn build(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
     thread::scope(|threads| {
-        let tools = threads.spawn(|| tools::build(workspace, tier));
-        site::build(workspace, BuildProfile::Test)?;
+        let tools = threads.spawn(|| tools::install(workspace, tier));
+        if tier > Tier::Quick {
+            site::build(workspace, BuildProfile::Test)?;
+        }
+        rust::build(workspace, tier)?;
         tools.join().map_err(|_| anyhow!("the build panicked"))?
     })
+}
+
+/// Both at once, because both mostly wait for clusters.
+fn run_go_and_journeys(
+    workspace: &Workspace,
+    selection: Selection,
+    summary: &mut Summary,
+) -> anyhow::Result<()> {
+    let program = workspace.target().join("debug/quorate");
+    let mut of_go = Summary::default();
+    let ended = thread::scope(|threads| {
+        let go = threads.spawn(|| go::run(workspace, selection, &mut of_go));
+        let ended = journeys::run(workspace, selection, Database::Sqlite, &program, summary);
+        let go = go.join().map_err(|_| anyhow!("the tests panicked"))?;
+        go.and(ended)
+    });
+    summary.add_all(of_go);
+    ended
 }
 
 fn check_release(workspace: &Workspace, summary: &mut Summary) -> anyhow::Result<()> {
@@ -143,7 +198,22 @@ fn check_release(workspace: &Workspace, summary: &mut Summary) -> anyhow::Result
 
 #[cfg(test)]
 mod tests {
-    use super::{Selection, Tier};
+    use super::{Database, Outcome, Selection, TestResult, Tier};
+
+    #[test]
+    fn second_pass_counts_only_its_own_tests() {
+        let name = |database: Database, outcome| {
+            let counted = database.count(TestResult::new("signs", outcome));
+            counted.map(|result| result.name)
+        };
+        let skipped = Outcome::NotSelected;
+        assert_eq!(name(Database::Sqlite, skipped).as_deref(), Some("signs"));
+        assert_eq!(name(Database::Postgres, skipped), None);
+        assert_eq!(
+            name(Database::Postgres, Outcome::Failed).as_deref(),
+            Some("signs (on PostgreSQL)")
+        );
+    }
 
     #[test]
     fn takes_one_tier_and_one_filter() {

@@ -175,6 +175,7 @@ fn system_programs(tier: Tier) -> Vec<Program> {
             ("node", "nodejs"),
             ("npm", "npm"),
             system::CHROMIUM,
+            system::POSTGRESQL,
             ("apt-get", "apt"),
             ("dpkg-deb", "dpkg"),
             ("curl", "curl"),
@@ -198,13 +199,27 @@ fn system_programs(tier: Tier) -> Vec<Program> {
     programs
 }
 
-/// Checks the machine and downloads what the tier needs. Takes no more than a minute or two, so a
-/// missing program is reported before any long build.
+/// Call it first, so that a missing program is reported before any long build.
 ///
 /// # Errors
-/// If a program is missing on the machine, or a download fails.
-pub fn download(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
-    system::require(&system_programs(tier))?;
+/// If a program is missing on the machine.
+pub fn check_machine(tier: Tier) -> anyhow::Result<()> {
+    system::require(&system_programs(tier))
+}
+
+/// Downloads and builds what the tier needs, after [`check_machine`].
+///
+/// # Errors
+/// If a download fails, or a tool does not compile.
+pub fn install(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
+    download(workspace, tier)?;
+    match tier {
+        Tier::Quick => Ok(()),
+        _ => build(workspace, tier),
+    }
+}
+
+fn download(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
     let lists: [(Tier, &[Tool]); 3] = [
         (Tier::Quick, &QUICK),
         (Tier::Default, &DEFAULT),
@@ -226,10 +241,7 @@ pub fn download(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
 }
 
 /// Builds the tools that are written in Go, after [`download`]. Go skips those that are up to date.
-///
-/// # Errors
-/// If one does not compile.
-pub fn build(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
+fn build(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
     for (_, name, module, package) in PINNED_GO.iter().filter(|(from, ..)| *from <= tier) {
         golang::build(workspace, name, &format!("{PINS}/{module}"), package, "")?;
     }
@@ -242,8 +254,8 @@ pub fn build(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
 /// `cargo xtask tools`: both steps.
 ///
 /// # Errors
-/// Those of [`download`] and [`build`].
+/// Those of [`check_machine`] and [`install()`].
 pub fn ensure(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
-    download(workspace, tier)?;
-    build(workspace, tier)
+    check_machine(tier)?;
+    install(workspace, tier)
 }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
 use super::{
-    Selection, Tier,
+    Database, Selection, Tier,
     summary::{Outcome, Summary, TestResult},
 };
 use crate::{step, workspace::Workspace};
@@ -24,10 +24,12 @@ pub fn playwright(workspace: &Workspace, program: &Path) -> Command {
     command
 }
 
-fn select(command: &mut Command, selection: Selection) {
+fn select(command: &mut Command, selection: Selection, database: Database) {
+    database.select(command);
     command.arg("--pass-with-no-tests");
-    if selection.tier == Tier::Default {
-        command.args(["--grep-invert", FULL]);
+    if selection.tier == Tier::Default || database == Database::Postgres {
+        // The main journeys measure no speed, and mostly wait.
+        command.args(["--grep-invert", FULL, "--workers=3"]);
     }
     if let Some(filter) = selection.filter {
         command.args(["--grep", filter]);
@@ -47,7 +49,7 @@ pub fn list(
         let mut command = playwright(workspace, &workspace.program());
         command.args(["--list", "--reporter=json"]);
         if let Some(selection) = selection {
-            select(&mut command, selection);
+            select(&mut command, selection, Database::Sqlite);
         }
         let listed = results(&serde_json::from_str(&step::read(&mut command)?)?, "");
         anyhow::Ok(Vec::from_iter(listed.into_iter().map(|result| result.name)))
@@ -64,18 +66,23 @@ pub fn list(
 pub fn run(
     workspace: &Workspace,
     selection: Selection,
+    database: Database,
     program: &Path,
     summary: &mut Summary,
 ) -> anyhow::Result<()> {
     let report = workspace.target().join("journeys.json");
     let _ = fs::remove_file(&report);
     let mut command = playwright(workspace, program);
-    select(&mut command, selection);
+    select(&mut command, selection, database);
     let ended = step::run_quietly(command.env("PLAYWRIGHT_JSON_OUTPUT_FILE", &report));
     let report = fs::read(report).context("Playwright wrote no report")?;
     let results = results(&serde_json::from_slice(&report)?, "");
-    ensure!(!results.is_empty(), "no journey ran");
-    results.into_iter().for_each(|result| summary.add(result));
+    // A filter may select none of the main journeys.
+    let may_be_empty = database == Database::Postgres && selection.filter.is_some();
+    ensure!(may_be_empty || !results.is_empty(), "no journey ran");
+    for result in results.into_iter().filter_map(|it| database.count(it)) {
+        summary.add(result);
+    }
     ended
 }
 

@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use serde_json::Value;
 
 use super::{
-    Selection, Tier,
+    Database, Selection, Tier,
     needs::{self, Need},
     summary::{Outcome, Summary, TestResult},
 };
@@ -74,23 +74,28 @@ fn select_targets<'a>(
     command.current_dir(workspace.root())
 }
 
-fn profile(tier: Tier) -> &'static str {
-    match tier {
-        Tier::Quick => "quick",
-        Tier::Default => "main",
-        Tier::Full => "full",
-        Tier::Soak => "soak",
+fn profile(tier: Tier, database: Database) -> &'static str {
+    match (tier, database) {
+        (Tier::Quick, _) => "quick",
+        (Tier::Default, Database::Sqlite) => "main",
+        (Tier::Default, Database::Postgres) => "main-postgresql",
+        (Tier::Full, Database::Sqlite) => "full",
+        (Tier::Full, Database::Postgres) => "full-postgresql",
+        (Tier::Soak, _) => "soak",
     }
 }
 
 fn nextest(
     workspace: &Workspace,
     selection: Selection,
+    database: Database,
     packages: &[&str],
     action: &str,
 ) -> Command {
     let mut command = toolchain::builder(workspace.tools().join("cargo-nextest"));
-    command.args(["nextest", action, "--profile", profile(selection.tier)]);
+    let profile = profile(selection.tier, database);
+    command.args(["nextest", action, "--profile", profile]);
+    database.select(&mut command);
     select_targets(workspace, selection.tier, &mut command)
         .arg("--cargo-quiet")
         .args(packages)
@@ -112,28 +117,41 @@ pub fn run(
 ) -> anyhow::Result<()> {
     let mut ended = Ok(());
     for packages in package_sets(selection.tier) {
-        ended = run_packages(workspace, selection, packages, summary).and(ended);
+        ended = run_packages(workspace, selection, Database::Sqlite, packages, summary).and(ended);
     }
     ended
+}
+
+/// Runs the selected tests that are for both databases a second time.
+///
+/// # Errors
+/// If cargo-nextest fails.
+pub fn run_on_postgresql(
+    workspace: &Workspace,
+    selection: Selection,
+    summary: &mut Summary,
+) -> anyhow::Result<()> {
+    run_packages(workspace, selection, Database::Postgres, PRODUCT, summary)
 }
 
 fn run_packages(
     workspace: &Workspace,
     selection: Selection,
+    database: Database,
     packages: &[&str],
     summary: &mut Summary,
 ) -> anyhow::Result<()> {
-    let list =
-        step::read(nextest(workspace, selection, packages, "list").arg("--message-format=json"))?;
+    let mut list = nextest(workspace, selection, database, packages, "list");
+    let list = step::read(list.arg("--message-format=json"))?;
     let unmet = needs::unmet();
     // cargo-nextest ignores `CARGO_TARGET_DIR` for its reports.
     let report = workspace.path(&format!(
         "target/nextest/{}/junit.xml",
-        profile(selection.tier)
+        profile(selection.tier, database)
     ));
     let _ = fs::remove_file(&report);
     let slots = SLOTS_PER_CORE * thread::available_parallelism().map_or(1, usize::from);
-    let mut command = nextest(workspace, selection, packages, "run");
+    let mut command = nextest(workspace, selection, database, packages, "run");
     command
         .args(["--retries=0", "--no-tests=pass"])
         .arg(format!("--test-threads={slots}"))
@@ -143,7 +161,8 @@ fn run_packages(
     }
     let ended = step::run_quietly(&mut command);
     let report = fs::read_to_string(report).context("cargo-nextest wrote no report")?;
-    for result in results(&serde_json::from_str(&list)?, &report, &unmet)? {
+    let results = results(&serde_json::from_str(&list)?, &report, &unmet)?;
+    for result in results.into_iter().filter_map(|it| database.count(it)) {
         summary.add(result);
     }
     ended

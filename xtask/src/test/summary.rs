@@ -56,6 +56,10 @@ impl Summary {
         self.results.push(result);
     }
 
+    pub fn add_all(&mut self, other: Self) {
+        self.results.extend(other.results);
+    }
+
     /// Counts a check as one test.
     pub fn check(&mut self, name: &str, result: anyhow::Result<()>) {
         match result {
