@@ -21,12 +21,13 @@ const STORE: [&str; 3] = [
          '$.cluster', new.cluster, '$.at', new.at, '$.schedule', 'hourly', '$.copies',
          json_array(json_object('storage', 'backups', 'state', 'stored', 'encrypted', json('false'))))
      FROM new, (SELECT document FROM snapshots ORDER BY id DESC LIMIT 1) AS real",
-    "INSERT INTO changes (id, cluster, final, slot, document)
-     SELECT new.id, new.cluster, 1, 0, json_set(real.document, '$.id', new.id, '$.cluster', new.cluster)
-     FROM new, (SELECT document FROM changes ORDER BY id DESC LIMIT 1) AS real",
-    "INSERT INTO events (cluster, kind, document)
+    "INSERT INTO changes (id, cluster, final, slot, document, state, intent_seq)
+     SELECT new.id, new.cluster, 1, 0, json_set(real.document, '$.id', new.id, '$.cluster', new.cluster),
+         real.state, real.intent_seq
+     FROM new, (SELECT document, state, intent_seq FROM changes ORDER BY id DESC LIMIT 1) AS real",
+    "INSERT INTO events (cluster, kind, document, at)
      SELECT new.cluster, real.kind, json_set(real.document, '$.id', real.last + 1 + new.n - ?1,
-         '$.cluster', new.cluster, '$.at', new.at)
+         '$.cluster', new.cluster, '$.at', new.at), new.at
      FROM new, (SELECT kind, document, (SELECT MAX(id) FROM events) AS last FROM events
                 ORDER BY id LIMIT 1) AS real
      ORDER BY new.n",
