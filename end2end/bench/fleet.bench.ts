@@ -1,8 +1,6 @@
 // 500 clusters: the fleet page in a browser, then 50 more event streams of the same page. And the list of
 // 10,000 groups.
 
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import type { Page } from "@playwright/test";
 import { GroupHosts } from "../clusters/group_hosts.ts";
 import { OpenBaoStandIn } from "../clusters/openbao_stand_in.ts";
@@ -83,12 +81,10 @@ test("500 simulated clusters", async ({ countedConsole, signedIn }) => {
 });
 
 test("500 stand-ins for OpenBao clusters", async ({ countedConsole, signedIn }, info) => {
-  const standIn = await OpenBaoStandIn.start(CLUSTERS);
-  const token = join(folderOf(info.outputPath(), "stand-in"), "token");
-  writeFileSync(token, "s.stand-in");
-  const served = await countedConsole(standIn.tables(clusterNames(CLUSTERS), token));
+  const standIn = await OpenBaoStandIn.start(folderOf(info.outputPath(), "stand-in"), CLUSTERS);
+  const served = await countedConsole(standIn.tables(clusterNames(CLUSTERS)));
   await measure("stand-ins for OpenBao clusters, polled over HTTP", served, await signedIn(served));
-  standIn.stop();
+  await standIn.stop();
 });
 
 test("10,000 groups", async ({ countedConsole, signedIn }, info) => {

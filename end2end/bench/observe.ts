@@ -1,7 +1,7 @@
 // Observes counters for a while: processor time, bytes, lines.
 
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 
 /** `cargo xtask bench --seconds N` changes how long each observation takes. */
 export function observationSeconds(standard: number): number {
@@ -28,6 +28,14 @@ export async function growth<Name extends string>(counters: Record<Name, () => n
 export function memory(pid: number): number {
   const found = /^Pss:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, "utf8"));
   return (Number(found![1]) * 1_024) / 1e6;
+}
+
+export function openFiles(pid: number): number {
+  return readdirSync(`/proc/${pid}/fd`).length;
+}
+
+export function openFilesLimit(pid: number): number {
+  return Number(/^Max open files\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, "utf8"))![1]);
 }
 
 /** The processor time of a process and of its finished children, in seconds. */

@@ -1,118 +1,68 @@
-// A stand-in for many OpenBao clusters of three voters, in this process. Only for measurements: it answers what
-// Quorate polls, the leaders never change, and the logs grow by 20 entries a second.
+// Runs stand-ins for many OpenBao clusters, in processes of their own.
 
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { Program } from "./program.ts";
 
-const VERSION = "2.7.2";
-const ENTRIES_PER_SECOND = 20;
-const IDS = ["n1", "n2", "n3"];
+const PROGRAM = fileURLToPath(new URL("openbao_stand_in_program.js", import.meta.url));
+/** A cluster needs more open files here than in Quorate, and the stand-in must not reach the limit first. */
+const CLUSTERS_PER_PROCESS = 500;
 
-/** One cluster; `n1` leads. */
-class StandInCluster {
-  readonly servers: Server[] = [];
-
-  constructor(private readonly number: number) {}
-
-  async start(): Promise<void> {
-    for (const id of IDS) {
-      const server = createServer({ keepAliveTimeout: 300_000 }, (request, response) => this.respond(id, request, response));
-      await new Promise<void>((resolve, reject) => {
-        server.on("error", reject);
-        server.listen(0, "127.0.0.1", resolve);
-      });
-      this.servers.push(server);
-    }
-  }
-
-  api(id: string): string {
-    return `http://127.0.0.1:${(this.servers[IDS.indexOf(id)]!.address() as AddressInfo).port}`;
-  }
-
-  private raftAddress(id: string): string {
-    return `10.${this.number >> 8}.${this.number & 255}.${IDS.indexOf(id) + 1}:8201`;
-  }
-
-  private respond(id: string, request: IncomingMessage, response: ServerResponse) {
-    const path = (request.url ?? "").replace("/v1/", "");
-    const isLeader = id === "n1";
-    const send = (body: unknown, status = 200) => {
-      response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(body));
-    };
-    if (path === "sys/health") return send(this.health(!isLeader), isLeader ? 200 : 429);
-    if (path === "sys/leader") return send(this.leader(isLeader));
-    if (path === "sys/capabilities-self") return readPaths(request, (paths) => send({ data: Object.fromEntries(paths.map((each) => [each, ["root"]])) }));
-    if (path.endsWith("?help=1")) return send({ openapi: { info: { title: "OpenBao API" } } });
-    const data = this.data(path);
-    return data === undefined ? send({ errors: [] }, 404) : send({ data });
-  }
-
-  private health(standby: boolean) {
-    const now = Math.floor(Date.now() / 1_000);
-    return { initialized: true, sealed: false, standby, server_time_utc: now, version: VERSION, cluster_id: `stand-in-${this.number}` };
-  }
-
-  private leader(isLeader: boolean) {
-    const index = Math.floor((Date.now() / 1_000) * ENTRIES_PER_SECOND);
-    return {
-      ha_enabled: true,
-      is_self: isLeader,
-      leader_address: this.api("n1"),
-      leader_cluster_address: `https://${this.raftAddress("n1")}`,
-      raft_committed_index: index,
-      raft_applied_index: index,
-    };
-  }
-
-  private data(path: string): unknown {
-    switch (path) {
-      case "sys/storage/raft/configuration":
-        return { config: { index: 0, servers: IDS.map((id) => ({ node_id: id, address: this.raftAddress(id), leader: id === "n1", voter: true })) } };
-      case "sys/storage/raft/autopilot/state":
-        return { healthy: true, leader: "n1", failure_tolerance: 1, voters: IDS, servers: Object.fromEntries(IDS.map((id) => [id, this.autopilot(id)])) };
-      case "sys/storage/raft/autopilot/configuration":
-        return { cleanup_dead_servers: false, dead_server_last_contact_threshold: "24h0m0s", min_quorum: 0 };
-      case "sys/ha-status":
-        return { nodes: IDS.map((id) => ({ api_address: this.api(id), cluster_address: `https://${this.raftAddress(id)}`, active_node: id === "n1", version: VERSION })) };
-      case "auth/token/lookup-self":
-        return { expire_time: null, renewable: false, ttl: 0, creation_ttl: 0, num_uses: 0 };
-      default:
-        return undefined;
-    }
-  }
-
-  private autopilot(id: string) {
-    const status = id === "n1" ? "leader" : "voter";
-    const { raft_committed_index: last_index } = this.leader(false);
-    return { id, name: id, address: this.raftAddress(id), node_status: "alive", last_contact: "100ms", last_term: 3, last_index, healthy: true, status, version: VERSION, node_type: "voter" };
-  }
-}
-
-function readPaths(request: IncomingMessage, done: (paths: string[]) => void) {
-  let body = "";
-  request.on("data", (part) => (body += part)).on("end", () => done(JSON.parse(body).paths));
+/** The polls of one cluster. */
+export interface Polls {
+  count: number;
+  longestGapMs: number;
 }
 
 export class OpenBaoStandIn {
-  private constructor(private readonly clusters: StandInCluster[]) {}
+  private seeds: string[] = [];
 
-  static async start(count: number): Promise<OpenBaoStandIn> {
-    const clusters = Array.from({ length: count }, (_, number) => new StandInCluster(number));
-    for (const cluster of clusters) await cluster.start();
-    return new OpenBaoStandIn(clusters);
+  private constructor(private readonly programs: Program[], private readonly tokenFile: string) {}
+
+  static async start(folder: string, count: number): Promise<OpenBaoStandIn> {
+    const tokenFile = join(folder, "token");
+    writeFileSync(tokenFile, "s.stand-in");
+    const programs = Array.from({ length: Math.ceil(count / CLUSTERS_PER_PROCESS) }, (_, number) => {
+      const first = number * CLUSTERS_PER_PROCESS;
+      // On one address, the listeners and Quorate's connections would use up the ports.
+      const args = [`127.0.1.${number + 1}`, first, Math.min(CLUSTERS_PER_PROCESS, count - first)];
+      return new Program(process.execPath, [PROGRAM, ...args.map(String)], { log: join(folder, "stand-in.log") });
+    });
+    const standIn = new OpenBaoStandIn(programs, tokenFile);
+    try {
+      standIn.seeds = await standIn.read<string>("the addresses of the stand-ins");
+    } catch (error) {
+      await standIn.stop();
+      throw error;
+    }
+    return standIn;
+  }
+
+  get pids(): number[] {
+    return this.programs.map(({ pid }) => pid);
   }
 
   /** Tables for Quorate's configuration, with these names. */
-  tables(names: string[], tokenFile: string): string {
-    const table = (cluster: StandInCluster, name: string) =>
-      `[[clusters]]\nname = "${name}"\nkind = "openbao"\nseeds = ["${cluster.api("n1")}"]\ntoken_file = ${JSON.stringify(tokenFile)}\n`;
-    return this.clusters.map((cluster, number) => table(cluster, names[number]!)).join("\n");
+  tables(names: string[]): string {
+    const table = (seed: string, number: number) =>
+      `[[clusters]]\nname = "${names[number]}"\nkind = "openbao"\nseeds = ["${seed}"]\ntoken_file = ${JSON.stringify(this.tokenFile)}\n`;
+    return this.seeds.map(table).join("\n");
   }
 
-  stop() {
-    for (const server of this.clusters.flatMap(({ servers }) => servers)) {
-      server.close();
-      server.closeAllConnections();
-    }
+  /** The polls of each cluster since the last call. */
+  takePolls(): Promise<Polls[]> {
+    for (const program of this.programs) program.writeLine("");
+    return this.read<Polls>("the polls of the stand-ins");
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.programs.map((program) => program.stop()));
+  }
+
+  /** Takes the next line of each process, which has an item for each of its clusters. */
+  private async read<T>(what: string): Promise<T[]> {
+    const lines = await Promise.all(this.programs.map((program) => program.until(what, (printed) => printed.shift())));
+    return lines.flatMap((line) => JSON.parse(line) as T[]);
   }
 }

@@ -37,7 +37,7 @@ export class ConsoleServer {
     try {
       await until("the console is ready", async () => {
         try {
-          return (await fetch(`${address}/readyz`)).ok ? true : undefined;
+          return (await fetch(`${address}/readyz`, { signal: AbortSignal.timeout(5_000) })).ok ? true : undefined;
         } catch {
           return undefined;
         }

@@ -4,7 +4,11 @@
 mod first_build;
 mod results;
 
-use std::{io::Write as _, path::PathBuf, process::ExitCode};
+use std::{
+    io::Write as _,
+    path::PathBuf,
+    process::{Command, ExitCode},
+};
 
 use anyhow::{bail, ensure};
 
@@ -17,7 +21,7 @@ use crate::{
 use results::Results;
 
 /// The measurements in `end2end/bench`, each in a file of this name.
-const IN_BROWSER: [(&str, &str); 11] = [
+const IN_BROWSER: [(&str, &str); 12] = [
     ("page", "bytes, requests and time to open a cluster's page"),
     ("leader", "time until a new leader is visible"),
     ("watching", "audit lines and processor time for OpenBao"),
@@ -32,14 +36,17 @@ const IN_BROWSER: [(&str, &str); 11] = [
     ),
     (ENDURANCE, "memory over an hour"),
     (SNAPSHOT, "a snapshot of 2 GB: time and memory"),
+    (POLLING, "how many clusters one instance polls over HTTP"),
 ];
 const DEMO: &str = "demo";
 const ENDURANCE: &str = "endurance";
+const POLLING: &str = "polling";
 const SNAPSHOT: &str = "snapshot";
 /// Measurements outside of the browser.
-const OTHERS: [(&str, &str); 5] = [
+const OTHERS: [(&str, &str); 6] = [
     ("build", "the first `cargo xtask demo` in a new checkout"),
     ("audit", "speed of the audit log"),
+    ("audit-rate", "entries a second on SQLite and PostgreSQL"),
     ("lists", "processor time of lists with a year of snapshots"),
     ("agents", "what the agents cost their hosts"),
     ("restart", "time that Quorate adds to a rolling restart"),
@@ -81,7 +88,7 @@ fn options<'a>(words: &[&'a str]) -> anyhow::Result<Options<'a>> {
     }
     if options.names.is_empty() {
         let names = IN_BROWSER.iter().map(|(name, _)| *name);
-        let is_short = |name: &&str| ![DEMO, ENDURANCE, SNAPSHOT].contains(name);
+        let is_short = |name: &&str| ![DEMO, ENDURANCE, POLLING, SNAPSHOT].contains(name);
         options.names = names.filter(is_short).collect();
     }
     Ok(options)
@@ -97,8 +104,8 @@ fn usage() -> String {
         .collect();
     format!(
         "usage: cargo xtask bench [NAME…] [--seconds N] [--runs N] [--program PATH]\n{names}\
-         Without a name: all but the last eight. --seconds sets the length of each observation, \
-         --runs the number of elections, --program measures a finished program."
+         Without a name: all but the last ten. --seconds sets the length of each observation, \
+         --runs the number of elections or of runs of polling, --program measures a finished program."
     )
 }
 
@@ -123,6 +130,9 @@ fn measure(workspace: &Workspace, options: &Options, results: &Results) -> anyho
     }
     if options.names.contains(&"audit") {
         control_example(workspace, "measuring the audit log", "audit_bench")?;
+    }
+    if options.names.contains(&"audit-rate") {
+        audit_rate(workspace)?;
     }
     if options.names.contains(&"lists") {
         control_example(workspace, "measuring lists", "lists_bench")?;
@@ -155,7 +165,9 @@ fn in_playwright(
         return Ok(());
     }
     tools::ensure(workspace, Tier::Default)?;
-    compile::fixture(workspace)?;
+    if names != [POLLING] {
+        compile::fixture(workspace)?;
+    }
     let program = match &options.program {
         Some(program) => program.clone(),
         None => build(workspace)?,
@@ -187,6 +199,26 @@ fn control_example(workspace: &Workspace, doing: &str, example: &str) -> anyhow:
             "--example",
             example,
         ]),
+    )
+}
+
+/// Prints its own results.
+fn audit_rate(workspace: &Workspace) -> anyhow::Result<()> {
+    tools::ensure(workspace, Tier::Default)?;
+    compile::fixture(workspace)?;
+    // With `quorate` selected, the libraries have the features of its build, so cargo reuses them.
+    step::run(
+        "building the measurement of the audit log",
+        toolchain::cargo()
+            .current_dir(workspace.root())
+            .args(["build", "--release", "--bin", "audit_rate"])
+            .args(["--package", "quorate", "--package", "quorate-audit-log"]),
+    )?;
+    step::run(
+        "measuring the audit log on SQLite and PostgreSQL",
+        Command::new(workspace.target().join("debug/examples/fixture"))
+            .arg("durable-postgres")
+            .arg(workspace.target().join("release/audit_rate")),
     )
 }
 
