@@ -87,9 +87,9 @@ pub async fn follow_as_standby(
     let Some(newest) = checkpoints::newest(&mut *connection).await? else {
         return Ok(());
     };
-    let known_keys = checkpoints::keys(&mut *connection).await?;
     let keys = KeyFile::of(directory).read();
-    let signed = keys.and_then(|keys| tree::signed_by(&newest, &keys, &known_keys));
+    // A retired key must not sign again.
+    let signed = keys.and_then(|keys| tree::signed_by(&newest, &keys, &[]));
     match signed {
         // The active instance reports that, so it must not keep an instance from becoming active.
         Err(Trouble::Changed { .. }) => return Ok(()),

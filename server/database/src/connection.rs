@@ -153,7 +153,12 @@ impl Connection {
         }
     }
 
-    async fn send(&mut self, work: Work<'_>) -> sqlx::Result<u64> {
+    /// Boxed, because the futures of both drivers are large, and would be part of every caller's.
+    fn send<'a>(&'a mut self, work: Work<'a>) -> BoxFuture<'a, sqlx::Result<u64>> {
+        Box::pin(self.send_unboxed(work))
+    }
+
+    async fn send_unboxed(&mut self, work: Work<'_>) -> sqlx::Result<u64> {
         let script = |sql| sqlx::raw_sql(AssertSqlSafe(sql));
         let done = match (self.driver()?, work) {
             (Driver::Sqlite(it), Work::Statement(statement, sink)) => {
@@ -194,7 +199,7 @@ impl<'c> Executor<'c> for &'c mut Connection {
     {
         Box::pin(async move {
             self.end_abandoned().await;
-            self.send(Work::Statement(statement, sink)).await
+            self.send_unboxed(Work::Statement(statement, sink)).await
         })
     }
 }

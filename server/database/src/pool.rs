@@ -28,7 +28,12 @@ pub(crate) enum Source {
 impl Pool {
     /// # Errors
     /// If the database cannot be reached, or no connection becomes free in time.
-    pub async fn acquire(&self) -> sqlx::Result<Connection> {
+    pub fn acquire(&self) -> BoxFuture<'_, sqlx::Result<Connection>> {
+        // The futures of both drivers are large, and would be part of every caller's.
+        Box::pin(self.acquire_unboxed())
+    }
+
+    async fn acquire_unboxed(&self) -> sqlx::Result<Connection> {
         Ok(Connection::new(match &self.source {
             Source::Sqlite(pool) => Link::PooledSqlite(pool.acquire().await?),
             Source::Postgres(pool, postgres) => Link::PooledPostgres(match pool.acquire().await {

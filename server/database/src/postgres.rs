@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use futures::TryStreamExt as _;
+use futures::{TryStreamExt as _, future::BoxFuture};
 use sqlx::{
     AssertSqlSafe, Column as _, ConnectOptions as _, Either, Executor as _, PgConnection, Row as _,
     TypeInfo as _,
@@ -153,8 +153,8 @@ impl Postgres {
     ///
     /// # Errors
     /// An error of the database, or `Configuration` if the server is too old, a replica, or not UTF-8.
-    pub async fn connect(&self) -> sqlx::Result<Connection> {
-        within(CONNECT_TIMEOUT, async {
+    pub fn connect(&self) -> BoxFuture<'_, sqlx::Result<Connection>> {
+        Box::pin(within(CONNECT_TIMEOUT, async {
             let mut connection = Connection::new(Link::Postgres(self.options()?.connect().await?));
             let facts = query_as(
                 "SELECT current_setting('server_version_num')::BIGINT / 10000, pg_is_in_recovery(),
@@ -178,8 +178,7 @@ impl Postgres {
                 }
                 _ => return Ok(connection),
             }))
-        })
-        .await
+        }))
     }
 
     fn pool(&self, size: u32, serializes_writes: bool) -> sqlx::Result<Pool> {

@@ -1,7 +1,7 @@
 //! Liveness, readiness and metrics. None of them reveals names from the configuration to
 //! anonymous callers.
 
-use std::sync::OnceLock;
+use std::{collections::HashSet, sync::OnceLock};
 
 use axum::{
     extract::State,
@@ -75,17 +75,16 @@ pub async fn metrics(
     if is_active && headers.contains_key(header::AUTHORIZATION) {
         let operator = bearer::operator(&console, &headers, Source::default()).await?;
         let clusters = console.control.monitor.fleet(&operator);
-        let visible: Vec<String> = clusters
-            .iter()
-            .map(|cluster| format!("cluster=\"{}\"", cluster.name))
-            .collect();
+        let visible: HashSet<&str> = clusters.iter().map(|it| it.name.as_str()).collect();
         let all = ClusterSelector::all();
         let sees_all = operator.grants.iter().any(|it| it.selector.includes(&all));
         let is_visible = |sample: &str| {
             // The series of a cluster outlast its removal, and would keep its alerts firing.
-            match sample.contains("cluster=\"") {
-                true => visible.iter().any(|it| sample.contains(it.as_str())),
-                false => sees_all || is_public(sample),
+            match sample.split_once("cluster=\"") {
+                Some((_, rest)) => rest
+                    .split_once('"')
+                    .is_some_and(|(name, _)| visible.contains(name)),
+                None => sees_all || is_public(sample),
             }
         };
         let text = filtered(&metrics.render(), is_visible) + &limits() + &instance;

@@ -13,8 +13,8 @@ use std::{
 
 pub(crate) use quorate_database::Json;
 use quorate_database::{
-    Connection, Lease, LeaseState, Pool, Postgres, Query, Reserve, Row, SharedDatabase,
-    Transaction, private_directory, private_file, query_scalar, sqlite,
+    Connection, Lease, Pool, Postgres, Query, Reserve, Row, SharedDatabase, Transaction,
+    private_directory, private_file, query_scalar, sqlite,
 };
 use quorate_domain::timestamp::Timestamp;
 use serde::de::DeserializeOwned;
@@ -86,12 +86,15 @@ impl Database {
         self.shared.as_ref()?.lease.as_ref()
     }
 
-    /// Waits while PostgreSQL cannot be used. Afterwards, the server has a moment to save what it has.
-    pub(crate) async fn until_reachable(&self) {
-        if let Some(lease) = self.lease()
-            && matches!(lease.state(), LeaseState::Lost(_))
-        {
-            lease.ended().await;
+    /// Call it after a failed write. If PostgreSQL was lost, waits until it is back and returns true: the server
+    /// then has a moment to save what it has.
+    pub(crate) async fn wait_out_loss(&self) -> bool {
+        match self.lease() {
+            Some(lease) if lease.renew().await.is_err() => {
+                lease.ended().await;
+                true
+            }
+            _ => false,
         }
     }
 

@@ -296,8 +296,10 @@ pub(crate) async fn write_queued(log: Weak<EventLog>, audit_log: Log, mut waitin
         let Some(log) = log.upgrade() else {
             return;
         };
-        log.table.0.until_reachable().await;
-        let added = log.table.insert(&events).await;
+        let mut added = log.table.insert(&events).await;
+        if added.is_err() && log.table.0.wait_out_loss().await {
+            added = log.table.insert(&events).await;
+        }
         log.count_written(event_count(&events), added.is_ok());
         if let Err(error) = added {
             tracing::warn!(%error, "cannot store events");

@@ -129,7 +129,9 @@ impl ReceiverState {
             }
         }
         for tracked in missing {
-            match is_complete && !tracked.is_over() {
+            // Every outage of the database ends with a start, which needs no time to know that.
+            let has_ended = is_complete || tracked.issue.finding.code == FindingCode::DatabaseDown;
+            match has_ended && !tracked.is_over() {
                 true => self.end(tracked, now),
                 false => self.issues.push(tracked),
             }

@@ -5,6 +5,8 @@
 const READ_ONLY: &[&str] = &[
     "now",
     "ready",
+    "is_active",
+    "lock_lost",
     "read_only",
     "monitor.fleet",
     "monitor.rows",

@@ -2,7 +2,7 @@
 //!
 //! PostgreSQL releases the lock when its connection ends, and the holder may not notice that. So the holder
 //! acts only for [`VALID_FOR`] after it began its last successful renewal, and a successor waits longer than
-//! that. A lease that was lost never becomes valid again.
+//! that. Once a renewal has failed, the lease is never valid again.
 
 use std::{
     future::poll_fn,
@@ -28,16 +28,19 @@ const VALID_FOR: Duration = Duration::from_secs(4);
 const TAKEOVER_WAIT: Duration = Duration::from_secs(5);
 const RECONNECT_EVERY: Duration = Duration::from_millis(500);
 
-/// The server ends the connection of a holder that is frozen or cut off. The last two settings apply if
+/// The server ends the connection of a holder that is frozen or cut off. The settings of TCP apply if
 /// that happens in the middle of a message.
 const SESSION_SETTINGS: &str = "SET idle_session_timeout = '6s';
     SET idle_in_transaction_session_timeout = '6s';
     SET tcp_user_timeout = '6s';
-    SET tcp_keepalives_idle = '2s'";
+    SET tcp_keepalives_idle = '2s';
+    SELECT set_config('synchronous_commit', 'on', FALSE) WHERE current_setting('synchronous_commit') = 'off'";
 const TRY_LOCK: &str = "SELECT pg_try_advisory_lock(1903521650, 1)";
-/// A pooler that shares its connections would run this in another session.
-const HOLDS_LOCK: &str = "SELECT EXISTS (SELECT 1 FROM pg_locks WHERE locktype = 'advisory'
-    AND classid = 1903521650 AND objid = 1 AND granted AND pid = pg_backend_pid())";
+/// It writes, so that it fails on a former primary whose synchronous replica was promoted. A pooler that
+/// shares its connections would run it in a session without the lock.
+const RENEW: &str = "UPDATE active_instance SET term = term WHERE term = ?
+    RETURNING EXISTS (SELECT 1 FROM pg_locks WHERE locktype = 'advisory'
+        AND classid = 1903521650 AND objid = 1 AND granted AND pid = pg_backend_pid())";
 
 /// The connection that holds the lock.
 #[derive(Default)]
@@ -194,21 +197,15 @@ impl Lease {
     pub async fn renew(&self) -> sqlx::Result<()> {
         let mut connection = self.pool().acquire().await?;
         let began = uptime_ms();
-        let renewed = within(VALID_FOR, async {
-            if !query_scalar::<bool>(HOLDS_LOCK)
-                .fetch_one(&mut connection)
-                .await?
-            {
-                return Err(misconfigured(
-                    "the session has lost its advisory lock. Connect without transaction pooling",
-                ));
-            }
-            match self.is_current_term(&mut connection).await? {
-                true => Ok(()),
-                false => Err(misconfigured("the database was replaced")),
-            }
+        let renewal = query_scalar(RENEW).bind(self.0.term);
+        let renewed = within(VALID_FOR, renewal.fetch_optional(&mut connection)).await;
+        let renewed = renewed.and_then(|holds_lock| match holds_lock {
+            Some(true) => Ok(()),
+            Some(false) => Err(misconfigured(
+                "the session has lost its advisory lock. Connect without transaction pooling",
+            )),
+            None => Err(misconfigured("the database was replaced")),
         });
-        let renewed = renewed.await;
         match renewed {
             Ok(()) => self.0.renewed_at.store(began, Ordering::Release),
             Err(_) => connection.discard(),

@@ -18,7 +18,7 @@ use crate::program::Program;
 #[tokio::test(flavor = "multi_thread")]
 async fn instance_frozen_after_its_intent_sends_nothing() {
     let mut workload = Workload::start().await;
-    let mut pair = Pair::start(&workload.configuration()).await;
+    let pair = Pair::start(&workload.configuration()).await;
     // On a busy machine, the freeze can come too late.
     for name in ["n4", "n5", "n6"] {
         workload.cluster.accepts_changes().await;
