@@ -64,12 +64,26 @@ impl KeyFile {
         SigningKey::of_seed(origin, rand::random()).map_err(|_| Trouble::Origin(origin.to_owned()))
     }
 
+    /// Creates a key with a new name for its log.
+    pub(crate) fn generate_first() -> Result<SigningKey, Trouble> {
+        let name = rand::random::<u64>() >> 16;
+        Self::generate(&format!("quorate-audit/{name:012x}"))
+    }
+
+    /// The content of a file with these keys.
+    pub(crate) fn content(keys: &[SigningKey]) -> Secret {
+        let mut text = HEAD.to_owned();
+        for key in keys {
+            text.push_str(&key.reveal());
+            text.push('\n');
+        }
+        Secret::new(text)
+    }
+
     /// Creates the first key of a log. If another process has created one in the meantime, that one
     /// is used.
     pub(crate) fn create(&self) -> Result<Vec<SigningKey>, Trouble> {
-        let name = rand::random::<u64>() >> 16;
-        let key = Self::generate(&format!("quorate-audit/{name:012x}"))?;
-        let made = self.write_part(&[key])?;
+        let made = self.write_part(&[Self::generate_first()?])?;
         match std::fs::hard_link(&made, &self.0) {
             Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => {
                 return Err(self.unreadable(&error.to_string()));
@@ -94,11 +108,6 @@ impl KeyFile {
 
     fn write_part(&self, keys: &[SigningKey]) -> Result<PathBuf, Trouble> {
         let path = self.0.with_extension(format!("key.{}", std::process::id()));
-        let mut text = HEAD.to_owned();
-        for key in keys {
-            text.push_str(&key.reveal());
-            text.push('\n');
-        }
         let _ = std::fs::remove_file(&path);
         OpenOptions::new()
             .write(true)
@@ -106,7 +115,7 @@ impl KeyFile {
             .mode(0o600)
             .open(&path)
             .and_then(|mut file| {
-                file.write_all(text.as_bytes())?;
+                file.write_all(Self::content(keys).reveal().as_bytes())?;
                 file.sync_all()
             })
             .map_err(|error| self.unreadable(&error.to_string()))?;

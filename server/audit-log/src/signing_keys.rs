@@ -7,11 +7,21 @@ use std::path::Path;
 
 use quorate_audit_verify::note::{Note, SigningKey, VerifierKey};
 use quorate_database::{Postgres, sqlite};
-use quorate_domain::operator::Operator;
+use quorate_domain::{operator::Operator, secret::Secret};
 use serde_json::json;
 
 use super::{AUDIT_FILE, Draft, Log, keys::KeyFile, trouble::Trouble, writer::Order};
 use crate::{LogError, tables::checkpoints};
+
+/// A key for a log that does not exist yet: the content of its file, and the public key.
+///
+/// # Errors
+/// `Unavailable`.
+pub fn generate() -> Result<(Secret, String), LogError> {
+    let key = KeyFile::generate_first()?;
+    let public = key.public().to_string();
+    Ok((KeyFile::content(&[key]), public))
+}
 
 /// The public keys that currently sign, in their published form.
 ///

@@ -101,7 +101,7 @@ pub use quorate_audit_log::{
     people as audit_people,
     reports::{ReportFile, ReportPlan, ReportRecipient},
     retention::Retention,
-    signing_keys::trusted_in as installation_keys,
+    signing_keys::{generate as generate_signing_key, trusted_in as installation_keys},
     verify_copied_entries, verify_log,
 };
 pub use quorate_audit_report::Language;

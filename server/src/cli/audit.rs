@@ -12,7 +12,7 @@ use quorate_audit_verify::{
     manifest::{Digesting, hex},
     note::VerifierKey,
 };
-use quorate_control::{Control, Export, Format, Language};
+use quorate_control::{Control, Export, Format, Language, generate_signing_key};
 use quorate_domain::{
     audit::{EntryKind, Filter, Outcome},
     timestamp::Timestamp,
@@ -117,6 +117,12 @@ enum KeyCommand {
         #[arg(long)]
         json: bool,
     },
+    /// Create the key of a new installation with PostgreSQL, and print its public key. Needs no data directory
+    Generate {
+        /// New file for the private key; each instance needs it as audit.key in its data directory
+        #[arg(long, value_name = "FILE")]
+        out: PathBuf,
+    },
     /// Add a signing key; the existing keys continue to sign
     Add,
     /// Retire a key; ID is its ID or its line from `list`
@@ -135,6 +141,9 @@ impl Audit {
         }
         if let Command::Read(read) = self.command {
             return read.run();
+        }
+        if let Command::Key(KeyCommand::Generate { out }) = &self.command {
+            return generate_key(out).unwrap_or_else(|error| output::failed(&error));
         }
         self.instance_args
             .run(|instance| self.command.execute(instance))
@@ -178,6 +187,7 @@ impl KeyCommand {
                     false => keys.iter().for_each(output::print),
                 }
             }
+            Self::Generate { .. } => {}
             Self::Add => output::print(administration.add_key(&operator).await?),
             Self::Renew => output::print(administration.renew_key(&operator).await?),
             Self::Retire { id } => {
@@ -188,6 +198,13 @@ impl KeyCommand {
         }
         Ok(())
     }
+}
+
+fn generate_key(out: &Path) -> anyhow::Result<Exit> {
+    let (content, public) = generate_signing_key()?;
+    write_new(out, content.reveal().as_bytes())?;
+    output::print(public);
+    Ok(Exit::Done)
 }
 
 impl ExportArgs {

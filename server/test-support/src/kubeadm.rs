@@ -240,6 +240,20 @@ impl ControlPlane {
         kubectl
     }
 
+    /// Writes the configuration of an administrator, for programs other than [`Self::kubectl`]. Returns its path.
+    pub fn kubeconfig(&self) -> String {
+        let cluster = json!({ "server": self.api_url(""), "insecure-skip-tls-verify": true });
+        let config = json!({
+            "apiVersion": "v1",
+            "kind": "Config",
+            "clusters": [{ "name": "test", "cluster": cluster }],
+            "users": [{ "name": "admin", "user": { "token": ADMIN_TOKEN } }],
+            "contexts": [{ "name": "test", "context": { "cluster": "test", "user": "admin" } }],
+            "current-context": "test",
+        });
+        self.write("kubeconfig", &config.to_string())
+    }
+
     /// Waits until the API server reports that it is ready. It exits if it loses etcd before that.
     pub async fn wait_for_api_server(&self) {
         let probe = || async move {

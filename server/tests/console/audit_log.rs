@@ -4,7 +4,7 @@ use std::process::{Command, Output};
 
 use quorate_audit_verify::{
     manifest::Manifest,
-    note::{Note, verifier_keys},
+    note::{Note, SigningKey, verifier_keys},
 };
 use quorate_domain::permission::AccessRole;
 use quorate_test_support::{
@@ -26,6 +26,31 @@ fn quorate(arguments: &[&str]) -> (Output, String) {
 /// A path in `directory` as text.
 fn path(directory: &std::path::Path, name: &str) -> String {
     directory.join(name).display().to_string()
+}
+
+#[test]
+fn generated_key_is_private_and_never_overwritten() {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    let folder = tempfile::tempdir().unwrap();
+    let file = path(folder.path(), "audit.key");
+    let generate = ["audit", "key", "generate", "--out", file.as_str()];
+    let (done, printed) = quorate(&generate);
+    assert_eq!(done.status.code(), Some(0));
+    let content = std::fs::read_to_string(&file).unwrap();
+    let keys = SigningKey::all(&content).unwrap();
+    assert_eq!(keys.len(), 1);
+    let is_only_public_key = printed == format!("{}\n", keys[0].public());
+    assert!(is_only_public_key);
+    let mode = std::fs::metadata(&file).unwrap().permissions().mode();
+    assert_eq!(mode & 0o777, 0o600);
+    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
+
+    let (again, printed) = quorate(&generate);
+    assert_eq!(again.status.code(), Some(1));
+    assert!(printed.contains("File exists"), "{printed}");
+    let is_unchanged = std::fs::read_to_string(&file).unwrap() == content;
+    assert!(is_unchanged);
 }
 
 #[tokio::test(flavor = "multi_thread")]

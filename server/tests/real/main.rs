@@ -7,6 +7,7 @@ mod advice;
 mod api_fuzzing;
 mod attacks;
 mod bad_day;
+mod chart;
 mod connect;
 mod etcd;
 mod failover;

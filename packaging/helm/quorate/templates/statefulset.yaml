@@ -1,0 +1,131 @@
+{{- $hasStandby := gt (int .Values.replicas) 1 -}}
+{{- $scheme := include "quorate.scheme" . | upper -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "quorate.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "quorate.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ include "quorate.name" . }}-instances
+  # A standby is never ready. OrderedReady, a rolling update and a PodDisruptionBudget would wait for it forever.
+  podManagementPolicy: Parallel
+  updateStrategy:
+    type: {{ ternary "OnDelete" "RollingUpdate" $hasStandby }}
+  selector:
+    matchLabels: {{- include "quorate.serverLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- merge (include "quorate.serverLabels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      annotations:
+        checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      {{- include "quorate.pod" . | nindent 6 }}
+      automountServiceAccountToken: {{ .Values.serviceAccount.automountToken }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      {{- if .Values.affinity }}
+      affinity: {{ toJson .Values.affinity }}
+      {{- else }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "quorate.serverLabels" . | nindent 18 }}
+      {{- end }}
+      containers:
+        - name: quorate
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args: [serve, --config, /etc/quorate/quorate.toml, --log-format, {{ .Values.logFormat }}]
+          env:
+            # The image sets this variable, which would override a key in a file.
+            - name: QUORATE_SERVER__LISTEN
+              value: "{{ .Values.listenAddress }}:7878"
+            # Not an emptyDir, because `kubectl drain` refuses to evict a pod that has one.
+            - name: TMPDIR
+              value: /var/lib/quorate
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          ports:
+            - name: web
+              containerPort: 7878
+          startupProbe:
+            httpGet: {path: /healthz, port: web, scheme: {{ $scheme }}}
+            {{- toYaml .Values.startupProbe | nindent 12 }}
+          # Not /readyz: neither a standby nor an instance without its database must be restarted.
+          livenessProbe:
+            httpGet: {path: /healthz, port: web, scheme: {{ $scheme }}}
+            {{- toYaml .Values.livenessProbe | nindent 12 }}
+          readinessProbe:
+            httpGet: {path: /readyz, port: web, scheme: {{ $scheme }}}
+            {{- merge dict .Values.readinessProbe (dict "periodSeconds" (ternary 1 5 $hasStandby)) | toYaml | nindent 12 }}
+          resources: {{ toJson .Values.resources }}
+          securityContext: {{ toJson .Values.securityContext }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          volumeMounts:
+            - name: data
+              mountPath: /var/lib/quorate
+            {{- include "quorate.mounts" .Values.secrets | nindent 12 }}
+            {{- if .Values.signingKey.secretName }}
+            - name: signing-key
+              mountPath: /var/lib/quorate/audit.key
+              subPath: audit.key
+              readOnly: true
+            {{- end }}
+            {{- if .Values.database.secretName }}
+            - name: database
+              mountPath: /run/quorate/database
+              readOnly: true
+            {{- end }}
+            {{- if .Values.tls.secretName }}
+            - name: tls
+              mountPath: /run/quorate/tls
+              readOnly: true
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      volumes:
+        {{- include "quorate.configVolume" . | nindent 8 }}
+        {{- if not .Values.persistence.enabled }}
+        - name: data
+          emptyDir: {}
+        {{- end }}
+        {{- range $index, $name := .Values.secrets }}
+        {{- include "quorate.secretVolume" (dict "volume" (print "secret-" $index) "secretName" $name) | nindent 8 }}
+        {{- end }}
+        {{- if .Values.signingKey.secretName }}
+        {{- include "quorate.secretVolume" (merge (dict "volume" "signing-key" "path" "audit.key") .Values.signingKey) | nindent 8 }}
+        {{- end }}
+        {{- if .Values.database.secretName }}
+        {{- include "quorate.secretVolume" (merge (dict "volume" "database" "path" "url") .Values.database) | nindent 8 }}
+        {{- end }}
+        {{- with .Values.tls.secretName }}
+        {{- include "quorate.secretVolume" (dict "volume" "tls" "secretName" .) | nindent 8 }}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  {{- if .Values.persistence.enabled }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClassName }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.persistence.size }}
+  {{- end }}
