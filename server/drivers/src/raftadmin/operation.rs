@@ -42,21 +42,9 @@ pub(super) struct Limits {
     pub settle: Duration,
 }
 
-/// Runs in its own task, so that the token is forgotten even if the caller stops waiting.
+/// The request is sent in the caller's task, so that a caller that has lost its lock sends nothing. The rest
+/// runs in its own task, so that the token is forgotten even if the caller stops waiting.
 pub(super) async fn operate<Q: Message + 'static>(
-    client: &Connections,
-    url: &Url,
-    method: Method,
-    request: Q,
-    limits: Limits,
-) -> OperationResult {
-    let (client, url) = (client.clone(), url.clone());
-    let running = tokio::spawn(async move { run(&client, &url, method, request, limits).await });
-    let no_result = || OperationResult::NoResult(GrpcError::Http(crate::http::HttpError::Broken));
-    running.await.unwrap_or_else(|_| no_result())
-}
-
-async fn run<Q: Message + 'static>(
     client: &Connections,
     url: &Url,
     method: Method,
@@ -68,6 +56,18 @@ async fn run<Q: Message + 'static>(
         Ok(token) => token,
         Err(error) => return OperationResult::NoResult(error),
     };
+    let (client, url) = (client.clone(), url.clone());
+    let running = tokio::spawn(async move { await_result(&client, &url, token, settle).await });
+    let no_result = || OperationResult::NoResult(GrpcError::Http(crate::http::HttpError::Broken));
+    running.await.unwrap_or_else(|_| no_result())
+}
+
+async fn await_result(
+    client: &Connections,
+    url: &Url,
+    token: Future,
+    settle: Duration,
+) -> OperationResult {
     let wait = settle + GRACE;
     let awaited = call(client, url, Method::Await, token.clone(), wait, settle).await;
     let forgotten: Result<Nothing, GrpcError> =
