@@ -36,14 +36,23 @@ impl Intent {
 }
 
 impl Log {
+    /// Requires [`Log::is_active`].
+    ///
+    /// # Errors
+    /// `Unavailable`.
+    pub fn require_active(&self) -> Result<(), LogError> {
+        match self.is_active() {
+            true => Ok(()),
+            false => Err(Trouble::NotActive.into()),
+        }
+    }
+
     /// Records an intent. This is the only way to get an [`Intent`].
     ///
     /// # Errors
     /// `Unavailable`.
     pub async fn begin(&self, mut draft: Draft) -> Result<Intent, LogError> {
-        if !self.is_active() {
-            return Err(Trouble::NotActive.into());
-        }
+        self.require_active()?;
         draft.kind = EntryKind::Intent;
         let entry = self.append(draft).await?;
         let lease = self.database.as_ref().and_then(|it| it.lease.clone());

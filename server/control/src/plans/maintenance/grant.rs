@@ -128,6 +128,8 @@ impl Maintenances {
         // The checks have taken a while.
         self.require_permission(operator, &clusters, force, "maintenance_start")
             .await?;
+        // An instance that has regained its lock can write, but may not know the grant that it wrote last.
+        self.core.log.require_active()?;
         let now = self.core.now();
         let until = now.plus_ms(it.request.duration_ms);
         it.granted_at.get_or_insert(now);
