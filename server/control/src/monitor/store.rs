@@ -146,9 +146,10 @@ impl EventTable {
     /// Deletes the events that are too old, and the oldest of those above `keep`. The last one stays,
     /// because the IDs continue from it after a restart.
     pub(crate) async fn delete_old(&self, permit: &DeletionPermit, keep: u64) -> Result<()> {
+        // With `id IN (…) OR …`, PostgreSQL would read a long list again for each row.
         let delete = query(
-            "DELETE FROM events WHERE id < (SELECT MAX(id) FROM events) AND (
-                 id IN (SELECT id FROM events WHERE at < ?1)
+            "DELETE FROM events WHERE id < (SELECT MAX(id) FROM events) AND id IN (
+                 SELECT id FROM events WHERE at < ?1
                  OR id <= COALESCE((SELECT id FROM events ORDER BY id DESC LIMIT 1 OFFSET ?2), 0))",
         )
         .bind(permit.now().minus_ms(RETENTION_MS).to_string())
