@@ -29,9 +29,11 @@ const TAKEOVER_WAIT: Duration = Duration::from_secs(5);
 const RECONNECT_EVERY: Duration = Duration::from_millis(500);
 
 /// The server ends the connection of a holder that is frozen or cut off. The settings of TCP apply if
-/// that happens in the middle of a message.
+/// that happens in the middle of a message. A statement that ran on after its client gave up would keep the
+/// lock from all instances.
 const SESSION_SETTINGS: &str = "SET idle_session_timeout = '6s';
     SET idle_in_transaction_session_timeout = '6s';
+    SET statement_timeout = '9s';
     SET tcp_user_timeout = '6s';
     SET tcp_keepalives_idle = '2s';
     SELECT set_config('synchronous_commit', 'on', FALSE) WHERE current_setting('synchronous_commit') = 'off'";
