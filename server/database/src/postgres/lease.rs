@@ -20,7 +20,10 @@ use sqlx::PgConnection;
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 
 use super::{CONNECT_TIMEOUT, dialect, within};
-use crate::{Connection, Pool, Postgres, cause, misconfigured, pool::Source, query, query_scalar};
+use crate::{
+    Connection, Pool, Postgres, cause, connection::Link, misconfigured, pool::Source, query,
+    query_scalar,
+};
 
 const RENEW_EVERY: Duration = Duration::from_secs(2);
 const VALID_FOR: Duration = Duration::from_secs(4);
@@ -73,6 +76,8 @@ struct Holder {
     /// A random number for this time as the active instance.
     term: i64,
     session: Arc<Mutex<LockSession>>,
+    /// Writers wait here, so that at most one of them waits for the session before a renewal.
+    queue: Mutex<()>,
     /// By [`uptime_ms`].
     renewed_at: AtomicI64,
     state: watch::Sender<LeaseState>,
@@ -105,6 +110,7 @@ impl Lease {
             postgres: postgres.clone(),
             term: rand::random(),
             session: Arc::new(Mutex::new(session)),
+            queue: Mutex::new(()),
             renewed_at: AtomicI64::new(0),
             state: watch::Sender::new(LeaseState::Held),
         }));
@@ -141,6 +147,11 @@ impl Lease {
     }
 
     pub(crate) async fn session(&self) -> OwnedMutexGuard<LockSession> {
+        let _first_in_queue = self.0.queue.lock().await;
+        self.session_before_writers().await
+    }
+
+    async fn session_before_writers(&self) -> OwnedMutexGuard<LockSession> {
         Arc::clone(&self.0.session).lock_owned().await
     }
 
@@ -197,7 +208,7 @@ impl Lease {
     /// # Errors
     /// If the lock is lost.
     pub async fn renew(&self) -> sqlx::Result<()> {
-        let mut connection = self.pool().acquire().await?;
+        let mut connection = Connection::new(Link::Lock(self.session_before_writers().await));
         let began = uptime_ms();
         let renewal = query_scalar(RENEW).bind(self.0.term);
         let renewed = within(VALID_FOR, renewal.fetch_optional(&mut connection)).await;

@@ -1,11 +1,15 @@
 //! The lock of the active instance.
 
 use std::{
+    cell::Cell,
     pin::pin,
     time::{Duration, Instant},
 };
 
-use futures::FutureExt as _;
+use futures::{
+    FutureExt as _,
+    future::{join, join_all},
+};
 use quorate_database::{Lease, LeaseState, Postgres, SharedDatabase, query};
 use quorate_test_support::{postgres::PostgresServer, wait};
 use tokio::{sync::oneshot, time::timeout};
@@ -123,4 +127,22 @@ async fn work_does_not_continue_after_the_process_was_frozen() {
     connected.send(()).unwrap();
     assert_eq!(lease.state(), LeaseState::Held, "it has noticed nothing");
     assert!(work.await.is_none());
+}
+
+#[tokio::test]
+async fn renewal_does_not_wait_for_all_writers() {
+    let (_server, _database, postgres) = start();
+    let (lease, shared) = active(&postgres).await;
+    let written = Cell::new(0);
+    let write = || async {
+        let mut connection = shared.write.acquire().await.unwrap();
+        connection.script("SELECT pg_sleep(0.05)").await.unwrap();
+        written.set(written.get() + 1);
+    };
+    let renewal = async {
+        lease.renew().await.unwrap();
+        written.get()
+    };
+    let (_, before) = join(join_all((0..10).map(|_| write())), renewal).await;
+    assert!(before <= 2, "it waited for {before} writers");
 }
