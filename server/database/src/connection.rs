@@ -122,8 +122,12 @@ impl Connection {
     /// Rolls back a transaction that was dropped. The next statement does that too.
     pub async fn end_abandoned(&mut self) {
         if self.is_abandoned {
-            // After some errors, the database has rolled it back itself.
-            let _has_ended = self.send(Work::Script("ROLLBACK".to_owned())).await;
+            let rollback = || Work::Script("ROLLBACK".to_owned());
+            // After some errors, SQLite has rolled it back itself. With PostgreSQL, the error is that of a
+            // cancelled statement, and nothing was sent.
+            if self.send(rollback()).await.is_err() && self.is_postgres() {
+                let _has_ended = self.send(rollback()).await;
+            }
             self.is_abandoned = false;
         }
     }

@@ -146,3 +146,14 @@ async fn renewal_does_not_wait_for_all_writers() {
     let (_, before) = join(join_all((0..10).map(|_| write())), renewal).await;
     assert!(before <= 2, "it waited for {before} writers");
 }
+
+#[tokio::test]
+async fn late_error_of_a_cancelled_statement_keeps_the_lock() {
+    let (_server, _database, postgres) = start();
+    let (lease, shared) = active(&postgres).await;
+    let mut transaction = shared.write.begin().await.unwrap();
+    let failing = transaction.script("SELECT pg_sleep(0.5); SELECT 1 / 0");
+    assert!(timeout(Duration::from_millis(50), failing).await.is_err());
+    drop(transaction);
+    lease.renew().await.unwrap();
+}
