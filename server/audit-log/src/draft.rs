@@ -11,7 +11,7 @@ use quorate_domain::{
 };
 use serde_json::Value;
 
-use crate::escape::{self, MAX_TEXT};
+use crate::escape::{self, MAX_NAME, MAX_TEXT};
 
 /// An entry before it is written.
 #[derive(Clone)]
@@ -196,9 +196,10 @@ impl Draft {
         self.action = escape::text(&self.action, MAX_TEXT);
         self.actor = escape::actor(self.actor);
         self.source = escape::source(self.source);
+        // It is in an index, and PostgreSQL refuses index rows of more than 2,704 bytes.
         self.cluster = self
             .cluster
-            .map(|name| escape::text(&name.0, MAX_TEXT).into());
+            .map(|name| escape::text(&name.0, MAX_NAME).into());
         self.group = self.group.map(|name| escape::text(&name, MAX_TEXT));
         self.member = self.member.map(|id| escape::text(&id.0, MAX_TEXT).into());
         self.reason = self.reason.map(|text| escape::text(&text, MAX_TEXT));
@@ -283,5 +284,24 @@ pub fn nobody(name: &str) -> Actor {
         subject: "unauthenticated".to_owned(),
         name: name.to_owned(),
         means: AuthMethod::Nobody,
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::test_log;
+
+    #[tokio::test]
+    async fn long_names_from_a_request_are_recorded() {
+        let directory = tempfile::tempdir().unwrap();
+        let log = test_log::open(directory.path()).await;
+        // PostgreSQL would compress a text that repeats itself.
+        let letter = |number: u32| char::from_u32(0x4e00 + number * 7_919 % 20_000).unwrap();
+        let long: String = (0..2_000).map(letter).collect();
+        let mut draft = Draft::refusal(&test_log::operator(), "read_audit", "No.").naming(&long);
+        draft.cluster = Some(long.into());
+        log.append(draft).await.unwrap();
     }
 }

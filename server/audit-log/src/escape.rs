@@ -11,7 +11,7 @@ use crate::LogError;
 /// Maximum number of characters of a text in an entry.
 pub const MAX_TEXT: usize = 2_000;
 const MAX_USER_AGENT: usize = 256;
-const MAX_NAME: usize = 256;
+pub(crate) const MAX_NAME: usize = 256;
 /// Maximum number of characters of all texts in one JSON field.
 const MAX_VALUE: usize = 65_536;
 

@@ -7,6 +7,9 @@ use quorate_domain::audit::Actor;
 
 use super::removals;
 
+/// The text of a search counts as a name. PostgreSQL refuses index rows of more than 2,704 bytes.
+const MAX_NAME_CHARS: usize = 512;
+
 /// The owner of a key. A user whose name changes gets another key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct PersonId {
@@ -29,7 +32,7 @@ impl PersonId {
         Self {
             issuer: "none".to_owned(),
             subject: "unauthenticated".to_owned(),
-            name: name.to_owned(),
+            name: name.chars().take(MAX_NAME_CHARS).collect(),
         }
     }
 }
