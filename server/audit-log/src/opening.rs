@@ -49,5 +49,5 @@ pub(crate) async fn open_in_postgres(
     Witness::of(directory)
         .report_restore(&mut connection, shared)
         .await?;
-    Ok((None, database.read.clone()))
+    Ok((None, database.read_log.clone()))
 }

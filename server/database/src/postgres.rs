@@ -32,7 +32,11 @@ pub(crate) mod lease;
 /// In the data directory. It has the path of the file with the URL, so that commands find the database.
 const POINTER_FILE: &str = "postgresql";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-const READERS: u32 = 8;
+/// In each of the two pools.
+const READERS: u32 = 4;
+/// After five runs of a statement, PostgreSQL may keep one plan for all values, which reads the whole audit log
+/// for a rare one.
+const POOL_SETTINGS: &str = "SET plan_cache_mode = force_custom_plan";
 /// The first version with `idle_session_timeout`.
 const MIN_VERSION: i64 = 14;
 /// sqlx would ignore others, and log their values.
@@ -184,6 +188,9 @@ impl Postgres {
     fn pool(&self, size: u32, serializes_writes: bool) -> sqlx::Result<Pool> {
         let pool = PgPoolOptions::new().max_connections(size);
         let pool = pool.acquire_timeout(crate::BUSY_TIMEOUT);
+        let pool = pool.after_connect(|connection, _| {
+            Box::pin(async move { connection.execute(POOL_SETTINGS).await.map(|_| ()) })
+        });
         Ok(Pool {
             source: Source::Postgres(pool.connect_lazy_with(self.options()?), self.clone()),
             serializes_writes,
@@ -195,6 +202,8 @@ impl Postgres {
 #[derive(Clone)]
 pub struct SharedDatabase {
     pub read: Pool,
+    /// For the audit log: its searches take long, and must leave connections for checking sessions.
+    pub read_log: Pool,
     /// In a server, it is the connection that holds the lock: an instance that lost it writes nothing.
     pub write: Pool,
     /// `None` in a command.
@@ -213,8 +222,12 @@ impl SharedDatabase {
                 postgres.pool(1, true)?
             }
         };
-        let read = postgres.pool(READERS, false)?;
-        Ok(Self { read, write, lease })
+        Ok(Self {
+            read: postgres.pool(READERS, false)?,
+            read_log: postgres.pool(READERS, false)?,
+            write,
+            lease,
+        })
     }
 
     /// False in a server that may have lost the lock.
