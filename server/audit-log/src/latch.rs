@@ -12,7 +12,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_database::to_json;
+use quorate_database::{Connection, Query, StateFiles, to_json};
 use quorate_domain::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -144,30 +144,46 @@ impl LatchFile {
     }
 }
 
-impl Log {
-    /// Makes the latch of this data directory and that in PostgreSQL the same, unless they are acknowledged.
-    pub(crate) async fn share_latch(&self) -> sqlx::Result<()> {
-        if self.database.is_none() {
-            return Ok(());
-        }
-        let saved = self.files.read(FILE).await?.as_deref().map(read);
-        let own = self.shared.latch();
+impl LatchFile {
+    /// Combines this latch with the one in PostgreSQL, unless they are acknowledged. Returns the statement that
+    /// updates the database, if that is needed.
+    pub(super) async fn merge_with_database(
+        &self,
+        connection: &mut Connection,
+    ) -> sqlx::Result<Option<Query>> {
+        let saved = StateFiles::select_row(FILE).fetch_optional(&mut *connection);
+        let (saved, own) = (saved.await?.as_deref().map(read), self.get());
         if own == saved {
-            return Ok(());
+            return Ok(None);
         }
-        let all = acknowledgements::all(&self.read).await?;
+        let all = acknowledgements::all(connection).await?;
         let is_open = |latch: &Latch| !all.iter().any(|it| it.since == latch.since);
         let open = saved.iter().chain(&own).filter(|it| is_open(it));
         let Some(merged) = open.cloned().reduce(Latch::merged) else {
-            return Ok(());
+            return Ok(None);
         };
         if own.as_ref() != Some(&merged) {
-            self.shared.latch.set(merged.clone());
+            self.set(merged.clone());
         }
-        if saved.as_ref() != Some(&merged) {
-            self.files
-                .write(FILE, to_json(&merged)?.into_bytes())
-                .await?;
+        let content = to_json(&merged)?.into_bytes();
+        Ok((saved != Some(merged)).then(|| StateFiles::replace_row(FILE, content)))
+    }
+}
+
+impl Log {
+    /// Passes the latch on to the other instances, and takes theirs.
+    pub(crate) async fn share_latch(&self) -> sqlx::Result<()> {
+        let Some(database) = &self.database else {
+            return Ok(());
+        };
+        let mut connection = database.read.acquire().await?;
+        if let Some(update) = self
+            .shared
+            .latch
+            .merge_with_database(&mut connection)
+            .await?
+        {
+            update.execute(&database.write).await?;
         }
         Ok(())
     }

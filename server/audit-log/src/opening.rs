@@ -47,7 +47,7 @@ pub(crate) async fn open_in_postgres(
     let mut connection = database.write.acquire().await?;
     SCHEMA.migrate(&mut connection).await?;
     Witness::of(directory)
-        .report_restore(&mut connection, shared)
+        .report_restore(&mut connection, &shared.latch, shared.now())
         .await?;
     Ok((None, database.read_log.clone()))
 }

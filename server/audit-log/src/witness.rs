@@ -4,12 +4,14 @@
 use std::path::{Path, PathBuf};
 
 use quorate_database::Connection;
+use quorate_domain::timestamp::Timestamp;
 
 use crate::{
     LogError,
+    clock::Clock,
     json_file::write_json,
     keys::KeyFile,
-    shared::Shared,
+    latch::LatchFile,
     tables::{
         SCHEMA, acknowledgements,
         checkpoints::{self, StoredCheckpoint},
@@ -57,23 +59,33 @@ impl Witness {
         Ok((!is_acknowledged).then_some(known))
     }
 
+    /// Sets the latch if the database was put back. Returns whether it was.
     pub(crate) async fn report_restore(
         &self,
         connection: &mut Connection,
-        shared: &Shared,
-    ) -> sqlx::Result<()> {
-        if let Some(missing) = self.missing(connection).await? {
-            let trouble = Trouble::OlderDatabase {
-                signed: missing.size,
-            };
-            shared.report_tampering(&trouble, Some(missing.note));
+        latch: &LatchFile,
+        now: Timestamp,
+    ) -> sqlx::Result<bool> {
+        let Some(StoredCheckpoint { size, note, .. }) = self.missing(connection).await? else {
+            return Ok(false);
+        };
+        if let Some(former) = latch.get() {
+            let all = acknowledgements::all(connection).await?;
+            if all.iter().any(|it| it.since == former.since) {
+                // Another instance has acknowledged it, which must not cover this restore.
+                latch.end();
+            } else if former.is_restore && former.evidence.contains(&note) {
+                return Ok(true);
+            }
         }
-        Ok(())
+        latch.add(&Trouble::OlderDatabase { signed: size }, [note], now);
+        Ok(true)
     }
 }
 
 /// What a standby does between its attempts to take the lock: remembers the newest checkpoint, and checks that
-/// it could sign the next one. Only reads the database.
+/// it could sign the next one. It writes only to report a restore, which the active instance may be unable to
+/// notice.
 ///
 /// # Errors
 /// `Invalid` if `audit.key` in `directory` is missing or does not belong to the log, `Read`.
@@ -83,6 +95,13 @@ pub async fn follow_as_standby(
 ) -> Result<(), LogError> {
     if SCHEMA.version(connection).await? == 0 {
         return Ok(());
+    }
+    let (witness, latch) = (Witness::of(directory), LatchFile::of(directory));
+    let is_restored = witness
+        .report_restore(connection, &latch, Clock::new().now())
+        .await?;
+    if is_restored && let Some(update) = latch.merge_with_database(connection).await? {
+        update.execute(&mut *connection).await?;
     }
     let Some(newest) = checkpoints::newest(&mut *connection).await? else {
         return Ok(());
@@ -94,16 +113,16 @@ pub async fn follow_as_standby(
         // The active instance reports that, so it must not keep an instance from becoming active.
         Err(Trouble::Changed { .. }) => return Ok(()),
         Err(trouble) => {
-            let hint = format!(
-                "Copy audit.key from the other instance to {}.",
-                directory.display()
-            );
+            let source = match is_restored {
+                true => "the backup of the same time as the database",
+                false => "the other instance",
+            };
+            let hint = format!("Copy audit.key from {source} to {}.", directory.display());
             return Err(LogError::invalid(trouble.to_string(), hint));
         }
         Ok(_) => {}
     }
-    let witness = Witness::of(directory);
-    if witness.missing(connection).await?.is_none() {
+    if !is_restored {
         witness.remember(&newest);
     }
     Ok(())

@@ -267,7 +267,9 @@ impl Writer {
         if let Some(trouble) = tree.as_ref().err().and_then(Trouble::of) {
             self.shared.report_tampering(trouble, None);
             if let Some(witness) = &self.witness {
-                witness.report_restore(connection, &self.shared).await?;
+                witness
+                    .report_restore(connection, &self.shared.latch, self.clock.now())
+                    .await?;
             }
         }
         tree

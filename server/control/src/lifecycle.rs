@@ -53,7 +53,7 @@ impl Control {
     /// `AlreadyRunning`, `File`, `Store`, `AuditUnavailable`, and `Invalid` for a `join_allowed`
     /// entry that is neither an address nor a network.
     pub async fn start(settings: Settings) -> Result<Self> {
-        let control = Self::start_watching(settings).await?;
+        let control = Box::pin(Self::start_watching(settings)).await?;
         control.start_acting();
         Ok(control)
     }
@@ -67,7 +67,7 @@ impl Control {
         settings: Settings,
         copies: Vec<Arc<dyn AuditSink>>,
     ) -> Result<Self> {
-        let control = Self::start_watching(settings).await?;
+        let control = Box::pin(Self::start_watching(settings)).await?;
         control.audit_log.start_copies(copies).await?;
         control.start_acting();
         Ok(control)
@@ -121,7 +121,7 @@ impl Control {
     /// # Errors
     /// `File`, `Store`, `AuditUnavailable`.
     pub async fn offline(data_dir: PathBuf) -> Result<Self> {
-        let open = || Self::open(Settings::offline(data_dir.clone()), None);
+        let open = || Box::pin(Self::open(Settings::offline(data_dir.clone()), None));
         let mut opened = open().await;
         // Checking all rows takes too long for every command.
         if matches!(
@@ -280,6 +280,7 @@ impl Control {
         self.maintenance.continue_loaded();
         self.plans.continue_loaded();
         self.policies.start();
+        loops.spawn(crate::restore::pause_work_after_restores(self.clone()));
         loops.spawn(plans::defragmentation::run(self.plans.clone()));
         loops.spawn(self.snapshots.clone().run());
         loops.spawn(self.backups.clone().run());

@@ -31,6 +31,7 @@ use crate::{
 };
 
 const REASON: &str = "Quorate was restored from a backup.";
+const CHECK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// A data directory that is locked for a restore.
 pub struct Restore {
@@ -191,14 +192,40 @@ async fn settle(
         "faults": report.faults(),
     });
     core.log.append(entry).await?;
-    let paused = control.plans.pause_saved(&operator, REASON).await?;
+    control.plans.load().await?;
+    control.policies.load().await?;
+    pause_work(control, has_policies).await
+}
+
+/// Pauses plans and policies: they may have ended, gone on or been paused since. Returns the number of plans.
+async fn pause_work(control: &Control, has_policies: bool) -> Result<usize> {
+    let operator = control.access.command_line_operator();
+    let paused = control.plans.pause_all(&operator, REASON).await?;
     if has_policies {
         let decision = Decision {
             reason: REASON.to_owned(),
             digest: None,
         };
-        control.policies.load().await?;
         control.policies.pause(&operator, None, &decision).await?;
     }
     Ok(paused)
+}
+
+/// Does the same in a server that notices a restore by other means, such as a dump of PostgreSQL. Until that is
+/// confirmed, no change can start anyway.
+pub(crate) async fn pause_work_after_restores(control: Control) {
+    let mut has_paused = false;
+    loop {
+        if !control.core.log.has_unconfirmed_restore().await {
+            has_paused = false;
+        } else if !has_paused {
+            let paused = pause_work(&control, control.policies.has_unpaused()).await;
+            has_paused = paused
+                .inspect_err(|error| tracing::warn!(%error, "cannot pause plans and policies"))
+                .is_ok();
+        }
+        if !control.core.wait_unless_stopping(CHECK_EVERY).await {
+            return;
+        }
+    }
 }

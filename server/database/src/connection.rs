@@ -122,11 +122,11 @@ impl Connection {
     /// Rolls back a transaction that was dropped. The next statement does that too.
     pub async fn end_abandoned(&mut self) {
         if self.is_abandoned {
-            let rollback = || Work::Script("ROLLBACK".to_owned());
+            let rollback = "ROLLBACK";
             // After some errors, SQLite has rolled it back itself. With PostgreSQL, the error is that of a
             // cancelled statement, and nothing was sent.
-            if self.send(rollback()).await.is_err() && self.is_postgres() {
-                let _has_ended = self.send(rollback()).await;
+            if self.send(Work::Script(rollback.to_owned())).await.is_err() && self.is_postgres() {
+                let _has_ended = self.send(Work::Script(rollback.to_owned())).await;
             }
             self.is_abandoned = false;
         }

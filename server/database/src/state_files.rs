@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{SharedDatabase, query, query_scalar, replace_file};
+use crate::{Query, SharedDatabase, query, query_scalar, replace_file};
 
 #[derive(Clone)]
 pub struct StateFiles {
@@ -32,8 +32,7 @@ impl StateFiles {
                 read => read.map(Some),
             };
         };
-        let select = query_scalar("SELECT content FROM state_files WHERE name = ?").bind(name);
-        let found = select.fetch_optional(&shared.read).await;
+        let found = Self::select_row(name).fetch_optional(&shared.read).await;
         found.map_err(io::Error::other)
     }
 
@@ -47,11 +46,21 @@ impl StateFiles {
             let write = move || replace_file(&file, content.as_slice());
             return tokio::task::spawn_blocking(write).await?;
         };
+        let written = Self::replace_row(name, content).execute(&shared.write);
+        written.await.map(|_| ()).map_err(io::Error::other)
+    }
+
+    /// [`StateFiles::read`] for a connection to PostgreSQL.
+    pub fn select_row(name: &str) -> Query<Vec<u8>> {
+        query_scalar("SELECT content FROM state_files WHERE name = ?").bind(name)
+    }
+
+    /// [`StateFiles::write`] for a connection to PostgreSQL.
+    pub fn replace_row(name: &str, content: Vec<u8>) -> Query {
         let upsert = query(
             "INSERT INTO state_files (name, content) VALUES (?, ?)
              ON CONFLICT (name) DO UPDATE SET content = excluded.content",
         );
-        let written = upsert.bind(name).bind(content).execute(&shared.write);
-        written.await.map(|_| ()).map_err(io::Error::other)
+        upsert.bind(name).bind(content)
     }
 }

@@ -157,7 +157,9 @@ async fn every_role_can_request_only_its_actions() {
 
 /// Every place where routes are registered. `router::listed` reads each of them, and the table is compared
 /// with it. A route registered anywhere else would be in no table.
-const ADDED: [(&str, usize); 2] = [
+const ADDED: [(&str, usize); 3] = [
+    // A standby has only `/healthz` and `/metrics`, and no data.
+    ("console/standby.rs", 2),
     // The route table, the server functions, the pages.
     ("http/router.rs", 3),
     // The OpenAPI description, which is listed by name.
@@ -169,6 +171,7 @@ const PUT_TOGETHER: [(&str, &[&str]); 2] = [
         "http/router.rs",
         &[
             ".merge(functions)",
+            ".merge(with_database)",
             ".merge(with_session(console, life))",
             ".nest(\"/api/v1\", rest::routes(console))",
         ],

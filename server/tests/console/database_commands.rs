@@ -110,8 +110,9 @@ async fn commands_create_no_sqlite_while_postgresql_is_down() {
             .await;
     }
     let files = fs::read_dir(site.path("data")).unwrap();
-    let names: Vec<_> = files.map(|it| it.unwrap().file_name()).collect();
-    assert_eq!(names, ["postgresql"]);
+    let mut names: Vec<_> = files.map(|it| it.unwrap().file_name()).collect();
+    names.sort();
+    assert_eq!(names, ["disk-reserve", "postgresql"]);
 }
 
 #[test]

@@ -314,6 +314,13 @@ fn narrow_text(query: &mut QueryBuilder, text: &str) {
         .push(") > 0 OR entry.actor_name IN (SELECT id FROM people WHERE instr(lower(name), ")
         .push_bind(text.to_owned())
         .push(") > 0)");
+    // Parsing is slow, and few entries have the text anywhere.
+    let quoted = serde_json::Value::from(text).to_string();
+    let escaped = quoted.get(1..quoted.len() - 1).unwrap_or_default();
+    query
+        .push(" OR CASE WHEN instr(lower(entry.bytes), ")
+        .push_bind(escaped)
+        .push(") > 0 THEN FALSE");
     for field in TEXT_FIELDS {
         query
             .push(" OR instr(lower(json_extract(entry.bytes, ")
@@ -322,7 +329,7 @@ fn narrow_text(query: &mut QueryBuilder, text: &str) {
             .push_bind(text.to_owned())
             .push(") > 0");
     }
-    query.push(")");
+    query.push(" ELSE FALSE END)");
 }
 
 /// Exact bytes of one entry.

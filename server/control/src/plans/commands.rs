@@ -72,10 +72,8 @@ impl Plans {
         self.command(Command::Claim, operator, id, decision).await
     }
 
-    /// Pauses the running plans of a restored store, without a server: they may have ended or gone on since.
-    /// Returns their number.
-    pub(crate) async fn pause_saved(&self, operator: &Operator, reason: &str) -> Result<usize> {
-        self.load().await?;
+    /// Pauses all running plans, and returns their number.
+    pub(crate) async fn pause_all(&self, operator: &Operator, reason: &str) -> Result<usize> {
         let mut active = self.all_open();
         active.retain(|plan| plan.state.is_active());
         for plan in &active {

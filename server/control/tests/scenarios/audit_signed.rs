@@ -178,32 +178,6 @@ async fn refuses_to_write_to_log_that_contradicts_checkpoint() {
     }
 }
 
-/// After a restore only the command can acknowledge, so it must cope with every state of the log.
-#[tokio::test]
-async fn command_replaces_contradicting_log_only_without_server() {
-    let (directory, cluster) = with_entries(40).await.stop().await;
-    attack(directory.path(), "DELETE FROM entries WHERE seq > 20").await;
-    let fixture = Fixture::again(directory, cluster).await;
-    let acknowledge = async |data: &Path| {
-        let command = Control::offline(data.to_owned()).await.unwrap();
-        let operator = command.access.command_line_operator();
-        let administration = &command.audit_administration;
-        administration
-            .acknowledge(&operator, quorate_control::Doubt::Log, "a test")
-            .await
-    };
-    let refused = acknowledge(fixture.directory.path()).await.unwrap_err();
-    let hint = refused.problem().hint;
-    assert!(hint.contains("Stop Quorate"), "{hint}");
-    let (directory, cluster) = fixture.stop().await;
-    until("the server has released its lock", || async {
-        acknowledge(directory.path()).await.ok()
-    })
-    .await;
-    let fixture = Fixture::again(directory, cluster).await;
-    fixture.control.ready().await.unwrap();
-}
-
 #[tokio::test]
 async fn entry_changed_at_runtime_is_detected_by_next_start() {
     let fixture = with_entries(600).await;
@@ -431,6 +405,32 @@ async fn log_that_was_never_signed_gets_first_key() {
 mod sqlite {
     use super::*;
 
+    /// After a restore only the command can acknowledge, so it must cope with every state of the log.
+    #[tokio::test]
+    async fn command_replaces_contradicting_log_only_without_server() {
+        let (directory, cluster) = with_entries(40).await.stop().await;
+        attack(directory.path(), "DELETE FROM entries WHERE seq > 20").await;
+        let fixture = Fixture::again(directory, cluster).await;
+        let acknowledge = async |data: &Path| {
+            let command = Control::offline(data.to_owned()).await.unwrap();
+            let operator = command.access.command_line_operator();
+            let administration = &command.audit_administration;
+            administration
+                .acknowledge(&operator, quorate_control::Doubt::Log, "a test")
+                .await
+        };
+        let refused = acknowledge(fixture.directory.path()).await.unwrap_err();
+        let hint = refused.problem().hint;
+        assert!(hint.contains("Stop Quorate"), "{hint}");
+        let (directory, cluster) = fixture.stop().await;
+        until("the server has released its lock", || async {
+            acknowledge(directory.path()).await.ok()
+        })
+        .await;
+        let fixture = Fixture::again(directory, cluster).await;
+        fixture.control.ready().await.unwrap();
+    }
+
     /// A deleted log went on accepting entries through its open file descriptor: vault#31718.
     #[tokio::test]
     async fn rejects_entries_when_log_file_is_replaced_or_removed() {
@@ -475,5 +475,40 @@ mod sqlite {
         assert!(verified(directory.path(), &new, &[]).await.holds());
         let report = verified(directory.path(), &old, &[]).await;
         assert!(!report.holds(), "nobody vouches for the new key");
+    }
+}
+
+mod postgresql {
+    use quorate_test_support::postgres::PostgresServer;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn command_replaces_contradicting_log_under_a_running_server() {
+        let (directory, server) = (tempfile::tempdir().unwrap(), PostgresServer::shared());
+        let database = server.create_database();
+        let postgres = quorate_control::Postgres::new(&database.url_file);
+        postgres.attach(directory.path()).unwrap();
+        let fixture = Fixture::again(directory, quorate_simulated::Cluster::healthy(3, 1)).await;
+        let (directory, cluster) = fixture.stop().await;
+        let sql = "ALTER TABLE entries DISABLE TRIGGER USER; DELETE FROM entries WHERE seq > 1";
+        server.sql(&database.name, sql);
+        let fixture = Fixture::again(directory, cluster).await;
+        fixture.control.ready().await.unwrap_err();
+
+        let command = Control::offline(fixture.directory.path().to_owned())
+            .await
+            .unwrap();
+        let operator = command.access.command_line_operator();
+        let administration = &command.audit_administration;
+        let acknowledged =
+            administration.acknowledge(&operator, quorate_control::Doubt::Log, "a test");
+        assert_eq!(acknowledged.await.unwrap().seq, 1);
+        until("the server is ready", || async {
+            fixture.control.ready().await.ok()
+        })
+        .await;
+        let kept = "SELECT COUNT(*) FROM pg_tables WHERE tablename LIKE 'aside%entries'";
+        assert_eq!(server.sql(&database.name, kept), "1");
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! - the placeholders `?` and `?N`, and no other question mark
 //! - the hint `INDEXED BY`, which is left out
-//! - the functions `instr`, `lower`, `json_each` of a list of texts, and `json_extract` of bytes
+//! - the functions `instr`, `lower` (also of bytes), `json_each` of a list of texts, and `json_extract` of bytes
 
 use crate::{Connection, Guard, query_scalar, schema::PROBE};
 
@@ -15,6 +15,8 @@ const FUNCTIONS: &str = r#"
     CREATE FUNCTION instr(TEXT, TEXT) RETURNS INT LANGUAGE sql IMMUTABLE AS 'SELECT strpos($1, $2)';
     CREATE FUNCTION instr(BYTEA, BYTEA) RETURNS INT LANGUAGE sql IMMUTABLE AS 'SELECT position($2 IN $1)';
     CREATE FUNCTION ascii_lower(TEXT) RETURNS TEXT LANGUAGE sql IMMUTABLE AS 'SELECT lower($1 COLLATE "C")';
+    CREATE FUNCTION ascii_lower(BYTEA) RETURNS TEXT LANGUAGE sql STABLE
+        AS $body$ SELECT lower(convert_from($1, 'UTF8') COLLATE "C") $body$;
     CREATE FUNCTION json_each(TEXT) RETURNS TABLE (value TEXT) LANGUAGE sql IMMUTABLE
         AS 'SELECT json_array_elements_text($1::json)';
     CREATE FUNCTION json_extract(BYTEA, TEXT) RETURNS TEXT LANGUAGE sql STABLE AS $body$

@@ -170,7 +170,10 @@ async fn start_years_ahead_deletes_nothing_until_confirmed() {
         &clock,
         &["audit", "acknowledge", "--clock", "--reason", reason],
     );
-    assert_eq!(issue(&program, &token).await, None);
+    until("the server follows the command", async || {
+        issue(&program, &token).await.is_none()
+    })
+    .await;
     until("retention continues", async || {
         removed(&program, &token).await == 256
     })

@@ -189,3 +189,18 @@ async fn former_active_instance_notices_restored_database() {
 async fn former_standby_alone_notices_restored_database() {
     notice_restore(1).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_reports_restore_that_the_active_instance_cannot_notice() {
+    let mut pair = Pair::start(SIMULATED).await;
+    restore_older_dump(&mut pair, 0).await;
+    pair.instances[1].process.kill();
+    fs::remove_file(pair.instances[0].path("data/audit-checkpoint.json")).unwrap();
+    pair.instances[0].start();
+    pair.wait_until_ready(0).await;
+    pair.instances[1].start();
+    let api = pair.api(0);
+    let is_suspended = |reply: &Reply| reply.1["code"] == "access-suspended";
+    let read = || api.get_once("/clusters");
+    wait::for_value("access is suspended", TIMEOUT, read, is_suspended).await;
+}

@@ -9,7 +9,7 @@ use quorate_domain::{
     policy,
 };
 
-use super::{Policies, SavedPolicy};
+use super::{ALL, Policies, SavedPolicy};
 use crate::{Json, Result};
 
 /// How many of a cluster's newest plans are read when its policy starts.
@@ -31,6 +31,16 @@ impl Policies {
             self.prepare(&cluster).await?;
         }
         Ok(())
+    }
+
+    /// Whether any policy is configured, and the switch for all of them is on.
+    pub(crate) fn has_unpaused(&self) -> bool {
+        let is_paused = self
+            .saved
+            .lock()
+            .get(ALL)
+            .is_some_and(|it| it.pause.is_some());
+        !is_paused && !self.tasks.lock().is_empty()
     }
 
     /// Starts the policies that [`Policies::load`] has prepared.
