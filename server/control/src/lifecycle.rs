@@ -275,16 +275,19 @@ impl Control {
 
     /// Starts the loops that begin changes and delete snapshots.
     fn start_acting(&self) {
+        // Boxed, because some of these futures are too large to be copied through the stack.
         let loops = &self.core.loops;
-        loops.spawn(approvals::run(self.changes.clone()));
+        loops.spawn(Box::pin(approvals::run(self.changes.clone())));
         self.maintenance.continue_loaded();
         self.plans.continue_loaded();
         self.policies.start();
-        loops.spawn(crate::restore::pause_work_after_restores(self.clone()));
-        loops.spawn(plans::defragmentation::run(self.plans.clone()));
-        loops.spawn(self.snapshots.clone().run());
-        loops.spawn(self.backups.clone().run());
-        loops.spawn(schedules::run(self.schedules.clone()));
+        loops.spawn(Box::pin(crate::restore::pause_work_after_restores(
+            self.clone(),
+        )));
+        loops.spawn(Box::pin(plans::defragmentation::run(self.plans.clone())));
+        loops.spawn(Box::pin(self.snapshots.clone().run()));
+        loops.spawn(Box::pin(self.backups.clone().run()));
+        loops.spawn(Box::pin(schedules::run(self.schedules.clone())));
     }
 
     /// Stops polling and waits until the outcomes of running steps are recorded. Changes that are

@@ -219,7 +219,7 @@ pub(crate) async fn pause_work_after_restores(control: Control) {
         if !control.core.log.has_unconfirmed_restore().await {
             has_paused = false;
         } else if !has_paused {
-            let paused = pause_work(&control, control.policies.has_unpaused()).await;
+            let paused = Box::pin(pause_work(&control, control.policies.has_unpaused())).await;
             has_paused = paused
                 .inspect_err(|error| tracing::warn!(%error, "cannot pause plans and policies"))
                 .is_ok();

@@ -131,6 +131,10 @@ impl Monitor {
                 (false, FindingCode::AuditRefuses | FindingCode::DiskFull) => {
                     Some(text::AUDIT_ASK.to_owned())
                 }
+                // Nobody can sign in to read more.
+                (false, FindingCode::DatabaseDown) => {
+                    Some(text::database_down_fix("Quorate's log has the cause"))
+                }
                 (false, _) => None,
             };
             let next_steps = next_step.into_iter().map(NextStep::manual).collect();

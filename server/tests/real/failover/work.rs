@@ -177,6 +177,7 @@ impl Workload {
         let mut allowed = self.before.clone();
         allowed.values_mut().for_each(|count| *count += 1);
         let (mut trigger, mut carried_out, mut is_resumed) = (Some(trigger), None, false);
+        let mut counted_at = None;
         until("the plan succeeds", 3 * TIMEOUT, async || {
             let plan = api.get(&path).await;
             let steps = plan["steps"].as_array().unwrap();
@@ -184,6 +185,10 @@ impl Workload {
             let at = at.unwrap_or(steps.len() - 1);
             if let Some(trigger) = trigger.take_if(|_| at >= fault_at) {
                 trigger.send(self.random.random_range(0..300)).unwrap();
+            }
+            if counted_at.replace(at) != Some(at) {
+                // A removed member exits, and takes its counters along.
+                self.count().await;
             }
             let task = steps[at]["task"]["task"].as_str().unwrap();
             match plan["state"].as_str().unwrap() {
