@@ -70,7 +70,10 @@ impl WaitLimit {
             };
             let is_safe = failure.is_unprocessed() || !matches!(repetition, Repetition::Harmful);
             let Some(cause) = failure.outage().filter(|_| is_safe) else {
-                return Err(failure);
+                // Other refusals come before the key is looked up, so an earlier attempt may have worked.
+                let is_final = matches!(repetition, Repetition::Harmless)
+                    || matches!(&failure, Failure::Problem(it) if matches!(it.status, 409 | 422));
+                return Err(unanswered.filter(|_| !is_final).unwrap_or(failure));
             };
             if std::mem::take(&mut is_first) {
                 waiter.report(&format!("waiting for the server: {cause}"));
