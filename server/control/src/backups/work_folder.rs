@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_database::private_directory;
+use quorate_database::{private_directory, private_file};
 
 use crate::{ControlError, Result};
 
@@ -25,7 +25,10 @@ impl WorkFolder {
         let acquire = async {
             let path = std::path::absolute(directory.join(FOLDER))?;
             private_directory(&path)?;
-            let lock = File::create(path.with_extension("lock"))?;
+            // A user who could read the file could hold its lock, and so block all backups.
+            let lock_file = path.with_extension("lock");
+            private_file(&lock_file)?;
+            let lock = File::options().write(true).open(lock_file)?;
             loop {
                 match lock.try_lock() {
                     Ok(()) => break,
