@@ -113,9 +113,16 @@ impl Restore {
         mark_restored(folder, manifest.at, now).map_err(ControlError::file(folder))?;
         let installed = self.install(now);
         let set_aside = installed.map_err(ControlError::file(&self.directory))?;
-        let control = Control::offline(self.directory.clone()).await?;
+        let unfinished = |error: ControlError| {
+            ControlError::invalid(
+                format!("the backup is installed, but the restore is not finished: {error}"),
+                "Fix the cause, and repeat the restore. The previous data, if any, is in a folder before-restore-… in the data directory.",
+            )
+        };
+        let control = Control::offline(self.directory.clone()).await;
+        let control = control.map_err(unfinished)?;
         let settling = settle(&control, &manifest, &report, options.has_policies);
-        let paused_plans = settling.await?;
+        let paused_plans = settling.await.map_err(unfinished)?;
         Ok(RestoredBackup {
             at: manifest.at,
             report,
