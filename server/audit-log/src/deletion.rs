@@ -118,7 +118,7 @@ async fn save(files: &StateFiles, checked: CheckedTime) -> std::io::Result<()> {
 /// If this fails, the next start finds an older time, which deletes less.
 async fn save_or_warn(files: &StateFiles, checked: CheckedTime) {
     if let Err(error) = save(files, checked).await {
-        tracing::error!(%error, "{FILE} cannot be written");
+        tracing::error!(%error, "cannot save the checked time");
     }
 }
 

@@ -68,7 +68,7 @@ pub use log_findings::LogFinding;
 pub use tables::SCHEMA;
 pub use trouble::describe;
 pub use verification::{people, verify_connected_log, verify_log};
-pub use witness::follow_as_standby;
+pub use witness::{check_signing_key, follow_as_standby};
 
 use clock::Clock;
 use deletion::ClockCheck;

@@ -23,6 +23,8 @@ pub fn generate() -> Result<(Secret, String), LogError> {
     Ok((KeyFile::content(&[key]), public))
 }
 
+pub(crate) const RETIRED: &str = "audit_key_retired";
+
 /// The public keys that currently sign, in their published form.
 ///
 /// # Errors
@@ -116,7 +118,7 @@ pub async fn retire(log: &Log, operator: &Operator, id: &str) -> Result<(), LogE
     }
     // Writes the audit entry, and with it the last checkpoint that both keys sign.
     let text = "Retired a signing key of the audit log.";
-    record(log, operator, "audit_key_retired", text, &retired).await?;
+    record(log, operator, RETIRED, text, &retired).await?;
     let left: Vec<SigningKey> = keys.into_iter().filter(|key| !named(key)).collect();
     log.keys.write(&left)?;
     Ok(())

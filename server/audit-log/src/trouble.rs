@@ -29,7 +29,9 @@ pub(crate) enum Trouble {
     /// A copy knows a later state than the log and `quorate.db`.
     #[error("the external copy ({name}) does not match the log: {why}")]
     Restored { name: String, why: String },
-    #[error("the signing key audit.key exists, but its log quorate-audit.db is missing")]
+    #[error(
+        "the signing key audit.key exists, but its log quorate-audit.db is missing (if this is a standby, add the table [database] and empty the data directory except for that key)"
+    )]
     LogMissing,
     #[error(
         "the log contradicts its own signatures, so a new log must start. Stop Quorate, run this command again, and start Quorate"

@@ -12,9 +12,11 @@ use crate::{
     json_file::write_json,
     keys::KeyFile,
     latch::LatchFile,
+    signing_keys::RETIRED,
     tables::{
         SCHEMA, acknowledgements,
         checkpoints::{self, StoredCheckpoint},
+        entries,
     },
     tree,
     trouble::Trouble,
@@ -106,24 +108,66 @@ pub async fn follow_as_standby(
     let Some(newest) = checkpoints::newest(&mut *connection).await? else {
         return Ok(());
     };
-    let keys = KeyFile::of(directory).read();
-    // A retired key must not sign again.
-    let signed = keys.and_then(|keys| tree::signed_by(&newest, &keys, &[]));
+    require_signing_key(directory, connection, &newest, is_restored).await?;
+    if !is_restored {
+        witness.remember(&newest);
+    }
+    Ok(())
+}
+
+/// Checks that `audit.key` in `directory` can sign the log in PostgreSQL. Only reads.
+///
+/// # Errors
+/// `Invalid` if it cannot, `Read`.
+pub async fn check_signing_key(
+    directory: &Path,
+    connection: &mut Connection,
+) -> Result<(), LogError> {
+    if SCHEMA.version(connection).await? > 0
+        && let Some(newest) = checkpoints::newest(&mut *connection).await?
+    {
+        let is_restored = Witness::of(directory).missing(connection).await?.is_some();
+        require_signing_key(directory, connection, &newest, is_restored).await?;
+    }
+    Ok(())
+}
+
+async fn require_signing_key(
+    directory: &Path,
+    connection: &mut Connection,
+    newest: &StoredCheckpoint,
+    is_restored: bool,
+) -> Result<(), LogError> {
+    // A key signs the entry that retires it, and must sign nothing after that.
+    let last = entries::run(connection, newest.size.saturating_sub(1), newest.size, 1).await?;
+    let last = last
+        .first()
+        .and_then(|(_, bytes)| entries::read_back(bytes).ok());
+    let retired = last
+        .filter(|it| it.action == RETIRED)
+        .and_then(|it| it.sent.get("key").cloned());
+    let signed = KeyFile::of(directory).read().and_then(|mut keys| {
+        let has_keys = !keys.is_empty();
+        keys.retain(|key| {
+            retired
+                .as_ref()
+                .is_none_or(|it| *it != key.public().to_string())
+        });
+        match has_keys && keys.is_empty() {
+            true => Err(Trouble::OtherKey),
+            false => tree::signed_by(newest, &keys, &[]),
+        }
+    });
     match signed {
         // The active instance reports that, so it must not keep an instance from becoming active.
-        Err(Trouble::Changed { .. }) => return Ok(()),
+        Ok(_) | Err(Trouble::Changed { .. }) => Ok(()),
         Err(trouble) => {
             let source = match is_restored {
                 true => "the backup of the same time as the database",
                 false => "the other instance",
             };
             let hint = format!("Copy audit.key from {source} to {}.", directory.display());
-            return Err(LogError::invalid(trouble.to_string(), hint));
+            Err(LogError::invalid(trouble.to_string(), hint))
         }
-        Ok(_) => {}
     }
-    if !is_restored {
-        witness.remember(&newest);
-    }
-    Ok(())
 }

@@ -29,6 +29,8 @@ use schedule::BackupSchedule;
 use work_folder::WorkFolder;
 
 const STARTED: &str = "backup_started";
+const CREATED: &str = "backup_created";
+const SAVED: &str = "Saved a backup of Quorate in";
 const CHECK_DISK: &str = "Check the disk with the data directory.";
 
 /// Where a backup goes.
@@ -77,6 +79,12 @@ impl Backups {
         recipients: Option<&Recipients>,
     ) -> Result<BackupName> {
         self.access.require_admin(operator, STARTED).await?;
+        if matches!(target, BackupTarget::Storage(_))
+            && self.core.log.has_unconfirmed_restore().await
+        {
+            let what = "a restore is not confirmed yet, so its old state must not become the latest backup";
+            return Err(ControlError::invalid(what, text::CONFIRM_RESTORE));
+        }
         let entry = Draft::by(operator, EntryKind::Console, STARTED, "");
         self.create_as(entry, target, recipients).await
     }
@@ -100,8 +108,8 @@ impl Backups {
         let seq = self.core.log.append(entry.clone()).await?.seq;
         match self.write(&work, target, recipients).await {
             Ok((name, digest)) => {
-                entry.action = "backup_created".to_owned();
-                entry.text = format!("Saved a backup of Quorate in {place}.");
+                entry.action = CREATED.to_owned();
+                entry.text = format!("{SAVED} {place}.");
                 entry.received = json!({ "name": name.to_string(), "content": digest });
                 self.core.log.append(entry).await?;
                 Ok(name)

@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_audit_log::follow_as_standby;
-use quorate_database::{Connection, Lease, LeaseState, Postgres, private_directory};
+use quorate_database::{Candidate, Lease, LeaseState, Postgres, private_directory};
 
 use crate::{
     Control, ControlError, Result,
@@ -44,11 +44,11 @@ impl ServerLock {
     }
 }
 
-/// A server that is not the active instance yet. It only reads the database.
+/// A server that is not the active instance yet. It changes nothing.
 pub struct Standby {
     directory: PathBuf,
     file: File,
-    connection: Option<Connection>,
+    candidate: Option<Candidate>,
     has_tried: bool,
 }
 
@@ -61,7 +61,7 @@ impl Standby {
         Ok(Self {
             file: database::lock(directory)?,
             directory: directory.to_owned(),
-            connection: None,
+            candidate: None,
             has_tried: false,
         })
     }
@@ -73,27 +73,27 @@ impl Standby {
     pub async fn try_take_over(&mut self) -> Result<Option<ServerLock>> {
         let mut lease = None;
         if let Some(postgres) = database::postgres_of(&self.directory)? {
-            let mut connection = match self.connection.take() {
-                Some(connection) => connection,
+            let mut candidate = match self.candidate.take() {
+                Some(candidate) => candidate,
                 None => {
                     let is_reconnecting = std::mem::replace(&mut self.has_tried, true);
                     let connected = postgres.connect().await;
                     if is_reconnecting && connected.is_ok() {
                         tokio::time::sleep(HEAD_START).await;
                     }
-                    connected.map_err(ControlError::store(CONNECTING))?
+                    connected.map_err(ControlError::store(CONNECTING))?.into()
                 }
             };
-            let following = follow_as_standby(&self.directory, &mut connection);
+            let following = follow_as_standby(&self.directory, &mut candidate.connection);
             let followed = tokio::time::timeout(quorate_database::BUSY_TIMEOUT, following).await;
             followed.map_err(|_| ControlError::store(CONNECTING)(sqlx::Error::PoolTimedOut))??;
-            match Lease::try_acquire(&postgres, connection)
+            match Lease::try_acquire(&postgres, candidate)
                 .await
                 .map_err(ControlError::store(CONNECTING))?
             {
                 Ok(acquired) => lease = Some(acquired),
-                Err(connection) => {
-                    self.connection = Some(connection);
+                Err(candidate) => {
+                    self.candidate = Some(candidate);
                     return Ok(None);
                 }
             }
@@ -149,6 +149,18 @@ pub fn check_database_choice(directory: &Path, configured: Option<&Postgres>) ->
         )),
         _ => Ok(()),
     }
+}
+
+/// Checks that the instance in `directory` has the key of the audit log in this database.
+///
+/// # Errors
+/// `Invalid` if it has not, `Store`.
+pub async fn check_signing_key(directory: &Path, postgres: &Postgres) -> Result<()> {
+    let mut connection = postgres
+        .connect()
+        .await
+        .map_err(ControlError::store(CONNECTING))?;
+    Ok(quorate_audit_log::check_signing_key(directory, &mut connection).await?)
 }
 
 /// Makes the configured database that of the installation in `directory`.

@@ -71,7 +71,9 @@ pub use changes::{
     approvals::{ApprovalPolicy, Decision},
 };
 pub use database_move::{move_to_postgres, preview_move};
-pub use instances::{ServerLock, Standby, check_database_choice, select_database};
+pub use instances::{
+    ServerLock, Standby, check_database_choice, check_signing_key, select_database,
+};
 pub use monitor::{
     Monitor,
     clusters::ClusterSetup,

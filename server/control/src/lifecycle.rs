@@ -275,19 +275,16 @@ impl Control {
 
     /// Starts the loops that begin changes and delete snapshots.
     fn start_acting(&self) {
-        // Boxed, because some of these futures are too large to be copied through the stack.
         let loops = &self.core.loops;
-        loops.spawn(Box::pin(approvals::run(self.changes.clone())));
+        loops.spawn(approvals::run(self.changes.clone()));
         self.maintenance.continue_loaded();
         self.plans.continue_loaded();
         self.policies.start();
-        loops.spawn(Box::pin(crate::restore::pause_work_after_restores(
-            self.clone(),
-        )));
-        loops.spawn(Box::pin(plans::defragmentation::run(self.plans.clone())));
-        loops.spawn(Box::pin(self.snapshots.clone().run()));
-        loops.spawn(Box::pin(self.backups.clone().run()));
-        loops.spawn(Box::pin(schedules::run(self.schedules.clone())));
+        loops.spawn(crate::restore::pause_work_after_restores(self.clone()));
+        loops.spawn(plans::defragmentation::run(self.plans.clone()));
+        loops.spawn(self.snapshots.clone().run());
+        loops.spawn(self.backups.clone().run());
+        loops.spawn(schedules::run(self.schedules.clone()));
     }
 
     /// Stops polling and waits until the outcomes of running steps are recorded. Changes that are
@@ -339,7 +336,7 @@ async fn open_core(
     let (clock, stopping) = (Arc::new(Clock::new()), CancellationToken::new());
     let (reserve, is_offline) = (Arc::clone(&database.reserve), lock.is_none());
     let log = Log::open(
-        (&data_dir, database.shared.clone()),
+        (&data_dir, database.shared.as_deref().cloned()),
         Arc::clone(&clock),
         reserve,
         stopping.clone(),

@@ -47,6 +47,8 @@ pub struct RestoreOptions {
     pub accepts_log_faults: bool,
     /// Whether the configuration may have policies.
     pub has_policies: bool,
+    /// The time in its name in a storage, where anybody who can write may have renamed an old backup.
+    pub named_time: Option<Timestamp>,
 }
 
 pub struct RestoredBackup {
@@ -94,6 +96,16 @@ impl Restore {
     pub async fn finish(self, source: File, options: RestoreOptions) -> Result<RestoredBackup> {
         let (folder, keys) = (self.work.path().to_owned(), options.keys.clone());
         let manifest = blocking(move || archive::unpack(source, &folder, &keys)).await?;
+        if options.named_time.is_some_and(|named| named != manifest.at) {
+            let what = format!(
+                "the backup has another time in its name, but is of {}",
+                manifest.at.in_words()
+            );
+            return Err(ControlError::invalid(
+                what,
+                "Nothing was restored. Find out who has renamed it, and name another backup.",
+            ));
+        }
         let folder = self.work.path();
         check_database(&folder.join(STORE_FILE), &SCHEMA).await?;
         check_database(&folder.join(AUDIT_FILE), &quorate_audit_log::SCHEMA).await?;

@@ -29,7 +29,7 @@ pub use postgres::{
     Postgres, SharedDatabase,
     import::import,
     inspection::PostgresFacts,
-    lease::{Lease, LeaseState},
+    lease::{Candidate, Lease, LeaseState},
 };
 pub use query::{Executor, Query, query, query_as, query_scalar};
 pub use reserve::Reserve;
@@ -91,7 +91,13 @@ fn misconfigured(text: impl Into<String>) -> sqlx::Error {
 pub fn cause(error: &sqlx::Error) -> String {
     match error {
         sqlx::Error::Configuration(cause) | sqlx::Error::Tls(cause) => cause.to_string(),
-        sqlx::Error::Database(cause) => cause.message().to_owned(),
+        sqlx::Error::Database(cause) => match cause.code().as_deref() {
+            // A prepared statement exists twice, or not at all.
+            Some("42P05" | "26000") => {
+                format!("{}: connect without transaction pooling", cause.message())
+            }
+            _ => cause.message().to_owned(),
+        },
         sqlx::Error::Io(cause) if cause.kind() == std::io::ErrorKind::UnexpectedEof => {
             "the database closed the connection".to_owned()
         }

@@ -1,5 +1,7 @@
 //! Connections that many tasks share.
 
+use std::sync::Arc;
+
 use futures::future::BoxFuture;
 use sqlx::{PgPool, SqlitePool};
 
@@ -11,21 +13,21 @@ use crate::{
 
 /// Cheap to clone.
 #[derive(Clone)]
-pub struct Pool {
-    pub(crate) source: Source,
-    /// Each statement is a transaction, so that it cannot run in the middle of another process's. SQLite does
-    /// that itself.
-    pub(crate) serializes_writes: bool,
-}
+pub struct Pool(Arc<Source>);
 
-#[derive(Clone)]
 pub(crate) enum Source {
     Sqlite(SqlitePool),
-    Postgres(PgPool, Postgres),
+    PostgresReaders(PgPool, Postgres),
+    /// That of a command.
+    PostgresWriter(PgPool, Postgres),
     Lock(Lease),
 }
 
 impl Pool {
+    pub(crate) fn new(source: Source) -> Self {
+        Self(Arc::new(source))
+    }
+
     /// # Errors
     /// If the database cannot be reached, or no connection becomes free in time.
     pub fn acquire(&self) -> BoxFuture<'_, sqlx::Result<Connection>> {
@@ -34,16 +36,18 @@ impl Pool {
     }
 
     async fn acquire_unboxed(&self) -> sqlx::Result<Connection> {
-        Ok(Connection::new(match &self.source {
+        Ok(Connection::new(match &*self.0 {
             Source::Sqlite(pool) => Link::PooledSqlite(pool.acquire().await?),
-            Source::Postgres(pool, postgres) => Link::PooledPostgres(match pool.acquire().await {
-                // The password may have been rotated.
-                Err(sqlx::Error::Database(_)) => {
-                    pool.set_connect_options(postgres.options()?);
-                    pool.acquire().await?
-                }
-                acquired => acquired?,
-            }),
+            Source::PostgresReaders(pool, postgres) | Source::PostgresWriter(pool, postgres) => {
+                Link::PooledPostgres(match pool.acquire().await {
+                    // The password may have been rotated.
+                    Err(sqlx::Error::Database(_)) => {
+                        pool.set_connect_options(postgres.options()?);
+                        pool.acquire().await?
+                    }
+                    acquired => acquired?,
+                })
+            }
             Source::Lock(lease) => Link::Lock(lease.session().await),
         }))
     }
@@ -59,7 +63,7 @@ impl Pool {
     /// Waits until SQLite has closed its files. Connections to PostgreSQL end with the pool: closing them
     /// could wait for a server that is gone.
     pub async fn close(&self) {
-        if let Source::Sqlite(pool) = &self.source {
+        if let Source::Sqlite(pool) = &*self.0 {
             pool.close().await;
         }
     }
@@ -71,9 +75,10 @@ impl<'c> Executor<'c> for &'c Pool {
         'c: 'e,
     {
         Box::pin(async move {
-            if !self.serializes_writes {
+            if matches!(*self.0, Source::Sqlite(_) | Source::PostgresReaders(..)) {
                 return (&mut self.acquire().await?).run(statement, sink).await;
             }
+            // A transaction, so that it cannot run in the middle of another process's. SQLite does that itself.
             let mut transaction = self.begin().await?;
             match (&mut *transaction).run(statement, sink).await {
                 Ok(changed) => transaction.commit().await.map(|()| changed),

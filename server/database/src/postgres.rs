@@ -9,8 +9,8 @@ use std::{
 
 use futures::{TryStreamExt as _, future::BoxFuture};
 use sqlx::{
-    AssertSqlSafe, Column as _, ConnectOptions as _, Either, Executor as _, PgConnection, Row as _,
-    TypeInfo as _,
+    AssertSqlSafe, Column as _, ConnectOptions as _, Either, Executor as _, PgConnection, PgPool,
+    Row as _, TypeInfo as _,
     postgres::{PgConnectOptions, PgPoolOptions, PgRow},
 };
 use url::Url;
@@ -150,7 +150,8 @@ impl Postgres {
             .get_application_name()
             .unwrap_or("quorate")
             .to_owned();
-        Ok(options.application_name(&name))
+        // PgBouncer refuses that setting, and no column has floats.
+        Ok(options.application_name(&name).extra_float_digits(None))
     }
 
     /// A connection to a server that Quorate can use.
@@ -185,16 +186,16 @@ impl Postgres {
         }))
     }
 
-    fn pool(&self, size: u32, serializes_writes: bool) -> sqlx::Result<Pool> {
+    fn pool(&self, size: u32, source: fn(PgPool, Self) -> Source) -> sqlx::Result<Pool> {
         let pool = PgPoolOptions::new().max_connections(size);
         let pool = pool.acquire_timeout(crate::BUSY_TIMEOUT);
         let pool = pool.after_connect(|connection, _| {
             Box::pin(async move { connection.execute(POOL_SETTINGS).await.map(|_| ()) })
         });
-        Ok(Pool {
-            source: Source::Postgres(pool.connect_lazy_with(self.options()?), self.clone()),
-            serializes_writes,
-        })
+        Ok(Pool::new(source(
+            pool.connect_lazy_with(self.options()?),
+            self.clone(),
+        )))
     }
 }
 
@@ -219,12 +220,12 @@ impl SharedDatabase {
             None => {
                 // A pool would try until its timeout, and then hide the cause.
                 postgres.connect().await?.close().await?;
-                postgres.pool(1, true)?
+                postgres.pool(1, Source::PostgresWriter)?
             }
         };
         Ok(Self {
-            read: postgres.pool(READERS, false)?,
-            read_log: postgres.pool(READERS, false)?,
+            read: postgres.pool(READERS, Source::PostgresReaders)?,
+            read_log: postgres.pool(READERS, Source::PostgresReaders)?,
             write,
             lease,
         })

@@ -79,10 +79,7 @@ pub async fn readers(
 }
 
 async fn pool(pool: SqlitePoolOptions, options: SqliteConnectOptions) -> sqlx::Result<Pool> {
-    Ok(Pool {
-        source: Source::Sqlite(pool.connect_with(options).await?),
-        serializes_writes: false,
-    })
+    Ok(Pool::new(Source::Sqlite(pool.connect_with(options).await?)))
 }
 
 /// SQLite's primary result code; `None` for other errors.

@@ -97,6 +97,11 @@ impl Backup {
             Ok(given) => given.or_else(|| schedule?.recipients.clone()),
             Err(problem) => return Ok(output::misused(&format!("--encrypt-to: {problem}"))),
         };
+        if self.out.as_deref() == Some(Path::new("-")) {
+            return Ok(output::misused(
+                "--out: a backup cannot go to standard output; name a file",
+            ));
+        }
         let out = self.out.clone().unwrap_or_default();
         let save = |content: File| privileges::as_caller(|| save_new(content, &out));
         let target = match &self.storage {

@@ -98,7 +98,10 @@ pub fn failed(error: &anyhow::Error) -> Exit {
     if let Some(error) = error.downcast_ref::<ConfigurationError>() {
         return misconfigured(error);
     }
-    print_failure(&format!("{error:#}"));
+    // The errors of sqlx quote their own cause.
+    let mut causes: Vec<String> = error.chain().map(ToString::to_string).collect();
+    causes.dedup_by(|cause, before| before.ends_with(cause.as_str()));
+    print_failure(&causes.join(": "));
     match error.downcast_ref::<ControlError>() {
         Some(ControlError::Invalid { hint, .. }) => {
             print_error(format!("quorate: {}", plain(hint)));

@@ -58,7 +58,8 @@ impl RestoreCommand {
             let mut clusters = it.clusters.iter();
             clusters.any(|cluster| cluster.registration.policy.is_some())
         });
-        let options = RestoreOptions {
+        let mut options = RestoreOptions {
+            named_time: None,
             keys: privileges::as_caller(|| Ok(public_keys(&self.keys)))??,
             accepts_log_faults: self.accept_log_faults,
             has_policies,
@@ -67,7 +68,10 @@ impl RestoreCommand {
         let source = match &self.storage {
             Some(name) => {
                 let download = self.download(installation.storage(name)?, &restore).await;
-                download.with_context(|| format!("cannot download a backup from {name}"))?
+                let (file, at) =
+                    download.with_context(|| format!("cannot download a backup from {name}"))?;
+                options.named_time = Some(at);
+                file
             }
             None => privileges::as_caller(|| File::open(&self.backup))
                 .with_context(|| format!("cannot read {}", self.backup.display()))?,
@@ -100,7 +104,11 @@ impl RestoreCommand {
         Ok(Exit::Done)
     }
 
-    async fn download(&self, storage: &StorageSettings, restore: &Restore) -> anyhow::Result<File> {
+    async fn download(
+        &self,
+        storage: &StorageSettings,
+        restore: &Restore,
+    ) -> anyhow::Result<(File, Timestamp)> {
         let (storage, wanted) = (storage.connect()?, self.backup.to_string_lossy());
         let name = match wanted == LATEST {
             true => latest(storage.backups().await?, Clock::new().now())?,
@@ -110,7 +118,7 @@ impl RestoreCommand {
         let mut file = restore.temporary_file()?;
         storage.fetch_backup(&name, file.try_clone()?).await?;
         file.rewind()?;
-        Ok(file)
+        Ok((file, name.at))
     }
 }
 

@@ -1,14 +1,17 @@
 //! Backups to a storage on a schedule, and the deletion of old ones.
 
-use std::{error::Error, iter::successors, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, error::Error, iter::successors, sync::Arc, time::Duration};
 
-use quorate_audit_log::Draft;
+use quorate_audit_log::{Draft, MAX_PAGE_SIZE, reading};
 use quorate_database::StateFiles;
-use quorate_domain::timestamp::Timestamp;
+use quorate_domain::{
+    audit::{EntryKind, Filter},
+    timestamp::Timestamp,
+};
 use quorate_object_storage::{BackupName, Recipients, StorageError, StorageSettings};
 use quorate_schedule::{Failure, Progress, Schedule};
 
-use super::{BackupTarget, Backups, STARTED};
+use super::{BackupTarget, Backups, CREATED, SAVED, STARTED};
 
 /// Not part of a backup: a restored installation begins with the next planned time.
 pub(crate) const PROGRESS_FILE: &str = "backup-schedule.json";
@@ -94,6 +97,27 @@ impl Backups {
         Ok(())
     }
 
+    /// The backups that the audit log knows.
+    async fn recorded_names(&self) -> crate::Result<BTreeSet<String>> {
+        let filter = Filter {
+            kinds: vec![EntryKind::Console],
+            text: Some(SAVED.to_owned()),
+            ..Filter::default()
+        };
+        let (mut names, mut after) = (BTreeSet::new(), 0);
+        loop {
+            let page = reading::entries(&self.core.log, &filter, after, MAX_PAGE_SIZE).await?;
+            let Some(last) = page.last() else {
+                return Ok(names);
+            };
+            after = last.seq;
+            let created = page.iter().filter(|it| it.action == CREATED);
+            names.extend(
+                created.filter_map(|it| Some(it.received.get("name")?.as_str()?.to_owned())),
+            );
+        }
+    }
+
     async fn delete_old(
         &self,
         schedule: &BackupSchedule,
@@ -103,7 +127,10 @@ impl Backups {
             return Ok(());
         };
         let storage = schedule.storage.connect()?;
-        let all = storage.backups().await?;
+        let mut all = storage.backups().await?;
+        // Anybody who can write to the storage can make up names, which must not displace real backups.
+        let recorded = self.recorded_names().await.unwrap_or_default();
+        all.retain(|name| recorded.contains(&name.to_string()));
         for name in expired(all, installation, keep, permit.now()) {
             storage.delete_backup(&name).await?;
             let place = &schedule.storage.name;

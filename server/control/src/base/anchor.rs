@@ -87,7 +87,7 @@ impl Core {
             return;
         };
         if let Err(error) = self.anchor.set_checkpoint(&note).await {
-            tracing::warn!(%error, "cannot save the newest checkpoint in quorate.db");
+            tracing::warn!(%error, "cannot save the newest checkpoint in the store");
         }
     }
 }

@@ -46,7 +46,7 @@ pub(crate) struct Database {
     pub(crate) write: Pool,
     pub(crate) read: Pool,
     /// `None` with SQLite.
-    pub(crate) shared: Option<SharedDatabase>,
+    pub(crate) shared: Option<Arc<SharedDatabase>>,
     pub(crate) reserve: Arc<Reserve>,
 }
 
@@ -61,7 +61,11 @@ impl Database {
                 let shared = SharedDatabase::open(&postgres, lease).await;
                 let shared = shared.map_err(ControlError::store(CONNECTING))?;
                 migrate(&shared.write, "migrating the database").await?;
-                (shared.write.clone(), shared.read.clone(), Some(shared))
+                (
+                    shared.write.clone(),
+                    shared.read.clone(),
+                    Some(Arc::new(shared)),
+                )
             }
             None => {
                 let file = directory.join(STORE_FILE);

@@ -267,7 +267,7 @@ impl ControlError {
                 503,
                 "audit-unavailable",
                 format!(
-                    "{} Nothing was sent. Changes are disabled until the log can be written; reading works.",
+                    "{} Nothing was sent. Changes are disabled until the log can be written.",
                     quorate_audit_log::describe(source)
                 ),
             ),

@@ -9,7 +9,9 @@ use crate::{Connection, Guard, query_scalar, schema::PROBE};
 const COMMON_TABLES: &str = "
     CREATE TABLE schema_versions (name TEXT PRIMARY KEY, version INTEGER NOT NULL) STRICT;
     CREATE TABLE state_files (name TEXT PRIMARY KEY, content BLOB NOT NULL) STRICT;
-    CREATE TABLE active_instance (term INTEGER PRIMARY KEY, has_stopped INTEGER NOT NULL) STRICT;";
+    CREATE TABLE active_instance (
+        term INTEGER PRIMARY KEY, renewals INTEGER NOT NULL, has_stopped INTEGER NOT NULL
+    ) STRICT;";
 
 const FUNCTIONS: &str = r#"
     CREATE FUNCTION instr(TEXT, TEXT) RETURNS INT LANGUAGE sql IMMUTABLE AS 'SELECT strpos($1, $2)';

@@ -17,17 +17,20 @@ use std::{
 
 use rustix::time::{ClockId, clock_gettime};
 use sqlx::PgConnection;
-use tokio::sync::{Mutex, OwnedMutexGuard, watch};
+use tokio::{
+    sync::{Mutex, OwnedMutexGuard, watch},
+    time::Instant,
+};
 
 use super::{CONNECT_TIMEOUT, dialect, within};
 use crate::{
     Connection, Pool, Postgres, cause, connection::Link, misconfigured, pool::Source, query,
-    query_scalar,
+    query_as, query_scalar,
 };
 
 const RENEW_EVERY: Duration = Duration::from_secs(2);
 const VALID_FOR: Duration = Duration::from_secs(4);
-/// The rest is for a request that the predecessor has sent at the last moment.
+/// From the last renewal that a successor has seen. The rest is for a request that the predecessor has sent at the last moment.
 const TAKEOVER_WAIT: Duration = Duration::from_secs(5);
 const RECONNECT_EVERY: Duration = Duration::from_millis(500);
 
@@ -43,7 +46,7 @@ const SESSION_SETTINGS: &str = "SET idle_session_timeout = '6s';
 const TRY_LOCK: &str = "SELECT pg_try_advisory_lock(1903521650, 1)";
 /// It writes, so that it fails on a former primary whose synchronous replica was promoted. A pooler that
 /// shares its connections would run it in a session without the lock.
-const RENEW: &str = "UPDATE active_instance SET term = term WHERE term = ?
+const RENEW: &str = "UPDATE active_instance SET renewals = renewals + 1 WHERE term = ?
     RETURNING EXISTS (SELECT 1 FROM pg_locks WHERE locktype = 'advisory'
         AND classid = 1903521650 AND objid = 1 AND granted AND pid = pg_backend_pid())";
 
@@ -65,6 +68,41 @@ pub enum LeaseState {
     /// Another instance has been active, or the database was replaced.
     Superseded,
     Released,
+}
+
+/// A connection that tries to take the lock.
+pub struct Candidate {
+    pub connection: Connection,
+    /// The holder's term and number of renewals, and since when they have been that. By this process's clock,
+    /// because the clocks of machines differ.
+    seen: Option<((i64, i64), Instant)>,
+}
+
+impl From<Connection> for Candidate {
+    fn from(connection: Connection) -> Self {
+        Self {
+            connection,
+            seen: None,
+        }
+    }
+}
+
+impl Candidate {
+    async fn watch_holder(&mut self) {
+        let read = query_as("SELECT term, renewals FROM active_instance");
+        let read = within(CONNECT_TIMEOUT, read.fetch_one(&mut self.connection));
+        // Not knowing only makes the wait longer.
+        self.seen = read
+            .await
+            .ok()
+            .map(|found| (found, first_seen(self.seen, found)));
+    }
+}
+
+/// A time after the start of the renewal `found`.
+fn first_seen(seen: Option<((i64, i64), Instant)>, found: (i64, i64)) -> Instant {
+    let seen = seen.filter(|(known, _)| *known == found);
+    seen.map_or_else(Instant::now, |(_, at)| at)
 }
 
 /// Cheap to clone. It is renewed until it is released, or until the last clone is dropped.
@@ -90,18 +128,21 @@ fn uptime_ms() -> i64 {
 }
 
 impl Lease {
-    /// Takes the lock through `connection`, or returns that if another instance has it. Before it returns a
+    /// Takes the lock through `candidate`, or returns that if another instance has it. Before it returns a
     /// lease, it waits until a predecessor that did not stop in order can send nothing more.
     ///
     /// # Errors
     /// An error of the database.
     pub async fn try_acquire(
         postgres: &Postgres,
-        mut connection: Connection,
-    ) -> sqlx::Result<Result<Self, Connection>> {
-        if !try_lock(&mut connection).await? {
-            return Ok(Err(connection));
+        candidate: impl Into<Candidate>,
+    ) -> sqlx::Result<Result<Self, Candidate>> {
+        let mut candidate = candidate.into();
+        if !try_lock(&mut candidate.connection).await? {
+            candidate.watch_holder().await;
+            return Ok(Err(candidate));
         }
+        let Candidate { connection, seen } = candidate;
         let session = LockSession {
             connection: connection.into_postgres(),
             is_abandoned: false,
@@ -114,36 +155,32 @@ impl Lease {
             renewed_at: AtomicI64::new(0),
             state: watch::Sender::new(LeaseState::Held),
         }));
-        let has_stopped = lease.begin_term().await?;
+        let failed = lease.begin_term().await?;
         lease.renew().await?;
         tokio::spawn(keep(Arc::downgrade(&lease.0)));
-        if !has_stopped {
-            let seconds = TAKEOVER_WAIT.as_secs();
-            tracing::warn!(
-                "taking over in {seconds} s, when the last active instance can send nothing more"
-            );
-            tokio::time::sleep(TAKEOVER_WAIT).await;
+        if let Some(last_renewal) = failed {
+            tracing::warn!("taking over as soon as the last active instance can send nothing more");
+            tokio::time::sleep_until(first_seen(seen, last_renewal) + TAKEOVER_WAIT).await;
         }
         Ok(Ok(lease))
     }
 
-    /// Returns whether the predecessor has stopped in order.
-    async fn begin_term(&self) -> sqlx::Result<bool> {
+    /// Returns the last renewal of the predecessor, unless that has stopped in order.
+    async fn begin_term(&self) -> sqlx::Result<Option<(i64, i64)>> {
         let mut transaction = self.pool().begin().await?;
         dialect::prepare(&mut transaction).await?;
-        let before = query_scalar("DELETE FROM active_instance RETURNING has_stopped");
-        let has_stopped = before.fetch_optional(&mut *transaction).await?;
-        let insert = query("INSERT INTO active_instance (term, has_stopped) VALUES (?, 0)");
+        let before = query_as("DELETE FROM active_instance RETURNING term, renewals, has_stopped");
+        let before: Option<(i64, i64, bool)> = before.fetch_optional(&mut *transaction).await?;
+        let insert =
+            query("INSERT INTO active_instance (term, renewals, has_stopped) VALUES (?, 0, 0)");
         insert.bind(self.0.term).execute(&mut *transaction).await?;
         transaction.commit().await?;
-        Ok(has_stopped.unwrap_or(true))
+        Ok(before
+            .and_then(|(term, renewals, has_stopped)| (!has_stopped).then_some((term, renewals))))
     }
 
     pub(crate) fn pool(&self) -> Pool {
-        Pool {
-            source: Source::Lock(self.clone()),
-            serializes_writes: true,
-        }
+        Pool::new(Source::Lock(self.clone()))
     }
 
     pub(crate) async fn session(&self) -> OwnedMutexGuard<LockSession> {

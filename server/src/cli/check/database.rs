@@ -1,6 +1,8 @@
 //! The results of `quorate check` for PostgreSQL.
 
-use quorate_control::{Postgres, PostgresFacts, check_database_choice, database_cause};
+use quorate_control::{
+    Postgres, PostgresFacts, check_database_choice, check_signing_key, database_cause,
+};
 
 use super::line::{Line, Mark};
 use crate::configuration::Configuration;
@@ -22,6 +24,10 @@ pub async fn lines(configuration: &Configuration) -> Vec<Line> {
         Ok(facts) => {
             let is_attached = Postgres::of(data_dir).is_ok_and(|it| it.as_ref() == Some(postgres));
             lines.extend(of_facts(&facts, is_attached));
+            if let Err(error) = check_signing_key(data_dir, postgres).await {
+                let text = format!("this instance cannot become active: {error}");
+                lines.push(line(Mark::Problem, &text, &error.problem().hint));
+            }
         }
         Err(error) => lines.push(line(
             Mark::Problem,

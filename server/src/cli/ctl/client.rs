@@ -54,8 +54,10 @@ impl Failure {
     pub fn or_unknown(self, list: &str) -> Self {
         let cause = match self {
             Self::NoAnswer(text) => text,
-            // The work of a request can go on after its time limit.
-            Self::Problem(problem) if problem.status == 504 => {
+            // The work of a request can go on after its time limit, and a lost commit may have succeeded.
+            Self::Problem(problem)
+                if problem.status == 504 || problem.code == "store-unavailable" =>
+            {
                 problem.title.trim_end_matches('.').to_owned()
             }
             other => return other,

@@ -20,7 +20,7 @@ pub async fn refuse(State(console): State<Console>, request: Request, next: Next
         StatusCode::SERVICE_UNAVAILABLE,
         "database-down",
         "Quorate cannot use its database.",
-        "Nothing was done. Quorate still polls and notifies, and continues when PostgreSQL is back. Meanwhile, `quorate check` on its machine shows the state of the clusters.",
+        "Nothing was done. Quorate still polls and notifies, and continues when PostgreSQL is back. Meanwhile, the command \"quorate check\" on its machine shows the state of the clusters.",
     );
     if !wants_page(&request) {
         return try_again(error);

@@ -71,7 +71,8 @@ fn record_request(id: &str, method: &str, path: &str, status: StatusCode, took: 
     let status = status.as_u16();
     metrics::counter!("quorate_requests_total", "status" => status.to_string()).increment(1);
     metrics::histogram!("quorate_request_seconds").record(took.as_secs_f64());
-    if status >= 500 {
+    // A proxy asks often whether this instance is ready, and the cause is logged where it is found.
+    if status >= 500 && path != "/readyz" {
         tracing::error!(
             request_id = id,
             method,

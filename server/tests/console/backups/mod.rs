@@ -11,6 +11,7 @@ use std::{
 
 use quorate::configuration::Configuration;
 use quorate_domain::{permission::AccessRole, policy::PolicyMode};
+use quorate_object_storage::BackupName;
 use quorate_test_support::{
     console::{Running, client, json as body_of, until},
     object_storage::new_identity,
@@ -295,6 +296,13 @@ async fn failing_backup_is_an_issue_until_fixed() {
     let token = elsewhere.token(&site, "admin");
     elsewhere.expect(0, &site, &"quorate backup --storage backups\n".repeat(2));
     let before = elsewhere.stored();
+    // Somebody who can write to the storage gives the older backup a later time.
+    let mut name = BackupName::parse(before[1].file_name().unwrap().to_str().unwrap()).unwrap();
+    name.at = name.at.plus_ms(1);
+    let renamed = before[1].with_file_name(name.to_string());
+    fs::copy(&before[0], &renamed).unwrap();
+    let restore = "quorate restore latest --storage backups --identity backup.key";
+    assert!(elsewhere.expect(1, &site, restore).contains("another time"));
     fs::rename(elsewhere.path("storage"), elsewhere.path("unmounted")).unwrap();
     // Quorate was stopped at the last planned time.
     let past = "2020-06-01T00:00:00.000Z";
@@ -318,7 +326,10 @@ async fn failing_backup_is_an_issue_until_fixed() {
     elsewhere.expect(0, &site, advice.split('`').nth(1).unwrap());
     until("the issue ends", async || issue().await.is_none()).await;
     let after = elsewhere.stored();
-    assert_eq!((after.len(), &after[0]), (2, &before[1]));
+    assert_eq!(
+        (after.len(), &after[0], &after[1]),
+        (3, &before[1], &renamed)
+    );
     assert!(has_entry(&program, &token, "backup_deleted").await);
 }
 

@@ -103,6 +103,23 @@ async fn standby_takes_over_only_with_the_signing_key() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn standby_with_a_retired_key_reports_that() {
+    let pair = Pair::start(SIMULATED).await;
+    let (active, standby) = (&pair.instances[0], &pair.instances[1]);
+    let listed = active.run(&["audit", "key", "list"]).await;
+    let old = listed
+        .split_whitespace()
+        .find(|it| it.contains('+'))
+        .unwrap();
+    let old: Vec<&str> = old.splitn(3, '+').take(2).collect();
+    active.run(&["audit", "key", "add"]).await;
+    active
+        .run(&["audit", "key", "retire", &old.join("+")])
+        .await;
+    standby.wait_for_log("signed with another key").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn standby_reloads_and_writes_nothing() {
     let mut pair = Pair::start(SIMULATED).await;
     let (standby, api) = (&pair.instances[1], pair.api(1));

@@ -115,6 +115,21 @@ async fn successor_waits_until_the_lost_lease_has_ended() {
 }
 
 #[tokio::test]
+async fn renewal_after_the_last_attempt_restarts_the_wait() {
+    let (server, _database, postgres) = start();
+    let (first, _shared) = active(&postgres).await;
+    let standby = postgres.connect().await.unwrap();
+    let refused = Lease::try_acquire(&postgres, standby).await.unwrap();
+    let standby = refused.err().unwrap();
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    let renewed_at = Instant::now();
+    first.renew().await.unwrap();
+    shut_out(&server);
+    let second = Lease::try_acquire(&postgres, standby).await.unwrap();
+    assert!(second.is_ok() && renewed_at.elapsed() >= TAKEOVER_WAIT);
+}
+
+#[tokio::test]
 async fn work_does_not_continue_after_the_process_was_frozen() {
     let (_server, _database, postgres) = start();
     let lease = try_acquire(&postgres).await.unwrap();
