@@ -67,37 +67,6 @@ async fn erasure_requires_preview_and_step_up() {
     assert_eq!(location(&again), "/access/erase?problem=not-found");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn unwritable_log_is_reported_with_reason_for_auditors() {
-    let console = Running::start().await;
-    let (viewer, auditor) = (
-        console.token(AccessRole::Viewer).await,
-        console.token(AccessRole::Auditor).await,
-    );
-    let own = async |token: &str| {
-        let request = console.get("/api/v1/problems").bearer_auth(token);
-        let list = json(request.send().await.unwrap()).await;
-        let items = list["items"].as_array().unwrap().clone();
-        items.into_iter().find(|it| it["cluster"].is_null())
-    };
-    assert_eq!(own(&auditor).await, None);
-    fill_up(&console).await;
-    let (seen_by_viewer, seen_by_auditor) =
-        (own(&viewer).await.unwrap(), own(&auditor).await.unwrap());
-    for problem in [&seen_by_viewer, &seen_by_auditor] {
-        assert_eq!(problem["code"], "audit-refuses", "{problem}");
-        assert_eq!(problem["severity"], "critical");
-    }
-    assert!(
-        seen_by_auditor["hint"].as_str().unwrap().contains("full"),
-        "{seen_by_auditor}"
-    );
-    assert!(
-        !seen_by_viewer["hint"].as_str().unwrap().contains("full"),
-        "{seen_by_viewer}"
-    );
-}
-
 /// Fills the log until neither a long nor a short entry fits.
 async fn fill_up(console: &Running) {
     let control = &console.control;
@@ -115,5 +84,40 @@ async fn fill_up(console: &Running) {
             }
         }
         assert!(full, "the log never filled up");
+    }
+}
+
+mod sqlite {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn unwritable_log_is_reported_with_reason_for_auditors() {
+        let console = Running::start().await;
+        let (viewer, auditor) = (
+            console.token(AccessRole::Viewer).await,
+            console.token(AccessRole::Auditor).await,
+        );
+        let own = async |token: &str| {
+            let request = console.get("/api/v1/problems").bearer_auth(token);
+            let list = json(request.send().await.unwrap()).await;
+            let items = list["items"].as_array().unwrap().clone();
+            items.into_iter().find(|it| it["cluster"].is_null())
+        };
+        assert_eq!(own(&auditor).await, None);
+        fill_up(&console).await;
+        let (seen_by_viewer, seen_by_auditor) =
+            (own(&viewer).await.unwrap(), own(&auditor).await.unwrap());
+        for problem in [&seen_by_viewer, &seen_by_auditor] {
+            assert_eq!(problem["code"], "audit-refuses", "{problem}");
+            assert_eq!(problem["severity"], "critical");
+        }
+        assert!(
+            seen_by_auditor["hint"].as_str().unwrap().contains("full"),
+            "{seen_by_auditor}"
+        );
+        assert!(
+            !seen_by_viewer["hint"].as_str().unwrap().contains("full"),
+            "{seen_by_viewer}"
+        );
     }
 }

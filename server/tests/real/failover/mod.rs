@@ -24,7 +24,7 @@ mod defaults {
     use super::{SIMULATED, pair::Pair};
 
     /// What a standby logs before it waits for the last requests of a failed instance.
-    const WAITING: &str = "taking over in";
+    const WAITING: &str = "taking over as soon as";
 
     #[tokio::test(flavor = "multi_thread")]
     async fn session_survives_handover_and_kill() {
