@@ -8,7 +8,7 @@ import { PlanPage } from "../pages/plan.ts";
 /** Long enough for a busy machine. */
 const LONG = { timeout: 60_000 };
 
-test("a policy proposes to replace a dead voter, and can be paused", async ({ etcd, ownConsole, signedIn }) => {
+test("a policy proposes to replace a dead voter, and can be paused", { tag: "@full" }, async ({ etcd, ownConsole, signedIn }) => {
   test.setTimeout(300_000);
   await etcd.addLearner();
   const served = await ownConsole(`${etcd.table("keys")}

@@ -45,7 +45,7 @@ async function start(page: Page, name: string) {
   await page.getByRole("button", { name: "Start recovery" }).click();
 }
 
-test("a healthy cluster has a runbook that prints, also without scripts", async ({ etcd, etcdMachines, ownConsole, signedIn }) => {
+test("a healthy cluster has a runbook that prints, also without scripts", FULL, async ({ etcd, etcdMachines, ownConsole, signedIn }) => {
   const served = await ownConsole(etcd.table("keys") + etcdMachines.table(etcd.dataDir("{name}")));
   const page = await signedIn(served, { permissions: ["clipboard-read", "clipboard-write"] });
   const cluster = await new ClusterPage(page).open(served.address, "keys");
