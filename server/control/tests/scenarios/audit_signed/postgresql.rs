@@ -1,0 +1,33 @@
+//! Tampering with the log in PostgreSQL.
+
+use quorate_test_support::postgres::PostgresServer;
+
+use super::*;
+
+#[tokio::test]
+async fn command_replaces_contradicting_log_under_a_running_server() {
+    let (directory, server) = (tempfile::tempdir().unwrap(), PostgresServer::shared());
+    let database = server.create_database();
+    let postgres = quorate_control::Postgres::new(&database.url_file);
+    postgres.attach(directory.path()).unwrap();
+    let fixture = Fixture::again(directory, quorate_simulated::Cluster::healthy(3, 1)).await;
+    let (directory, cluster) = fixture.stop().await;
+    let sql = "ALTER TABLE entries DISABLE TRIGGER USER; DELETE FROM entries WHERE seq > 1";
+    server.sql(&database.name, sql);
+    let fixture = Fixture::again(directory, cluster).await;
+    fixture.control.ready().await.unwrap_err();
+
+    let command = Control::offline(fixture.directory.path().to_owned())
+        .await
+        .unwrap();
+    let operator = command.access.command_line_operator();
+    let administration = &command.audit_administration;
+    let acknowledged = administration.acknowledge(&operator, quorate_control::Doubt::Log, "a test");
+    assert_eq!(acknowledged.await.unwrap().seq, 1);
+    until("the server is ready", || async {
+        fixture.control.ready().await.ok()
+    })
+    .await;
+    let kept = "SELECT COUNT(*) FROM pg_tables WHERE tablename LIKE 'aside%entries'";
+    assert_eq!(server.sql(&database.name, kept), "1");
+}
