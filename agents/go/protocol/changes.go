@@ -24,16 +24,17 @@ func (s *Server) Change(group string, change ChangeRequest) (Receipt, *Refusal) 
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	ended := make(chan ending, 1)
 	go func() {
-		defer s.leave(slot)
-		defer cancel()
+		end := ending{err: AgentFault("The agent failed while the change was running.")}
 		defer func() {
 			if caught := recover(); caught != nil {
 				s.failed(caught)
-				ended <- ending{err: AgentFault("The agent failed while the change was running.")}
 			}
+			cancel()
+			// The caller may send its next change as soon as it has the response.
+			s.leave(slot)
+			ended <- end
 		}()
-		receipt, err := s.node.Change(ctx, group, change)
-		ended <- ending{receipt, err}
+		end.receipt, end.err = s.node.Change(ctx, group, change)
 	}()
 	select {
 	case end := <-ended:

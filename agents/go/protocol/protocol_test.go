@@ -176,6 +176,20 @@ func TestHangingChangeIsUnknownAndBlocksOthers(t *testing.T) {
 	})
 }
 
+func TestNextChangeIsAcceptedOnceOneHasEnded(t *testing.T) {
+	node := &fakeNode{change: func(context.Context, ChangeRequest) (Receipt, error) { return Receipt{}, nil }}
+	server, err := NewServer(node, NewGroupTable(), Options{ChangeTokens: []Token{NewToken("do")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	for round := range 20_000 {
+		if _, refused := server.Change("default", ChangeRequest{Action: Promote}); refused != nil {
+			t.Fatal(round, refused)
+		}
+	}
+}
+
 func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	for end := time.Now().Add(long); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
