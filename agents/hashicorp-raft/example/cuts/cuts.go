@@ -4,6 +4,7 @@ package cuts
 import (
 	"errors"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -17,6 +18,8 @@ type Transport struct {
 	*raft.NetworkTransport
 	mutex sync.Mutex
 	to    map[raft.ServerID]bool
+	// noEntries are the peers that receive heartbeats, but no entries.
+	noEntries []raft.ServerID
 }
 
 // Set blocks the connections to exactly these peers.
@@ -29,6 +32,23 @@ func (c *Transport) Set(peers []raft.ServerID) {
 	}
 }
 
+// DropEntries blocks the entries for exactly these peers, like a network that loses large packets.
+func (c *Transport) DropEntries(peers []raft.ServerID) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	c.noEntries = peers
+}
+
+func (c *Transport) checkAppend(id raft.ServerID, request *raft.AppendEntriesRequest) error {
+	c.mutex.Lock()
+	isDropped := len(request.Entries) > 0 && slices.Contains(c.noEntries, id)
+	c.mutex.Unlock()
+	if isDropped {
+		return errCut
+	}
+	return c.check(id)
+}
+
 func (c *Transport) check(id raft.ServerID) error {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
@@ -39,7 +59,7 @@ func (c *Transport) check(id raft.ServerID) error {
 }
 
 func (c *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
-	if err := c.check(id); err != nil {
+	if err := c.checkAppend(id, request); err != nil {
 		return err
 	}
 	return c.NetworkTransport.AppendEntries(id, target, request, response)
@@ -91,7 +111,7 @@ type cutPipeline struct {
 }
 
 func (p *cutPipeline) AppendEntries(request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if err := p.cuts.check(p.id); err != nil {
+	if err := p.cuts.checkAppend(p.id, request); err != nil {
 		return nil, err
 	}
 	return p.AppendPipeline.AppendEntries(request, response)

@@ -23,6 +23,8 @@ type Faults struct {
 	ApplyDelayMS int `json:"apply_delay_ms"`
 	// Cut drops everything that this node sends to these members.
 	Cut []raft.ServerID `json:"cut"`
+	// DropEntries drops the entries that this node sends to these members; heartbeats pass.
+	DropEntries []raft.ServerID `json:"drop_entries"`
 	// StopCore shuts Raft down; the process and its agent continue.
 	StopCore bool `json:"stop_core"`
 }
@@ -31,6 +33,7 @@ type Faults struct {
 func (n *Node) Set(faults Faults) {
 	n.machine.freeze(faults.FreezeApply, time.Duration(faults.ApplyDelayMS)*time.Millisecond)
 	n.cuts.Set(faults.Cut)
+	n.cuts.DropEntries(faults.DropEntries)
 	if faults.StopCore {
 		n.Raft.Shutdown()
 	}

@@ -1,9 +1,8 @@
 //! Findings that any backend can have, on a hashicorp/raft program with the embedded agent.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
-use quorate_domain::{action::Action, change::Step, cluster::Kind};
-use quorate_drivers::SnapshotTarget;
+use quorate_domain::cluster::Kind;
 use quorate_test_support::{
     console::watching::{Console, act, driver, member, until},
     hashicorp_raft::{Nodes, TOKEN},
@@ -391,45 +390,21 @@ async fn removed_member_is_cleaned_up_and_rejoins() {
     cluster.console.running.stop().await;
 }
 
+/// The learner d receives heartbeats, but no entries. A voter in that state soon has another finding.
 #[tokio::test(flavor = "multi_thread")]
 async fn member_with_stale_membership_catches_up() {
     let mut cluster = Cluster::of_four().await;
-    let behind = cluster.follower().await;
-    let words = "check that the leader can reach it";
-    let mut was_shown = false;
-    // After two seconds without replication the member no longer counts, and this finding ends. So the
-    // learner is added without a preview and an audit entry, which take longer on a busy machine.
-    let other = driver(Kind::Agent, cluster.nodes.origins(), TOKEN);
-    let unused = SnapshotTarget::new(cluster.nodes.dir.path().join("unused"));
-    for id in ["e", "f", "g", "h"] {
-        let address = cluster.new_member(id);
-        let leader = Some(cluster.leader().await.as_str().into());
-        let membership = other.observe(Duration::from_secs(5)).await.membership;
-        let add = Step {
-            action: Action::AddLearner {
-                address,
-                member: None,
-            },
-            revision: membership.unwrap().revision,
-            leader,
-            address: None,
-        };
-        cluster.cut_off(std::slice::from_ref(&behind)).await;
-        let steps = next_steps(&cluster.console, "views-differ", Some(&behind), words);
-        let (_, shown) = tokio::join!(
-            other.apply(&add, &unused),
-            tokio::time::timeout(Duration::from_secs(10), steps),
-        );
-        cluster.cut_off(&[]).await;
-        let replicates = |view: &Value| member(view, &behind)["participation"]["counts"] == true;
-        let console = &cluster.console;
-        console.wait_for_view("it replicates", 60, replicates).await;
-        wait_until_resolved(console, "views-differ", Some(&behind)).await;
-        was_shown = shown.is_ok();
-        if was_shown {
-            break;
-        }
+    cluster.is_whole().await;
+    for voter in ["a", "b", "c"] {
+        let faults = json!({ "drop_entries": ["d"] });
+        cluster.nodes.fault(voter, faults).await;
     }
-    assert!(was_shown);
+    cluster.add("e").await;
+    let words = "check that the leader can reach it";
+    next_steps(&cluster.console, "views-differ", Some("d"), words).await;
+
+    cluster.cut_off(&[]).await;
+    wait_until_resolved(&cluster.console, "views-differ", Some("d")).await;
+    cluster.is_whole().await;
     cluster.console.running.stop().await;
 }
