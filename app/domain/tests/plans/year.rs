@@ -185,7 +185,12 @@ fn policies_keep_their_promises_for_two_months() {
 mod full {
     #[test]
     fn policies_keep_their_promises_for_a_year() {
-        super::check(1..3, 365);
+        super::check(1..2, 365);
+    }
+
+    #[test]
+    fn policies_keep_their_promises_for_another_year() {
+        super::check(2..3, 365);
     }
 }
 
