@@ -125,8 +125,8 @@ async fn save_or_warn(files: &StateFiles, checked: CheckedTime) {
 impl Log {
     /// `None` while the clock is implausible, while tampering or a restore is not acknowledged, or while
     /// another instance may be active.
-    #[must_use]
-    pub fn deletion_permit(&self) -> Option<DeletionPermit> {
+    pub async fn deletion_permit(&self) -> Option<DeletionPermit> {
+        self.clock_check.follow().await;
         let (checked, now) = self.clock_check.check();
         let now = checked.for_deleting(now)?;
         let is_trusted = self.shared.latch().is_none() && self.is_active();
@@ -175,11 +175,11 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let log = open(directory.path()).await;
         fill(&log, 1).await;
-        assert!(log.deletion_permit().is_some());
+        assert!(log.deletion_permit().await.is_some());
         log.report_outdated_store();
-        assert!(log.deletion_permit().is_none());
+        assert!(log.deletion_permit().await.is_none());
         let draft = crate::Draft::console("audit_acknowledged", "Restored.");
         log.acknowledge(draft, true).await.unwrap().unwrap();
-        assert!(log.deletion_permit().is_some());
+        assert!(log.deletion_permit().await.is_some());
     }
 }

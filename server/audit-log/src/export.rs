@@ -323,7 +323,7 @@ mod tests {
             keep_days: 400,
             archive_dir: None,
         };
-        let permit = test_log::after_retention(&log);
+        let permit = test_log::after_retention(&log).await;
         let gone = retention::remove_old(&log, &retention, &permit);
         assert_eq!(gone.await.unwrap(), Some(512));
         (log, before, stored)

@@ -167,7 +167,7 @@ async fn run(log: Log, retention: Retention) {
             () = log.tasks.stopping.cancelled() => return,
             () = tokio::time::sleep(pause) => {}
         }
-        let Some(permit) = log.deletion_permit() else {
+        let Some(permit) = log.deletion_permit().await else {
             pause = PERMIT_INTERVAL;
             continue;
         };
@@ -214,7 +214,9 @@ mod tests {
         let intent = intent.await.unwrap();
         assert_eq!(intent.seq(), 301);
         fill(&log, 400).await;
-        let upto = log.removable(&RETENTION, after_retention(&log).now()).await;
+        let upto = log
+            .removable(&RETENTION, after_retention(&log).await.now())
+            .await;
         assert_eq!(upto.unwrap(), Some(256));
         let mut outcome = Draft::console("promote", "Done.");
         outcome.kind = EntryKind::Outcome;
@@ -223,10 +225,14 @@ mod tests {
         log.append(outcome).await.unwrap();
         fill(&log, 10).await;
         // Its outcome is entry 702, in an incomplete block.
-        let upto = log.removable(&RETENTION, after_retention(&log).now()).await;
+        let upto = log
+            .removable(&RETENTION, after_retention(&log).await.now())
+            .await;
         assert_eq!(upto.unwrap(), Some(256));
         fill(&log, 80).await;
-        let upto = log.removable(&RETENTION, after_retention(&log).now()).await;
+        let upto = log
+            .removable(&RETENTION, after_retention(&log).await.now())
+            .await;
         assert_eq!(upto.unwrap(), Some(768));
     }
 
@@ -284,7 +290,7 @@ mod tests {
         assert_eq!(report.removed.map(|it| it.upto), Some(256));
         let log = open(directory.path()).await;
         fill(&log, 1).await;
-        let none = remove_old(&log, &RETENTION, &log.deletion_permit().unwrap()).await;
+        let none = remove_old(&log, &RETENTION, &log.deletion_permit().await.unwrap()).await;
         assert_eq!(none.unwrap(), None, "nothing more than was declared");
         let report = verify_log(directory.path(), TrustedInputs::default())
             .await

@@ -47,9 +47,9 @@ pub(crate) fn operator() -> Operator {
 }
 
 /// A permit for a time at which the retention of every entry has ended.
-pub(crate) fn after_retention(log: &Log) -> DeletionPermit {
+pub(crate) async fn after_retention(log: &Log) -> DeletionPermit {
     let later = log.now().plus_ms(401 * DAY_MS);
-    log.deletion_permit().unwrap().moved_to(later)
+    log.deletion_permit().await.unwrap().moved_to(later)
 }
 
 pub(crate) async fn fill(log: &Log, count: u32) {

@@ -24,7 +24,7 @@ pub(crate) async fn run(control: Control) {
             tracing::error!(%error, "cannot use quorate.db");
         }
         control.core.log.save_checked_time().await;
-        if let Some(permit) = control.core.log.deletion_permit() {
+        if let Some(permit) = control.core.log.deletion_permit().await {
             delete_expired(&control, &permit).await;
         }
     }
@@ -138,7 +138,7 @@ mod tests {
     async fn deletes_only_expired_rows() {
         let (directory, database) = filled().await;
         let control = Control::offline(directory.path().to_owned()).await.unwrap();
-        delete_expired(&control, &control.core.log.deletion_permit().unwrap()).await;
+        delete_expired(&control, &control.core.log.deletion_permit().await.unwrap()).await;
         assert_eq!(column(&database, "links", "hash").await, ["new"]);
         assert_eq!(column(&database, "sessions", "hash").await, ["new"]);
         assert_eq!(column(&database, "external_users", "person").await, ["new"]);

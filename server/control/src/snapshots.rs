@@ -232,11 +232,9 @@ impl Snapshots {
         let rules = self.rules(monitor);
         let _one = self.lock(cluster).await;
         // The snapshots that a recovery saves must not displace the one that it restores.
-        let permit = || {
-            self.core
-                .log
-                .deletion_permit()
-                .filter(|_| !monitor.is_being_recovered() && self.still_apply(&rules, monitor))
+        let permit = || async {
+            let permit = self.core.log.deletion_permit().await;
+            permit.filter(|_| !monitor.is_being_recovered() && self.still_apply(&rules, monitor))
         };
         for settings in rules.plan.storages_for(rules.scope.get()) {
             if !self.still_apply(&rules, monitor) {
@@ -246,13 +244,13 @@ impl Snapshots {
                 .take_inventory(&rules, settings, Reading::Changed)
                 .await?;
             if let Some(storage) = compared.filter(|_| occasion == Occasion::NewSnapshot)
-                && let Some(permit) = permit()
+                && let Some(permit) = permit().await
             {
                 self.delete_expired((monitor, &rules), (settings, &storage), &permit)
                     .await?;
             }
         }
-        match permit() {
+        match permit().await {
             Some(permit) => {
                 self.delete_excess_files(&table.of_cluster(cluster).await?, &permit)
                     .await

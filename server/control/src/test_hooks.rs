@@ -33,7 +33,7 @@ impl AuditLog {
     /// `AuditUnavailable`, `File` if the archive cannot be written, `Store`.
     pub async fn remove_old(&self, retention: &Retention, now: Timestamp) -> Result<Option<u64>> {
         let log = &self.core.log;
-        let Some(permit) = log.deletion_permit() else {
+        let Some(permit) = log.deletion_permit().await else {
             return Ok(None);
         };
         Ok(retention::remove_old(log, retention, &permit.moved_to(now)).await?)

@@ -86,7 +86,7 @@ async fn deliver_queued(
     let mut failed = None;
     for delivery in attempts.in_order(found.waiting) {
         let folder = delivery.folder().to_path_buf();
-        let permit = log.deletion_permit();
+        let permit = log.deletion_permit().await;
         if permit.is_some_and(|permit| permit.now().since(delivery.due) > GIVE_UP_AFTER_MS) {
             give_up(log, recipient, delivery).await?;
         } else {

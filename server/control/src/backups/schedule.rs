@@ -123,7 +123,7 @@ impl Backups {
         schedule: &BackupSchedule,
         installation: &str,
     ) -> Result<(), StorageError> {
-        let Some((keep, permit)) = schedule.keep.zip(self.core.log.deletion_permit()) else {
+        let Some((keep, permit)) = schedule.keep.zip(self.core.log.deletion_permit().await) else {
             return Ok(());
         };
         let storage = schedule.storage.connect()?;

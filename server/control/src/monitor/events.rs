@@ -305,7 +305,7 @@ pub(crate) async fn write_queued(log: Weak<EventLog>, audit_log: Log, mut waitin
             tracing::warn!(%error, "cannot store events");
             continue;
         }
-        if audit_log.deletion_permit().is_none() {
+        if audit_log.deletion_permit().await.is_none() {
             continue;
         }
         let pruned = prune(&log.table, &events, &mut since).await;

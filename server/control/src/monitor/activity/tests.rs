@@ -16,7 +16,7 @@ async fn console() -> (tempfile::TempDir, Control, DeletionPermit) {
     let settings = Settings::offline(directory.path().to_owned());
     let control = Control::start(settings).await.unwrap();
     control.monitor.events.flush(Duration::from_secs(120)).await;
-    let permit = control.core.log.deletion_permit().unwrap();
+    let permit = control.core.log.deletion_permit().await.unwrap();
     (directory, control, permit)
 }
 
