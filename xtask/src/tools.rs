@@ -53,7 +53,7 @@ const DEFAULT: [Tool; 5] = [
     ("rsyslog", debian(&["rsyslog", "rsyslog-gnutls"], "")),
 ];
 
-const FULL: [Tool; 14] = [
+const FULL: [Tool; 15] = [
     (
         "bao-2.6",
         Source::Pip {
@@ -69,6 +69,14 @@ const FULL: [Tool; 14] = [
             package: "vault",
             version: "2.0.1",
             sha256: "c76ca68dffd0ef1a685e5261e1e4ab9b40afc7e45ddc599b39cd65eddaef3f95",
+        },
+    ),
+    (
+        "consul",
+        Source::Conda {
+            package: "consul",
+            version: "1.7.3",
+            sha256: "5c607f76479bf0f838ab7af294e2c8c8bc84cb7a0eb8f04ea86903642712a116",
         },
     ),
     (
@@ -138,7 +146,7 @@ const fn debian(packages: &'static [&'static str], path: &'static str) -> Source
 }
 
 /// Built by Go: the name in `target/tools`, the module in [`PINS`], and the package.
-const PINNED_GO: [(Tier, &str, &str, &str); 8] = [
+const PINNED_GO: [(Tier, &str, &str, &str); 7] = [
     (Tier::Default, "etcd-3.6", "etcd-3.6", ETCD),
     (
         Tier::Default,
@@ -155,7 +163,6 @@ const PINNED_GO: [(Tier, &str, &str, &str); 8] = [
     (Tier::Default, "raftadmin-node", "raftadmin-node", "."),
     (Tier::Full, "etcd-3.5", "etcd-3.5", ETCD),
     (Tier::Full, "etcd-3.7", "etcd-3.7", ETCD),
-    (Tier::Full, "consul", "consul", "."),
     (
         Tier::Full,
         "oauth2-proxy",

@@ -34,8 +34,8 @@ func startConsul(t *testing.T) testStore {
 	configuration := fmt.Sprintf(`{"server": true, "bootstrap_expect": 1, "node_name": "consul-1",
 		"data_dir": %q, "bind_addr": "127.0.0.1", "client_addr": "127.0.0.1", "disable_update_check": true,
 		"performance": {"raft_multiplier": 1},
-		"ports": {"http": %d, "server": %d, "serf_lan": %d, "https": -1, "dns": -1, "grpc": -1, "grpc_tls": -1, "serf_wan": -1},
-		"acl": {"enabled": true, "default_policy": "deny", "tokens": {"initial_management": %q, "agent": %q}}}`,
+		"ports": {"http": %d, "server": %d, "serf_lan": %d, "https": -1, "dns": -1, "grpc": -1, "serf_wan": -1},
+		"acl": {"enabled": true, "default_policy": "deny", "tokens": {"master": %q, "agent": %q}}}`,
 		filepath.Join(dir, "data"), ports[0], ports[1], ports[2], managementToken, managementToken)
 	file := filepath.Join(dir, "consul.json")
 	if err := os.WriteFile(file, []byte(configuration), 0o600); err != nil {

@@ -1,4 +1,4 @@
-//! A real Consul server with access control enabled. Independent of the driver: it uses the API as
+//! A real Consul 1.7 server with access control enabled. Independent of the driver: it uses the API as
 //! an operator would.
 
 pub mod calls;
@@ -13,7 +13,6 @@ use serde_json::{Value, json};
 
 use crate::{ports, process::Process, tools};
 
-pub const VERSION: &str = "1.16.3";
 /// Has all permissions, for this local agent only.
 const MANAGEMENT_TOKEN: &str = "0f2c41d7-6a0e-4c39-8a5f-3d1b7c9e2a46";
 
@@ -134,11 +133,11 @@ fn write_configuration(dir: &tempfile::TempDir, http: u16, server: u16, lan: u16
         "performance": { "raft_multiplier": 1 },
         "ports": {
             "http": http, "server": server, "serf_lan": lan,
-            "https": -1, "dns": -1, "grpc": -1, "grpc_tls": -1, "serf_wan": -1,
+            "https": -1, "dns": -1, "grpc": -1, "serf_wan": -1,
         },
         "acl": {
             "enabled": true, "default_policy": "deny",
-            "tokens": { "initial_management": MANAGEMENT_TOKEN, "agent": MANAGEMENT_TOKEN },
+            "tokens": { "master": MANAGEMENT_TOKEN, "agent": MANAGEMENT_TOKEN },
         },
     });
     let file = dir.path().join("consul.json");

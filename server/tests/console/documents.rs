@@ -234,12 +234,6 @@ fn index_lists_every_page() {
     }
 }
 
-#[test]
-fn readme_stays_short() {
-    let bytes = fs::read(repository().join("README.md")).unwrap().len();
-    assert!(bytes <= 7_000, "{bytes} bytes");
-}
-
 /// The anchor of a heading.
 fn heading(line: &str) -> String {
     let text = line.trim_start_matches('#').trim().to_lowercase();

@@ -83,7 +83,7 @@ impl SourceError {
                 "Give the token in `consul_token_file` the permissions service:read for this service and node:read."
             }
             Self::NoInstance => {
-                "Check the name of the service, `?tag=` and `?dc=`. If Consul requires a token to see it, set `consul_token_file`."
+                "Check the name of the service, `?tag=` and `?dc=`. If Consul requires a token to see it, set `consul_token_file` to one with service:read and node:read."
             }
             Self::NoPort => "Register the service with the API port of the members.",
             Self::NotConsul(_) => {

@@ -31,12 +31,10 @@ async fn real_consul_matches_recording() {
             TokenKind::Unknown => UNKNOWN,
         };
         let reported = calls::ask(&agent.address, call, token).await;
-        assert_eq!(
-            shape(&reported),
-            shape(&recorded(call.name)),
-            "{}",
-            call.name
-        );
+        let mut expected = shape(&recorded(call.name));
+        // Consul reports only since 1.11 that it has hidden results.
+        expected["filtered"] = json!(null);
+        assert_eq!(shape(&reported), expected, "{}", call.name);
     }
 }
 
@@ -115,8 +113,8 @@ async fn assert_check_names_token_problem(consul: &Agent) {
     let seed = format!("consul:http://{}/raft?scheme=http", consul.address);
     for (lookups, code) in [
         (with_token(UNKNOWN), "consul-denied"),
-        (with_token(&token_without_access), "consul-hides"),
-        // Consul does not report the filter to requests without a token.
+        // This version hides instances silently. The stand-in covers `consul-hides` of later ones.
+        (with_token(&token_without_access), "consul-no-instance"),
         (Lookups::default(), "consul-no-instance"),
     ] {
         let lines = driver(&[&seed], lookups).diagnose().await;

@@ -10,7 +10,6 @@ use quorate_drivers::{Connection, Diagnosis, Driver, Lookups, Secret, connect};
 use serde_json::Value;
 
 use crate::{
-    consul::VERSION,
     openraft::{Cluster, TOKEN},
     wait,
 };
@@ -71,7 +70,7 @@ pub fn codes(lines: &[Diagnosis]) -> Vec<&str> {
 /// A recorded response of Consul.
 pub fn recorded(name: &str) -> Value {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!(
-        "../drivers/tests/recorded/consul-{VERSION}/{name}.json"
+        "../drivers/tests/recorded/consul-1.16.3/{name}.json"
     ));
     let whole: Value = serde_json::from_str(&fs::read_to_string(path).unwrap()).unwrap();
     whole["response"].clone()
