@@ -1,5 +1,6 @@
 //! The cluster of the Go example: three hosts with many groups and one spare host, each a process.
 
+pub mod driving;
 pub mod fake_hosts;
 
 use std::{

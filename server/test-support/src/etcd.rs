@@ -1,9 +1,11 @@
 //! Real etcd clusters on free loopback ports. Independent of the driver.
 
+pub mod driving;
 mod faults;
 mod grpc;
 mod partition;
 mod queries;
+pub mod received;
 mod restore;
 mod version;
 

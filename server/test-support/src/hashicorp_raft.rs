@@ -1,5 +1,7 @@
 //! Nodes of the Go example, each in its own process, combined to a cluster through their agents.
 
+pub mod driving;
+
 use std::{
     collections::BTreeMap,
     io::{BufRead, BufReader},

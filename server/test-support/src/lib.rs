@@ -1,10 +1,9 @@
-//! The fixtures of all Rust tests: real clusters, stand-ins, faults and a console. A fixture
+//! The fixtures of all Rust tests: real clusters, stand-ins and faults. A fixture
 //! downloads and builds nothing, and panics if something is missing. It contains no test cases.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 pub mod authenticator;
-#[cfg(feature = "console")]
-pub mod console;
+pub mod certificates;
 pub mod consul;
 pub mod contract;
 pub mod dns;
@@ -17,8 +16,6 @@ pub mod kubeadm;
 pub mod link;
 pub mod load_balancer;
 pub mod lossy_proxy;
-#[cfg(feature = "console")]
-pub mod object_storage;
 pub mod openbao;
 pub mod openraft;
 pub mod openziti;

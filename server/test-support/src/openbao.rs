@@ -2,6 +2,7 @@
 //! configuration format. Independent of the driver.
 
 mod calls;
+pub mod driving;
 mod node;
 mod partition;
 mod recovery;

@@ -1,5 +1,6 @@
 //! Several nodes in one process, over real HTTP on loopback.
 
+pub mod driving;
 pub mod processes;
 
 use std::{

@@ -35,6 +35,23 @@ pub fn spawn(mut command: Command) -> Child {
     child.expect("cannot run `setpriv`: install util-linux")
 }
 
+/// Runs a command to its end. Returns whether it succeeded, and its output.
+pub async fn run(command: Command) -> (bool, String) {
+    let mut command = tokio::process::Command::from(command);
+    let output = command.stdin(Stdio::null()).kill_on_drop(true).output();
+    let output = output.await.unwrap();
+    let text = [output.stdout, output.stderr].concat();
+    let text = String::from_utf8_lossy(&text).into_owned();
+    (output.status.success(), text)
+}
+
+/// Runs a command that must succeed. Returns its output.
+pub async fn succeed(command: Command) -> String {
+    let (has_succeeded, output) = run(command).await;
+    assert!(has_succeeded, "{output}");
+    output
+}
+
 pub struct Process {
     program: PathBuf,
     log: PathBuf,

@@ -1,5 +1,6 @@
 //! Nodes of the Go program, each in its own process, combined to a cluster through raftadmin.
 
+pub mod driving;
 pub mod stand_in;
 
 use std::{

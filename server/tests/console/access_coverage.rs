@@ -1,7 +1,7 @@
 //! Expected access for every route, page and server function, and every role.
 
 use quorate_domain::{permission::AccessRole, policy::PolicyMode};
-use quorate_test_support::console::Running;
+use quorate_test_console::console::Running;
 use reqwest::RequestBuilder;
 
 use crate::{

@@ -1,7 +1,7 @@
 //! `quorate ctl activity`.
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Running, until};
+use quorate_test_console::console::{Running, until};
 
 use crate::ctl::Ctl;
 

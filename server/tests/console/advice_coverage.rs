@@ -12,7 +12,7 @@ use quorate_domain::{
     observation::Note,
     text,
 };
-use quorate_test_support::console::{CLUSTER, Running};
+use quorate_test_console::console::{CLUSTER, Running};
 
 const TABLE: &str = include_str!("advice.txt");
 

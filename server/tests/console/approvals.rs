@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 use quorate_domain::{
     action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
 };
-use quorate_test_support::console::{Form as _, Running, json, until};
+use quorate_test_console::console::{Form as _, Running, json, until};
 use serde_json::{Value, json};
 
 const HOUR_MS: u64 = 3_600_000;

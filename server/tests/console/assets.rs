@@ -2,7 +2,7 @@
 
 use quorate::http::assets;
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::Running;
+use quorate_test_console::console::Running;
 
 const NO_SITE: &str = "This build has no site. Run the tests with `cargo xtask test`.";
 

@@ -1,7 +1,7 @@
 //! Every route that changes something writes an audit entry; the table gives a reason for all others.
 
 use quorate_domain::{audit::Filter, permission::AccessRole, policy::PolicyMode};
-use quorate_test_support::console::{CLUSTER, Running};
+use quorate_test_console::console::{CLUSTER, Running};
 
 use crate::{
     examples::{self, ExistingIds},
@@ -83,7 +83,7 @@ async fn every_changing_route_writes_an_audit_entry() {
                 .create_link(&actor, "admin", None)
                 .await;
             cookie =
-                quorate_test_support::console::cookie(&console.enter(link.unwrap().reveal()).await);
+                quorate_test_console::console::cookie(&console.enter(link.unwrap().reveal()).await);
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
@@ -92,7 +92,7 @@ async fn every_changing_route_writes_an_audit_entry() {
 /// Waits until no change runs: its outcome belongs to the previous request.
 async fn settled(console: &Running) {
     let actor = console.control.access.command_line_operator();
-    quorate_test_support::console::until("the change's end", async || {
+    quorate_test_console::console::until("the change's end", async || {
         console.control.changes.running(&actor) == 0
     })
     .await;

@@ -12,7 +12,7 @@ use std::{
 
 use quorate_control::Control;
 use quorate_domain::audit::Filter;
-use quorate_test_support::console::{client, until};
+use quorate_test_console::console::{client, until};
 use serde_json::json;
 
 /// Less than one user's share of downloads: the last one may still hold its slot.

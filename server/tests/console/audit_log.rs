@@ -7,10 +7,8 @@ use quorate_audit_verify::{
     note::{Note, SigningKey, verifier_keys},
 };
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::{
-    console::{Running, until},
-    pdf_text,
-};
+use quorate_test_console::console::{Running, until};
+use quorate_test_support::pdf_text;
 use serde_json::json;
 
 fn quorate(arguments: &[&str]) -> (Output, String) {

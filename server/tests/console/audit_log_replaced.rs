@@ -9,7 +9,7 @@ use std::{
 
 use quorate_control::{AuditSink, FileSink};
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Form as _, Running, json, until};
+use quorate_test_console::console::{Form as _, Running, json, until};
 use serde_json::{Value, json as body};
 
 use crate::audit_coverage::fresh;
@@ -94,7 +94,7 @@ async fn assert_changes_blocked(console: &Running, token: &str, copy: Option<(&P
     let link = console.account(&name, AccessRole::Auditor).await;
     let entered = console.enter(&link).await;
     assert_eq!(entered.status(), 303);
-    let cookie = quorate_test_support::console::cookie(&entered);
+    let cookie = quorate_test_console::console::cookie(&entered);
     let page = console.get("/audit").header("cookie", &cookie);
     let html = page.send().await.unwrap().text().await.unwrap();
     assert!(html.contains("/audit/acknowledge"), "{html}");

@@ -4,7 +4,7 @@
 
 use quorate::{configuration::Configuration, identity::TrustedProxies};
 use quorate_domain::audit::{Entry, Filter, Source};
-use quorate_test_support::console::{Form as _, Running};
+use quorate_test_console::console::{Form as _, Running};
 
 async fn behind_a_proxy() -> Running {
     let proxies = TrustedProxies::parse(&["127.0.0.1".to_owned()]).unwrap();

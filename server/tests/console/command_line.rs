@@ -12,7 +12,7 @@ use std::{
 };
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Form as _, Running, until};
+use quorate_test_console::console::{Form as _, Running, until};
 
 /// The owner of data directories that root uses.
 const OWNER: u32 = 4242;

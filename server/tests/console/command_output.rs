@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Running, until};
+use quorate_test_console::console::{Running, until};
 
 use crate::ctl::{Ctl, exits_with};
 

@@ -16,10 +16,8 @@ use axum::{
 };
 use quorate::configuration::Listen;
 use quorate_domain::{permission::AccessRole, problem::Problem};
-use quorate_test_support::{
-    console::{Running, until},
-    ports,
-};
+use quorate_test_console::console::{Running, until};
+use quorate_test_support::ports;
 use serde_json::json;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 

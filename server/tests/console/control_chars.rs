@@ -1,7 +1,7 @@
 //! Rejects control and bidirectional characters in texts that other users read later.
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Running, json as body_of};
+use quorate_test_console::console::{Running, json as body_of};
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread")]

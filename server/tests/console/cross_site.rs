@@ -1,7 +1,7 @@
 //! Other sites cannot use the browser of a signed-in user.
 
 use quorate_domain::{audit::Filter, permission::AccessRole};
-use quorate_test_support::console::{Running, json};
+use quorate_test_console::console::{Running, json};
 
 const FORM: &str = "application/x-www-form-urlencoded";
 

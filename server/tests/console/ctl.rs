@@ -3,7 +3,7 @@
 use std::process::Stdio;
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{CLUSTER, Running, until};
+use quorate_test_console::console::{CLUSTER, Running, until};
 use serde_json::Value;
 use tokio::process::{Child, Command};
 

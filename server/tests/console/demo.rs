@@ -9,10 +9,8 @@ use std::{
 };
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::{
-    console::{self, Form as _},
-    wait,
-};
+use quorate_test_console::console::{self, Form as _};
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 struct Demo {

@@ -7,7 +7,8 @@ use std::{
 };
 
 use quorate_demo::supervisor::{Demo, Options};
-use quorate_test_support::{console, relay::Relay};
+use quorate_test_console::console;
+use quorate_test_support::relay::Relay;
 use serde_json::Value;
 
 const TIMEOUT: Duration = Duration::from_secs(90);

@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_domain::{audit::Source, health::FindingCode, permission::AccessRole};
-use quorate_test_support::console::{Running, cookie, until};
+use quorate_test_console::console::{Running, cookie, until};
 
 use crate::audit_log_replaced::change;
 

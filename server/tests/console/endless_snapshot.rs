@@ -9,10 +9,8 @@ use axum::{
 };
 use bytes::Bytes;
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::{
-    console::{client, json as body_of, until},
-    etcd::with_grpc,
-};
+use quorate_test_console::console::{client, json as body_of, until};
+use quorate_test_support::etcd::with_grpc;
 use serde_json::{Value, json};
 
 use crate::program::{ADMIN, Program, Site};

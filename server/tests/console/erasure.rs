@@ -2,7 +2,7 @@
 //! of the log itself in the list of problems.
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Form as _, Running, cookie, json};
+use quorate_test_console::console::{Form as _, Running, cookie, json};
 
 use crate::step_up::{audit_entries_of, location};
 

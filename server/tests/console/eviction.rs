@@ -2,7 +2,7 @@
 
 use quorate_domain::permission::AccessRole;
 use quorate_simulated::Fault;
-use quorate_test_support::console::{Running, json, until};
+use quorate_test_console::console::{Running, json, until};
 use serde_json::{Value, json};
 
 use crate::ctl::Ctl;

@@ -7,7 +7,7 @@ use quorate_domain::{
     permission::AccessRole,
     plan::{Goal, PlanRequest},
 };
-use quorate_test_support::console::{CLUSTER, Running};
+use quorate_test_console::console::{CLUSTER, Running};
 use serde_json::{Value, json};
 
 /// The parts of a request.
@@ -59,7 +59,7 @@ impl ExistingIds {
             .submit(&actor, CLUSTER, &Action::Snapshot, &request)
             .await;
         let id = change.unwrap().id.0;
-        quorate_test_support::console::until("the snapshot", async || {
+        quorate_test_console::console::until("the snapshot", async || {
             console
                 .control
                 .changes

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{client, json as body_of, until};
+use quorate_test_console::console::{client, json as body_of, until};
 use serde_json::json;
 
 use crate::program::{ADMIN, Site};

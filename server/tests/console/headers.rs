@@ -1,7 +1,7 @@
 //! Response headers, and the nonce of a page.
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::Running;
+use quorate_test_console::console::Running;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn page_nonce_appears_only_in_nonce_attributes() {

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{CLUSTER, Events, Running, until};
+use quorate_test_console::console::{CLUSTER, Events, Running, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unauthenticated_health_hides_cluster_details() {

@@ -6,10 +6,8 @@ use std::{net::Ipv4Addr, time::Duration};
 use quorate::configuration::Listen;
 use quorate_domain::permission::AccessRole;
 use quorate_simulated::Cluster;
-use quorate_test_support::{
-    console::{Running, until},
-    ports,
-};
+use quorate_test_console::console::{Running, until};
+use quorate_test_support::ports;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::ctl::{Ctl, exits_with, printed_command};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Running, json};
+use quorate_test_console::console::{Running, json};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,

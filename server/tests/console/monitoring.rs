@@ -4,10 +4,8 @@
 use std::{collections::BTreeSet, path::Path, process::Command};
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::{
-    console::{Running, until},
-    tools,
-};
+use quorate_test_console::console::{Running, until};
+use quorate_test_support::tools;
 
 const ALERTS: &str = include_str!("../../../packaging/prometheus-alerts.yml");
 const DASHBOARD: &str = include_str!("../../../packaging/grafana-dashboard.json");

@@ -12,10 +12,8 @@ use axum::{
     http::{StatusCode, Uri},
 };
 use quorate::{configuration::Configuration, console::notifications::receivers};
-use quorate_test_support::{
-    console::{CLUSTER, Running, client, json, until},
-    tools,
-};
+use quorate_test_console::console::{CLUSTER, Running, client, json, until};
+use quorate_test_support::tools;
 use serde_json::Value;
 use url::Url;
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::client;
+use quorate_test_console::console::client;
 use serde_json::json;
 use tokio::{
     io::AsyncWriteExt as _,

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Running, json, until};
+use quorate_test_console::console::{Running, json, until};
 use reqwest::{RequestBuilder, Response};
 use serde_json::Value;
 

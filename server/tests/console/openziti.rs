@@ -2,10 +2,8 @@
 //! the simulated Raft behind them.
 
 use quorate_domain::cluster::Kind;
-use quorate_test_support::{
-    console::watching::{Console, act, finding, member, rules},
-    openziti::{OneTimeFault, Shape, StandIn},
-};
+use quorate_test_console::console::watching::{Console, act, finding, member, rules};
+use quorate_test_support::openziti::{OneTimeFault, Shape, StandIn};
 use serde_json::{Value, json};
 
 async fn start_controllers(shape: Shape) -> (StandIn, Console) {

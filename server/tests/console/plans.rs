@@ -5,7 +5,7 @@ use std::path::Path;
 use quorate_domain::{
     action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
 };
-use quorate_test_support::console::{Running, until};
+use quorate_test_console::console::{Running, until};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 

@@ -8,7 +8,7 @@ use quorate_domain::{
     policy::{Policy, PolicyMode},
     selector::ClusterSelector,
 };
-use quorate_test_support::console::{Running, until};
+use quorate_test_console::console::{Running, until};
 use serde_json::Value;
 use tokio::process::Command;
 

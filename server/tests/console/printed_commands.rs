@@ -3,7 +3,7 @@
 use std::process::{Command, Stdio};
 
 use quorate_domain::{action::Action, permission::AccessRole};
-use quorate_test_support::console::{CLUSTER, Running};
+use quorate_test_console::console::{CLUSTER, Running};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn printed_command_makes_the_previewed_change() {

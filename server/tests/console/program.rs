@@ -13,7 +13,7 @@ use quorate_domain::{
     permission::{AccessRole, Grant},
 };
 use quorate_drivers::Secret;
-use quorate_test_support::console::{
+use quorate_test_console::console::{
     Form as _, client, client_builder, cookie, json as body_of, until,
 };
 use reqwest::{Client, Response, header::COOKIE};

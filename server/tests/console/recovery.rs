@@ -10,7 +10,7 @@ use quorate_domain::{
     permission::AccessRole,
     selector::ClusterSelector,
 };
-use quorate_test_support::console::{Form as _, Running, cookie, json as body_of};
+use quorate_test_console::console::{Form as _, Running, cookie, json as body_of};
 use reqwest::Response;
 use serde_json::{Value, json};
 

@@ -17,7 +17,7 @@ use quorate_domain::{
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
 use quorate_simulated::Cluster;
-use quorate_test_support::{
+use quorate_test_console::{
     console::{Running, json as body_of, until},
     object_storage::new_identity,
 };

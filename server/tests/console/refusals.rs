@@ -7,7 +7,7 @@ use quorate_domain::{
     audit::{EntryKind, Filter},
     permission::AccessRole,
 };
-use quorate_test_support::console::Running;
+use quorate_test_console::console::Running;
 use serde_json::json as body;
 
 const ATTEMPTS: usize = 3_000;

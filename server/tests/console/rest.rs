@@ -1,7 +1,7 @@
 //! REST: formats of lists and errors, and a change from preview to outcome.
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Running, json, until};
+use quorate_test_console::console::{Running, json, until};
 use serde_json::{Value, json as body};
 
 struct Caller<'a> {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{self, Form as _, Running, cookie};
+use quorate_test_console::console::{self, Form as _, Running, cookie};
 use serde_json::json;
 use tracing_subscriber::{EnvFilter, fmt::MakeWriter};
 

@@ -7,7 +7,7 @@ use quorate_domain::{
     permission::{AccessRole, Grant},
     timestamp::Timestamp,
 };
-use quorate_test_support::console::{Events, Form as _, Running, cookie, until};
+use quorate_test_console::console::{Events, Form as _, Running, cookie, until};
 use reqwest::{RequestBuilder, Response};
 
 const PASSWORD: &str = "correct-horse-battery-staple";

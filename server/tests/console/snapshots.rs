@@ -4,8 +4,10 @@ use std::{path::Path, process::Command};
 
 use quorate::configuration::Configuration;
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Form as _, Running, json, until};
-use quorate_test_support::object_storage::store_snapshot;
+use quorate_test_console::{
+    console::{Form as _, Running, json, until},
+    object_storage::store_snapshot,
+};
 
 const STORAGE: &str = "[[storage]]\nname = \"local\"\nurl = \"file:///srv/backups\"\n";
 const SCHEDULE: &str = "[[snapshots.schedules]]\nname = \"nightly\"\nclusters = [\"sim\"]\n\

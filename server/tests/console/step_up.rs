@@ -8,10 +8,8 @@ use quorate_domain::{
     audit::{Entry, Filter, Outcome},
     permission::AccessRole,
 };
-use quorate_test_support::{
-    authenticator::{Answer, Authenticator, Said, text},
-    console::{CLUSTER, Form as _, Running, cookie, json as body_of, until},
-};
+use quorate_test_console::console::{CLUSTER, Form as _, Running, cookie, json as body_of, until};
+use quorate_test_support::authenticator::{Answer, Authenticator, Said, text};
 use reqwest::Response;
 use serde_json::{Value, json};
 

@@ -10,7 +10,7 @@ use quorate_domain::{
 };
 use quorate_drivers::Driver;
 use quorate_simulated::Cluster;
-use quorate_test_support::console::{Events, Running, cookie, json, until};
+use quorate_test_console::console::{Events, Running, cookie, json, until};
 use serde_json::Value;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,29 +1,11 @@
-//! Quorate with real clusters: known failure modes of each backend, its advice, snapshots, and random faults.
-//! Assertions read the state from the backends themselves, not from Quorate. The numbers in test names are
-//! those of the lists of accidents in docs/backends/.
+//! Quorate with real clusters: random faults, plans, policies, recovery and failover. The default tier runs the
+//! modules named `defaults`. Assertions read the state from the backends themselves, not from Quorate.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-mod advice;
-mod api_fuzzing;
-mod attacks;
-mod bad_day;
-mod chart;
-mod connect;
-mod etcd;
 mod failover;
-mod hashicorp_raft;
-mod login;
-mod maintenance;
-mod moved_voter;
 mod night;
-mod openbao;
-mod openraft;
 mod plans;
 mod policies;
-mod polling_cost;
-mod program;
-mod raftadmin;
 mod recovery;
 mod reload;
-mod snapshots;
 mod truth;

@@ -7,7 +7,8 @@ use quorate_domain::{
     activity::{ActivityItem, ActivityKind, rows},
     timestamp::Timestamp,
 };
-use quorate_test_support::{console::watching::until, etcd::Version};
+use quorate_test_console::console::watching::until;
+use quorate_test_support::etcd::Version;
 use serde_json::Value;
 
 use crate::plans::{

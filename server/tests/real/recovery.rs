@@ -3,6 +3,7 @@
 
 mod agents;
 mod cases;
+mod documented;
 mod etcd;
 mod follow;
 mod killed;

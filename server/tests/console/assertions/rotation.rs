@@ -67,7 +67,7 @@ async fn rotated_keys_overlap_and_revoked_key_is_rejected() {
     assert_eq!(verify(&new).await, Ok(true));
     assert_eq!(verify(&old).await, Ok(true));
     *body.lock().unwrap() = set(&[&new]);
-    quorate_test_support::console::until("the old key is gone", async || {
+    quorate_test_console::console::until("the old key is gone", async || {
         verify(&old).await == Err(IdentityError::UnknownKey)
     })
     .await;
@@ -133,7 +133,7 @@ async fn rejects_assertion_when_cached_keys_are_too_old() {
     };
     assert_eq!(verify().await, Ok(true));
     body.lock().unwrap().clear();
-    quorate_test_support::console::until("the keys are too old", async || {
+    quorate_test_console::console::until("the keys are too old", async || {
         verify().await == Err(IdentityError::NoKeys)
     })
     .await;

@@ -3,7 +3,7 @@
 use std::{fs, os::unix::fs::FileExt as _, path::Path, process::Command};
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Running, client, json as body_of, until};
+use quorate_test_console::console::{Running, client, json as body_of, until};
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection as _, SqliteConnection};
 

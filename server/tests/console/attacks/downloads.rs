@@ -2,7 +2,7 @@
 
 use quorate::configuration::Configuration;
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Form as _, Running, cookie, json, until};
+use quorate_test_console::console::{Form as _, Running, cookie, json, until};
 
 use crate::step_up::{attribute, audit_entries_of, location};
 

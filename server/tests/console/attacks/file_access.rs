@@ -9,7 +9,7 @@ use std::{
 
 use quorate_domain::permission::AccessRole;
 use quorate_object_storage::StorageSettings;
-use quorate_test_support::console::{client, until};
+use quorate_test_console::console::{client, until};
 use url::Url;
 
 use crate::program::{ADMIN, Site};

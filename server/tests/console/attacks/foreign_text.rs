@@ -11,7 +11,7 @@ use quorate_domain::{
     permission::{AccessRole, Grant},
     selector::ClusterSelector,
 };
-use quorate_test_support::console::{CLUSTER, Running, client, until};
+use quorate_test_console::console::{CLUSTER, Running, client, until};
 use reqwest::RequestBuilder;
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_domain::permission::{AccessRole, Grant};
-use quorate_test_support::console::{CLUSTER, Running, json};
+use quorate_test_console::console::{CLUSTER, Running, json};
 use serde_json::{Value, json};
 use sqlx::{ConnectOptions as _, Connection as _, sqlite::SqliteConnectOptions};
 

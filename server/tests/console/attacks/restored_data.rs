@@ -5,7 +5,7 @@ use std::{path::Path, process::Command, sync::Arc, time::Duration};
 use quorate::console::Settings;
 use quorate_control::{CopyKind, FileSink, SinkSettings, everywhere};
 use quorate_domain::{action::Verb, approval::Rule, permission::AccessRole};
-use quorate_test_support::console::{Form as _, Running, cookie, json, until};
+use quorate_test_console::console::{Form as _, Running, cookie, json, until};
 use serde_json::{Value, json as body};
 
 use crate::{

@@ -7,10 +7,8 @@ use std::{
 
 use quorate_control::Control;
 use quorate_domain::{audit::Source, permission::AccessRole, timestamp::Timestamp};
-use quorate_test_support::{
-    console::{Form as _, Running, client, json as body_of, until},
-    fake_clock::{DAY_SECONDS, FakeClock},
-};
+use quorate_test_console::console::{Form as _, Running, client, json as body_of, until};
+use quorate_test_support::fake_clock::{DAY_SECONDS, FakeClock};
 use serde_json::{Value, json};
 
 use crate::program::{ADMIN, Program, Site};

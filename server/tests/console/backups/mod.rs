@@ -12,7 +12,7 @@ use std::{
 use quorate::configuration::Configuration;
 use quorate_domain::{permission::AccessRole, policy::PolicyMode};
 use quorate_object_storage::BackupName;
-use quorate_test_support::{
+use quorate_test_console::{
     console::{Running, client, json as body_of, until},
     object_storage::new_identity,
 };

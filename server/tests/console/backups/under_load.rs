@@ -5,10 +5,8 @@ use std::{cell::Cell, ffi::OsStr, path::Path, time::Duration};
 use quorate_control::{Doubt, everywhere};
 use quorate_domain::permission::AccessRole;
 use quorate_simulated::Cluster;
-use quorate_test_support::{
-    console::{Running, until},
-    seed,
-};
+use quorate_test_console::console::{Running, until};
+use quorate_test_support::seed;
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
 use tokio::{process::Command, time::sleep};
 

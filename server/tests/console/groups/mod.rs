@@ -13,10 +13,8 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_drivers::{Connection, Secret, connect};
-use quorate_test_support::{
-    console::{Events, Running, until},
-    dragonboat::fake_hosts::FakeHosts,
-};
+use quorate_test_console::console::{Events, Running, until};
+use quorate_test_support::dragonboat::fake_hosts::FakeHosts;
 use reqwest::Method;
 use serde_json::{Value, json};
 

@@ -120,7 +120,7 @@ async fn activity(setup: &GroupsSetup, group: &str) -> (u16, Value) {
     let call = setup.console.get(&path).bearer_auth(&setup.token);
     let response = call.send().await.unwrap();
     let status = response.status().as_u16();
-    (status, quorate_test_support::console::json(response).await)
+    (status, quorate_test_console::console::json(response).await)
 }
 
 /// Reads events until this host leads the group.

@@ -13,7 +13,8 @@ use std::{
 
 use quorate_control::Control;
 use quorate_domain::audit::{Entry, EntryKind, Filter};
-use quorate_test_support::{console::client, seed};
+use quorate_test_console::console::client;
+use quorate_test_support::seed;
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 

@@ -1,7 +1,7 @@
 //! Credentials created in a break-glass session, after the session ended.
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::Form as _;
+use quorate_test_console::console::Form as _;
 use serde_json::json;
 
 use super::break_glass::{BreakGlassSetup, TUNNEL};

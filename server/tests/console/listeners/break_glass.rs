@@ -15,7 +15,7 @@ use quorate_domain::{
     audit::{Assurance, AuthMethod, Outcome},
     permission::AccessRole,
 };
-use quorate_test_support::console::{Events, Form as _, Running, cookie, json as body_of, until};
+use quorate_test_console::console::{Events, Form as _, Running, cookie, json as body_of, until};
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::json;
 
@@ -102,7 +102,7 @@ fn socket_settings(socket: &Path, users: &[&str]) -> BreakGlassSocket {
 }
 
 fn at(socket: &Path) -> Client {
-    let client = quorate_test_support::console::client_builder().unix_socket(socket);
+    let client = quorate_test_console::console::client_builder().unix_socket(socket);
     client.build().unwrap()
 }
 

@@ -8,7 +8,7 @@ use std::{
 
 use quorate::{configuration::Configuration, http::listening::tls::TlsFiles};
 use quorate_domain::audit::Assurance;
-use quorate_test_support::console::{Running, client_builder, json as body_of, until};
+use quorate_test_console::console::{Running, client_builder, json as body_of, until};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
 use reqwest::{Certificate, Client, Identity, Response};
 use tempfile::TempDir;

@@ -2,7 +2,7 @@
 
 use quorate::configuration::{Configuration, Listen};
 use quorate_domain::audit::Assurance;
-use quorate_test_support::console::{Running, client_builder};
+use quorate_test_console::console::{Running, client_builder};
 use reqwest::Client;
 use tempfile::TempDir;
 

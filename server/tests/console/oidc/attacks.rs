@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorate_domain::audit::Outcome;
-use quorate_test_support::console::until;
+use quorate_test_console::console::until;
 use ring::hmac;
 use serde_json::{Value, json};
 

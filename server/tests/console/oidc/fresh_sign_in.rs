@@ -4,7 +4,7 @@ use quorate_domain::{
     action::{Action, Verb},
     audit::Outcome,
 };
-use quorate_test_support::console::{Events, cookie};
+use quorate_test_console::console::{Events, cookie};
 
 use super::{OidcSetup, SOON, location, parameter, provider::now, session_of};
 use crate::step_up::{change_body, rules, step_up_page};

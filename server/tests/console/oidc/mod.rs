@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use quorate::{configuration::Configuration, identity::Identity};
 use quorate_domain::audit::{AuthMethod, Entry, Filter, Outcome};
-use quorate_test_support::console::{Events, Form as _, Running, cookie};
+use quorate_test_console::console::{Events, Form as _, Running, cookie};
 use reqwest::Response;
 use serde_json::json;
 

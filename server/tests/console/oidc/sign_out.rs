@@ -1,7 +1,7 @@
 //! Sign-out at Quorate, at the provider, and by back-channel logout.
 
 use quorate_domain::audit::{AuthMethod, Outcome};
-use quorate_test_support::console::{Events, Form as _};
+use quorate_test_console::console::{Events, Form as _};
 use serde_json::{Value, json};
 
 use super::{

@@ -3,7 +3,7 @@
 use quorate_domain::{
     action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
 };
-use quorate_test_support::console::{Running, json as body_of, until};
+use quorate_test_console::console::{Running, json as body_of, until};
 use serde_json::{Value, json};
 
 use super::{Said as _, TRUST_LOCALHOST, headers_mode, identity};
@@ -108,7 +108,7 @@ async fn denied_users_lose_tokens_changes_and_approvals() {
         ];
         let page = format!("/changes/{}", change["id"].as_str().unwrap());
         let word = console.post(&format!("{page}/decision"));
-        let word = quorate_test_support::console::Form::form(word, &form);
+        let word = quorate_test_console::console::Form::form(word, &form);
         let answer = word.by_proxy(user, groups).send().await.unwrap();
         assert_eq!(answer.headers()["location"], page);
     };

@@ -16,7 +16,7 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_drivers::{Connection, Secret};
-use quorate_test_support::console::{Running, cookie, json as body_of, until};
+use quorate_test_console::console::{Running, cookie, json as body_of, until};
 use serde_json::json;
 
 use super::{

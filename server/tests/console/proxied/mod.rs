@@ -14,7 +14,7 @@ use quorate_domain::{
     audit::{AuthMethod, Entry, Filter},
     permission::AccessRole,
 };
-use quorate_test_support::console::{Events, Form as _, Running, cookie, json as body_of};
+use quorate_test_console::console::{Events, Form as _, Running, cookie, json as body_of};
 use reqwest::RequestBuilder;
 use serde_json::json;
 

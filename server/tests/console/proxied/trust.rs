@@ -2,7 +2,7 @@
 
 use quorate::configuration::Configuration;
 use quorate_domain::audit::AuthMethod;
-use quorate_test_support::console::json as body_of;
+use quorate_test_console::console::json as body_of;
 
 use super::{SECRET, Said as _, TRUST_LOCALHOST, by_headers, headers_mode, log, recorded};
 

@@ -1,7 +1,7 @@
 //! Two concurrent account changes, and a request that started before its session ended.
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_support::console::{Running, cookie};
+use quorate_test_console::console::{Running, cookie};
 use serde_json::json;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},

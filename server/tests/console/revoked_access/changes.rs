@@ -7,7 +7,7 @@ use quorate_domain::{
     permission::AccessRole,
     selector::ClusterSelector,
 };
-use quorate_test_support::console::{Running, cookie, json as body_of, until};
+use quorate_test_console::console::{Running, cookie, json as body_of, until};
 use serde_json::{Value, json};
 
 use super::{call, entries, make_token};

@@ -11,7 +11,7 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
-use quorate_test_support::console::{Running, json as body_of, until};
+use quorate_test_console::console::{Running, json as body_of, until};
 use serde_json::json;
 
 use super::{call, entries, make_token};

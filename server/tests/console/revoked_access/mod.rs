@@ -7,7 +7,7 @@ mod downloads;
 
 use quorate_control::Control;
 use quorate_domain::audit::{Entry, Filter};
-use quorate_test_support::console::Running;
+use quorate_test_console::console::Running;
 use reqwest::Response;
 use serde_json::{Value, json};
 

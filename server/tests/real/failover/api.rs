@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use quorate_domain::audit::Entry;
-use quorate_test_support::{
-    console::{self, Form as _, watching::until},
-    wait,
-};
+use quorate_test_console::console::{self, Form as _, watching::until};
+use quorate_test_support::wait;
 use reqwest::RequestBuilder;
 use serde_json::{Value, json};
 

@@ -7,7 +7,8 @@ use std::{
 };
 
 use axum::{Json, Router};
-use quorate_test_support::{console::watching::until, postgres::output, wait};
+use quorate_test_console::console::watching::until;
+use quorate_test_support::{postgres::output, wait};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 

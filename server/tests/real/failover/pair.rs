@@ -2,11 +2,11 @@
 
 use std::{fs, os::unix::fs::DirBuilderExt as _, path::Path};
 
+use quorate_test_console::console::watching::until;
 use quorate_test_support::{
-    console::watching::until,
     ports,
     postgres::{PostgresServer, TestDatabase},
-    process::{self, Process},
+    process::{self, Process, succeed},
     wait,
 };
 use serde_json::Value;
@@ -17,7 +17,6 @@ use super::{
     api::{Api, Reply},
     relay::DatabaseRelay,
 };
-use crate::maintenance::succeed;
 
 const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");
 pub const CONFIGURATION: &str = "quorate.toml";

@@ -4,7 +4,8 @@
 use std::time::{Duration, Instant};
 
 use quorate_domain::audit::{Entry, EntryKind};
-use quorate_test_support::{console::watching::until, postgres::PostgresServer, process::Process};
+use quorate_test_console::console::watching::until;
+use quorate_test_support::{postgres::PostgresServer, process::Process};
 use serde_json::json;
 use tokio::{sync::oneshot, task::JoinSet};
 

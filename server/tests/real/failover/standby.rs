@@ -2,7 +2,7 @@
 
 use std::{fs, time::Duration};
 
-use quorate_test_support::console::watching::until;
+use quorate_test_console::{console::watching::until, program::Program};
 use serde_json::json;
 
 use super::{
@@ -11,7 +11,6 @@ use super::{
     sleep_ms,
     work::Workload,
 };
-use crate::program::Program;
 
 /// After it has logged "sending", the driver watches the learner's traffic for at least 100 ms before it sends
 /// the promotion. Only the check of the lease can stop an instance that is frozen there.

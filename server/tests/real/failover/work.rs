@@ -1,9 +1,12 @@
 //! What people and programs do with a real etcd cluster while an instance or the database fails.
 
 use quorate_domain::audit::{Entry, EntryKind};
+use quorate_test_console::console::watching::until;
 use quorate_test_support::{
-    console::watching::until,
-    etcd::{self, Cluster, Shape},
+    etcd::{
+        self, Cluster, Shape,
+        received::{ACTIONS, Counts, Received},
+    },
     seed, wait,
 };
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};
@@ -15,7 +18,6 @@ use super::{
     api::{Api, Reply},
     sleep_ms,
 };
-use crate::maintenance::received::{ACTIONS, Counts, Received};
 
 const OPEN_MAINTENANCE: &str = "/maintenance?open=true";
 
@@ -51,7 +53,7 @@ impl Workload {
         };
         Self {
             cluster: etcd::start(shape).await,
-            received: Received::new(),
+            received: Received::default(),
             random: StdRng::seed_from_u64(seed()),
             round: 0,
             before: Counts::new(),

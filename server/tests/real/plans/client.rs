@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_support::console::watching::until;
+use quorate_test_console::console::watching::until;
 use reqwest::RequestBuilder;
 use tokio::{sync::watch, task::JoinSet};
 

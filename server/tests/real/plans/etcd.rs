@@ -1,6 +1,7 @@
 //! The other goals, and plans that do not reach theirs.
 
-use quorate_test_support::{console::watching::until, etcd::Version};
+use quorate_test_console::console::watching::until;
+use quorate_test_support::etcd::Version;
 use serde_json::{Value, json};
 
 use super::{

@@ -8,7 +8,10 @@ use std::{
 };
 
 use axum::{Json, Router};
-use quorate_test_support::console::{self, watching::until};
+use quorate_test_console::{
+    console::{self, watching::until},
+    program::Program,
+};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -16,7 +19,6 @@ use super::{
     client::Client,
     machines::{Hooks, Machine, Machines, Setup, State},
 };
-use crate::program::Program;
 
 const LONGEST_GAP: Duration = Duration::from_secs(3);
 /// As in docs/notifications.md.

@@ -7,7 +7,8 @@ use std::{
     time::Duration,
 };
 
-use quorate_test_support::{console, etcd::Version, openbao::Seal, tools};
+use quorate_test_console::console;
+use quorate_test_support::{etcd::Version, openbao::Seal, tools};
 use serde_json::{Value, json};
 
 use super::{

@@ -10,9 +10,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_support::{
-    console::watching::until, etcd::Shape as EtcdShape, openbao::Shape as OpenbaoShape, tools, wait,
-};
+use quorate_test_console::console::watching::until;
+use quorate_test_support::{etcd::Shape as EtcdShape, openbao::Shape as OpenbaoShape, tools, wait};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

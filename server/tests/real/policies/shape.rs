@@ -5,7 +5,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_support::{console::watching::act, dns::Dns, etcd::Version, wait};
+use quorate_test_console::console::watching::act;
+use quorate_test_support::{dns::Dns, etcd::Version, wait};
 use serde_json::{Value, json};
 
 use super::{TIMEOUT_SECONDS, contains, fast_openbao, site_with_learner};

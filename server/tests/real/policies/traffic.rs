@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_test_support::console;
+use quorate_test_console::console;
 use reqwest::RequestBuilder;
 use serde_json::{Value, json};
 use tokio::{

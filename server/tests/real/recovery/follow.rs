@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_support::{console::watching::until, object_storage::new_identity};
+use quorate_test_console::{console::watching::until, object_storage::new_identity};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

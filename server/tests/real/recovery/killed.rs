@@ -1,6 +1,7 @@
 //! Quorate gets SIGKILL at each step of a recovery, and continues at that step.
 
-use quorate_test_support::{console::watching::until, openbao::Seal};
+use quorate_test_console::console::watching::until;
+use quorate_test_support::openbao::Seal;
 use serde_json::{Value, json};
 
 use super::{

@@ -7,10 +7,8 @@ mod survivor;
 
 use std::time::Duration;
 
-use quorate_test_support::{
-    console::watching::until,
-    openbao::{Cluster, Seal},
-};
+use quorate_test_console::console::watching::until;
+use quorate_test_support::openbao::{Cluster, Seal};
 use serde_json::{Value, json};
 
 use super::{

@@ -1,12 +1,8 @@
 use std::fs;
 
-use quorate_test_support::{
-    console::watching::until,
-    hashicorp_raft::{Nodes, TOKEN},
-};
+use quorate_test_console::{console::watching::until, program::Program};
+use quorate_test_support::hashicorp_raft::{Nodes, TOKEN};
 use serde_json::Value;
-
-use crate::program::Program;
 
 const KEPT: &str = "the previous configuration stays in use";
 

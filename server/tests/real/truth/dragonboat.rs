@@ -10,12 +10,8 @@ use std::{
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::Driver;
-use quorate_test_support::{
-    console::{self, watching},
-    etcd::free_host,
-    process::Process,
-    tools,
-};
+use quorate_test_console::console::{self, watching};
+use quorate_test_support::{etcd::free_host, process::Process, tools};
 use serde_json::Value;
 use tempfile::TempDir;
 

@@ -8,8 +8,9 @@ use std::{
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, Driver, Login, Secret};
+use quorate_test_console::console::{self, watching};
 use quorate_test_support::{
-    console::{self, watching},
+    certificates::{Certificates, SOON},
     etcd::{self, Cluster, Restore, Shape, Version, hex},
     link::Cut,
     load_balancer::LoadBalancer,
@@ -18,7 +19,6 @@ use serde_json::{Value, json};
 
 use super::{
     accidents::{Accident, AccidentSubject, Roles, Writer},
-    certificates::{Certificates, SOON},
     disks::Disks,
     options::Options,
     subject::{Effect, Fault, Subject, tail},

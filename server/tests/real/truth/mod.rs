@@ -5,7 +5,6 @@
 //! worse accidents, and follow Quorate's advice: see `accidents`.
 
 mod accidents;
-pub mod certificates;
 mod claim_checker;
 mod disks;
 pub mod dragonboat;

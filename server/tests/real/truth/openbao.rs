@@ -4,8 +4,9 @@ use std::{os::unix::fs::symlink, sync::Arc, time::Duration};
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, Driver, Secret};
+use quorate_test_console::console::{self, watching};
 use quorate_test_support::{
-    console::{self, watching},
+    certificates::{Certificates, SOON},
     link::Cut,
     load_balancer::LoadBalancer,
     openbao::{Certificate, Cluster, Node, Seal, Shape},
@@ -15,7 +16,6 @@ use serde_json::{Value, json};
 
 use super::{
     accidents::{Accident, AccidentSubject, Roles, Writer},
-    certificates::{Certificates, SOON},
     disks::Disks,
     options::Options,
     subject::{Effect, Fault, Subject, Times, tail},

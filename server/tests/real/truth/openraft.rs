@@ -9,13 +9,11 @@ use std::{
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::Driver;
-use quorate_test_support::{
-    console::{
-        self,
-        watching::{self, until},
-    },
-    process::Process,
+use quorate_test_console::console::{
+    self,
+    watching::{self, until},
 };
+use quorate_test_support::process::Process;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

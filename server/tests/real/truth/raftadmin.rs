@@ -4,13 +4,11 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::Driver;
-use quorate_test_support::{
-    console::{
-        self,
-        watching::{self, Console, act},
-    },
-    raftadmin::Nodes,
+use quorate_test_console::console::{
+    self,
+    watching::{self, Console, act},
 };
+use quorate_test_support::raftadmin::Nodes;
 use rustix::process::Signal;
 use serde_json::json;
 

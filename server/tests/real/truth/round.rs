@@ -6,11 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_support::{
-    console::watching::{Console, act, until},
-    load_balancer::LoadBalancer,
-    seed,
-};
+use quorate_test_console::console::watching::{Console, act, until};
+use quorate_test_support::{load_balancer::LoadBalancer, seed};
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 

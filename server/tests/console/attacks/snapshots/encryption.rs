@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use quorate_test_support::{console::until, object_storage::new_identity};
+use quorate_test_console::{console::until, object_storage::new_identity};
 
 use super::{CLUSTER, Machine, PLAIN_TEXT, SnapshotServer, fetch, scheduled_storage};
 

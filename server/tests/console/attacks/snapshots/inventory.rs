@@ -197,7 +197,7 @@ async fn found_snapshot_is_read_before_it_displaces_another() {
     let server = start_with_old_key(&machine).await;
     assert_eq!(server.snapshots().await[1]["copies"][0]["unread"], true);
     server.take().await;
-    quorate_test_support::console::until("the damage is noticed", async || {
+    quorate_test_console::console::until("the damage is noticed", async || {
         server.states().await == ["stored", "damaged", "stored"]
     })
     .await;

@@ -17,7 +17,7 @@ use quorate::configuration::Configuration;
 use quorate_control::{ClusterSetup, PollIntervals};
 use quorate_domain::permission::{AccessRole, Grant};
 use quorate_simulated::Cluster;
-use quorate_test_support::console::{Running, json as body_of, until, watching::Console};
+use quorate_test_console::console::{Running, json as body_of, until, watching::Console};
 use reqwest::Response;
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf};
 use quorate::configuration::Configuration;
 use quorate_audit_verify::note::{Note, SigningKey};
 use quorate_object_storage::{Digest, SnapshotName};
-use quorate_test_support::object_storage::new_identity;
+use quorate_test_console::object_storage::new_identity;
 use serde_json::{Value, json};
 
 use super::{CLUSTER, Machine, OTHER_CLUSTER, PLAIN_TEXT, fetch, run, scheduled_storage};

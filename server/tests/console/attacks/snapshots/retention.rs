@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use quorate_domain::permission::{AccessRole, Grant};
-use quorate_test_support::{
-    console::{client, json as body_of, until},
-    fake_clock::{DAY_SECONDS, FakeClock},
-};
+use quorate_test_console::console::{client, json as body_of, until};
+use quorate_test_support::fake_clock::{DAY_SECONDS, FakeClock};
 use serde_json::json;
 
 use super::{CLUSTER, Machine, create_token, run, scheduled_storage};

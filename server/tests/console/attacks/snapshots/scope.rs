@@ -4,7 +4,7 @@ use quorate_domain::{
     permission::{AccessRole, Grant},
     selector::ClusterSelector,
 };
-use quorate_test_support::console::cookie;
+use quorate_test_console::console::cookie;
 
 use super::{CLUSTER, Machine, OTHER_CLUSTER, create_token, scheduled_storage};
 

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_test_console::console;
 use quorate_test_support::{
-    console,
     hashicorp_raft::{Nodes, TOKEN},
     openraft::processes::Processes,
     ports,

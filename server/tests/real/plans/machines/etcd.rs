@@ -1,8 +1,9 @@
 //! etcd with its default timings.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use quorate_test_console::console;
 use quorate_test_support::{
-    console,
+    certificates::Certificates,
     etcd::{self, Cluster, Process, Shape, Version},
     tools, wait,
 };
@@ -10,7 +11,7 @@ use serde_json::json;
 use tokio::net::TcpStream;
 
 use super::{Machine, Machines, Setup, State, Writer, count_missing};
-use crate::truth::{certificates::Certificates, subject::tail};
+use crate::truth::subject::tail;
 
 const PASSWORD: &str = "a password of root";
 

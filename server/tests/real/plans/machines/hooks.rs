@@ -11,7 +11,7 @@ use std::{
 };
 
 use axum::Router;
-use quorate_test_support::console::watching::until;
+use quorate_test_console::console::watching::until;
 use tempfile::TempDir;
 use tokio::{
     net::TcpListener,

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_test_console::console;
 use quorate_test_support::{
-    console,
     openbao::{Cluster, Node, Seal, Shape},
     tools,
 };

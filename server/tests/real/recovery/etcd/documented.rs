@@ -4,9 +4,11 @@ use std::fs;
 
 use super::start;
 use crate::{
-    bad_day::documented_recovery::{CHOOSE_SOURCE, RUNBOOK, WITH_QUORATE, WITHOUT_SERVER},
     plans::machines::Etcd,
-    recovery::follow::Administrator,
+    recovery::{
+        documented::{CHOOSE_SOURCE, RUNBOOK, WITH_QUORATE, WITHOUT_SERVER},
+        follow::Administrator,
+    },
 };
 
 /// Runs a command for the test's cluster, and returns its output.

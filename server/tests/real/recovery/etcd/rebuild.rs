@@ -2,7 +2,8 @@
 
 use std::{fs, time::Duration};
 
-use quorate_test_support::{console, etcd::Cluster, wait};
+use quorate_test_console::console;
+use quorate_test_support::{etcd::Cluster, wait};
 use serde_json::{Value, json};
 
 use super::{secured, start};

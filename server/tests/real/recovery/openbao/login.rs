@@ -7,7 +7,6 @@ use serde_json::json;
 
 use super::vault;
 use crate::{
-    login::logins,
     plans::machines::Openbao,
     recovery::follow::{Administrator, Backups},
 };
@@ -49,7 +48,7 @@ async fn restore_with_login(machines: Openbao) {
 
     admin.recover(json!({ "from_snapshot": snapshot })).await;
     assert_eq!(admin.restores(), [leader]);
-    assert_eq!(logins(&admin.site.program), 2);
+    assert_eq!(admin.site.program.logins(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]

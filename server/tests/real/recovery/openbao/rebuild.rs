@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use quorate_test_support::{console::watching::until, openbao::Seal};
+use quorate_test_console::console::watching::until;
+use quorate_test_support::openbao::Seal;
 use serde_json::{Value, json};
 
 use super::{assert_mentions, start, warnings};

@@ -11,7 +11,7 @@ mod score;
 
 use std::time::{Duration, Instant};
 
-use quorate_test_support::console::watching::{Console, act, until};
+use quorate_test_console::console::watching::{Console, act, until};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -19,12 +19,13 @@ use super::{
     claim_checker::describe,
     options::{Options, SHORT_ROUND},
 };
-pub use accident::{Accident, AccidentSubject, Roles};
 use advice::Instruction;
 use probe::Probe;
-pub use probe::Writer;
 use reality::Reality;
 use score::Score;
+
+pub use accident::{Accident, AccidentSubject, Roles};
+pub use probe::Writer;
 
 const SAMPLE_EVERY: Duration = Duration::from_millis(100);
 /// Longer than a change waits for its proof of replication.

@@ -1,0 +1,20 @@
+//! The drivers on real clusters. Only `--full` and `--soak` build this program.
+//!
+//! The modules `settings` and `causes` use the settings that users have: a healthy cluster shows no
+//! finding, and each cause of trouble is the first finding, with a next step that removes it. The table
+//! in docs/settings.md has a row for each test of a setting.
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+
+mod agents;
+mod consul;
+mod dragonboat;
+mod etcd;
+mod failure;
+mod hashicorp_raft;
+mod hostile;
+mod openbao;
+mod openraft;
+mod raftadmin;
+mod test_cluster;
+mod vault;
+mod watched_cluster;

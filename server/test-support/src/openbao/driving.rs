@@ -1,0 +1,29 @@
+//! The driver on real OpenBao nodes, for the tests of `quorate-drivers`.
+
+use std::{sync::Arc, time::Duration};
+
+use quorate_domain::cluster::Kind;
+use quorate_drivers::{Connection, Driver, Secret, connect};
+
+use crate::openbao::Cluster;
+
+pub fn connection(cluster: &Cluster) -> Connection {
+    Connection {
+        token: Some(Secret::new(cluster.operator.clone())),
+        change_timeout: Duration::from_secs(10),
+        ..Connection::new(
+            "real",
+            Kind::Openbao,
+            cluster
+                .nodes
+                .iter()
+                .take(2)
+                .map(|node| node.api.clone())
+                .collect(),
+        )
+    }
+}
+
+pub fn driver(cluster: &Cluster) -> Arc<dyn Driver> {
+    connect(connection(cluster)).unwrap()
+}

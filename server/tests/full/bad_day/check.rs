@@ -1,0 +1,76 @@
+//! The page, `quorate check` and refused changes name the same causes.
+
+use quorate_test_console::program::Program;
+use quorate_test_support::openbao::{Cluster, Shape};
+use serde_json::Value;
+
+const SCHEDULE: &str =
+    "[[snapshots.schedules]]\nname = \"yearly\"\nclusters = [\"bao\"]\ncron = \"0 0 1 1 *\"\n";
+
+/// Three voters that are all seeds, Quorate, and its configuration.
+async fn watched(more: &str) -> (Cluster, Program, String) {
+    let shape = Shape {
+        learners: 0,
+        default_timing: true,
+        ..Shape::default()
+    };
+    let cluster = Cluster::start(shape).await;
+    let seeds: Vec<&str> = cluster.nodes.iter().map(|it| it.api.as_str()).collect();
+    let clusters = format!(
+        "[[clusters]]\nname = \"bao\"\nkind = \"openbao\"\nseeds = {seeds:?}\n\
+         token_file = \"DIR/token\"\n{more}"
+    );
+    let program = Program::start(&clusters, &[("token", &cluster.operator)]).await;
+    let is_whole = |view: &Value| view["quorum"]["tolerates"] == 1;
+    program.wait_for_view("bao", "all members", is_whole).await;
+    (cluster, program, clusters)
+}
+
+/// The codes of the lines that begin with `FAIL`.
+fn problems(output: &str) -> Vec<&str> {
+    let lines = output.lines();
+    let failed = lines.filter_map(|line| line.strip_prefix("FAIL  bao  ")?.split_once(':'));
+    failed.map(|(code, _)| code).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_prints_issue_of_page_once() {
+    let (mut cluster, program, _) = watched("").await;
+    let leader = cluster.leader().await.unwrap();
+    let follower = cluster.nodes.iter_mut().find(|it| it.id != leader);
+    follower.unwrap().kill();
+    let is_unreachable = |it: &&Value| it["code"] == "member-unreachable";
+    let issue = |view: &Value| {
+        let mut findings = view["findings"].as_array().unwrap().iter();
+        findings.find(is_unreachable).cloned()
+    };
+    let has_issue = |view: &Value| issue(view).is_some();
+    let view = program.wait_for_view("bao", "the issue", has_issue).await;
+    let (code, output) = program.check().await;
+    assert_eq!(code, 1, "{output}");
+    assert_eq!(problems(&output), ["member-unreachable"], "{output}");
+    let issue = issue(&view).unwrap();
+    for step in issue["next_steps"].as_array().unwrap() {
+        assert!(output.contains(step["text"].as_str().unwrap()), "{output}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restart_without_members_gives_true_reason() {
+    let (mut cluster, mut program, clusters) = watched(SCHEDULE).await;
+    for node in &mut cluster.nodes {
+        node.kill();
+    }
+    program.configure(&clusters).await;
+    let is_polled = |view: &Value| view["observed_at"].is_string();
+    program.wait_for_view("bao", "a poll", is_polled).await;
+    let run = ["schedule", "run", "yearly", "--reason", "x"];
+    let (code, output) = program.ctl(&run).await;
+    assert_eq!(code, 1, "{output}");
+    let reason = "bao: not started: No member responds.";
+    assert!(output.contains(reason), "{output}");
+
+    let (code, output) = program.check().await;
+    assert_eq!(code, 1, "{output}");
+    assert_eq!(problems(&output), ["connection-refused"], "{output}");
+}

@@ -1,0 +1,100 @@
+//! Faults from public issue trackers. Each test stages one, proves it on the backend, prints what
+//! Quorate reports, and compares that with what an administrator needs.
+
+mod etcd;
+mod hashicorp_raft;
+mod openbao;
+
+use std::time::{Duration, Instant};
+
+use quorate_test_console::console::watching::Console;
+use serde_json::Value;
+
+/// Longer than every detection time in docs/detection.md while somebody views the cluster.
+const DETECTION_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The issue that explains a fault. In each value, `|` separates alternatives.
+#[derive(Clone, Copy, Debug)]
+struct Expected<'a> {
+    verdict: &'a str,
+    code: &'a str,
+    /// The finding or its next steps contain each of these.
+    words: &'a [&'a str],
+    /// No finding contains any of these: wrong causes, and steps that cannot work.
+    wrong_words: &'a [&'a str],
+}
+
+impl Expected<'_> {
+    /// The finding that explains the fault, or what is wrong with the view.
+    fn find<'v>(&self, view: &'v Value) -> Result<&'v Value, String> {
+        if !is_one_of(&view["verdict"], self.verdict) {
+            return Err(format!("the verdict is not {}", self.verdict));
+        }
+        let findings = list(&view["findings"]);
+        let everything: String = findings.iter().map(describe).collect();
+        let mut wrong_words = self.wrong_words.iter();
+        if let Some(wrong) = wrong_words.find(|words| mentions(&everything, words)) {
+            return Err(format!("a finding contains \"{wrong}\""));
+        }
+        let explains = |finding: &&Value| {
+            let text = describe(finding);
+            is_one_of(&finding["code"], self.code)
+                && self.words.iter().all(|words| mentions(&text, words))
+        };
+        let found = findings.iter().find(explains);
+        found.ok_or_else(|| format!("no finding {} contains {:?}", self.code, self.words))
+    }
+}
+
+/// Waits for the expected finding and returns it. Prints the last view in any case.
+async fn explanation(console: &Console, expected: Expected<'_>) -> Value {
+    let start = Instant::now();
+    let mut view = console.view().await;
+    while expected.find(&view).is_err() && start.elapsed() < DETECTION_TIMEOUT {
+        tokio::time::sleep(Duration::from_millis(250)).await;
+        view = console.view().await;
+    }
+    eprintln!("{}: {}", view["verdict"], view["sentence"]);
+    for finding in list(&view["findings"]) {
+        let (severity, code) = (&finding["severity"], &finding["code"]);
+        eprint!("{severity} {code}: {}", describe(finding));
+    }
+    match expected.find(&view) {
+        Ok(finding) => finding.clone(),
+        Err(why) => panic!("{why}"),
+    }
+}
+
+async fn wait_until_ok(console: &Console) {
+    let is_ok = |view: &Value| view["verdict"] == "ok";
+    console.wait_for_view("the verdict ok", 60, is_ok).await;
+}
+
+/// The text of a finding, and each next step with its command.
+fn describe(finding: &Value) -> String {
+    let steps = list(&finding["next_steps"]).iter();
+    let lines = steps.flat_map(|step| [&step["text"], &step["command"]]);
+    let lines = [&finding["text"]].into_iter().chain(lines);
+    let lines: Vec<&str> = lines.filter_map(Value::as_str).collect();
+    lines.join("\n    ") + "\n"
+}
+
+/// The changes that a finding offers, in order.
+fn offered_changes(finding: &Value) -> Vec<&Value> {
+    let steps = list(&finding["next_steps"]).iter();
+    let actions = steps.map(|step| &step["action"]);
+    actions.filter(|action| action.is_object()).collect()
+}
+
+fn mentions(text: &str, alternatives: &str) -> bool {
+    let (text, alternatives) = (text.to_lowercase(), alternatives.to_lowercase());
+    alternatives.split('|').any(|words| text.contains(words))
+}
+
+fn is_one_of(value: &Value, alternatives: &str) -> bool {
+    alternatives.split('|').any(|it| *value == it)
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().unwrap()
+}

@@ -1,0 +1,74 @@
+//! The shipped playbook with the real Ansible. All hosts start at once, and only Quorate makes them take turns.
+
+use std::{fs, process::Command};
+
+use futures::future::join_all;
+use quorate_test_console::program::Program;
+use quorate_test_support::{
+    process::{run, succeed},
+    tools,
+};
+use serde_json::json;
+
+use super::{
+    ASK_FOR_RESTART, Caller, QUORATE,
+    fleet::{Fleet, host_address},
+};
+
+const HOSTS: [u8; 3] = [0, 1, 2];
+
+/// Runs the playbook for `hosts`, with a shell script in place of the reboot. `$0` is a file for each host.
+fn playbook(program: &Program, caller: &Caller, hosts: &str, script: &str) -> Command {
+    let file = program.path("restart-{{ inventory_hostname }}");
+    let tasks = json!([{ "ansible.builtin.command": { "argv": ["sh", "-c", script, file] } }]);
+    fs::write(program.path("reboot.yml"), tasks.to_string()).unwrap();
+    let inventory = HOSTS.map(|host| format!("host{host} ansible_host={}\n", host_address(host)));
+    fs::write(program.path("inventory"), inventory.concat()).unwrap();
+    let variables = json!({
+        "quorate_hosts": hosts,
+        "quorate_program": QUORATE,
+        "quorate_reboot_tasks": program.path("reboot.yml"),
+        "ansible_connection": "local",
+        "ansible_python_interpreter": "{{ ansible_playbook_python }}",
+    });
+    let installed = tools::path("ansible");
+    let mut command = caller.command("python3");
+    command
+        .arg(installed.join("bin/ansible-playbook"))
+        .arg(tools::root().join("packaging/ansible/rolling-reboot.yml"))
+        .args(["--inventory", &program.path("inventory")])
+        .args(["--extra-vars", &variables.to_string()])
+        .current_dir(program.dir.path())
+        .env("PYTHONPATH", &installed)
+        .env("PYTHONDONTWRITEBYTECODE", "1")
+        .env("LC_ALL", "C.UTF-8")
+        .env("ANSIBLE_HOME", program.path("ansible"))
+        .env("ANSIBLE_REMOTE_TMP", program.path("ansible/remote"));
+    command
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn playbook_restarts_hosts_in_turn_after_a_failure() {
+    let fleet = Fleet::start(&[&HOSTS]).await;
+    let program = fleet.start_quorate("").await;
+    let caller = Caller::maintainer(&program, "ansible").await;
+
+    let (has_succeeded, output) = run(playbook(&program, &caller, "host0", "false")).await;
+    assert!(!has_succeeded, "{output}");
+    let open = caller.open_maintenance().await;
+    assert_eq!(open.len(), 1, "{output}");
+    assert_eq!(open[0]["state"], "active", "{:#}", open[0]);
+    assert!(output.contains(open[0]["id"].as_str().unwrap()), "{output}");
+
+    // The second run continues the maintenance that the first has left.
+    let (fleet, program) = (&fleet, &program);
+    let restarts = HOSTS.map(|host| async move {
+        let file = program.dir.path().join(format!("restart-host{host}"));
+        let members = fleet.on_host(host);
+        fleet.restart_on_request(&file, &members, 2_000).await;
+    });
+    let all = playbook(program, &caller, "all", ASK_FOR_RESTART);
+    tokio::join!(succeed(all), join_all(restarts));
+    let open = caller.open_maintenance().await;
+    assert!(open.is_empty(), "{open:#?}");
+}
