@@ -344,21 +344,11 @@ fn dots(learners: usize, geometry: &Geometry) -> Vec<AnyView> {
 }
 
 fn point(centre: f64, radius: f64, turns: f64) -> (f64, f64) {
+    // The last bit can differ between server and browser, and must not decide how 10.375 is rounded.
+    let rounded = |value: f64| (value * 1e9).round() / 1e9;
     let angle = turns * TAU;
-    let (sine, cosine) = sine_and_cosine(angle);
+    let (sine, cosine) = (rounded(angle.sin()), rounded(angle.cos()));
     (centre + radius * sine, centre - radius * cosine)
-}
-
-/// By their power series, for angles of up to two turns. The standard library's functions handle any
-/// angle, and would add 4 kB to the first page.
-fn sine_and_cosine(angle: f64) -> (f64, f64) {
-    let (mut sum, mut term) = ((0.0, 0.0), (0.0, 1.0));
-    for power in 1..60 {
-        sum = (sum.0 + term.0, sum.1 + term.1);
-        let factor = angle / f64::from(power);
-        term = (term.1 * factor, -term.0 * factor);
-    }
-    sum
 }
 
 fn written((x, y): (f64, f64)) -> (String, String) {

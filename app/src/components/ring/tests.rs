@@ -108,15 +108,3 @@ fn single_voter_is_a_full_ring() {
     assert_eq!(html.matches("class=\"arc ").count(), 1);
     assert!(html.contains("0 1 1 "), "{html}");
 }
-
-#[test]
-fn series_matches_the_standard_library() {
-    for step in -125..=125 {
-        let angle = f64::from(step) / 10.0;
-        let (sine, cosine) = super::sine_and_cosine(angle);
-        assert!(
-            (sine - angle.sin()).abs() + (cosine - angle.cos()).abs() < 1e-9,
-            "{angle}"
-        );
-    }
-}
