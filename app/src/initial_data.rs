@@ -6,11 +6,7 @@ use quorate_domain::{problem::Problem, timestamp::Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{
-    live::{PageState, from_json},
-    session::UserSession,
-    theme::Theme,
-};
+use crate::{live::PageState, session::UserSession, theme::Theme};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct InitialData {
@@ -38,7 +34,7 @@ impl InitialData {
         // Through a `Value`, like live updates. Each kind of input adds a copy of all `Deserialize`
         // code to the browser's program.
         let value = serde_json::from_str::<Value>(&text);
-        let initial = value.and_then(|value| from_json::<Self>(&value));
+        let initial = value.and_then(|value| Self::deserialize(&value));
         initial.unwrap_or_default()
     }
 }

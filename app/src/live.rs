@@ -18,12 +18,10 @@ use crate::{base::segment, reactive::memo, title};
 
 #[cfg(feature = "ssr")]
 mod content;
-mod json;
 mod shown_plan;
 
 #[cfg(feature = "ssr")]
 pub use content::{initial_state, page_state, split_group_name};
-pub use json::from_json;
 pub use shown_plan::ShownPlan;
 
 /// All live data of a page. Lists that a page does not show are empty.
@@ -50,7 +48,9 @@ pub struct PageState {
 /// part that shows it, and not with the first page.
 #[must_use]
 pub fn parsed<T: DeserializeOwned>(list: &[Value]) -> Vec<T> {
-    list.iter().filter_map(|it| from_json(it).ok()).collect()
+    list.iter()
+        .filter_map(|it| T::deserialize(it).ok())
+        .collect()
 }
 
 /// What every page shows.
@@ -85,9 +85,9 @@ impl PageState {
             .ok_or_else(|| serde_json::Error::custom("the changes are not an object"))?;
         for (name, change) in changes {
             match name.as_str() {
-                "navigation" => self.navigation = from_json(change)?,
+                "navigation" => self.navigation = Navigation::deserialize(change)?,
                 "fleet" => apply_to_list(&mut self.fleet, change)?,
-                "cluster" => self.cluster = from_json(change)?,
+                "cluster" => self.cluster = Option::deserialize(change)?,
                 "events" => apply_to_list(&mut self.events, change)?,
                 "changes" => apply_to_list(&mut self.changes, change)?,
                 "plans" => apply_to_list(&mut self.plans, change)?,
@@ -102,7 +102,7 @@ impl PageState {
     #[must_use]
     pub fn change<T: DeserializeOwned>(&self, id: &str) -> Option<T> {
         let mut changes = self.changes.iter();
-        from_json(changes.find(|it| it["id"] == id)?).ok()
+        T::deserialize(changes.find(|it| it["id"] == id)?).ok()
     }
 
     /// After a client-side navigation, the clusters arrive a moment later.
@@ -114,7 +114,7 @@ impl PageState {
 
 fn apply_to_list<T: DeserializeOwned>(list: &mut Vec<T>, change: &Value) -> serde_json::Result<()> {
     let Some(elements) = change.as_object() else {
-        *list = from_json(change)?;
+        *list = Vec::deserialize(change)?;
         return Ok(());
     };
     for (position, element) in elements {
@@ -122,7 +122,7 @@ fn apply_to_list<T: DeserializeOwned>(list: &mut Vec<T>, change: &Value) -> serd
         let target = list
             .get_mut(position)
             .ok_or_else(|| serde_json::Error::custom("the list has no such element"))?;
-        *target = from_json(element)?;
+        *target = T::deserialize(element)?;
     }
     Ok(())
 }
@@ -326,7 +326,7 @@ mod tests {
             ))],
             ..PageState::default()
         };
-        assert_eq!(from_json::<PageState>(&json!(state)).unwrap(), state);
-        assert!(from_json::<PageState>(&json!([])).is_err());
+        assert_eq!(PageState::deserialize(json!(state)).unwrap(), state);
+        assert!(PageState::deserialize(json!([])).is_err());
     }
 }

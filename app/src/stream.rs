@@ -10,13 +10,14 @@ use std::{
 use leptos::prelude::*;
 use leptos_router::hooks::use_location;
 use quorate_domain::{problem::Problem, timestamp::Timestamp};
+use serde::Deserialize as _;
 use serde_json::Value;
 use wasm_bindgen::{JsCast, JsValue, closure::Closure};
 use web_sys::{MessageEvent, MessagePort, SharedWorker, Worker};
 
 use crate::{
     base::BasePath,
-    live::{Connection, Live, Topic, from_json, use_live},
+    live::{Connection, Live, Topic, use_live},
     pages::fleet::rows_on_screen,
     reactive::memo,
     session::use_session,
@@ -202,7 +203,7 @@ impl Follower {
             self.show(changes);
         }
         if let Some(problem) = message.get("problem") {
-            self.live.problem.set(from_json::<Problem>(problem).ok());
+            self.live.problem.set(Problem::deserialize(problem).ok());
         }
         if let Some(connection) = message.get("connection").and_then(Value::as_str) {
             self.set_reported_connection(connection);
