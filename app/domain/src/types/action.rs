@@ -46,9 +46,7 @@ pub enum Action {
     AcceptCluster,
     /// A step of a recovery. It cannot be requested by itself.
     Recover {
-        /// The browser does not read it, which keeps its program small.
-        #[cfg_attr(target_arch = "wasm32", serde(skip))]
-        #[cfg_attr(not(target_arch = "wasm32"), serde(flatten))]
+        #[serde(flatten)]
         operation: RecoveryOperation,
     },
 }

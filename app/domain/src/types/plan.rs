@@ -49,9 +49,7 @@ pub enum Goal {
     },
     /// Only a policy has this goal.
     Reshape {
-        /// The browser does not read it, which keeps its program small.
-        #[cfg_attr(target_arch = "wasm32", serde(skip))]
-        #[cfg_attr(not(target_arch = "wasm32"), serde(flatten))]
+        #[serde(flatten)]
         shape: Reshape,
     },
 }

@@ -27,8 +27,7 @@ pub struct Problem {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub moved: Vec<String>,
     /// For `maintenance-blocked`: the clusters that are not ready.
-    /// The browser does not read it, which keeps its program small.
-    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blocking: Vec<StopVerdict>,
     /// For `step-up-needed`: the URL where the user verifies their identity.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -89,12 +89,9 @@ pub struct Recovery {
     pub basis: String,
     /// It had no leader. If it gets one before any data is rewritten, the plan ends.
     pub was_lost: bool,
-    /// The members afterwards. An empty Raft address is unknown. The browser reads neither this list nor
-    /// the next, which keeps its program small.
-    #[cfg_attr(target_arch = "wasm32", serde(skip))]
+    /// The members afterwards. An empty Raft address is unknown.
     pub members: Vec<Member>,
     /// The members that must stay off.
-    #[cfg_attr(target_arch = "wasm32", serde(skip))]
     pub retired: Vec<Member>,
     /// The ID that the data belongs to.
     pub cluster_id: Option<String>,
@@ -140,7 +137,7 @@ pub enum RecoveryStep {
 }
 
 /// What Quorate itself does in a recovery. Only a plan can request it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "operation", rename_all = "snake_case")]
 pub enum RecoveryOperation {
     /// Takes a snapshot of this member at its own address. Needs no leader.
@@ -154,7 +151,6 @@ pub enum RecoveryOperation {
         retired: Vec<Member>,
     },
     /// Makes a write that leaves no data, and requires that all members have the same data.
-    #[default]
     Verify,
 }
 

@@ -46,7 +46,6 @@ pub struct MemberView {
     pub age_ms: Option<u64>,
     pub answering: bool,
     /// The agreed leader itself reports that it has lost contact with this member.
-    #[cfg_attr(target_arch = "wasm32", serde(skip))]
     pub is_lost: bool,
     /// Its store has reached its quota, or the next requests exceed it.
     pub store_full: bool,
@@ -70,7 +69,6 @@ pub struct MemberView {
     /// Client requests that it serves itself, without Quorate's own; `None` if unknown.
     pub requests_per_second: Option<u64>,
     /// The reads among them.
-    #[cfg_attr(target_arch = "wasm32", serde(skip))]
     pub reads_per_second: Option<u64>,
 }
 
@@ -114,7 +112,6 @@ pub struct ClusterView {
     pub zones: Vec<Zone>,
     /// Between zones, where the backend reports them.
     #[serde(default)]
-    #[cfg_attr(target_arch = "wasm32", serde(skip))]
     pub zone_round_trips: Vec<ZoneRoundTrip>,
     /// The same in words; `None` without any.
     pub round_trip_text: Option<String>,

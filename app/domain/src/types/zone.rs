@@ -8,9 +8,7 @@ use crate::types::{PeerAddress, Registration};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Zone {
     pub name: String,
-    #[cfg_attr(target_arch = "wasm32", serde(skip))]
     pub voters: u32,
-    #[cfg_attr(target_arch = "wasm32", serde(skip))]
     pub learners: u32,
     /// The voters that take part outside this zone are a majority.
     pub survives_loss: bool,
