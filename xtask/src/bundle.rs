@@ -14,7 +14,7 @@ use anyhow::{Context as _, anyhow, bail};
 use wasm_bindgen_cli_support::Bindgen;
 
 use crate::{
-    bindings, step,
+    step,
     toolchain::{self, BROWSER},
     workspace::Workspace,
 };
@@ -49,20 +49,6 @@ const FEATURES: [&str; 6] = [
     "--enable-mutable-globals",
     "--enable-reference-types",
     "--enable-multivalue",
-];
-
-/// What wasm-opt does, in this order. The aim is a small compressed file, which needs repetition.
-const PASSES: [&str; 6] = [
-    // Removes the methods of classes that a library for streams exports. Only server functions that
-    // stream would create objects of these classes.
-    "--remove-exports=*intounderlying*",
-    "-Os",
-    // No data is in the first kilobyte of the memory: it is the end of the stack.
-    "--low-memory-unused",
-    // These reduce the size but also the repetition. The compiler has already inlined.
-    "--skip-pass=inlining-optimizing",
-    "--skip-pass=local-cse",
-    "--skip-pass=simplify-locals",
 ];
 
 /// Compiles the crate `quorate-hydrate`; quick if nothing changed.
@@ -136,10 +122,6 @@ pub fn bind(
     if folder.join("snippets").exists() {
         bail!("a dependency contains JavaScript; only wasm-bindgen's own is served");
     }
-    // wasm-bindgen's script creates objects of exported classes with this function.
-    if small && fs::read_to_string(folder.join(SCRIPT))?.contains("__wrap(") {
-        bail!("the program creates objects of an exported class: keep its exports in PASSES");
-    }
     let mut paths = Vec::new();
     for entry in fs::read_dir(&folder)? {
         let path = entry?.path();
@@ -155,9 +137,6 @@ pub fn bind(
             .collect::<anyhow::Result<_>>()?,
     };
     files.sort();
-    if small {
-        shrink_script(&mut files);
-    }
     downgrade_part_errors(&mut files)?;
     Ok(Bundle { files })
 }
@@ -175,15 +154,6 @@ fn downgrade_part_errors(files: &mut [(String, Vec<u8>)]) -> anyhow::Result<()> 
         .replace("console.error(e)", "console.warn(e)")
         .into_bytes();
     Ok(())
-}
-
-fn shrink_script(files: &mut [(String, Vec<u8>)]) {
-    let script = files.iter().find(|(name, _)| name == SCRIPT);
-    let script = script.map(|(_, script)| String::from_utf8_lossy(script).into_owned());
-    bindings::number_names(&script.unwrap_or_default(), files);
-    for (_, script) in files.iter_mut().filter(|(name, _)| name.ends_with(".js")) {
-        *script = bindings::minify(&String::from_utf8_lossy(script)).into_bytes();
-    }
 }
 
 /// The file before wasm-bindgen processes it.
@@ -254,7 +224,7 @@ fn optimize(script: &Path, bound: &Path) -> anyhow::Result<PathBuf> {
         Command::new("node")
             .arg(script)
             .arg(bound)
-            .args(PASSES)
+            .arg("-Os")
             .args(FEATURES)
             .arg("--output")
             .arg(&out),

@@ -4,7 +4,6 @@
 //! final line with the counts (`test`).
 
 mod bench;
-mod bindings;
 mod bundle;
 mod check;
 mod compile;

@@ -16,17 +16,15 @@ use flate2::{Compression, write::GzEncoder};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
-    bindings,
     bundle::{self, BuildProfile},
     node, step, style,
     workspace::Workspace,
 };
 
 /// Sources of the build process itself. A change in one of them makes an existing site outdated.
-const BUILD_SOURCES: [&str; 6] = [
+const BUILD_SOURCES: [&str; 5] = [
     include_str!("site.rs"),
     include_str!("bundle.rs"),
-    include_str!("bindings.rs"),
     include_str!("style.rs"),
     include_str!("node.rs"),
     include_str!("../Cargo.toml"),
@@ -228,17 +226,14 @@ fn gzip(content: &[u8], level: Compression) -> anyhow::Result<Vec<u8>> {
     Ok(encoder.finish()?)
 }
 
-/// The files of `public/` by name, without subfolders. Scripts lose their comments.
+/// The files of `public/` by name, without subfolders.
 fn public_files(folder: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
     let mut public_files = Vec::new();
     if folder.is_dir() {
         for entry in fs::read_dir(folder)? {
             let entry = entry?;
             if entry.file_type()?.is_file() {
-                let mut content = fs::read(entry.path())?;
-                if entry.path().extension().is_some_and(|it| it == "js") {
-                    content = bindings::minify(&String::from_utf8(content)?).into_bytes();
-                }
+                let content = fs::read(entry.path())?;
                 public_files.push((entry.file_name().to_string_lossy().into_owned(), content));
             }
         }

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use anyhow::Context as _;
 
-/// Joins the files listed in `style/index.txt`, in that order, without comments and indentation.
+/// Joins the files listed in `style/index.txt`, in that order.
 /// Without a folder or an index the result is empty.
 ///
 /// # Errors
@@ -32,63 +32,7 @@ pub fn join(folder: &Path) -> anyhow::Result<String> {
         let path = folder.join(name);
         let text = fs::read_to_string(&path)
             .with_context(|| format!("style/index.txt names {}", path.display()))?;
-        sheet.push_str(&minify(&text));
+        sheet.push_str(&text);
     }
     Ok(sheet)
-}
-
-/// Removes comments, indentation and line breaks, but not in strings. More would save less than a
-/// kilobyte after compression.
-fn minify(text: &str) -> String {
-    let mut bare = String::with_capacity(text.len());
-    let mut rest = text;
-    let mut quote: Option<char> = None;
-    while let Some(first) = rest.chars().next() {
-        if quote.is_none() && rest.starts_with("/*") {
-            rest = rest.split_once("*/").map_or("", |(_, after)| after);
-            continue;
-        }
-        let mut taken = first.len_utf8();
-        match quote {
-            Some(_) if first == '\\' => {
-                taken += rest.chars().nth(1).map_or(0, char::len_utf8);
-            }
-            Some(open) if first == open => quote = None,
-            None if first == '"' || first == '\'' => quote = Some(first),
-            _ => {}
-        }
-        bare.push_str(&rest[..taken]);
-        rest = &rest[taken..];
-    }
-    let mut lines = String::with_capacity(bare.len());
-    for line in bare.lines().map(str::trim).filter(|line| !line.is_empty()) {
-        lines.push_str(line);
-        // A space compresses better than a line break.
-        lines.push(' ');
-    }
-    lines
-}
-
-#[cfg(test)]
-mod tests {
-    use super::minify;
-
-    #[test]
-    fn removes_comments_and_indentation() {
-        assert_eq!(
-            minify("/* a */\n.x {\n  /* b\n c */ color: red;\n}\n"),
-            ".x { color: red; } "
-        );
-    }
-
-    #[test]
-    fn keeps_quoted_text() {
-        let text = ".x::before { content: \"/* no \\\" comment */\"; } ";
-        assert_eq!(minify(text), text);
-    }
-
-    #[test]
-    fn tolerates_unclosed_comment() {
-        assert_eq!(minify(".x {}\n/* open"), ".x {} ");
-    }
 }
