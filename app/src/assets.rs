@@ -5,7 +5,7 @@
 pub struct Assets {
     /// All of `style/` in one file.
     pub style: String,
-    /// The typeface that the style sheet loads.
+    /// The font file that every page needs.
     pub font: String,
     /// The output of wasm-bindgen; exports the initialiser and `hydrate`.
     pub script: String,
@@ -26,7 +26,7 @@ impl Default for Assets {
     fn default() -> Self {
         Self {
             style: "/assets/quorate.css".to_owned(),
-            font: "/assets/inter.woff2".to_owned(),
+            font: "/assets/inter-latin-wght-normal.woff2".to_owned(),
             script: "/assets/quorate.js".to_owned(),
             wasm: "/assets/quorate_bg.wasm".to_owned(),
             icon: "/assets/icon.svg".to_owned(),

@@ -30,8 +30,8 @@ const BUILD_SOURCES: [&str; 5] = [
     include_str!("../Cargo.toml"),
 ];
 
-/// The typeface, as the style sheet names it.
-const FONT: &str = "inter.woff2";
+/// The WOFF2 files in `style/fonts`. Pages preload the first; browsers load the other on demand.
+const FONTS: [&str; 2] = ["inter-latin-wght-normal", "inter-latin-ext-wght-normal"];
 
 /// `target/site`, or `target/site-dev` without optimisation.
 pub fn folder(workspace: &Workspace, profile: BuildProfile) -> PathBuf {
@@ -51,10 +51,16 @@ pub fn build(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<Pat
         BuildProfile::Release => node::wasm_opt(workspace),
         BuildProfile::Development | BuildProfile::Test => None,
     };
-    let font = fs::read(workspace.path("style/fonts").join(FONT))?;
-    let font_name = hashed_name("inter", "woff2", &font);
-    // The style sheet then depends on the font's content, and so does the fingerprint below.
-    let sheet = style::join(&workspace.path("style"))?.replace(FONT, &font_name);
+    let mut sheet = style::join(&workspace.path("style"))?;
+    let mut fonts = Vec::new();
+    for stem in FONTS {
+        let source = format!("{stem}.woff2");
+        let content = fs::read(workspace.path("style/fonts").join(&source))?;
+        let name = hashed_name(stem, "woff2", &content);
+        // The style sheet then depends on the font's content, and so does the fingerprint below.
+        sheet = sheet.replace(&source, &name);
+        fonts.push((name, content));
+    }
     let public_files = public_files(&workspace.path("public"))?;
     let site = folder(workspace, profile);
     let stamp = site.with_extension("built-from");
@@ -89,8 +95,7 @@ pub fn build(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<Pat
     }
     let name_of = |plain: &str| named.get(plain).map(|(name, _)| name.as_str());
     let css = writer.hashed("style", "css", sheet.as_bytes())?;
-    writer.write(&font_name, &font)?;
-    for (name, content) in &public_files {
+    for (name, content) in fonts.iter().chain(&public_files) {
         writer.write(name, content)?;
     }
     let manifest = serde_json::json!({
@@ -98,7 +103,7 @@ pub fn build(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<Pat
         "wasm": name_of(bundle::WASM),
         "parts": name_of(bundle::PARTS),
         "css": css,
-        "font": font_name,
+        "font": fonts.first().map(|(name, _)| name),
     });
     fs::write(site.join("site.json"), format!("{manifest:#}\n"))?;
     fs::write(stamp, inputs)?;

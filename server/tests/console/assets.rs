@@ -40,6 +40,27 @@ async fn page_assets_exist_and_are_cacheable_forever() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn fonts_of_the_style_sheet_are_served() {
+    assert!(assets::is_built_in(), "{NO_SITE}");
+    let console = Running::start().await;
+    let response = console.get(&assets::names().style).send().await.unwrap();
+    let sheet = response.text().await.unwrap();
+    let fonts: Vec<&str> = sheet
+        .split('"')
+        .filter(|it| it.ends_with(".woff2"))
+        .collect();
+    assert_eq!(fonts.len(), 2, "{fonts:?}");
+    for name in fonts {
+        let response = console
+            .get(&format!("/assets/{name}"))
+            .send()
+            .await
+            .unwrap();
+        assert_eq!(response.status(), 200, "{name}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn rejects_path_traversal_outside_site() {
     let console = Running::start().await;
     for name in [
