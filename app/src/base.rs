@@ -1,6 +1,7 @@
 //! The base path of all URLs. All paths are built here.
 
 use leptos::prelude::use_context;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// Empty at the root of a host, else like `/quorate`: with a leading slash and without a trailing
 /// one.
@@ -91,15 +92,12 @@ pub fn with_query(path: &str, pairs: &[(&str, String)]) -> String {
 /// `text` as a path segment or a query value: percent-encodes everything but unreserved characters.
 #[must_use]
 pub fn segment(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~') {
-            out.push(char::from(byte));
-        } else {
-            out.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    out
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'.')
+        .remove(b'_')
+        .remove(b'~');
+    utf8_percent_encode(text, ENCODED).to_string()
 }
 
 #[cfg(test)]

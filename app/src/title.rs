@@ -46,22 +46,7 @@ pub fn cluster_name(rest: &str) -> String {
 /// Reverses [`crate::base::segment`]; invalid text stays unchanged.
 #[must_use]
 pub fn decode(segment: &str) -> String {
-    let mut bytes = Vec::with_capacity(segment.len());
-    let mut rest = segment.as_bytes();
-    while let Some((&byte, tail)) = rest.split_first() {
-        let code = (byte == b'%').then(|| tail.get(..2)).flatten();
-        let code = code.and_then(|hex| std::str::from_utf8(hex).ok());
-        match code.and_then(|hex| u8::from_str_radix(hex, 16).ok()) {
-            Some(decoded) => {
-                bytes.push(decoded);
-                rest = tail.get(2..).unwrap_or_default();
-            }
-            None => {
-                bytes.push(byte);
-                rest = tail;
-            }
-        }
-    }
+    let bytes = percent_encoding::percent_decode_str(segment).collect();
     String::from_utf8(bytes).unwrap_or_else(|_| segment.to_owned())
 }
 

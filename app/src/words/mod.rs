@@ -108,14 +108,9 @@ pub fn sentence(title: &str) -> String {
     if title.ends_with(['.', '?']) {
         return title.to_owned();
     }
-    // Quorate's own titles begin with ASCII letters; a table for all of Unicode would be larger
-    // than all these texts.
-    let mut sentence = title.to_owned();
-    if let Some(first) = sentence.get_mut(..1) {
-        first.make_ascii_uppercase();
-    }
-    sentence.push('.');
-    sentence
+    let mut letters = title.chars();
+    let first = letters.next().into_iter().flat_map(char::to_uppercase);
+    first.chain(letters).chain(['.']).collect()
 }
 
 /// "As of 14:02:52 UTC"

@@ -47,9 +47,9 @@ impl AccessRole {
 
 /// A role and the clusters that it applies to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "GrantFields", into = "GrantFields")]
 pub struct Grant {
     pub role: AccessRole,
+    #[serde(flatten)]
     pub selector: ClusterSelector,
 }
 
@@ -59,40 +59,6 @@ impl Grant {
     pub fn everywhere(role: AccessRole) -> Self {
         let selector = ClusterSelector::all();
         Self { role, selector }
-    }
-}
-
-/// A grant in JSON. `serde(flatten)` would add more code to the browser's download.
-#[derive(Serialize, Deserialize)]
-#[serde(rename = "Grant")]
-struct GrantFields {
-    role: AccessRole,
-    clusters: Vec<String>,
-    #[serde(default)]
-    tags: Vec<String>,
-}
-
-impl From<GrantFields> for Grant {
-    fn from(
-        GrantFields {
-            role,
-            clusters,
-            tags,
-        }: GrantFields,
-    ) -> Self {
-        let selector = ClusterSelector { clusters, tags };
-        Self { role, selector }
-    }
-}
-
-impl From<Grant> for GrantFields {
-    fn from(Grant { role, selector }: Grant) -> Self {
-        let ClusterSelector { clusters, tags } = selector;
-        Self {
-            role,
-            clusters,
-            tags,
-        }
     }
 }
 

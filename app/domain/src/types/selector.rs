@@ -1,13 +1,16 @@
 //! Which clusters a grant, an approval rule, a receiver, a schedule or a storage applies to.
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::ClusterName;
 
 /// Selects clusters by name, and narrows the selection by tags. Tags never add a cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterSelector {
     /// Names, or `*` for all.
     pub clusters: Vec<String>,
     /// Only clusters with one of these tags. Empty: with any tags or none.
+    #[serde(default)]
     pub tags: Vec<String>,
 }
 

@@ -69,13 +69,8 @@ pub fn Members(cluster: LiveCluster, chosen: Memo<Option<String>>) -> impl IntoV
 
 /// Voters before learners, each sorted by name, so that a new leader moves no row.
 pub(super) fn sorted_member_ids(view: &ClusterView) -> Vec<MemberId> {
-    let rank = |member: &MemberView| (!member.role.votes(), natural_key(&member.name));
-    // `sort_by_key` would add kilobytes to the first page, for a handful of members.
-    let mut ranked: Vec<&MemberView> = Vec::new();
-    for member in &view.members {
-        let place = ranked.partition_point(|other| rank(other) <= rank(member));
-        ranked.insert(place, member);
-    }
+    let mut ranked: Vec<&MemberView> = view.members.iter().collect();
+    ranked.sort_by_key(|member| (!member.role.votes(), natural_key(&member.name)));
     ranked.into_iter().map(|member| member.id.clone()).collect()
 }
 

@@ -92,16 +92,12 @@ impl Arrangement {
     fn zones(&self) -> Vec<(Option<String>, Vec<MemberId>)> {
         let mut zones: Vec<(Option<String>, Vec<MemberId>)> = Vec::new();
         for (id, zone) in self.leader.iter().chain(&self.others).cloned() {
-            let rank = |zone: &Option<String>| (zone.is_none(), zone.clone());
             match zones.iter_mut().find(|(zone_name, _)| *zone_name == zone) {
                 Some((_, members)) => members.push(id),
-                None => {
-                    let index =
-                        zones.partition_point(|(zone_name, _)| rank(zone_name) < rank(&zone));
-                    zones.insert(index, (zone, vec![id]));
-                }
+                None => zones.push((zone, vec![id])),
             }
         }
+        zones.sort_by_key(|(zone, _)| (zone.is_none(), zone.clone()));
         zones
     }
 }
