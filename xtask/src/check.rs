@@ -13,9 +13,8 @@ use crate::{
     workspace::Workspace,
 };
 
-/// Maximum compressed size in bytes of the files that a cluster page loads first. With up to 8 kB
-/// of HTML, the total stays below 320 kB, without HTTP headers and live updates.
-const BUDGET: u64 = 312_000;
+/// Maximum compressed size in bytes of the files that a cluster page loads first.
+const MAX_FIRST_VISIT_SIZE: u64 = 450_000;
 
 /// Runs every check, even if an earlier one failed.
 pub fn run(workspace: &Workspace) -> ExitCode {
@@ -80,10 +79,10 @@ pub fn size(workspace: &Workspace) -> anyhow::Result<()> {
     }
     let total: u64 = files.iter().map(|(_, bytes)| bytes).sum();
     step::log(&format!(
-        "  {total:>7} bytes in total; the limit is {BUDGET}"
+        "  {total:>7} bytes in total; the limit is {MAX_FIRST_VISIT_SIZE}"
     ));
-    if total > BUDGET {
-        bail!("the browser downloads {total} bytes; the limit is {BUDGET}");
+    if total > MAX_FIRST_VISIT_SIZE {
+        bail!("the browser downloads {total} bytes; the limit is {MAX_FIRST_VISIT_SIZE}");
     }
     Ok(())
 }

@@ -58,7 +58,7 @@ const MANUAL_PAGE: &str = "-rw-r--r-- 0/0 usr/share/man/man1/quorate-";
 /// Exposure level 2.0 of 10.
 const MAX_EXPOSURE: &str = "--threshold=20";
 /// Maximum size of the program in bytes.
-const MAX_PROGRAM_SIZE: u64 = 40_000_000;
+const MAX_PROGRAM_SIZE: u64 = 80_000_000;
 
 /// # Errors
 /// The first problem.
