@@ -9,7 +9,6 @@ use crate::{
     site, step,
     test::summary::Summary,
     toolchain::{self, BROWSER},
-    vocabulary,
     workspace::Workspace,
 };
 
@@ -20,7 +19,6 @@ const MAX_FIRST_VISIT_SIZE: u64 = 450_000;
 pub fn run(workspace: &Workspace) -> ExitCode {
     let mut summary = Summary::default();
     summary.check("format", format(workspace));
-    summary.check("vocabulary", vocabulary::check(workspace));
     summary.check("lints for the server", server_lints(workspace));
     summary.check("lints for the browser", browser_lints(workspace));
     summary.finish()

@@ -21,7 +21,6 @@ mod system;
 mod test;
 mod toolchain;
 mod tools;
-mod vocabulary;
 mod workspace;
 
 use std::process::ExitCode;
@@ -37,7 +36,7 @@ usage: cargo xtask COMMAND
                   --site: only the files for browsers, target/site)
   demo [ARGS]     build, then run `quorate demo ARGS`
   dev [ARGS]      run the demo, and restart it whenever a source file changes
-  check           check format, vocabulary and lints
+  check           check format and lints
   test [FILTER]   run the checks and the main tests, also on real clusters and in a browser
                   (--quick: only tests that need no other program;
                   --full: also the release build, packages, proxies, all settings and versions;

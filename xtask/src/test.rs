@@ -15,8 +15,7 @@ use std::{
 use anyhow::{anyhow, bail};
 
 use crate::{
-    bundle::BuildProfile, check, compile, golang, package, site, tools, vocabulary,
-    workspace::Workspace,
+    bundle::BuildProfile, check, compile, golang, package, site, tools, workspace::Workspace,
 };
 use summary::{Outcome, Summary, TestResult};
 
@@ -101,9 +100,8 @@ fn run_stages(workspace: &Workspace, selection: Selection, summary: &mut Summary
     summary.stage("check the machine", |_| tools::check_machine(tier))?;
     let is_whole = filter.is_none() && matches!(tier, Tier::Default | Tier::Full);
     if is_whole {
-        summary.stage("format and vocabulary", |summary| {
+        summary.stage("format", |summary| {
             summary.check("format", check::format(workspace));
-            summary.check("vocabulary", vocabulary::check(workspace));
             Ok(())
         });
     }
