@@ -60,7 +60,7 @@ pub use login::{TokenLogin, TokenLoginMethod};
 use permissions::Permissions;
 use probe::{NodeClient, NodeResponse, ServerStatus};
 use rejection::Rejections;
-use relayed::LastReport;
+use relayed::{Heartbeat, LastReport};
 
 /// A connection to one OpenBao or Vault cluster.
 pub struct Openbao {
@@ -89,6 +89,7 @@ pub(crate) struct Memory {
     logins: u64,
     forwarding: Forwarding,
     last_report: LastReport,
+    heartbeat: Option<Heartbeat>,
 }
 
 impl Memory {
@@ -105,6 +106,7 @@ impl Memory {
             logins: 0,
             forwarding: Forwarding::default(),
             last_report: LastReport::default(),
+            heartbeat: None,
         }
     }
 }

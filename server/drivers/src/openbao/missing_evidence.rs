@@ -65,6 +65,16 @@ pub(super) fn notes(poll: &Poll<'_, Openbao>, observation: &Observation) -> Vec<
     notes.into_iter().flatten().collect()
 }
 
+/// Members behind a load balancer show that they replicate only while somebody writes.
+pub(super) fn denied_heartbeat(poll: &Poll<'_, Openbao>) -> Option<Note> {
+    let is_needed = !poll.state.address_book.shared().is_empty();
+    let heartbeat = poll.state.memory.heartbeat.as_ref()?;
+    (is_needed && heartbeat.is_denied).then(|| Note::EvidenceMissing {
+        what: "whether the members replicate while no client writes".to_owned(),
+        why: "they share one address, and its token may not write to the cubbyhole".to_owned(),
+    })
+}
+
 /// Voters for which autopilot reports no contact with the leader. A voter's own Raft configuration shows
 /// whether it follows. A standby that forwards requests names the last leader even after it was cut off,
 /// so without autopilot nothing proves that it takes part.

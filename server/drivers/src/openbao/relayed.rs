@@ -3,7 +3,8 @@
 //!
 //! Any of them passes the request for autopilot's state on to the leader. That state shows whether
 //! a member follows: it must have the entries that the leader had some seconds before, because
-//! members report their index only every 5 s.
+//! members report their index only every 5 s. Their calls to the leader prove only that they can send. So
+//! that an idle cluster shows whether they also receive, the driver writes a heartbeat to its token's cubbyhole.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -15,12 +16,14 @@ use quorate_domain::{
     observation::{Answer, ResponseStatus, SelfReport},
 };
 use serde::de::DeserializeOwned;
+use serde_json::json;
 use url::Url;
 
 use super::{
     Openbao,
     answers::{Autopilot, HaNode, HaStatus, go_duration_ms, raft_address},
     probe::{NodeResponse, ServerStatus},
+    replication::WriteResult,
     unexpected::is_unexpected,
 };
 use crate::{
@@ -30,6 +33,10 @@ use crate::{
 
 /// The longest time until an applied entry shows in autopilot's state.
 const REPORTED_AFTER: Duration = Duration::from_secs(10);
+/// The least time between two heartbeats. It adds to the time until a member is noticed that receives nothing.
+const HEARTBEAT_EVERY: Duration = Duration::from_secs(2);
+/// The same for a token that may not write them.
+const DENIED_HEARTBEAT_EVERY: Duration = Duration::from_secs(60);
 /// A load balancer may lead to a member that does not answer. The next call leads to another one.
 pub(super) const ATTEMPTS: usize = 3;
 
@@ -60,6 +67,13 @@ pub(super) struct LastReport {
     leader_indexes: LeaderIndexes,
     autopilot: Autopilot,
     at: Option<Instant>,
+}
+
+/// The last heartbeat that was written or denied.
+#[derive(Debug)]
+pub(super) struct Heartbeat {
+    next_at: Instant,
+    pub(super) is_denied: bool,
 }
 
 /// The leader's last index at recent polls, oldest first.
@@ -124,7 +138,10 @@ impl Openbao {
             return Vec::new();
         }
         let path = "sys/storage/raft/autopilot/state";
-        let autopilot = self.read_any::<Autopilot>(url, path, wait).await;
+        let (autopilot, ()) = tokio::join!(
+            self.read_any::<Autopilot>(url, path, wait),
+            self.write_heartbeat(url, wait)
+        );
         let error = autopilot.as_ref().err().cloned();
         let error = error.filter(|why| why.is_rate_limit() || is_unexpected(why));
         let mut state = self.cluster.state();
@@ -146,6 +163,33 @@ impl Openbao {
             response
         });
         responses.collect()
+    }
+
+    /// Gives the members a new entry to replicate. After a failure, the next poll tries again.
+    async fn write_heartbeat(&self, url: &Url, wait: Duration) {
+        let now = Instant::now();
+        let next_at = self
+            .cluster
+            .state()
+            .memory
+            .heartbeat
+            .as_ref()
+            .map(|last| last.next_at);
+        if next_at.is_some_and(|next_at| now < next_at) {
+            return;
+        }
+        let body = json!({ "purpose": "show that members behind a load balancer replicate" });
+        // It is harmless to repeat, so it can use the connections of the poll.
+        let call = self
+            .node(url, wait)
+            .read_post("cubbyhole/quorate-heartbeat", &body);
+        let (is_denied, pause) = match WriteResult::of(call).await {
+            WriteResult::Written => (false, HEARTBEAT_EVERY),
+            WriteResult::Denied => (true, DENIED_HEARTBEAT_EVERY),
+            WriteResult::Failed => return,
+        };
+        let next_at = now + pause;
+        self.cluster.state().memory.heartbeat = Some(Heartbeat { next_at, is_denied });
     }
 
     fn has_shared_address(&self) -> bool {

@@ -23,14 +23,25 @@ use crate::common::{
     polling,
     replication::{applied_after, following},
 };
-use crate::http::HttpError;
+use crate::http::{Call, HttpError};
 
-/// The result of a write through a member.
-enum WriteResult {
+/// The result of a write to the cubbyhole.
+pub(super) enum WriteResult {
     Written,
     /// The token may not write, or has no cubbyhole.
     Denied,
     Failed,
+}
+
+impl WriteResult {
+    pub(super) async fn of(write: Call) -> Self {
+        match write.send().await.and_then(|reply| reply.success()) {
+            Ok(_) => Self::Written,
+            // Batch tokens get the status 400.
+            Err(HttpError::Denied { .. } | HttpError::Status { status: 400, .. }) => Self::Denied,
+            Err(_) => Self::Failed,
+        }
+    }
 }
 
 /// Whether the leader and a member reach each other.
@@ -128,14 +139,9 @@ impl Openbao {
             let call = self.client.post(&url, &body);
             let call = call.within(WRITE_TIMEOUT.min(left));
             let call = call.secret_header(TOKEN, self.token.current().as_ref());
-            let reply = call.send().await;
-            match reply.and_then(|reply| reply.success()) {
-                Ok(_) => return WriteResult::Written,
-                // Batch tokens get the status 400.
-                Err(HttpError::Denied { .. } | HttpError::Status { status: 400, .. }) => {
-                    return WriteResult::Denied;
-                }
-                Err(_) => tokio::time::sleep(NEXT_TRY).await,
+            match WriteResult::of(call).await {
+                WriteResult::Failed => tokio::time::sleep(NEXT_TRY).await,
+                result => return result,
             }
         }
         WriteResult::Failed

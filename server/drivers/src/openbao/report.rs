@@ -166,6 +166,9 @@ pub(super) fn complete(
     }
     let missing = missing_evidence::notes(poll, observation);
     observation.notes.extend(missing);
+    observation
+        .notes
+        .extend(missing_evidence::denied_heartbeat(poll));
     observation.notes.extend(unexpected::notes(poll));
     observation.notes.extend(unhealthy(poll));
     let rejected = rejection::note(poll, permissions, token);

@@ -12,7 +12,10 @@ use quorate_test_support::{
         checks::apply_until_accepted,
         groups::{TIMEOUT, connect_program, fleet, groups_view, observe_until},
     },
-    dragonboat::Hosts,
+    dragonboat::{
+        Hosts,
+        driving::{add, settled},
+    },
 };
 use rustix::process::Signal;
 
@@ -52,7 +55,7 @@ async fn finds_200_groups_by_one_address() {
 
     // Each group is a cluster of its own.
     let group = driver.group("group-7").unwrap();
-    quorate_test_support::dragonboat::driving::settled(&group).await;
+    settled(&group).await;
     let observation = group.observe(TIMEOUT).await;
     assert_eq!(observation.membership.unwrap().members.len(), 3);
     assert!(driver.group("group-7").unwrap().groups().is_none());
@@ -85,8 +88,8 @@ async fn e10_follows_host_that_joins_a_group() {
     .await;
 
     let group = driver.group("group-7").unwrap();
-    quorate_test_support::dragonboat::driving::settled(&group).await;
-    quorate_test_support::dragonboat::driving::add(&group, &hosts).await;
+    settled(&group).await;
+    add(&group, &hosts).await;
     observe_until(&driver, "the new host is listed", |fleet| {
         fleet
             .hosts()
@@ -104,7 +107,7 @@ async fn e10_follows_host_that_joins_a_group() {
         })
     })
     .await;
-    let own_page = quorate_test_support::dragonboat::driving::settled(&group).await;
+    let own_page = settled(&group).await;
     assert_eq!(own_page.membership.unwrap().members.len(), 4);
     assert!(own_page.nodes.iter().all(|node| node.answered()));
     let view = groups_view(&fleet(&driver));

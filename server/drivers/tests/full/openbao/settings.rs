@@ -173,6 +173,19 @@ async fn setting_openbao_shared_api_address() {
 }
 
 #[tokio::test]
+async fn shared_address_without_cubbyhole_lacks_evidence() {
+    let mut cluster = Cluster::start(three_voters()).await;
+    cluster.operator = cluster.token_without_default_policy(&["quorate"]).await;
+    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
+    cluster.advertise(&balancer.address).await;
+    let mut watched = WatchedCluster::new(driver_at(&cluster, &balancer.address));
+    let found = watched
+        .until_first_finding(FindingCode::EvidenceMissing, 60)
+        .await;
+    assert!(found.text.contains("cubbyhole"), "{found:?}");
+}
+
+#[tokio::test]
 async fn setting_openbao_namespaces() {
     let cluster = Cluster::start(three_voters()).await;
     let leader = cluster.leader().await.unwrap();
