@@ -73,8 +73,9 @@ async fn only_a_terminal_gets_colour() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_terminal_gets_a_spinner() {
-    let (_console, ctl) = start().await;
-    // A cluster counts as stable only after 10 s.
+    let (console, ctl) = start().await;
+    console.cluster.kill("n2");
+    ctl.advised_commands("member-unreachable").await;
     let wait = "wait sim --timeout 1s";
     let (shown, piped) = tokio::join!(screen(&ctl, 1, "", wait), ctl.expect(1, wait));
     assert!(shown.contains("Waiting 00:00:0"), "{shown}");

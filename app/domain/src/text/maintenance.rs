@@ -244,6 +244,9 @@ pub fn waits_for_return(name: &str, is_sealed: bool) -> String {
 }
 
 #[must_use]
-pub fn waits_for_stability() -> String {
-    "Replication must go on for 10 s without a break.".to_owned()
+pub fn waits_for_stability(stable_ms: u64) -> String {
+    format!(
+        "Replication must go on for {} without a break.",
+        super::duration(stable_ms)
+    )
 }

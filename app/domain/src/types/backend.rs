@@ -1,6 +1,6 @@
 //! How backends differ, as data. Rules read these values and never compare a `Kind`.
 
-use crate::types::{ETCD_CLIENT_PORT, Kind, RestoreLevel};
+use crate::types::{ETCD_CLIENT_PORT, Kind, RestoreLevel, STABLE_MS};
 
 /// How a backend changes its membership.
 #[derive(Clone, Copy, Debug, Default)]
@@ -52,6 +52,11 @@ pub struct BackendProfile {
     pub reports_failures: bool,
     /// The longest election with default settings.
     pub election_ms: u64,
+    /// How long a member must replicate without a break before it counts as back.
+    pub stable_ms: u64,
+    /// How long a new member must be in sync before a plan goes on. etcd accepts the next change only
+    /// after its leader has been connected to all voters for five seconds.
+    pub in_sync_ms: u64,
     /// A member's own index includes entries whose acknowledgement never reached the leader.
     pub needs_index_from_leader: bool,
     pub ignores_lost_leader_as_learner: bool,
@@ -172,6 +177,8 @@ impl Kind {
             is_contact_evidence: true,
             reports_failures: !matches!(self, Self::Raftadmin),
             election_ms: 5_000,
+            stable_ms: STABLE_MS,
+            in_sync_ms: 6_000,
             needs_index_from_leader: false,
             ignores_lost_leader_as_learner: false,
             keeps_snapshots: false,
@@ -224,12 +231,29 @@ impl Kind {
                 keeps_snapshots: true,
                 ..usual
             },
+            // Nothing in it needs time to settle.
             Self::Simulated => BackendProfile {
+                stable_ms: 2_000,
+                in_sync_ms: 1_000,
                 is_named_by_program: true,
                 is_simulated: true,
                 best_restore_level: Some(RestoreLevel::Decrypts),
                 ..usual
             },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Kind;
+
+    /// The scenarios run on simulated clusters, so they cannot show the documented times.
+    #[test]
+    fn only_simulated_clusters_settle_sooner() {
+        for profile in Kind::ALL.map(Kind::profile) {
+            let is_documented = (profile.stable_ms, profile.in_sync_ms) == (10_000, 6_000);
+            assert_eq!(is_documented, !profile.is_simulated);
         }
     }
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::{Actor, Check, ClusterName, Level, MemberId, Picture, Timestamp};
 
-/// How long a member must replicate without a break before it counts as back, in milliseconds.
+/// How long a member of a real cluster must replicate without a break before it counts as back, in milliseconds.
 pub const STABLE_MS: u64 = 10_000;
 
 /// What is to be stopped.

@@ -86,7 +86,11 @@ impl Reserved {
         let instance = poll::instance(cluster, &cluster.nodes[cluster.find(&member.id)]);
         maintenance::observe(member, view, None, instance.as_deref());
         let is_back = member.restart.is_some() && maintenance::is_back(&member.id, view, None);
-        if self.stability.update(is_back, now) || member.is_removed {
+        if self
+            .stability
+            .update(is_back, view.kind.profile().stable_ms, now)
+            || member.is_removed
+        {
             self.maintenance.ended_at.get_or_insert(now);
         }
     }

@@ -97,7 +97,7 @@ pub async fn end(fixture: &Fixture, maintenance: &Maintenance, how: MaintenanceE
     ended.await.unwrap()
 }
 
-/// Saves the 10 s of an ordinary end.
+/// Saves the wait of an ordinary end.
 pub async fn end_at_once(fixture: &Fixture, maintenance: &Maintenance) {
     let how = MaintenanceEnd {
         confirm: false,

@@ -4,10 +4,11 @@
 use std::time::Duration;
 
 use quorate_domain::{
+    cluster::Kind,
     health::FindingCode,
     job::ChangeState,
     maintenance::{
-        Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceState, RestartProof, STABLE_MS,
+        Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceState, RestartProof,
     },
     preflight::ReasonCode,
 };
@@ -19,6 +20,8 @@ use crate::{
         assert_refused_for, blocked, current, end, grant, kill, request, wait_for_state,
     },
 };
+
+const STABLE_MS: u64 = Kind::Simulated.profile().stable_ms;
 
 /// Long enough for a member to count as back.
 async fn let_stable_time_pass() {
@@ -36,7 +39,7 @@ async fn release_before_restart(fixture: &Fixture) -> Maintenance {
 }
 
 #[tokio::test]
-async fn ends_ten_seconds_after_the_member_returns() {
+async fn ends_once_the_returned_member_is_stable() {
     let fixture = Fixture::small().await;
     let maintenance = grant(&fixture, &request("n2")).await;
     kill(&fixture, "n2").await;

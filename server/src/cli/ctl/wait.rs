@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use indicatif::ProgressBar;
-use quorate_domain::maintenance::STABLE_MS;
+use quorate_domain::{cluster::Kind, maintenance::STABLE_MS};
+use serde::Deserialize as _;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
@@ -249,7 +250,6 @@ impl WaitArgs {
         let path = show::view_path(&self.cluster, self.group.as_deref());
         let mut waiter = Waiter::new(client, self.timeout.duration());
         let mut healthy_since = None;
-        let stable = Duration::from_millis(STABLE_MS);
         loop {
             let view = waiter.get(&path).await?;
             if let Some(obstacle) = obstacle(&view) {
@@ -259,6 +259,9 @@ impl WaitArgs {
                 let since = *healthy_since.get_or_insert_with(Instant::now);
                 // Nobody observed the cluster during an outage.
                 let since = waiter.last_outage.map_or(since, |outage| outage.max(since));
+                let kind = Kind::deserialize(&view["kind"]);
+                let stable =
+                    Duration::from_millis(kind.map_or(STABLE_MS, |kind| kind.profile().stable_ms));
                 if since.elapsed() >= stable {
                     let print = |view: &Value| output::print(text(view, "/sentence"));
                     return Ok(show::print(&self.read, &view, print));

@@ -92,7 +92,10 @@ pub(crate) fn step_text(
             )
         }
         Task::AwaitReturn => (
-            format!("Wait until {name} has replicated for 10 s"),
+            format!(
+                "Wait until {name} has replicated for {}",
+                duration(view.kind.profile().stable_ms)
+            ),
             format!("At most {at_most}."),
         ),
         Task::Recover { .. } => (step.text.clone(), step.detail.clone()),

@@ -157,12 +157,17 @@ impl Maintenances {
             it.released_at.get_or_insert(now);
         }
         let is_returning = it.released_at.is_some() && restarting.is_none() && absent.is_none();
-        if stability.update(is_returning, now) {
+        let kinds = monitors.iter().map(|monitor| monitor.registration().kind);
+        let stable_ms = kinds
+            .map(|kind| kind.profile().stable_ms)
+            .max()
+            .unwrap_or(maintenance::STABLE_MS);
+        if stability.update(is_returning, stable_ms, now) {
             return self.finish(it, requester, "The members are back.").await;
         }
         it.waiting_for = it.released_at.map(|_| match (restarting, absent) {
             (Some(name), _) => text::waits_for_restart(&name, &it.id),
-            (None, absent) => absent.unwrap_or_else(text::waits_for_stability),
+            (None, absent) => absent.unwrap_or_else(|| text::waits_for_stability(stable_ms)),
         });
         it.state = maintenance::state_at(&it, now);
         if (&it.members, it.released_at) != (&before.members, before.released_at) {

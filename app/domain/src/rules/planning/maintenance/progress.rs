@@ -7,8 +7,7 @@ use crate::rules::observe::{
 };
 use crate::types::{
     ClusterView, HostState, LeaderStatus, MaintainedMember, Maintenance, MaintenanceState,
-    MemberId, MemberState, MemberView, Presence, ResponseStatus, RestartProof, STABLE_MS,
-    Timestamp,
+    MemberId, MemberState, MemberView, Presence, ResponseStatus, RestartProof, Timestamp,
 };
 
 #[must_use]
@@ -111,18 +110,18 @@ pub fn is_back(id: &MemberId, view: &ClusterView, fleet: Option<&Fleet>) -> bool
         }
 }
 
-/// Measures whether a condition has held without a break for [`STABLE_MS`].
+/// Measures whether a condition has held without a break for long enough.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Stability(Option<(Timestamp, Timestamp)>);
 
 impl Stability {
     /// Time without an observation is a break, and so is a jump of the clock.
-    pub fn update(&mut self, holds: bool, now: Timestamp) -> bool {
+    pub fn update(&mut self, holds: bool, needed_ms: u64, now: Timestamp) -> bool {
         let unbroken = self
             .0
             .filter(|(_, last)| *last <= now && now.since(*last) <= ANSWER_HOLDS_MS);
         let since = unbroken.map_or(now, |(since, _)| since);
         self.0 = holds.then_some((since, now));
-        holds && now.since(since) >= STABLE_MS
+        holds && now.since(since) >= needed_ms
     }
 }

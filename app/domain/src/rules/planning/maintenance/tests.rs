@@ -133,8 +133,9 @@ fn break_or_gap_restarts_the_ten_seconds() {
     let stable_at = |observations: &[(u64, bool)]| {
         let mut stability = Stability::default();
         let mut observations = observations.iter();
-        let first = observations
-            .find(|(at, holds)| stability.update(*holds, FIRST_POLL.plus_ms(at * 1_000)));
+        let first = observations.find(|(at, holds)| {
+            stability.update(*holds, super::STABLE_MS, FIRST_POLL.plus_ms(at * 1_000))
+        });
         first.map(|(at, _)| *at)
     };
     assert_eq!(stable_at(&[(0, true), (5, true), (10, true)]), Some(10));

@@ -16,10 +16,8 @@ mod recovery;
 mod reshape;
 mod restart;
 
-/// How long a member must be in sync, in milliseconds. etcd accepts the next change only after its
-/// leader has been connected to all voters for five seconds.
-const IN_SYNC_MS: u64 = 6_000;
-/// The same for one of many groups, whose plan may have hundreds of such steps.
+/// How long a member of one of many groups must be in sync, in milliseconds. Their plan may have
+/// hundreds of such steps.
 const GROUP_IN_SYNC_MS: u64 = 1_000;
 /// How long a removed member must not be found running, in milliseconds.
 const STOPPED_MS: u64 = 3_000;
@@ -245,7 +243,7 @@ impl Executor<'_> {
                 let needed_ms = if view.group.is_some() {
                     GROUP_IN_SYNC_MS
                 } else {
-                    IN_SYNC_MS
+                    view.kind.profile().in_sync_ms
                 };
                 match has_role && maintenance::is_back(&self.id(), view, None) {
                     true => finish_if(self.has_held(needed_ms), WaitReason::Settling),
