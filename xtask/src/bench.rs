@@ -4,11 +4,7 @@
 mod first_build;
 mod results;
 
-use std::{
-    io::Write as _,
-    path::PathBuf,
-    process::{Command, ExitCode},
-};
+use std::{io::Write as _, path::PathBuf, process::ExitCode};
 
 use anyhow::{bail, ensure};
 
@@ -129,13 +125,14 @@ fn measure(workspace: &Workspace, options: &Options, results: &Results) -> anyho
         first_build::measure(workspace, results)?;
     }
     if options.names.contains(&"audit") {
-        control_example(workspace, "measuring the audit log", "audit_bench")?;
+        cargo_bench(workspace, "quorate-control", "audit")?;
     }
     if options.names.contains(&"audit-rate") {
-        audit_rate(workspace)?;
+        system::require(&[system::POSTGRESQL])?;
+        cargo_bench(workspace, "quorate-audit-log", "audit_rate")?;
     }
     if options.names.contains(&"lists") {
-        control_example(workspace, "measuring lists", "lists_bench")?;
+        cargo_bench(workspace, "quorate-control", "lists")?;
     }
     if options.names.contains(&"agents") {
         agents(workspace)?;
@@ -188,37 +185,16 @@ fn in_playwright(
 }
 
 /// Prints its own results.
-fn control_example(workspace: &Workspace, doing: &str, example: &str) -> anyhow::Result<()> {
+fn cargo_bench(workspace: &Workspace, package: &str, name: &str) -> anyhow::Result<()> {
     step::run(
-        doing,
+        &format!("measuring {name}"),
         toolchain::cargo().current_dir(workspace.root()).args([
-            "run",
-            "--release",
+            "bench",
             "--package",
-            "quorate-control",
-            "--example",
-            example,
+            package,
+            "--bench",
+            name,
         ]),
-    )
-}
-
-/// Prints its own results.
-fn audit_rate(workspace: &Workspace) -> anyhow::Result<()> {
-    tools::ensure(workspace, Tier::Default)?;
-    compile::fixture(workspace)?;
-    // With `quorate` selected, the libraries have the features of its build, so cargo reuses them.
-    step::run(
-        "building the measurement of the audit log",
-        toolchain::cargo()
-            .current_dir(workspace.root())
-            .args(["build", "--release", "--bin", "audit_rate"])
-            .args(["--package", "quorate", "--package", "quorate-audit-log"]),
-    )?;
-    step::run(
-        "measuring the audit log on SQLite and PostgreSQL",
-        Command::new(workspace.target().join("debug/examples/fixture"))
-            .arg("durable-postgres")
-            .arg(workspace.target().join("release/audit_rate")),
     )
 }
 

@@ -17,7 +17,9 @@ const MAY_NAME_KINDS: [&str; 5] = [
 ];
 
 /// Files and folders without production code.
-const NOT_PRODUCTION: [&str; 8] = [
+const NOT_PRODUCTION: &[&str] = &[
+    "benches",
+    "test-console",
     "examples",
     "properties",
     "tests",

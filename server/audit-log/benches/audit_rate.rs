@@ -1,15 +1,11 @@
 //! Measures durable intents on SQLite and on PostgreSQL, and prints a table. `cargo xtask bench audit-rate`
-//! runs it with a folder on the disk to measure, and a file with the URL of an empty database.
-//!
-//! It is not an example, because those get the dev-dependencies and their features. As a program, it is
-//! linked with the libraries of the release build as they are.
+//! runs it. `TMPDIR` selects the disk.
 #![allow(clippy::print_stdout, clippy::unwrap_used)]
 
 use std::{
     fs::File,
     os::unix::fs::FileExt as _,
-    path::{Path, PathBuf},
-    process::ExitCode,
+    path::Path,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -20,8 +16,14 @@ use quorate_database::{
     sqlite,
 };
 use quorate_domain::audit::{Actor, AuthMethod, EntryKind, Source};
+use quorate_test_support::postgres::PostgresServer;
 use tokio_util::sync::CancellationToken;
 
+/// The fixture turns these off for tests.
+const POSTGRESQL_DEFAULTS: &str = "fsync = on
+shared_buffers = 128MB
+autovacuum = on
+jit = on";
 const RUN_FOR: Duration = Duration::from_secs(5);
 const MANY_WRITERS: u32 = 64;
 /// Between the intents of a writer that finds the log idle.
@@ -174,12 +176,13 @@ async fn measure_postgres(directory: &Path, postgres: &Postgres) {
 }
 
 #[tokio::main]
-async fn main() -> ExitCode {
-    let arguments: Vec<PathBuf> = std::env::args_os().skip(1).map(PathBuf::from).collect();
-    let [folder, url_file] = arguments.as_slice() else {
-        eprintln!("usage: audit_rate EMPTY_FOLDER URL_FILE");
-        return ExitCode::from(2);
-    };
+async fn main() {
+    let server = PostgresServer::new();
+    server.stop("fast");
+    server.configure(POSTGRESQL_DEFAULTS);
+    server.start();
+    let (temporary, database) = (tempfile::tempdir().unwrap(), server.create_database());
+    let folder = temporary.path();
     println!("| durable audit entries | a second | wait for one: median / p99 |");
     println!("| --- | --- | --- |");
     measure_disk(folder);
@@ -187,6 +190,9 @@ async fn main() -> ExitCode {
     let log = open(&directory, None).await;
     require_full_sync(&directory).await;
     measure("SQLite", &log).await;
-    measure_postgres(&folder.join("postgresql"), &Postgres::new(url_file)).await;
-    ExitCode::SUCCESS
+    measure_postgres(
+        &folder.join("postgresql"),
+        &Postgres::new(&database.url_file),
+    )
+    .await;
 }

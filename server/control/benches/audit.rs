@@ -1,5 +1,5 @@
 //! Measures the audit log and prints: durable entries a second, the wait for one entry, verifying
-//! and exporting a large log. `cargo xtask bench audit` runs it as released.
+//! and exporting a large log. `cargo xtask bench audit` runs it as released. `TMPDIR` selects the disk.
 //!
 //! For comparison it also measures single synchronised SQLite inserts on the same disk: the maximum for a
 //! log that does not write entries in batches.
@@ -133,11 +133,7 @@ fn of_hundred(sorted: &[f64], count: usize) -> f64 {
 async fn main() {
     let waits_recorded = WaitRecorder::default();
     metrics::set_global_recorder(waits_recorded.clone()).unwrap();
-    let folder = std::env::args().nth(1);
-    let parent = folder
-        .as_deref()
-        .map_or_else(std::env::temp_dir, Into::into);
-    let directory = tempfile::tempdir_in(parent).unwrap();
+    let directory = tempfile::tempdir().unwrap();
     plain(directory.path()).await;
     let settings = Settings {
         data_dir: directory.path().join("data"),
