@@ -39,8 +39,9 @@ usage: cargo xtask COMMAND
   check           check format and lints
   test [FILTER]   run the checks and the main tests, also on real clusters and in a browser
                   (--quick: only tests that need no other program;
-                  --full: also the release build, packages, proxies, all settings and versions;
-                  --soak: only the long runs;
+                  --full [PART…]: all tests, or those of some parts;
+                  --status: the parts, each with its last result;
+                  --soak: the long runs, with a new seed;
                   FILTER: only tests with this text in their name)
   tools [--full]  install the programs that tests run
   fuzz [TARGET]   coverage-guided fuzzing of the parsers for external input

@@ -3,7 +3,10 @@
 mod go;
 pub mod journeys;
 pub mod needs;
+mod parts;
 mod rust;
+mod seeds;
+mod status;
 pub mod summary;
 mod truth_table;
 
@@ -15,9 +18,14 @@ use std::{
 use anyhow::{anyhow, bail};
 
 use crate::{
-    bundle::BuildProfile, check, compile, golang, package, site, tools, workspace::Workspace,
+    bundle::BuildProfile, check, compile, golang, package, site, step, tools, workspace::Workspace,
 };
+use parts::{PARTS, Part, Suite};
+use status::{Checkout, PartResult};
 use summary::{Outcome, Summary, TestResult};
+
+const ALL_RUST_TESTS: Suite = Suite::Rust("all()");
+const RELEASE_BUILD: &str = "release build";
 
 /// Which tests run. Each tier needs the tools of those before it. `.config/nextest.toml` assigns the
 /// Rust tests.
@@ -63,88 +71,203 @@ pub struct Selection<'a> {
     tier: Tier,
     /// A part of the names of tests. With a filter, checks of the whole repository do not run.
     filter: Option<&'a str>,
+    /// Replaces the fixed seeds.
+    seed: Option<u64>,
 }
 
-impl<'a> Selection<'a> {
-    fn parse(arguments: &[&'a str]) -> anyhow::Result<Self> {
-        let (mut tier, mut filter) = (None, None);
-        for argument in arguments {
-            let is_repeated = match *argument {
-                "--quick" => tier.replace(Tier::Quick).is_some(),
-                "--full" => tier.replace(Tier::Full).is_some(),
-                "--soak" => tier.replace(Tier::Soak).is_some(),
-                text => filter.replace(text).is_some() || text.starts_with('-'),
-            };
-            if is_repeated {
-                bail!("usage: cargo xtask test [--quick | --full | --soak] [FILTER]");
-            }
+/// Also returns the parts that the arguments name.
+fn parse<'a>(arguments: &[&'a str]) -> anyhow::Result<(Selection<'a>, Vec<&'static Part>)> {
+    let (mut tier, mut filter, mut parts) = (None, None, Vec::new());
+    for argument in arguments {
+        if arguments.contains(&"--full")
+            && let Some(part) = PARTS.iter().find(|part| part.name == *argument)
+        {
+            parts.push(part);
+            continue;
         }
-        let tier = tier.unwrap_or(Tier::Default);
-        Ok(Self { tier, filter })
+        let is_invalid = match *argument {
+            "--quick" => tier.replace(Tier::Quick).is_some(),
+            "--full" => tier.replace(Tier::Full).is_some(),
+            "--soak" => tier.replace(Tier::Soak).is_some(),
+            text => filter.replace(text).is_some() || text.starts_with('-'),
+        };
+        if is_invalid {
+            let names: Vec<&str> = PARTS.iter().map(|part| part.name).collect();
+            bail!(
+                "usage: cargo xtask test [--quick | --full [PART…] | --soak] [FILTER], or --status\n\
+                 The parts are: {}",
+                names.join(" ")
+            );
+        }
     }
+    let tier = tier.unwrap_or(Tier::Default);
+    let seed = seeds::chosen()?.or_else(|| (tier == Tier::Soak).then(seeds::random));
+    Ok((Selection { tier, filter, seed }, parts))
 }
 
 /// # Errors
-/// If the arguments are wrong. All other failures are counted.
+/// If the arguments are wrong, or a result cannot be saved. All other failures are counted.
 pub fn run(workspace: &Workspace, arguments: &[&str]) -> anyhow::Result<ExitCode> {
-    let selection = Selection::parse(arguments)?;
+    if arguments == ["--status"] {
+        return status::print(workspace);
+    }
+    let (selection, mut parts) = parse(arguments)?;
+    let checkout = Checkout::read(workspace);
     let mut summary = Summary::default();
-    // The summary has the reason if a stage stops the run.
-    let _ = run_stages(workspace, selection, &mut summary);
+    let is_built = summary
+        .stage("tools, build and lints", |_| {
+            tools::check_machine(selection.tier)?;
+            build(workspace, selection.tier)
+        })
+        .is_some();
+    if !is_built {
+        return Ok(summary.finish());
+    }
+    truth_table::clear(workspace);
+    match selection.tier {
+        Tier::Quick => run_suite(workspace, selection, ALL_RUST_TESTS, &mut summary),
+        Tier::Default => run_default(workspace, selection, &mut summary),
+        Tier::Soak => run_soak(workspace, selection, &mut summary),
+        Tier::Full => {
+            if parts.is_empty() {
+                parts.extend(PARTS);
+            }
+            for part in parts {
+                summary.add_all(run_part(workspace, selection, part, &checkout)?);
+            }
+        }
+    }
     Ok(summary.finish())
 }
 
-/// Stops when a stage fails that later ones need.
-fn run_stages(workspace: &Workspace, selection: Selection, summary: &mut Summary) -> Option<()> {
-    let Selection { tier, filter } = selection;
-    summary.stage("check the machine", |_| tools::check_machine(tier))?;
-    let is_whole = filter.is_none() && matches!(tier, Tier::Default | Tier::Full);
-    if is_whole {
-        summary.stage("format", |summary| {
+fn run_default(workspace: &Workspace, selection: Selection, summary: &mut Summary) {
+    for suite in [
+        Suite::Format,
+        Suite::Xtask,
+        ALL_RUST_TESTS,
+        Suite::RustOnPostgresql,
+    ] {
+        run_suite(workspace, selection, suite, summary);
+    }
+    summary.stage("Go tests and journeys", |summary| {
+        run_go_and_journeys(workspace, selection, summary)
+    });
+}
+
+fn run_soak(workspace: &Workspace, selection: Selection, summary: &mut Summary) {
+    for suite in [ALL_RUST_TESTS, Suite::Go] {
+        run_suite(workspace, selection, suite, summary);
+    }
+    summary.stage("truth table", |_| truth_table::print(workspace));
+    if let Some(seed) = selection.seed {
+        step::log(&format!(
+            "To repeat this run, set {}={seed}. Add this seed to {} for each test that has failed.",
+            seeds::VARIABLE,
+            seeds::FILE
+        ));
+    }
+}
+
+/// Saves the result, unless a filter or a seed makes it that of other tests. `built`: the checkout before the build.
+fn run_part(
+    workspace: &Workspace,
+    selection: Selection,
+    part: &Part,
+    built: &Checkout,
+) -> anyhow::Result<Summary> {
+    step::log(&format!("==== part {}", part.name));
+    let is_recorded = selection.filter.is_none() && selection.seed.is_none();
+    if is_recorded {
+        PartResult::delete(workspace, part)?;
+    }
+    let mut summary = Summary::default();
+    for suite in part.suites {
+        run_suite(workspace, selection, *suite, &mut summary);
+    }
+    if is_recorded {
+        let mut checkout = built.clone();
+        checkout.has_changes |= Checkout::read(workspace) != *built;
+        let result = PartResult {
+            checkout,
+            passed: summary.count(Outcome::Passed),
+            failed: summary.failures().map(str::to_owned).collect(),
+            skipped: summary
+                .unmet_needs()
+                .map(|(name, need)| format!("{name} (needs {need})"))
+                .collect(),
+            seconds: summary.seconds_without(RELEASE_BUILD),
+        };
+        result.save(workspace, part)?;
+    }
+    summary.prefix_stages(part.name);
+    Ok(summary)
+}
+
+fn run_suite(workspace: &Workspace, selection: Selection, suite: Suite, summary: &mut Summary) {
+    match suite {
+        Suite::Format | Suite::Seeds | Suite::Packages if selection.filter.is_some() => {}
+        Suite::Format => {
             summary.check("format", check::format(workspace));
-            Ok(())
+            summary.check("format of Go", golang::check_format(workspace));
+        }
+        Suite::Seeds => summary.check("seeds", rust::check_seeds(workspace, selection)),
+        Suite::Xtask => {
+            summary.stage("tests of xtask", |summary| {
+                rust::run_xtask(workspace, selection, summary)
+            });
+        }
+        Suite::Rust(tests) => {
+            summary.stage("Rust tests", |summary| {
+                rust::run(workspace, selection, tests, summary)
+            });
+        }
+        Suite::OtherRust => {
+            summary.stage("Rust tests", |summary| {
+                rust::run(workspace, selection, &parts::other_rust_tests(), summary)
+            });
+        }
+        Suite::RustOnPostgresql => {
+            summary.stage("Rust tests on PostgreSQL", |summary| {
+                rust::run_on_postgresql(workspace, selection, summary)
+            });
+        }
+        Suite::Go => {
+            summary.stage("Go tests", |summary| go::run(workspace, selection, summary));
+        }
+        Suite::Journeys => run_released_journeys(workspace, selection, Database::Sqlite, summary),
+        Suite::JourneysOnPostgresql => {
+            run_released_journeys(workspace, selection, Database::Postgres, summary)
+        }
+        Suite::Packages => {
+            if summary
+                .stage(RELEASE_BUILD, |_| compile::release(workspace))
+                .is_some()
+            {
+                summary.stage("size and packages", |summary| {
+                    check_release(workspace, summary)
+                });
+            }
+        }
+    }
+}
+
+/// Builds the release only if a journey is selected.
+fn run_released_journeys(
+    workspace: &Workspace,
+    selection: Selection,
+    database: Database,
+    summary: &mut Summary,
+) {
+    let selected = summary.stage("list journeys", |summary| {
+        journeys::list(workspace, selection, database, summary)
+    });
+    if selected.is_some_and(|count| count > 0)
+        && let Some(program) = summary.stage(RELEASE_BUILD, |_| compile::release(workspace))
+    {
+        summary.stage("journeys", |summary| {
+            journeys::run(workspace, selection, database, &program, summary)
         });
     }
-    summary.stage("tools, build and lints", |_| build(workspace, tier))?;
-    if is_whole {
-        summary.check("format of Go", golang::check_format(workspace));
-    }
-    truth_table::clear(workspace);
-    summary.stage("Rust tests", |summary| {
-        rust::run(workspace, selection, summary)
-    });
-    match tier {
-        Tier::Quick => return Some(()),
-        Tier::Soak => return summary.stage("truth table", |_| truth_table::print(workspace)),
-        Tier::Default | Tier::Full => {}
-    }
-    summary.stage("Rust tests on PostgreSQL", |summary| {
-        rust::run_on_postgresql(workspace, selection, summary)
-    });
-    let journeys = summary.stage("list journeys", |summary| {
-        journeys::list(workspace, selection, summary)
-    })?;
-    if tier == Tier::Default && (journeys > 0 || is_whole) {
-        return summary.stage("Go tests and journeys", |summary| {
-            run_go_and_journeys(workspace, selection, summary)
-        });
-    }
-    summary.stage("Go tests", |summary| go::run(workspace, selection, summary));
-    if journeys == 0 && !is_whole {
-        return Some(());
-    }
-    let program = summary.stage("release build", |_| compile::release(workspace))?;
-    if is_whole {
-        summary.stage("size and packages", |summary| {
-            check_release(workspace, summary)
-        });
-    }
-    summary.stage("journeys", |summary| {
-        journeys::run(workspace, selection, Database::Sqlite, &program, summary)
-    });
-    summary.stage("journeys on PostgreSQL", |summary| {
-        journeys::run(workspace, selection, Database::Postgres, &program, summary)
-    })
 }
 
 /// The tools are downloaded and built meanwhile, because cargo leaves a core idle now and then.
@@ -166,6 +289,7 @@ fn run_go_and_journeys(
     summary: &mut Summary,
 ) -> anyhow::Result<()> {
     let program = workspace.target().join("debug/quorate");
+    journeys::list(workspace, selection, Database::Sqlite, summary)?;
     let mut of_go = Summary::default();
     let ended = thread::scope(|threads| {
         let go = threads.spawn(|| go::run(workspace, selection, &mut of_go));
@@ -196,7 +320,7 @@ fn check_release(workspace: &Workspace, summary: &mut Summary) -> anyhow::Result
 
 #[cfg(test)]
 mod tests {
-    use super::{Database, Outcome, Selection, TestResult, Tier};
+    use super::{Database, Outcome, TestResult, Tier, parse};
 
     #[test]
     fn second_pass_counts_only_its_own_tests() {
@@ -216,13 +340,27 @@ mod tests {
     #[test]
     fn takes_one_tier_and_one_filter() {
         let parse = |words: &[&'static str]| {
-            let selection = Selection::parse(words).ok();
-            selection.map(|selection| (selection.tier, selection.filter))
+            let selection = parse(words).ok();
+            selection.map(|(selection, _)| (selection.tier, selection.filter))
         };
         assert_eq!(parse(&[]), Some((Tier::Default, None)));
         assert_eq!(parse(&["lag", "--quick"]), Some((Tier::Quick, Some("lag"))));
         assert_eq!(parse(&["--full", "--soak"]), None);
         assert_eq!(parse(&["lag", "quorum"]), None);
         assert_eq!(parse(&["--all"]), None);
+    }
+
+    #[test]
+    fn only_the_full_tier_has_parts() -> anyhow::Result<()> {
+        let (selection, parts) = parse(&["--full", "plans", "etcd", "truth"])?;
+        let names: Vec<&str> = parts.iter().map(|part| part.name).collect();
+        assert_eq!(
+            (selection.filter, names),
+            (Some("etcd"), vec!["plans", "truth"])
+        );
+        let (selection, parts) = parse(&["--soak", "truth"])?;
+        assert_eq!((selection.filter, parts.len()), (Some("truth"), 0));
+        assert!(selection.seed.is_some());
+        Ok(())
     }
 }

@@ -14,7 +14,7 @@ type chance struct{ *rand.Rand }
 // newChance prints its seed, and takes it from QUORATE_TEST_SEED if that is set.
 func newChance(t *testing.T) chance {
 	t.Helper()
-	seed := rand.Uint64()
+	seed := uint64(1)
 	if text := os.Getenv("QUORATE_TEST_SEED"); text != "" {
 		var err error
 		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {

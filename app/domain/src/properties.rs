@@ -2,20 +2,19 @@
 //! model knows only sets of names, which nodes are up, and what a majority is.
 #![allow(clippy::expect_used)]
 
-use std::{
-    collections::BTreeSet,
-    hash::{BuildHasher as _, RandomState},
-};
+use std::collections::BTreeSet;
 
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 
-use crate::rules::{
-    planning::change::{PreviewBasis, preview},
-    preflight,
-    view::render,
+use crate::{
+    rules::{
+        planning::change::{PreviewBasis, preview},
+        preflight,
+        view::render,
+    },
+    test_cluster::TestCluster,
+    types::{Action, Answer, ClusterView, LeaderStatus, Level, MemberId, Role, Term},
 };
-use crate::test_cluster::TestCluster;
-use crate::types::{Action, Answer, ClusterView, LeaderStatus, Level, MemberId, Role, Term};
 
 mod bad_day;
 mod retention;
@@ -217,7 +216,7 @@ fn has_majority(answering: &BTreeSet<String>, voters: &BTreeSet<String>) -> bool
     answering.intersection(voters).count() * 2 > voters.len()
 }
 
-/// The quick and the default tier try a fifth of the cases. They are other ones in each run.
+/// The quick and the default tier try a fifth of the cases.
 fn cases(all: u32) -> u32 {
     match std::env::var("NEXTEST_PROFILE").as_deref() {
         Ok("quick" | "main") => all / 5,
@@ -225,23 +224,12 @@ fn cases(all: u32) -> u32 {
     }
 }
 
-/// Prints its seed, like `quorate_test_support::seed`. That crate would make these tests wait for
-/// most of the workspace to compile.
-fn seeded_configuration() -> ProptestConfig {
-    let seed = std::env::var("QUORATE_TEST_SEED").map_or_else(
-        |_| RandomState::new().hash_one(()),
-        |text| text.parse().expect("a number"),
-    );
-    eprintln!("To repeat this test, set QUORATE_TEST_SEED={seed}");
-    ProptestConfig {
-        rng_seed: RngSeed::Fixed(seed),
-        failure_persistence: None,
-        ..ProptestConfig::with_cases(cases(500))
-    }
+fn configuration() -> ProptestConfig {
+    ProptestConfig::with_cases(cases(500))
 }
 
 proptest! {
-    #![proptest_config(seeded_configuration())]
+    #![proptest_config(configuration())]
 
     #[test]
     fn permitted_changes_keep_an_answering_majority(world in world()) {

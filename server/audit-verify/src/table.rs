@@ -146,9 +146,7 @@ pub fn original(cell: &str) -> &str {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use std::hash::{BuildHasher as _, RandomState};
-
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
     use quorate_domain::{
         audit::{Actor, Assurance, AuthMethod, EntryKind, Origin, Source},
         permission::{AccessRole, Grant},
@@ -304,24 +302,7 @@ mod tests {
         }
     }
 
-    /// Prints its seed, like `quorate_test_support::seed`. That crate would make these tests wait for
-    /// most of the workspace to compile.
-    fn seeded_configuration() -> ProptestConfig {
-        let seed = std::env::var("QUORATE_TEST_SEED").map_or_else(
-            |_| RandomState::new().hash_one(()),
-            |text| text.parse().unwrap(),
-        );
-        eprintln!("To repeat this test, set QUORATE_TEST_SEED={seed}");
-        ProptestConfig {
-            rng_seed: RngSeed::Fixed(seed),
-            failure_persistence: None,
-            ..ProptestConfig::default()
-        }
-    }
-
     proptest! {
-        #![proptest_config(seeded_configuration())]
-
         #[test]
         fn arbitrary_text_round_trips_through_csv(payload in "[-=+@'\"\t,;a-z\r\n ]{0,12}") {
             check(&payload);

@@ -30,16 +30,20 @@ pub mod stored;
 pub mod tools;
 pub mod wait;
 
-use std::{env, sync::OnceLock};
+use std::env;
 
-/// The seed of a random test: `QUORATE_TEST_SEED`, or else a random one. Prints it, so that a
-/// failure can be repeated. All calls in a process return the same value.
+use sha2::{Digest as _, Sha256};
+
+/// The seed of a random test: `QUORATE_TEST_SEED`, or else a fixed one. That follows from the name of the test, so
+/// that similar tests try different cases.
 pub fn seed() -> u64 {
-    static SEED: OnceLock<u64> = OnceLock::new();
-    let seed = *SEED.get_or_init(|| match env::var("QUORATE_TEST_SEED") {
+    let seed = match env::var("QUORATE_TEST_SEED") {
         Ok(text) => text.parse().expect("QUORATE_TEST_SEED must be a number"),
-        Err(_) => rand::random(),
-    });
+        Err(_) => {
+            let hash = Sha256::digest(env::var("NEXTEST_TEST_NAME").unwrap_or_default());
+            u64::from_be_bytes(*hash.first_chunk().unwrap())
+        }
+    };
     eprintln!("To repeat this test, set QUORATE_TEST_SEED={seed}");
     seed
 }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
 use super::{
-    Selection, Tier,
+    Selection, Tier, seeds,
     summary::{Outcome, Summary, TestResult},
 };
 use crate::{golang, step, workspace::Workspace};
@@ -22,6 +22,7 @@ pub fn run(
     for module in golang::MODULES {
         step::log(&format!("testing {module}"));
         let mut go = golang::go(workspace, module);
+        seeds::select(&mut go, selection.seed);
         // Without a count, Go reports an earlier result and runs nothing.
         go.args(["test", "-json", "-count=1", "-vet=all", "-timeout=8m"])
             .args((selection.tier == Tier::Default).then_some("-short"))

@@ -43,18 +43,23 @@ fn select(command: &mut Command, selection: Selection, database: Database) {
 pub fn list(
     workspace: &Workspace,
     selection: Selection,
+    database: Database,
     summary: &mut Summary,
 ) -> anyhow::Result<usize> {
     let names = |selection: Option<Selection>| {
         let mut command = playwright(workspace, &workspace.program());
         command.args(["--list", "--reporter=json"]);
         if let Some(selection) = selection {
-            select(&mut command, selection, Database::Sqlite);
+            select(&mut command, selection, database);
         }
         let listed = results(&serde_json::from_str(&step::read(&mut command)?)?, "");
         anyhow::Ok(Vec::from_iter(listed.into_iter().map(|result| result.name)))
     };
     let selected = names(Some(selection))?;
+    ensure!(
+        selection.filter.is_some() || !selected.is_empty(),
+        "there are no journeys"
+    );
     for name in names(None)?.into_iter().filter(|it| !selected.contains(it)) {
         summary.add(TestResult::new(name, Outcome::NotSelected));
     }
@@ -77,9 +82,10 @@ pub fn run(
     let ended = step::run_quietly(command.env("PLAYWRIGHT_JSON_OUTPUT_FILE", &report));
     let report = fs::read(report).context("Playwright wrote no report")?;
     let results = results(&serde_json::from_slice(&report)?, "");
-    // A filter may select none of the main journeys.
-    let may_be_empty = database == Database::Postgres && selection.filter.is_some();
-    ensure!(may_be_empty || !results.is_empty(), "no journey ran");
+    ensure!(
+        selection.filter.is_some() || !results.is_empty(),
+        "no journey ran"
+    );
     for result in results.into_iter().filter_map(|it| database.count(it)) {
         summary.add(result);
     }

@@ -3,12 +3,13 @@
 
 use std::{collections::HashMap, fs, process::Command, thread};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
 use super::{
     Database, Selection, Tier,
     needs::{self, Need},
+    seeds,
     summary::{Outcome, Summary, TestResult},
 };
 use crate::{bundle::BuildProfile, site, step, toolchain, workspace::Workspace};
@@ -22,22 +23,40 @@ const PRODUCT: &[&str] = &[
 /// Together with the others, its dependencies would get more features and be compiled a second time.
 const XTASK: &[&str] = &["--package=xtask"];
 /// The quick tier builds only its own test programs. The fixtures have no unit tests.
-const QUICK_TARGETS: [&str; 5] = [
+const QUICK_TARGETS: [&str; 6] = [
     "--lib",
     "--test=scenarios",
     "--test=offline",
     "--test=plans",
     "--exclude=quorate-test-support",
+    "--exclude=quorate-test-console",
 ];
+/// What the default tier adds. Only `--full` and `--soak` build the other test programs.
+const DEFAULT_TARGETS: [&str; 6] = [
+    "--test=cluster",
+    "--test=console",
+    "--test=contract",
+    "--test=database",
+    "--test=real",
+    "--test=receivers",
+];
+/// The tests that keep a core busy. They run before all others, because they would cause elections in real
+/// clusters.
+const COMPUTING: &str = "kind(lib) | binary(=plans) | test(mutated::) \
+    | test(/^(backups::under_load|load|password_guessing|refusals)::/)";
 /// `.config/nextest.toml` says how many slots each test takes.
 const SLOTS_PER_CORE: usize = 5;
 
-/// The sets of packages that cargo builds together.
-fn package_sets(tier: Tier) -> &'static [&'static [&'static str]] {
-    match tier {
-        Tier::Quick | Tier::Soak => &[PRODUCT],
-        Tier::Default | Tier::Full => &[XTASK, PRODUCT],
-    }
+/// One run of cargo-nextest.
+#[derive(Clone, Copy)]
+struct Pass<'a> {
+    selection: Selection<'a>,
+    packages: &'a [&'a str],
+    database: Database,
+    /// A filterset. The profile and the user's filter select among these tests.
+    tests: &'a str,
+    /// Whether soak tests run: a value of `--run-ignored`.
+    run_ignored: &'a str,
 }
 
 /// Compiles the tests and the programs that they start.
@@ -45,27 +64,43 @@ fn package_sets(tier: Tier) -> &'static [&'static [&'static str]] {
 /// # Errors
 /// If the code does not compile, or a lint fails.
 pub fn build(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
-    package_sets(tier).iter().try_for_each(|packages| {
-        let mut cargo = toolchain::cargo();
-        cargo.args(["test", "--no-run"]).args(*packages);
-        step::run_quietly(select_targets(workspace, tier, &mut cargo))
-    })
+    let build = |action: &[&str], tier, packages| {
+        step::run_quietly(select_targets(
+            workspace,
+            tier,
+            packages,
+            toolchain::cargo().args(action),
+        ))
+    };
+    if matches!(tier, Tier::Default | Tier::Full) {
+        build(&["test", "--no-run"], tier, XTASK)?;
+    }
+    build(&["test", "--no-run"], tier, PRODUCT)?;
+    if tier == Tier::Default {
+        // Tests start the examples. `cargo test` builds them only if no target is named.
+        build(&["build", "--examples"], Tier::Full, PRODUCT)?;
+    }
+    Ok(())
 }
 
 fn select_targets<'a>(
     workspace: &Workspace,
     tier: Tier,
+    packages: &[&str],
     command: &'a mut Command,
 ) -> &'a mut Command {
-    toolchain::lint_while_compiling(command);
+    toolchain::lint_while_compiling(command.args(packages));
     // The quick tier does not build the site. When it appears later, the new variable makes cargo
     // embed it.
     let site = site::folder(workspace, BuildProfile::Test);
     if site.exists() {
         command.env("QUORATE_SITE", site);
     }
-    if tier == Tier::Quick {
+    if packages == PRODUCT && tier <= Tier::Default {
         command.args(QUICK_TARGETS);
+    }
+    if packages == PRODUCT && tier == Tier::Default {
+        command.args(DEFAULT_TARGETS);
     }
     if tier == Tier::Soak {
         // The exhaustive check of plans renders millions of views.
@@ -85,41 +120,92 @@ fn profile(tier: Tier, database: Database) -> &'static str {
     }
 }
 
-fn nextest(
-    workspace: &Workspace,
-    selection: Selection,
-    database: Database,
-    packages: &[&str],
-    action: &str,
-) -> Command {
-    let mut command = toolchain::builder(workspace.tools().join("cargo-nextest"));
-    let profile = profile(selection.tier, database);
-    command.args(["nextest", action, "--profile", profile]);
-    database.select(&mut command);
-    select_targets(workspace, selection.tier, &mut command)
-        .arg("--cargo-quiet")
-        .args(packages)
-        .args(selection.filter);
-    if selection.tier == Tier::Soak {
-        command.args(["--run-ignored", "only"]);
-    }
-    command
-}
-
-/// Runs the selected tests, and counts all that were built.
+/// Runs the selected tests of a filterset, and counts all that were built.
 ///
 /// # Errors
 /// If cargo-nextest fails.
 pub fn run(
     workspace: &Workspace,
     selection: Selection,
+    tests: &str,
     summary: &mut Summary,
 ) -> anyhow::Result<()> {
+    let is_soak = selection.tier == Tier::Soak;
+    let computing = Pass {
+        tests: &format!("({tests}) & ({COMPUTING})"),
+        // Property tests and mutations explore with the new seed too.
+        run_ignored: if is_soak { "all" } else { "default" },
+        ..Pass::new(selection)
+    };
+    let waiting = Pass {
+        tests: &format!("({tests}) - ({COMPUTING})"),
+        run_ignored: if is_soak { "only" } else { "default" },
+        ..Pass::new(selection)
+    };
     let mut ended = Ok(());
-    for packages in package_sets(selection.tier) {
-        ended = run_packages(workspace, selection, Database::Sqlite, packages, summary).and(ended);
+    for pass in [computing, waiting] {
+        ended = pass.run(workspace, |result| summary.add(result)).and(ended);
+    }
+    if selection.tier == Tier::Full && selection.seed.is_none() {
+        for regression in seeds::regressions(workspace)? {
+            ended = run_regression(workspace, selection, tests, &regression, summary).and(ended);
+        }
     }
     ended
+}
+
+/// Runs nothing if its test is not among `tests`.
+fn run_regression(
+    workspace: &Workspace,
+    mut selection: Selection,
+    tests: &str,
+    regression: &seeds::Regression,
+    summary: &mut Summary,
+) -> anyhow::Result<()> {
+    let seeds::Regression { seed, test } = regression;
+    selection.seed = Some(*seed);
+    let pass = Pass {
+        tests: &format!("({tests}) & test(={test})"),
+        run_ignored: "all",
+        ..Pass::new(selection)
+    };
+    pass.run(workspace, |mut result| {
+        if result.outcome != Outcome::NotSelected {
+            result.name.push_str(&format!(" (seed {seed})"));
+            summary.add(result);
+        }
+    })
+}
+
+/// # Errors
+/// If a seed belongs to no test, for example after a test was renamed.
+pub fn check_seeds(workspace: &Workspace, selection: Selection) -> anyhow::Result<()> {
+    let mut list = Pass::new(selection).nextest(workspace, "list");
+    let list: Value = serde_json::from_str(&step::read(list.arg("--message-format=json"))?)?;
+    let programs = list["rust-suites"]
+        .as_object()
+        .context("no list of tests")?;
+    for seeds::Regression { test, .. } in seeds::regressions(workspace)? {
+        let exists = programs
+            .values()
+            .any(|program| program["testcases"].get(&test).is_some());
+        ensure!(exists, "{}: there is no test {test}", seeds::FILE);
+    }
+    Ok(())
+}
+
+/// # Errors
+/// If cargo-nextest fails.
+pub fn run_xtask(
+    workspace: &Workspace,
+    selection: Selection,
+    summary: &mut Summary,
+) -> anyhow::Result<()> {
+    let pass = Pass {
+        packages: XTASK,
+        ..Pass::new(selection)
+    };
+    pass.run(workspace, |result| summary.add(result))
 }
 
 /// Runs the selected tests that are for both databases a second time.
@@ -131,41 +217,62 @@ pub fn run_on_postgresql(
     selection: Selection,
     summary: &mut Summary,
 ) -> anyhow::Result<()> {
-    run_packages(workspace, selection, Database::Postgres, PRODUCT, summary)
+    let pass = Pass {
+        database: Database::Postgres,
+        ..Pass::new(selection)
+    };
+    pass.run(workspace, |result| summary.add(result))
 }
 
-fn run_packages(
-    workspace: &Workspace,
-    selection: Selection,
-    database: Database,
-    packages: &[&str],
-    summary: &mut Summary,
-) -> anyhow::Result<()> {
-    let mut list = nextest(workspace, selection, database, packages, "list");
-    let list = step::read(list.arg("--message-format=json"))?;
-    let unmet = needs::unmet();
-    // cargo-nextest ignores `CARGO_TARGET_DIR` for its reports.
-    let report = workspace.path(&format!(
-        "target/nextest/{}/junit.xml",
-        profile(selection.tier, database)
-    ));
-    let _ = fs::remove_file(&report);
-    let slots = SLOTS_PER_CORE * thread::available_parallelism().map_or(1, usize::from);
-    let mut command = nextest(workspace, selection, database, packages, "run");
-    command
-        .args(["--retries=0", "--no-tests=pass"])
-        .arg(format!("--test-threads={slots}"))
-        .arg("--");
-    for (module, _) in &unmet {
-        command.args(["--skip", &format!("{module}::")]);
+impl<'a> Pass<'a> {
+    const fn new(selection: Selection<'a>) -> Self {
+        Self {
+            selection,
+            packages: PRODUCT,
+            database: Database::Sqlite,
+            tests: "all()",
+            run_ignored: "default",
+        }
     }
-    let ended = step::run_quietly(&mut command);
-    let report = fs::read_to_string(report).context("cargo-nextest wrote no report")?;
-    let results = results(&serde_json::from_str(&list)?, &report, &unmet)?;
-    for result in results.into_iter().filter_map(|it| database.count(it)) {
-        summary.add(result);
+
+    fn nextest(self, workspace: &Workspace, action: &str) -> Command {
+        let Selection { tier, filter, seed } = self.selection;
+        let mut command = toolchain::builder(workspace.tools().join("cargo-nextest"));
+        command.args(["nextest", action, "--profile", profile(tier, self.database)]);
+        self.database.select(&mut command);
+        seeds::select(&mut command, seed);
+        select_targets(workspace, tier, self.packages, &mut command)
+            .args(["--cargo-quiet", "--filterset", self.tests])
+            .args(["--run-ignored", self.run_ignored])
+            .args(filter);
+        command
     }
-    ended
+
+    fn run(self, workspace: &Workspace, count: impl FnMut(TestResult)) -> anyhow::Result<()> {
+        let list = step::read(self.nextest(workspace, "list").arg("--message-format=json"))?;
+        let unmet = needs::unmet();
+        // cargo-nextest ignores `CARGO_TARGET_DIR` for its reports.
+        let profile = profile(self.selection.tier, self.database);
+        let report = workspace.path(&format!("target/nextest/{profile}/junit.xml"));
+        let _ = fs::remove_file(&report);
+        let slots = SLOTS_PER_CORE * thread::available_parallelism().map_or(1, usize::from);
+        let mut command = self.nextest(workspace, "run");
+        command
+            .args(["--retries=0", "--no-tests=pass"])
+            .arg(format!("--test-threads={slots}"))
+            .arg("--");
+        for (module, _) in &unmet {
+            command.args(["--skip", &format!("{module}::")]);
+        }
+        let ended = step::run_quietly(&mut command);
+        let report = fs::read_to_string(report).context("cargo-nextest wrote no report")?;
+        let results = results(&serde_json::from_str(&list)?, &report, &unmet)?;
+        results
+            .into_iter()
+            .filter_map(|result| self.database.count(result))
+            .for_each(count);
+        ended
+    }
 }
 
 /// One result for each listed test. A selected test that is not in the report has failed.

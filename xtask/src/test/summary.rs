@@ -2,6 +2,7 @@
 
 use std::{
     cmp::Reverse,
+    collections::BTreeSet,
     io::Write as _,
     process::ExitCode,
     time::{Duration, Instant},
@@ -47,8 +48,13 @@ impl TestResult {
 #[derive(Default)]
 pub struct Summary {
     results: Vec<TestResult>,
-    /// The name, the elapsed seconds and the processor's seconds.
-    stages: Vec<(&'static str, u64, u64)>,
+    stages: Vec<Stage>,
+}
+
+struct Stage {
+    name: String,
+    seconds: u64,
+    processor_seconds: u64,
 }
 
 impl Summary {
@@ -58,6 +64,18 @@ impl Summary {
 
     pub fn add_all(&mut self, other: Self) {
         self.results.extend(other.results);
+        self.stages.extend(other.stages);
+    }
+
+    pub fn prefix_stages(&mut self, prefix: &str) {
+        for stage in &mut self.stages {
+            stage.name = format!("{prefix}: {}", stage.name);
+        }
+    }
+
+    pub fn seconds_without(&self, name: &str) -> u64 {
+        let others = self.stages.iter().filter(|stage| stage.name != name);
+        others.map(|stage| stage.seconds).sum()
     }
 
     /// Counts a check as one test.
@@ -86,9 +104,11 @@ impl Summary {
         let (start, processor) = (Instant::now(), step::processor_seconds());
         let failures = self.count(Outcome::Failed);
         let result = run(self);
-        let processor = step::processor_seconds() - processor;
-        self.stages
-            .push((name, start.elapsed().as_secs(), processor));
+        self.stages.push(Stage {
+            name: name.to_owned(),
+            seconds: start.elapsed().as_secs(),
+            processor_seconds: step::processor_seconds() - processor,
+        });
         match &result {
             Err(error) if self.count(Outcome::Failed) == failures => self.fail(name, error),
             Err(error) => step::log(&format!("{name}: {error:#}")),
@@ -97,14 +117,44 @@ impl Summary {
         result.ok()
     }
 
-    fn count(&self, outcome: Outcome) -> usize {
+    pub fn count(&self, outcome: Outcome) -> usize {
         let results = self.results.iter();
         results.filter(|result| result.outcome == outcome).count()
     }
 
+    pub fn failures(&self) -> impl Iterator<Item = &str> {
+        let failed = self
+            .results
+            .iter()
+            .filter(|result| result.outcome == Outcome::Failed);
+        failed.map(|result| result.name.as_str())
+    }
+
+    /// Tests that could not run, each with what it needs.
+    pub fn unmet_needs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.results
+            .iter()
+            .filter_map(|result| match result.outcome {
+                Outcome::Lacks(need) => Some((result.name.as_str(), need)),
+                _ => None,
+            })
+    }
+
+    /// The number of tests that no stage has selected.
+    fn not_selected(&self) -> usize {
+        let names = |is_selected: bool| -> BTreeSet<&String> {
+            self.results
+                .iter()
+                .filter(|result| (result.outcome != Outcome::NotSelected) == is_selected)
+                .map(|result| &result.name)
+                .collect()
+        };
+        names(false).difference(&names(true)).count()
+    }
+
     fn totals(&self) -> String {
         let (passed, failed) = (self.count(Outcome::Passed), self.count(Outcome::Failed));
-        let skipped = self.results.len() - passed - failed;
+        let skipped = self.not_selected() + self.unmet_needs().count();
         format!("{passed} passed, {failed} failed, {skipped} skipped")
     }
 
@@ -115,21 +165,15 @@ impl Summary {
     /// Prints the times and what failed or was skipped. The last line is `N passed, N failed, N skipped`.
     pub fn finish(mut self) -> ExitCode {
         self.print_times();
-        for result in &self.results {
-            if let Outcome::Lacks(need) = result.outcome {
-                eprintln!("skipped, needs {need}: {}", result.name);
-            }
+        for (name, need) in self.unmet_needs() {
+            eprintln!("skipped, needs {need}: {name}");
         }
-        let not_selected = self.count(Outcome::NotSelected);
+        let not_selected = self.not_selected();
         if not_selected > 0 {
-            eprintln!("skipped, not in this tier or filter: {not_selected} tests");
+            eprintln!("skipped, not in this tier, part or filter: {not_selected} tests");
         }
-        for result in self
-            .results
-            .iter()
-            .filter(|it| it.outcome == Outcome::Failed)
-        {
-            eprintln!("FAILED: {}", result.name);
+        for name in self.failures() {
+            eprintln!("FAILED: {name}");
         }
         if self.count(Outcome::Passed) + self.count(Outcome::Failed) == 0 {
             eprintln!("No test ran. Try another filter or tier.");
@@ -151,16 +195,22 @@ impl Summary {
             eprintln!("{:>5} s  {}", result.time.as_secs(), result.name);
         }
         let minutes = |seconds: u64| format!("{}:{:02}", seconds / 60, seconds % 60);
-        let stages = self.stages.iter();
-        let total = stages.clone().fold(("total", 0, 0), |sum, stage| {
-            (sum.0, sum.1 + stage.1, sum.2 + stage.2)
-        });
-        eprintln!("\n{:<28} {:>7} {:>9}", "stage", "minutes", "processor");
-        for &(name, elapsed, processor) in stages.chain([&total]) {
+        let total = Stage {
+            name: "total".to_owned(),
+            seconds: self.stages.iter().map(|stage| stage.seconds).sum(),
+            processor_seconds: self
+                .stages
+                .iter()
+                .map(|stage| stage.processor_seconds)
+                .sum(),
+        };
+        eprintln!("\n{:<36} {:>7} {:>9}", "stage", "minutes", "processor");
+        for stage in self.stages.iter().chain([&total]) {
             eprintln!(
-                "{name:<28} {:>7} {:>9}",
-                minutes(elapsed),
-                minutes(processor)
+                "{:<36} {:>7} {:>9}",
+                stage.name,
+                minutes(stage.seconds),
+                minutes(stage.processor_seconds)
             );
         }
         eprintln!();
@@ -191,6 +241,16 @@ mod tests {
         });
         assert_eq!(summary.totals(), "1 passed, 1 failed, 0 skipped");
         assert!(!summary.is_success());
+    }
+
+    #[test]
+    fn test_of_another_stage_is_not_skipped() {
+        let mut summary = Summary::default();
+        for name in ["elects", "watches", "watches"] {
+            summary.add(TestResult::new(name, Outcome::NotSelected));
+        }
+        summary.add(TestResult::new("elects", Outcome::Passed));
+        assert_eq!(summary.totals(), "1 passed, 0 failed, 1 skipped");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 
-use super::{name, permitted, seeded_configuration};
+use super::{configuration, name, permitted};
 use crate::rules::{planning::change::prepare, preflight};
 use crate::test_cluster::TestCluster;
 use crate::types::{
@@ -282,7 +282,7 @@ fn contradiction(day: &Day, view: &ClusterView, action: &Action) -> Option<&'sta
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: super::cases(3_000), ..seeded_configuration() })]
+    #![proptest_config(ProptestConfig { cases: super::cases(3_000), ..configuration() })]
 
     #[test]
     fn no_allowed_action_contradicts_a_fault(day in day()) {

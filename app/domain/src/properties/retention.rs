@@ -11,7 +11,7 @@ use proptest::{
     test_runner::{TestCaseResult, TestRunner},
 };
 
-use super::seeded_configuration;
+use super::configuration;
 use crate::rules::snapshots::{PastSnapshot, continued_history, expired};
 use crate::types::{KeepRule, SnapshotOrigin, Timestamp};
 
@@ -310,7 +310,7 @@ fn retention_keeps_what_the_model_requires() {
     let reached = RefCell::new(BTreeMap::<&str, u32>::new());
     let mut runner = TestRunner::new(ProptestConfig {
         cases: 350,
-        ..seeded_configuration()
+        ..configuration()
     });
     let result = runner.run(&(place(), life()), |(place, life)| {
         let mut world = World::default();

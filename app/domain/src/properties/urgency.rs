@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::{World, name, seeded_configuration, world};
+use super::{World, configuration, name, world};
 use crate::rules::{
     urgency::{Banner, cluster_severity, notices},
     view::render,
@@ -60,7 +60,7 @@ fn staged(world: &World, work: &Work) -> (ClusterView, Option<Action>) {
 }
 
 proptest! {
-    #![proptest_config(seeded_configuration())]
+    #![proptest_config(configuration())]
 
     #[test]
     fn banner_has_the_most_urgent_subject(world in world(), work in work()) {

@@ -197,5 +197,6 @@ mod full {
 #[test]
 #[ignore = "soak"]
 fn soak_policies_keep_their_promises_for_many_years() {
-    check(3..23, 365);
+    let seed = std::env::var("QUORATE_TEST_SEED").map_or(3, |text| text.parse().unwrap());
+    check(seed..seed.saturating_add(20), 365);
 }

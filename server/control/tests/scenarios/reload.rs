@@ -112,12 +112,12 @@ async fn open_work_keeps_its_cluster() {
 
 #[tokio::test]
 async fn change_and_removal_never_both_succeed() {
-    for _ in 0..5 {
+    for pause_ms in [0, 2, 5, 10, 20, 30] {
         let test = Reloading::start().await;
         let (fixture, action) = (&test.fixture, promote("n4"));
         fixture.cluster.next_change(Fault::Held);
         let request = fixture.decided(&fixture.ada, &action).await;
-        let pause = std::time::Duration::from_millis(rand::random_range(0..30));
+        let pause = std::time::Duration::from_millis(pause_ms);
         let (change, removal) = tokio::join!(fixture.submit(&action, &request), async {
             tokio::time::sleep(pause).await;
             test.reload(|it| it.clusters.clear()).await

@@ -14,7 +14,7 @@ use serde_json::Value;
 const AGENT_TOKEN: &str = "a-token-for-tests";
 
 /// Runs Schemathesis, and fails with its report if it finds anything.
-async fn run_schemathesis(program: &Program) {
+async fn run_schemathesis(program: &Program, seed: u64) {
     let installed = tools::path("schemathesis");
     let files = tools::root().join("server/tests/full/api_fuzzing");
     let api = format!("{}/api/v1", program.address);
@@ -24,6 +24,7 @@ async fn run_schemathesis(program: &Program) {
         .arg("--config-file")
         .arg(files.join("schemathesis.toml"))
         .args(["run", &format!("{api}/openapi.json"), "--url", &api])
+        .arg(format!("--seed={seed}"))
         .current_dir(program.dir.path())
         .env("PYTHONPATH", &installed)
         .env("PYTHONDONTWRITEBYTECODE", "1")
@@ -56,6 +57,16 @@ async fn generated_changes(program: &Program) -> Vec<Value> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn schemathesis_finds_no_failures() {
+    fuzz(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "soak"]
+async fn soak_schemathesis_finds_no_failures() {
+    fuzz(quorate_test_support::seed()).await;
+}
+
+async fn fuzz(seed: u64) {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("token"), AGENT_TOKEN).unwrap();
     let options = Options {
@@ -78,7 +89,7 @@ async fn schemathesis_finds_no_failures() {
     let is_whole = |view: &Value| view["quorum"]["tolerates"] == 1;
     program.wait_for_view("real", "all voters", is_whole).await;
 
-    run_schemathesis(&program).await;
+    run_schemathesis(&program, seed).await;
 
     let changes = generated_changes(&program).await;
     let succeeded = changes.iter().filter(|it| it["state"] == "succeeded");

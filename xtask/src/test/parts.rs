@@ -1,0 +1,105 @@
+//! The parts of the full tier. Each takes about 20 minutes or less on two cores, after the build.
+
+/// Tests that run together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Suite {
+    Format,
+    /// Each saved seed belongs to a test.
+    Seeds,
+    /// The unit tests of xtask.
+    Xtask,
+    /// The Rust tests in this filterset of cargo-nextest.
+    Rust(&'static str),
+    /// The Rust tests that are in no filterset of any part, so that none is left out.
+    OtherRust,
+    RustOnPostgresql,
+    Go,
+    Journeys,
+    JourneysOnPostgresql,
+    /// The sizes, contents and installation of the packages.
+    Packages,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct Part {
+    pub name: &'static str,
+    pub suites: &'static [Suite],
+}
+
+/// CONTRIBUTING.md describes them.
+pub const PARTS: &[Part] = &[
+    Part {
+        name: "core",
+        suites: &[Suite::Format, Suite::Seeds, Suite::Xtask, Suite::OtherRust],
+    },
+    Part {
+        name: "drivers",
+        suites: &[
+            Suite::Rust("package(=quorate-drivers) & binary(/^(contract|full)$/)"),
+            Suite::Go,
+        ],
+    },
+    Part {
+        name: "truth",
+        suites: &[Suite::Rust("binary(=real) & test(/^truth::/)")],
+    },
+    Part {
+        name: "incidents",
+        suites: &[Suite::Rust(
+            "binary_id(=quorate::full) - test(/^(api_fuzzing|chart|maintenance)::/)",
+        )],
+    },
+    Part {
+        name: "plans",
+        suites: &[Suite::Rust(
+            "binary(/^(real|full)$/) & test(/^(maintenance|night|plans|policies|reload)::/)",
+        )],
+    },
+    Part {
+        name: "recovery",
+        suites: &[Suite::Rust("binary(=real) & test(/^recovery::/)")],
+    },
+    Part {
+        name: "postgresql",
+        suites: &[
+            Suite::Rust("binary(=real) & test(/^failover::/)"),
+            Suite::RustOnPostgresql,
+            Suite::JourneysOnPostgresql,
+        ],
+    },
+    Part {
+        name: "browser",
+        suites: &[Suite::Journeys],
+    },
+    Part {
+        name: "packages",
+        suites: &[
+            Suite::Rust("binary(=full) & test(/^chart::/)"),
+            Suite::Packages,
+        ],
+    },
+];
+
+/// The filterset of [`Suite::OtherRust`].
+pub fn other_rust_tests() -> String {
+    let mut rest = "all()".to_owned();
+    for suite in PARTS.iter().flat_map(|part| part.suites) {
+        if let Suite::Rust(tests) = suite {
+            rest.push_str(&format!(" - ({tests})"));
+        }
+    }
+    rest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PARTS;
+
+    #[test]
+    fn guide_describes_each_part() {
+        let guide = include_str!("../../../CONTRIBUTING.md");
+        for part in PARTS {
+            assert!(guide.contains(&format!("| `{}` |", part.name)), "{part:?}");
+        }
+    }
+}
