@@ -17,6 +17,7 @@ use quorate_domain::{
     permission::{AccessRole, Grant},
 };
 use quorate_simulated::Cluster;
+use quorate_test_support::wait;
 use reqwest::{Client, ClientBuilder, Method, RequestBuilder, Response, redirect};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -102,7 +103,7 @@ impl Running {
 
     async fn until_agreed(&self) {
         let actor = self.control.access.command_line_operator();
-        until("the first poll", async || {
+        wait::until("the first poll", wait::DEFAULT, async || {
             let view = self.control.monitor.view(&actor, CLUSTER).await.unwrap();
             view.leader.member.is_some()
         })
@@ -123,7 +124,7 @@ impl Running {
         self.stop().await;
         let lock = std::fs::File::open(data.path().join("data/quorate.lock"));
         let lock = lock.unwrap();
-        until("the data directory is free", async || {
+        wait::until("the data directory is free", wait::DEFAULT, async || {
             lock.try_lock().is_ok()
         })
         .await;
@@ -214,18 +215,6 @@ pub fn cookie(response: &Response) -> String {
 pub async fn json(response: Response) -> Value {
     let text = response.text().await.unwrap();
     serde_json::from_str(&text).unwrap_or_else(|_| panic!("not JSON: {text}"))
-}
-
-/// Waits until `holds` returns true.
-pub async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !holds().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TIMEOUT, waiting)
-        .await
-        .unwrap_or_else(|_| panic!("never: {what}"));
 }
 
 /// One server-sent event.

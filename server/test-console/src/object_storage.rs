@@ -5,10 +5,10 @@ use std::{fs, path::Path, process::Command};
 use quorate_audit_verify::note::{Note, SigningKey};
 use quorate_domain::selector::ClusterSelector;
 use quorate_object_storage::{Digest, Manifest, Storage, StorageSettings};
-use quorate_test_support::{ports, process::Process, tools};
+use quorate_test_support::{ports, process::Process, tools, wait};
 use tempfile::TempDir;
 
-use crate::console::{client, watching::until};
+use crate::console::client;
 
 const BUCKET: &str = "backups";
 /// Each part has a port for HTTP and one for gRPC.
@@ -75,7 +75,7 @@ impl ObjectStorage {
         }
         self.process.start(&arguments);
         let bucket = format!("http://127.0.0.1:{}/buckets/{BUCKET}/", self.ports[4]);
-        until("the bucket exists", 60, async || {
+        wait::for_some("the bucket exists", 60, async || {
             let created = client().post(&bucket).send().await.ok()?;
             [201, 409]
                 .contains(&created.status().as_u16())
@@ -83,7 +83,7 @@ impl ObjectStorage {
         })
         .await;
         let bucket = format!("http://127.0.0.1:{}/{BUCKET}", self.ports[6]);
-        until("S3 checks credentials", 60, async || {
+        wait::for_some("S3 checks credentials", 60, async || {
             let denied = client().get(&bucket).send().await.ok()?;
             (denied.status() == 403).then_some(())
         })

@@ -5,11 +5,11 @@ use std::{
     process::{Command, Output, Stdio},
 };
 
-use quorate_test_support::process::Process;
+use quorate_test_support::{process::Process, wait};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::console::{self, watching::until};
+use crate::console;
 
 pub struct Program {
     process: Process,
@@ -118,7 +118,7 @@ impl Program {
         let _ = std::fs::remove_file(&address);
         let arguments = ["serve", "--config", &self.path("quorate.toml")].map(str::to_owned);
         self.process.start(&arguments);
-        self.address = until("quorate serve listens", 60, async || {
+        self.address = wait::for_some("quorate serve listens", 60, async || {
             let text = std::fs::read_to_string(&address).ok()?;
             let address = text.trim().trim_end_matches('/').to_owned();
             let ready = self.http.get(format!("{address}/healthz")).send().await;
@@ -151,7 +151,7 @@ impl Program {
         let before = reloads();
         std::fs::write(self.path(file), credential).unwrap();
         let is_reloaded = async || (reloads() > before).then_some(());
-        until("the file is read again", 60, is_reloaded).await;
+        wait::for_some("the file is read again", 60, is_reloaded).await;
         // The next poll to end may have begun before.
         let mut view = self.wait_for_view(cluster, "a view", |_| true).await;
         for _ in 0..2 {

@@ -3,15 +3,11 @@
 
 pub mod calls;
 
-use std::{
-    fs,
-    path::PathBuf,
-    time::{Duration, Instant},
-};
+use std::{fs, path::PathBuf, time::Duration};
 
 use serde_json::{Value, json};
 
-use crate::{ports, process::Process, tools};
+use crate::{ports, process::Process, tools, wait};
 
 /// Has all permissions, for this local agent only.
 const MANAGEMENT_TOKEN: &str = "0f2c41d7-6a0e-4c39-8a5f-3d1b7c9e2a46";
@@ -52,19 +48,15 @@ impl Agent {
     /// Starts it with its existing data and waits until it leads and accepts writes.
     pub async fn restart(&mut self) {
         self.process.start(&self.arguments);
-        let start = Instant::now();
-        loop {
+        let limit = wait::seconds(120).every_ms(100);
+        wait::for_ok("Consul leads", limit, async || {
             let written = self.try_put("v1/kv/started", &json!("yes")).await;
             if written.is_some_and(|(status, response)| status == 200 && response == true) {
-                return;
+                return Ok(());
             }
-            let log = self.process.log();
-            assert!(
-                start.elapsed() < Duration::from_secs(120),
-                "Consul does not lead: {log}"
-            );
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+            Err(self.process.log())
+        })
+        .await;
     }
 
     pub fn kill(&mut self) {

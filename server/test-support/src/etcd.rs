@@ -12,13 +12,13 @@ mod version;
 use std::{
     net::TcpListener,
     path::{Path, PathBuf},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use serde_json::json;
 
-use crate::ports;
 pub use crate::{link::Cut, process::Process};
+use crate::{ports, wait};
 pub use grpc::with_grpc;
 pub use partition::NetworkPartition;
 use partition::PeerProxy;
@@ -345,17 +345,11 @@ impl Cluster {
 
     /// Polls a condition every 50 ms and fails the test after `seconds`.
     pub async fn until(&self, what: &str, seconds: u64, holds: impl AsyncFn(&Self) -> bool) {
-        let start = Instant::now();
-        while !holds(self).await {
-            if start.elapsed() >= Duration::from_secs(seconds) {
-                let logs: Vec<String> = self
-                    .nodes
-                    .iter()
-                    .map(|node| tail(&node.process.log()))
-                    .collect();
-                panic!("timed out: {what}\n{}", logs.join("\n---\n"));
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
+        let poll = async || holds(self).await.then_some(()).ok_or(());
+        if wait::try_for_ok(what, seconds, poll).await.is_err() {
+            let logs = self.nodes.iter().map(|node| tail(&node.process.log()));
+            let logs: Vec<String> = logs.collect();
+            panic!("timed out: {what}\n{}", logs.join("\n---\n"));
         }
     }
 

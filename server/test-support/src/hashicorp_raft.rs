@@ -13,7 +13,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::{ports, process, tools};
+use crate::{ports, process, tools, wait};
 
 pub const TOKEN: &str = "a-token-for-tests";
 pub const READ_TOKEN: &str = "a-token-to-look";
@@ -96,14 +96,10 @@ impl Nodes {
 
     pub fn restart(&mut self, id: &str, port: u16) {
         // A killed process may hold its port and files a moment longer.
-        let started = (0..50).any(|_| {
-            let started = self.run(id, port, false);
-            if !started {
-                std::thread::sleep(std::time::Duration::from_millis(200));
-            }
-            started
+        let what = format!("{id} starts again");
+        wait::blocking_until(&what, wait::seconds(60).every_ms(200), || {
+            self.run(id, port, false)
         });
-        assert!(started, "{id} did not start again");
     }
 
     /// The data folder of a node.

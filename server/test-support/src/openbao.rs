@@ -9,13 +9,13 @@ mod recovery;
 
 use std::{
     path::{Path, PathBuf},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use serde_json::json;
 
 pub use crate::link::Cut;
-use crate::tools;
+use crate::{tools, wait};
 pub use calls::Load;
 pub use node::{Node, Seal};
 pub use partition::NetworkPartition;
@@ -357,14 +357,7 @@ impl Cluster {
 
     /// Polls a condition every 50 ms and fails the test after `seconds`.
     pub async fn until(&self, what: &str, seconds: u64, holds: impl AsyncFn(&Self) -> bool) {
-        let start = Instant::now();
-        while !holds(self).await {
-            assert!(
-                start.elapsed() < Duration::from_secs(seconds),
-                "timed out: {what}"
-            );
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        wait::until(what, seconds, async || holds(self).await).await;
     }
 }
 

@@ -3,12 +3,7 @@
 pub mod driving;
 pub mod processes;
 
-use std::{
-    collections::BTreeMap,
-    future::Future,
-    path::PathBuf,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, future::Future, path::PathBuf, time::Duration};
 
 use openraft::BasicNode;
 use quorate_agent_openraft::{
@@ -19,7 +14,7 @@ use quorate_demo::node::{Node, NodeError, NodeOptions};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::ports;
+use crate::{ports, wait};
 
 pub const TOKEN: &str = "a-token-for-tests";
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -29,21 +24,6 @@ pub struct Cluster {
     pub cluster_id: String,
     pub nodes: BTreeMap<u64, Node>,
     pub http: reqwest::Client,
-}
-
-/// Polls until there is a result.
-pub async fn eventually<T, F: Future<Output = Option<T>>>(
-    what: &str,
-    mut poll: impl FnMut() -> F,
-) -> T {
-    let end = Instant::now() + TIMEOUT;
-    loop {
-        if let Some(found) = poll().await {
-            return found;
-        }
-        assert!(Instant::now() < end, "timed out waiting for: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
 }
 
 impl Cluster {
@@ -104,7 +84,7 @@ impl Cluster {
     /// Restarts a node with its data. Its files are released a moment after it stopped.
     pub async fn restart(&mut self, id: u64) {
         let options = self.options(id, false);
-        let node = eventually("the node starts again", || async {
+        let node = wait::for_some("the node starts again", wait::DEFAULT, async || {
             Node::start(&options).await.ok()
         })
         .await;
@@ -121,7 +101,7 @@ impl Cluster {
 
     /// The node with recent quorum evidence that a majority reports as leader.
     pub async fn leader(&self) -> u64 {
-        eventually("a leader", || async {
+        wait::for_some("a leader", wait::DEFAULT, async || {
             for id in self.nodes.keys() {
                 let view = self.view(*id).await;
                 let fresh = view.quorum_evidence_ms.is_some_and(|age| age < 500);
@@ -230,16 +210,15 @@ async fn carried_out<F: Future<Output = Result<Receipt, Refusal>>>(
         "not-leader",
         "no-quorum",
     ];
-    let end = Instant::now() + TIMEOUT;
-    loop {
+    let limit = wait::within(TIMEOUT);
+    wait::for_ok("the change is accepted", limit, async || {
         match ask().await {
-            Ok(receipt) => return receipt,
-            Err(refusal) if TEMPORARY.contains(&refusal.code) && Instant::now() < end => {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
+            Ok(receipt) => Ok(receipt),
+            Err(refusal) if TEMPORARY.contains(&refusal.code) => Err(format!("{refusal:?}")),
             Err(refusal) => panic!("refused: {refusal:?}"),
         }
-    }
+    })
+    .await
 }
 
 fn reqwest_client() -> reqwest::Client {

@@ -20,13 +20,14 @@ use std::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicUsize, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, Login, Secret};
 use tokio::task::JoinHandle;
 
+use crate::wait;
 use certificates::{Authority, ClientIdentity};
 use routes::{Access, Controller};
 use server::Server;
@@ -283,11 +284,8 @@ impl StandIn {
 
     /// Waits until `holds` is true.
     pub async fn until(&self, what: &str, holds: impl Fn(&State) -> bool) {
-        let start = Instant::now();
-        while !holds(&self.simulation.state()) {
-            assert!(start.elapsed() < Duration::from_secs(20), "never: {what}");
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        let poll = async || holds(&self.simulation.state());
+        wait::until(what, wait::seconds(20).every_ms(5), poll).await;
     }
 }
 

@@ -7,10 +7,12 @@ use std::{
     process::{Child, Command, Stdio},
     sync::mpsc,
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use rustix::process::{Pid, Signal, kill_process};
+
+use crate::wait;
 
 /// A command whose process the kernel kills when the test ends, even if the test is killed. Start it
 /// with [`spawn`].
@@ -107,15 +109,9 @@ impl Process {
     /// are stopped.
     pub fn freeze(&self) {
         self.signal(Signal::STOP);
-        let start = Instant::now();
-        while !self.is_stopped() {
-            assert!(
-                start.elapsed() < Duration::from_secs(5),
-                "{} does not freeze",
-                self.log.display()
-            );
-            thread::yield_now();
-        }
+        let what = format!("{} freezes", self.log.display());
+        let limit = wait::seconds(5).every(Duration::from_micros(10));
+        wait::blocking_until(&what, limit, || self.is_stopped());
     }
 
     fn is_stopped(&self) -> bool {
@@ -143,10 +139,8 @@ impl Process {
     pub async fn stop(&mut self) {
         self.thaw();
         self.signal(Signal::TERM);
-        let start = Instant::now();
-        while self.runs() && start.elapsed() < Duration::from_secs(10) {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        let has_exited = async || (!self.runs()).then_some(()).ok_or(());
+        let _ = wait::try_for_ok("it exits", wait::seconds(10).every_ms(20), has_exited).await;
         self.kill();
     }
 

@@ -1,7 +1,8 @@
 //! `quorate ctl activity`.
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{Running, until};
+use quorate_test_console::console::Running;
+use quorate_test_support::wait;
 
 use crate::ctl::Ctl;
 
@@ -9,14 +10,14 @@ use crate::ctl::Ctl;
 async fn ctl_lists_activity_with_date_and_seconds() {
     let console = Running::start().await;
     let ctl = Ctl::new(&console, AccessRole::Viewer).await;
-    until("the first leader is listed", async || {
+    wait::until("the first leader is listed", wait::DEFAULT, async || {
         let table = ctl.expect(0, "activity").await;
         table.contains("Quorate found n1 as leader of sim")
     })
     .await;
     console.cluster.elect("n2");
     let title = "n2 became leader of sim";
-    until("the election is listed", async || {
+    wait::until("the election is listed", wait::DEFAULT, async || {
         ctl.json("show sim").await;
         ctl.expect(0, "activity sim --since 1h")
             .await

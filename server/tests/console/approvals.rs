@@ -5,7 +5,8 @@ use std::process::{Command, Output};
 use quorate_domain::{
     action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
 };
-use quorate_test_console::console::{Form as _, Running, json, until};
+use quorate_test_console::console::{Form as _, Running, json};
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 const HOUR_MS: u64 = 3_600_000;
@@ -52,7 +53,7 @@ async fn request_promotion(console: &Running, token: &str) -> String {
 }
 
 async fn ended(console: &Running, token: &str, id: &str) -> Value {
-    until("the change's end", async || {
+    wait::until("the change's end", wait::DEFAULT, async || {
         let change = get(console, token, &format!("/changes/{id}")).await;
         change["ended_at"].is_string()
     })

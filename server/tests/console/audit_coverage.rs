@@ -2,6 +2,7 @@
 
 use quorate_domain::{audit::Filter, permission::AccessRole, policy::PolicyMode};
 use quorate_test_console::console::{CLUSTER, Running};
+use quorate_test_support::wait;
 
 use crate::{
     examples::{self, ExistingIds},
@@ -92,7 +93,7 @@ async fn every_changing_route_writes_an_audit_entry() {
 /// Waits until no change runs: its outcome belongs to the previous request.
 async fn settled(console: &Running) {
     let actor = console.control.access.command_line_operator();
-    quorate_test_console::console::until("the change's end", async || {
+    wait::until("the change's end", wait::DEFAULT, async || {
         console.control.changes.running(&actor) == 0
     })
     .await;

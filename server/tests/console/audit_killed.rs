@@ -12,7 +12,8 @@ use std::{
 
 use quorate_control::Control;
 use quorate_domain::audit::Filter;
-use quorate_test_console::console::{client, until};
+use quorate_test_console::console::client;
+use quorate_test_support::wait;
 use serde_json::json;
 
 /// Less than one user's share of downloads: the last one may still hold its slot.
@@ -40,7 +41,7 @@ impl Served {
             .stdin(Stdio::null());
         let served = Self(command.spawn().unwrap());
         let mut base = String::new();
-        until("the console is ready", async || {
+        wait::until("the console is ready", wait::DEFAULT, async || {
             base = std::fs::read_to_string(&address).unwrap_or_default();
             let ready = client().get(format!("{base}readyz")).send().await;
             ready.is_ok_and(|answer| answer.status() == 200)
@@ -112,7 +113,7 @@ async fn kill_while_entries_are_written(rounds: u64) {
                 })
             })
             .collect();
-        until("some were acknowledged", async || {
+        wait::until("some were acknowledged", wait::DEFAULT, async || {
             acknowledged.load(Ordering::SeqCst) >= before + 20 + 7 * (round % 5)
         })
         .await;

@@ -7,8 +7,8 @@ use quorate_audit_verify::{
     note::{Note, SigningKey, verifier_keys},
 };
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{Running, until};
-use quorate_test_support::pdf_text;
+use quorate_test_console::console::Running;
+use quorate_test_support::{pdf_text, wait};
 use serde_json::json;
 
 fn quorate(arguments: &[&str]) -> (Output, String) {
@@ -75,7 +75,7 @@ async fn auditor_verifies_bundle_with_public_key_only() {
     let actor = console.control.access.command_line_operator();
     let size = console.control.audit_log.size(&actor).await.unwrap();
     let mut checkpoint = String::new();
-    until("the export's record is signed", async || {
+    wait::until("the export's record is signed", wait::DEFAULT, async || {
         checkpoint = get("/api/v1/audit/checkpoint").await;
         checkpoint.contains(&format!("\n{size}\n"))
     })
@@ -261,7 +261,7 @@ async fn audit_page_shows_progress_of_external_copy() {
     .await;
     let cookie = console.session(AccessRole::Auditor).await;
     let shown = format!("{}: up to date", file.display());
-    until("the copy has caught up", async || {
+    wait::until("the copy has caught up", wait::DEFAULT, async || {
         let page = console.get("/audit").header("cookie", &cookie).send().await;
         let html = page.unwrap().text().await.unwrap();
         assert!(html.contains("Signed up to entry"), "{html}");

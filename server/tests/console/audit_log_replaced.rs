@@ -9,7 +9,8 @@ use std::{
 
 use quorate_control::{AuditSink, FileSink};
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{Form as _, Running, json, until};
+use quorate_test_console::console::{Form as _, Running, json};
+use quorate_test_support::wait;
 use serde_json::{Value, json as body};
 
 use crate::audit_coverage::fresh;
@@ -39,7 +40,7 @@ pub async fn change(console: &Running, token: &str) -> (u16, Value) {
     let change_body = fresh(console, CHANGES, "any").await;
     let (status, answer) = post(console, token, CHANGES, &change_body).await;
     let actor = console.control.access.command_line_operator();
-    until("the change has ended", async || {
+    wait::until("the change has ended", wait::DEFAULT, async || {
         console.control.changes.running(&actor) == 0
     })
     .await;
@@ -55,7 +56,7 @@ async fn log_status(console: &Running, token: &str) -> Value {
 }
 
 async fn signed(console: &Running, token: &str) -> u64 {
-    until("everything is signed", async || {
+    wait::until("everything is signed", wait::DEFAULT, async || {
         let now = log_status(console, token).await;
         now["signed"] == now["entries"]
     })
@@ -185,7 +186,7 @@ async fn with_history(copy: Option<&Path>) -> (Running, String, PathBuf, u64) {
     }
     let signed = signed(&console, &token).await;
     if let Some(copy) = copy {
-        until("the copy has it", async || {
+        wait::until("the copy has it", wait::DEFAULT, async || {
             let copied = std::fs::read_to_string(copy).unwrap_or_default();
             copied.contains(&format!("\n{signed}\n"))
         })
@@ -199,8 +200,9 @@ async fn check_attack(attack: Attack) {
     let file = elsewhere.path().join("checkpoints");
     for copy in [None, Some(file.as_path())] {
         let (console, token, older, lost) = with_history(copy).await;
-        until(
+        wait::until(
             "what was written ahead is in the log's own file",
+            wait::DEFAULT,
             async || {
                 let bytes = std::fs::read(log(&console)).unwrap();
                 String::from_utf8_lossy(&bytes).contains(&format!("\n{lost}\n"))
@@ -218,7 +220,7 @@ async fn check_attack(attack: Attack) {
         acknowledge(&console, &token).await;
         let signed = signed(&console, &token).await;
         if let Some(copy) = copy {
-            until("the copy goes on", async || {
+            wait::until("the copy goes on", wait::DEFAULT, async || {
                 let copied = std::fs::read_to_string(copy).unwrap();
                 copied.ends_with('\n') && copied.contains(&format!("\n{signed}\n"))
             })

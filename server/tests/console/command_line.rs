@@ -12,7 +12,8 @@ use std::{
 };
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{Form as _, Running, until};
+use quorate_test_console::console::{Form as _, Running};
+use quorate_test_support::wait;
 
 /// The owner of data directories that root uses.
 const OWNER: u32 = 4242;
@@ -300,14 +301,19 @@ async fn show_prints_next_steps_and_members_that_do_not_replicate() {
     ];
     console.cluster.kill("n2");
     console.cluster.partition(&["n4"]);
-    until("a dead voter and a learner that is cut off", async || {
-        let shown = stdout(&quorate(&["ctl", "show", "sim"], &environment));
-        let mut lines = shown.lines();
-        let cut_off = lines.any(|line| line.starts_with("n4") && line.contains("Not replicating"));
-        let steps =
-            "  1. Start n2 again.\n  2. If n2 does not come back, remove it.\n  3. Then add";
-        cut_off && shown.contains(steps)
-    })
+    wait::until(
+        "a dead voter and a learner that is cut off",
+        wait::DEFAULT,
+        async || {
+            let shown = stdout(&quorate(&["ctl", "show", "sim"], &environment));
+            let mut lines = shown.lines();
+            let cut_off =
+                lines.any(|line| line.starts_with("n4") && line.contains("Not replicating"));
+            let steps =
+                "  1. Start n2 again.\n  2. If n2 does not come back, remove it.\n  3. Then add";
+            cut_off && shown.contains(steps)
+        },
+    )
     .await;
 }
 

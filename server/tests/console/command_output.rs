@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{Running, until};
+use quorate_test_console::console::Running;
+use quorate_test_support::wait;
 
 use crate::ctl::{Ctl, exits_with};
 
@@ -35,10 +36,14 @@ fn cell<'a>(shown: &'a str, member: &str, heading: &str) -> Option<&'a str> {
 async fn show_has_versions_and_no_lag_of_dead_member() {
     let (console, ctl) = start().await;
     console.cluster.set_version("n3", "9.9.9");
-    until("n2 is in sync, and n3 has its version", async || {
-        let shown = ctl.expect(0, "show sim").await;
-        cell(&shown, "n2", "LAG") == Some("0") && cell(&shown, "n3", "VERSION") == Some("9.9.9")
-    })
+    wait::until(
+        "n2 is in sync, and n3 has its version",
+        wait::DEFAULT,
+        async || {
+            let shown = ctl.expect(0, "show sim").await;
+            cell(&shown, "n2", "LAG") == Some("0") && cell(&shown, "n3", "VERSION") == Some("9.9.9")
+        },
+    )
     .await;
     console.cluster.kill("n2");
     ctl.advised_commands("member-unreachable").await;

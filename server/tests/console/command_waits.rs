@@ -16,8 +16,8 @@ use axum::{
 };
 use quorate::configuration::Listen;
 use quorate_domain::{permission::AccessRole, problem::Problem};
-use quorate_test_console::console::{Running, until};
-use quorate_test_support::ports;
+use quorate_test_console::console::Running;
+use quorate_test_support::{ports, wait};
 use serde_json::json;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 
@@ -58,7 +58,7 @@ async fn change_and_watch_survive_a_restart() {
     let mut printed = BufReader::new(promote.stdout.take().unwrap());
     let mut notes = BufReader::new(promote.stderr.take().unwrap());
     let mut output = read_until(&mut printed, "  Running").await;
-    until("the change is sent", async || {
+    wait::until("the change is sent", wait::DEFAULT, async || {
         console.cluster.sent().len() == 1
     })
     .await;

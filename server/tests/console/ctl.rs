@@ -3,7 +3,8 @@
 use std::process::Stdio;
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{CLUSTER, Running, until};
+use quorate_test_console::console::{CLUSTER, Running};
+use quorate_test_support::wait;
 use serde_json::Value;
 use tokio::process::{Child, Command};
 
@@ -93,7 +94,10 @@ impl Ctl {
 
     /// The commands of the next steps of a finding, once it is open.
     pub async fn advised_commands(&self, code: &str) -> Vec<String> {
-        until(code, async || self.finding(code).await.is_some()).await;
+        wait::until(code, wait::DEFAULT, async || {
+            self.finding(code).await.is_some()
+        })
+        .await;
         let finding = self.finding(code).await.unwrap();
         let steps = finding["next_steps"].as_array().unwrap().iter();
         let commands = steps.filter_map(|it| it["command"].as_str());

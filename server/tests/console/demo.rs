@@ -268,13 +268,19 @@ async fn demo_replaces_member_with_shown_commands() {
     // A spare that runs would need no command.
     let (folder_of_requests, _) = demo.printed(".stop").rsplit_once('/').unwrap();
     paste(&format!("{folder_of_requests}/node-5.stop"));
-    console::until("the spare has stopped", async || !runs(&nodes[4][4])).await;
+    wait::until("the spare has stopped", wait::DEFAULT, async || {
+        !runs(&nodes[4][4])
+    })
+    .await;
 
     let goal = json!({ "goal": "replace", "member": "node-2", "with": [spare] });
     let pasted = Administrator::of(address, &data).run_plan(goal).await;
 
     assert_eq!(pasted[0], "start_node", "{pasted:?}");
-    console::until("node-2 has stopped", async || !runs(&nodes[1][4])).await;
+    wait::until("node-2 has stopped", wait::DEFAULT, async || {
+        !runs(&nodes[1][4])
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -302,7 +308,10 @@ async fn demo_has_zones_policy_and_stored_snapshot() {
     let snapshots = administrator.get("snapshots").await;
     assert_eq!(snapshots["items"].as_array().unwrap().len(), 1);
     let is_stored = || data.join("backups").read_dir().unwrap().next().is_some();
-    console::until("the storage has a copy", async || is_stored()).await;
+    wait::until("the storage has a copy", wait::DEFAULT, async || {
+        is_stored()
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

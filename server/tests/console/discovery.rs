@@ -3,12 +3,12 @@
 use std::{
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use quorate_demo::supervisor::{Demo, Options};
 use quorate_test_console::console;
-use quorate_test_support::relay::Relay;
+use quorate_test_support::{relay::Relay, wait};
 use serde_json::Value;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -41,12 +41,11 @@ impl Serving {
             process,
             address: String::new(),
         };
-        let end = Instant::now() + TIMEOUT;
-        while serving.address.is_empty() {
-            assert!(Instant::now() < end, "the console never listened");
-            tokio::time::sleep(Duration::from_millis(50)).await;
+        wait::until("the console listens", wait::within(TIMEOUT), async || {
             serving.address = std::fs::read_to_string(&noted).unwrap_or_default();
-        }
+            !serving.address.is_empty()
+        })
+        .await;
         serving
     }
 
@@ -54,8 +53,8 @@ impl Serving {
     async fn wait_for_all_members(&self, token: &str) {
         let url = format!("{}api/v1/clusters/real", self.address);
         let http = console::client();
-        let end = Instant::now() + TIMEOUT;
-        loop {
+        let limit = wait::within(TIMEOUT).every_ms(100);
+        wait::for_ok("three reachable members", limit, async || {
             let response = http.get(&url).bearer_auth(token).send().await;
             let view: Value = match response {
                 Ok(answer) => answer.json().await.unwrap_or_default(),
@@ -63,14 +62,11 @@ impl Serving {
             };
             let members = view["members"].as_array().cloned().unwrap_or_default();
             if members.len() == 3 && members.iter().all(|member| member["answering"] == true) {
-                return;
+                return Ok(());
             }
-            assert!(
-                Instant::now() < end,
-                "never saw three reachable members; {view}"
-            );
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+            Err(view.to_string())
+        })
+        .await;
     }
 
     fn stop(mut self) {

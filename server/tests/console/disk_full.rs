@@ -7,7 +7,8 @@ use std::{
 };
 
 use quorate_domain::{audit::Source, health::FindingCode, permission::AccessRole};
-use quorate_test_console::console::{Running, cookie, until};
+use quorate_test_console::console::{Running, cookie};
+use quorate_test_support::wait;
 
 use crate::audit_log_replaced::change;
 
@@ -117,7 +118,7 @@ mod needs_root {
         assert!(hint.contains("Free 24 MB"), "{hint}");
 
         std::fs::remove_file(filling).unwrap();
-        until("there is a reserve again", async || {
+        wait::until("there is a reserve again", wait::DEFAULT, async || {
             let problems = console.control.monitor.problems(&actor);
             problems.iter().all(|(_, it)| it.code != code)
         })

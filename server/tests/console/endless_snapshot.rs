@@ -9,8 +9,8 @@ use axum::{
 };
 use bytes::Bytes;
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{client, json as body_of, until};
-use quorate_test_support::etcd::with_grpc;
+use quorate_test_console::console::{client, json as body_of};
+use quorate_test_support::{etcd::with_grpc, wait};
 use serde_json::{Value, json};
 
 use crate::program::{ADMIN, Program, Site};
@@ -68,7 +68,7 @@ async fn take_snapshot(program: &Program, token: &str) -> String {
     let http = client();
     let url = format!("{}/api/v1/clusters/endless", program.address);
     let mut fingerprint = Value::Null;
-    until("the cluster has a leader", async || {
+    wait::until("the cluster has a leader", wait::DEFAULT, async || {
         let preview = http.post(format!("{url}/preview")).bearer_auth(token);
         let preview = preview
             .json(&json!({ "action": "snapshot" }))
@@ -107,7 +107,7 @@ async fn endless_snapshot_leaves_no_file() {
 
     let killed = site.start("true").await;
     take_snapshot(&killed, &token).await;
-    until("a part of it is here", async || {
+    wait::until("a part of it is here", wait::DEFAULT, async || {
         files(&snapshots).iter().any(|bytes| *bytes > 0)
     })
     .await;
@@ -118,7 +118,7 @@ async fn endless_snapshot_leaves_no_file() {
     assert_eq!(files(&snapshots), [0_u64; 0], "removed at start");
     let id = take_snapshot(&program, &token).await;
     let (http, mut change, mut most) = (client(), Value::Null, 0);
-    until("the end of the change", async || {
+    wait::until("the end of the change", wait::DEFAULT, async || {
         most = most.max(files(&snapshots).iter().sum());
         let answer = http.get(format!("{}/api/v1/changes/{id}", program.address));
         change = body_of(answer.bearer_auth(&token).send().await.unwrap()).await;

@@ -2,7 +2,8 @@
 
 use quorate_domain::permission::AccessRole;
 use quorate_simulated::Fault;
-use quorate_test_console::console::{Running, json, until};
+use quorate_test_console::console::{Running, json};
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 use crate::ctl::Ctl;
@@ -79,9 +80,12 @@ async fn slow_grant_is_delivered_to_a_retry() {
     for _ in 0..2 {
         assert!(ask("1s").await.unwrap().contains("still checking"));
     }
-    until("the transfer", async || !console.cluster.sent().is_empty()).await;
+    wait::until("the transfer", wait::DEFAULT, async || {
+        !console.cluster.sent().is_empty()
+    })
+    .await;
     console.cluster.carry_out();
-    until("the grant", async || {
+    wait::until("the grant", wait::DEFAULT, async || {
         let open = ctl.open_maintenance().await;
         open.iter().any(|it| it["state"] == "ending")
     })

@@ -8,6 +8,7 @@ use quorate_domain::{
     plan::{Goal, PlanRequest},
 };
 use quorate_test_console::console::{CLUSTER, Running};
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 /// The parts of a request.
@@ -59,7 +60,7 @@ impl ExistingIds {
             .submit(&actor, CLUSTER, &Action::Snapshot, &request)
             .await;
         let id = change.unwrap().id.0;
-        quorate_test_console::console::until("the snapshot", async || {
+        wait::until("the snapshot", wait::DEFAULT, async || {
             console
                 .control
                 .changes

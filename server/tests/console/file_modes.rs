@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{client, json as body_of, until};
+use quorate_test_console::console::{client, json as body_of};
+use quorate_test_support::wait;
 use serde_json::json;
 
 use crate::program::{ADMIN, Site};
@@ -31,10 +32,14 @@ async fn created_files_are_private_with_open_umask() {
         program.address,
         change["id"].as_str().unwrap()
     );
-    until("the snapshot and a copy of the checkpoint", async || {
-        let change = http.get(&change).bearer_auth(&token).send().await.unwrap();
-        body_of(change).await["state"] == "succeeded" && copy.exists()
-    })
+    wait::until(
+        "the snapshot and a copy of the checkpoint",
+        wait::DEFAULT,
+        async || {
+            let change = http.get(&change).bearer_auth(&token).send().await.unwrap();
+            body_of(change).await["state"] == "succeeded" && copy.exists()
+        },
+    )
     .await;
     let modes = site.modes();
     for (path, mode) in &modes {

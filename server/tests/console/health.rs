@@ -3,7 +3,8 @@
 use std::time::{Duration, Instant};
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{CLUSTER, Events, Running, until};
+use quorate_test_console::console::{CLUSTER, Events, Running};
+use quorate_test_support::wait;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unauthenticated_health_hides_cluster_details() {
@@ -46,7 +47,7 @@ async fn e3_metrics_with_token_include_visible_clusters() {
         request.await.unwrap().text().await.unwrap()
     };
     let mut text = String::new();
-    until("the first poll is counted", async || {
+    wait::until("the first poll is counted", wait::DEFAULT, async || {
         text = metrics().await;
         text.contains("quorate_cluster_verdict{")
     })

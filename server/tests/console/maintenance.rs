@@ -6,8 +6,8 @@ use std::{net::Ipv4Addr, time::Duration};
 use quorate::configuration::Listen;
 use quorate_domain::permission::AccessRole;
 use quorate_simulated::Cluster;
-use quorate_test_console::console::{Running, until};
-use quorate_test_support::ports;
+use quorate_test_console::console::Running;
+use quorate_test_support::{ports, wait};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::ctl::{Ctl, exits_with, printed_command};
@@ -19,7 +19,7 @@ async fn with_users(console: Running) -> (Running, Ctl, Ctl) {
 }
 
 async fn until_open(ctl: &Ctl, count: usize) {
-    until(&format!("{count} are open"), async || {
+    wait::until(&format!("{count} are open"), wait::DEFAULT, async || {
         ctl.open_maintenance().await.len() == count
     })
     .await;
@@ -140,7 +140,7 @@ async fn run_succeeds_if_restart_follows_lost_connection() {
     let run = ctl.spawn(&format!(
         "maintenance run sim n2 --reason x -- sh -c '{script}'"
     ));
-    until("the command has ended", async || {
+    wait::until("the command has ended", wait::DEFAULT, async || {
         let open = ctl.open_maintenance().await;
         open.iter().any(|it| it["state"] == "ending")
     })

@@ -4,8 +4,8 @@
 use std::{collections::BTreeSet, path::Path, process::Command};
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{Running, until};
-use quorate_test_support::tools;
+use quorate_test_console::console::Running;
+use quorate_test_support::{tools, wait};
 
 const ALERTS: &str = include_str!("../../../packaging/prometheus-alerts.yml");
 const DASHBOARD: &str = include_str!("../../../packaging/grafana-dashboard.json");
@@ -24,7 +24,7 @@ async fn alerts_and_dashboard_use_existing_metrics() {
     let console = Running::start().await;
     let token = console.token(AccessRole::Viewer).await;
     let mut missing = used.clone();
-    until("all metrics have a sample", async || {
+    wait::until("all metrics have a sample", wait::DEFAULT, async || {
         let response = console.get("/metrics").bearer_auth(&token).send().await;
         let text = response.unwrap().text().await.unwrap();
         let samples = text.lines().filter(|line| !line.starts_with('#'));

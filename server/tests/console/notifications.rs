@@ -12,8 +12,8 @@ use axum::{
     http::{StatusCode, Uri},
 };
 use quorate::{configuration::Configuration, console::notifications::receivers};
-use quorate_test_console::console::{CLUSTER, Running, client, json, until};
-use quorate_test_support::tools;
+use quorate_test_console::console::{CLUSTER, Running, client, json};
+use quorate_test_support::{tools, wait};
 use serde_json::Value;
 use url::Url;
 
@@ -105,7 +105,7 @@ async fn webhook_receives_issue_with_link_to_its_cluster() {
     let console = Running::with(|settings| settings.notify = vec![hook]).await;
     console.cluster.kill("n2");
     let mut issue = Value::Null;
-    until("the receiver is notified", async || {
+    wait::until("the receiver is notified", wait::DEFAULT, async || {
         let received = received.lock().unwrap();
         let issues = received
             .iter()
@@ -200,7 +200,7 @@ mod full {
             let notifications = &console.control.notifications;
             notifications.start_for_tests(receiver).await;
             console.cluster.kill("n2");
-            until("there is an alert", async || {
+            wait::until("there is an alert", wait::DEFAULT, async || {
                 !alertmanager.alerts("n2").await.is_empty()
             })
             .await;
@@ -209,7 +209,7 @@ mod full {
             assert_eq!(alerts[0]["alertname"], "member-unreachable");
             assert_eq!(alerts[0]["cluster"], CLUSTER);
             console.cluster.revive("n2");
-            until("the alert has ended", async || {
+            wait::until("the alert has ended", wait::DEFAULT, async || {
                 alertmanager.alerts("n2").await.is_empty()
             })
             .await;

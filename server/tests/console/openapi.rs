@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{Running, json, until};
+use quorate_test_console::console::{Running, json};
+use quorate_test_support::wait;
 use reqwest::{RequestBuilder, Response};
 use serde_json::Value;
 
@@ -194,7 +195,7 @@ async fn openapi_describes_every_view_field() {
     console.cluster.kill("n3");
     let token = console.token(AccessRole::Viewer).await;
     let mut view = Value::Null;
-    until("a finding with a next step", async || {
+    wait::until("a finding with a next step", wait::DEFAULT, async || {
         let request = console.get("/api/v1/clusters/sim").bearer_auth(&token);
         view = json(request.send().await.unwrap()).await;
         let mut findings = view["findings"].as_array().unwrap().iter();

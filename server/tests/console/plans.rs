@@ -5,7 +5,8 @@ use std::path::Path;
 use quorate_domain::{
     action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
 };
-use quorate_test_console::console::{Running, until};
+use quorate_test_console::console::Running;
+use quorate_test_support::wait;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
@@ -25,7 +26,10 @@ pub async fn newest(ctl: &Ctl) -> Value {
 
 /// Returns the ID of the newest plan once it has this state.
 pub async fn until_state(ctl: &Ctl, state: &str) -> String {
-    until(state, async || newest(ctl).await["state"] == state).await;
+    wait::until(state, wait::DEFAULT, async || {
+        newest(ctl).await["state"] == state
+    })
+    .await;
     newest(ctl).await["id"].as_str().unwrap().to_owned()
 }
 
@@ -167,7 +171,10 @@ mod full {
         until_state(&ctl, "waiting").await;
         let second = ctl.spawn(&resume);
         for done in 0..4 {
-            until("the next command", async || executed(&log).len() > done).await;
+            wait::until("the next command", wait::DEFAULT, async || {
+                executed(&log).len() > done
+            })
+            .await;
             console.cluster.restart(&executed(&log)[done]);
         }
         exits_with(0, resumed).await;

@@ -8,7 +8,8 @@ use quorate_domain::{
     policy::{Policy, PolicyMode},
     selector::ClusterSelector,
 };
-use quorate_test_console::console::{Running, until};
+use quorate_test_console::console::Running;
+use quorate_test_support::wait;
 use serde_json::Value;
 use tokio::process::Command;
 
@@ -49,13 +50,13 @@ fn voters(console: &Running) -> Vec<String> {
 
 async fn until_policy(ctl: &Ctl, state: &str) {
     let has_state = async || ctl.json("policy show sim").await["state"] == state;
-    until(state, has_state).await;
+    wait::until(state, wait::DEFAULT, has_state).await;
 }
 
 /// The command that begins with these words, once `policy-waits` advises it.
 async fn advised(ctl: &Ctl, words: &str) -> String {
     let mut found = None;
-    until(words, async || {
+    wait::until(words, wait::DEFAULT, async || {
         let finding = ctl.finding("policy-waits").await.unwrap_or_default();
         let steps = finding["next_steps"].as_array().into_iter().flatten();
         let mut commands = steps.filter_map(|it| it["command"].as_str());
@@ -178,7 +179,7 @@ async fn automatic_repair_is_notified_and_audited() {
         let first = entries.iter().find(|it| it["action"] == action);
         assert_eq!(first.unwrap()["actor"]["means"], "policy", "{action}");
     }
-    until("the receiver is notified", async || {
+    wait::until("the receiver is notified", wait::DEFAULT, async || {
         let received = received.lock().unwrap();
         let mut issues = received
             .iter()
@@ -197,14 +198,14 @@ async fn switch_blocks_repairs_across_a_restart() {
     // Another role, because the name of a token is unique.
     let ctl = Ctl::new(&console, AccessRole::Operator).await;
     console.cluster.kill("n3");
-    until("the leader has lost n3", async || {
+    wait::until("the leader has lost n3", wait::DEFAULT, async || {
         let view = ctl.json("show sim").await;
         let mut members = view["members"].as_array().unwrap().iter();
         members.any(|it| it["is_lost"] == true)
     })
     .await;
     let polls = console.cluster.poll_count();
-    until("a repair is overdue", async || {
+    wait::until("a repair is overdue", wait::DEFAULT, async || {
         console.cluster.poll_count() > polls + 4
     })
     .await;

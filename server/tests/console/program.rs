@@ -13,9 +13,8 @@ use quorate_domain::{
     permission::{AccessRole, Grant},
 };
 use quorate_drivers::Secret;
-use quorate_test_console::console::{
-    Form as _, client, client_builder, cookie, json as body_of, until,
-};
+use quorate_test_console::console::{Form as _, client, client_builder, cookie, json as body_of};
+use quorate_test_support::wait;
 use reqwest::{Client, Response, header::COOKIE};
 use serde_json::{Value, json};
 
@@ -97,7 +96,7 @@ impl Site {
             child: command.spawn().unwrap(),
             address: String::new(),
         };
-        until("the console is ready", async || {
+        wait::until("the console is ready", wait::DEFAULT, async || {
             if let Some(ended) = program.child.try_wait().unwrap() {
                 panic!("{ended}: {}", self.log());
             }

@@ -18,9 +18,10 @@ use quorate_domain::{
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
 use quorate_simulated::Cluster;
 use quorate_test_console::{
-    console::{Running, json as body_of, until},
+    console::{Running, json as body_of},
     object_storage::new_identity,
 };
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
@@ -146,7 +147,7 @@ impl Server {
         for member in ["n4", "n3", "n2", "n1"] {
             self.console.cluster.kill(member);
         }
-        until("no source is available", async || {
+        wait::until("no source is available", wait::DEFAULT, async || {
             let options = self.get("/clusters/sim/recovery").await;
             let mut sources = options["sources"].as_array().unwrap().iter();
             options["has_leader"] == false && sources.all(|it| it["is_available"] == false)
@@ -159,7 +160,7 @@ impl Server {
         let take = "snapshot sim --reason x --yes --wait";
         let change = self.admin.json(take).await;
         let id = change["id"].as_str().unwrap();
-        until("the snapshot is stored", async || {
+        wait::until("the snapshot is stored", wait::DEFAULT, async || {
             self.get(&format!("/snapshots/{id}")).await["copies"][0]["state"] == "stored"
         })
         .await;
@@ -286,7 +287,12 @@ async fn recovery_waits_for_step_up_and_approval() {
         .expect(0, &format!("plan approve {id} --reason x"))
         .await;
     let has_begun = async || server.newest_plan().await["state"] == "waiting";
-    until("the plan waits for the first command", has_begun).await;
+    wait::until(
+        "the plan waits for the first command",
+        wait::DEFAULT,
+        has_begun,
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -333,7 +339,7 @@ async fn upload_accepts_only_the_awaited_snapshot() {
         let mut steps = plan["steps"].as_array().unwrap().iter();
         steps.find(|it| it["task"]["step"] == "upload").unwrap()["state"].clone()
     };
-    until("the upload is due", async || {
+    wait::until("the upload is due", wait::DEFAULT, async || {
         upload_state().await == "current"
     })
     .await;
@@ -354,7 +360,10 @@ async fn upload_accepts_only_the_awaited_snapshot() {
         screen.contains("Uploading [") && screen.contains("B/s"),
         "{screen}"
     );
-    until("the plan goes on", async || upload_state().await == "done").await;
+    wait::until("the plan goes on", wait::DEFAULT, async || {
+        upload_state().await == "done"
+    })
+    .await;
 }
 
 mod full {

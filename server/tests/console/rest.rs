@@ -1,7 +1,8 @@
 //! REST: formats of lists and errors, and a change from preview to outcome.
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{Running, json, until};
+use quorate_test_console::console::{Running, json};
+use quorate_test_support::wait;
 use serde_json::{Value, json as body};
 
 struct Caller<'a> {
@@ -246,7 +247,7 @@ async fn change_runs_from_preview_to_audit_entry() {
         .await;
     assert_eq!((status, &repeated["id"]), (202, &accepted["id"]));
     let path = format!("/changes/{}", accepted["id"].as_str().unwrap());
-    until("the change's end", async || {
+    wait::until("the change's end", wait::DEFAULT, async || {
         admin.get(&path).await.1["state"] == "succeeded"
     })
     .await;
@@ -284,7 +285,7 @@ async fn rejects_stale_change_and_lists_differences() {
     let action = body!({"action": "promote", "member": "n4"});
     let (_, preview) = admin.post("/clusters/sim/preview", &action, None).await;
     console.cluster.elect("n2");
-    until("the new leader", async || {
+    wait::until("the new leader", wait::DEFAULT, async || {
         admin.get("/clusters/sim").await.1["leader"]["member"] == "n2"
     })
     .await;
@@ -328,13 +329,13 @@ async fn activity_is_sorted_paged_and_filtered() {
         assert_eq!(status, 200, "{list}");
         list
     };
-    until("the first leader is reported", async || {
+    wait::until("the first leader is reported", wait::DEFAULT, async || {
         activity("").await.to_string().contains("Quorate found n1")
     })
     .await;
     console.cluster.elect("n2");
     let mut first_page = Value::Null;
-    until("the election is reported", async || {
+    wait::until("the election is reported", wait::DEFAULT, async || {
         first_page = activity("").await;
         let mut events = first_page["items"].as_array().unwrap().iter();
         events.any(|event| event["title"] == "n2 became leader of sim")
@@ -416,7 +417,7 @@ async fn unknown_numbers_are_null_in_json() {
     let console = Running::start().await;
     console.cluster.kill("n3");
     let admin = Caller::new(&console, AccessRole::Viewer).await;
-    until("the silence", async || {
+    wait::until("the silence", wait::DEFAULT, async || {
         let (_, view) = admin.get("/clusters/sim").await;
         view["members"][2]["state"] == "unreachable"
     })

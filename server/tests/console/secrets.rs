@@ -8,6 +8,7 @@ use std::{
 
 use quorate_domain::permission::AccessRole;
 use quorate_test_console::console::{self, Form as _, Running, cookie};
+use quorate_test_support::wait;
 use serde_json::json;
 use tracing_subscriber::{EnvFilter, fmt::MakeWriter};
 
@@ -99,7 +100,7 @@ async fn secrets_never_appear_in_logs_or_responses() {
         .bearer_auth(&token);
     let accepted = console::json(request.json(&change_body).send().await.unwrap()).await;
     let path = format!("/api/v1/changes/{}", accepted["id"].as_str().unwrap());
-    console::until("the change's end", async || {
+    wait::until("the change's end", wait::DEFAULT, async || {
         let change = console.get(&path).bearer_auth(&token).send().await.unwrap();
         console::json(change).await["state"] == "succeeded"
     })

@@ -7,7 +7,8 @@ use quorate_domain::{
     permission::{AccessRole, Grant},
     timestamp::Timestamp,
 };
-use quorate_test_console::console::{Events, Form as _, Running, cookie, until};
+use quorate_test_console::console::{Events, Form as _, Running, cookie};
+use quorate_test_support::wait;
 use reqwest::{RequestBuilder, Response};
 
 const PASSWORD: &str = "correct-horse-battery-staple";
@@ -166,7 +167,7 @@ async fn session_ends_after_absolute_timeout() {
         Running::with(|settings| settings.session_absolute = Duration::from_secs(5)).await;
     let cookie = console.session(AccessRole::Viewer).await;
     assert!(is_signed_in(&console, &cookie).await);
-    until("the session's end", async || {
+    wait::until("the session's end", wait::DEFAULT, async || {
         !is_signed_in(&console, &cookie).await
     })
     .await;
@@ -363,7 +364,7 @@ async fn previous_session_id_gives_no_access() {
     for request in [with(console.get("/events?page=fleet")), password] {
         assert_no_access(request.send().await.unwrap()).await;
     }
-    until("the previous id is invalid", async || {
+    wait::until("the previous id is invalid", wait::DEFAULT, async || {
         let answer = page(&stolen).await;
         let over = answer.status() != 307;
         assert_no_access(answer).await;

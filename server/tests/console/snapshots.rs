@@ -5,9 +5,10 @@ use std::{path::Path, process::Command};
 use quorate::configuration::Configuration;
 use quorate_domain::permission::AccessRole;
 use quorate_test_console::{
-    console::{Form as _, Running, json, until},
+    console::{Form as _, Running, json},
     object_storage::store_snapshot,
 };
+use quorate_test_support::wait;
 
 const STORAGE: &str = "[[storage]]\nname = \"local\"\nurl = \"file:///srv/backups\"\n";
 const SCHEDULE: &str = "[[snapshots.schedules]]\nname = \"nightly\"\nclusters = [\"sim\"]\n\
@@ -136,7 +137,7 @@ async fn button_on_page_runs_schedule() {
     let button = button.header("cookie", cookie).form(&[("action", "run")]);
     assert_eq!(button.send().await.unwrap().status(), 303);
     let token = console.token(AccessRole::Viewer).await;
-    until("the snapshot is stored", async || {
+    wait::until("the snapshot is stored", wait::DEFAULT, async || {
         let snapshots = console.get("/api/v1/snapshots").bearer_auth(&token);
         let snapshots = json(snapshots.send().await.unwrap()).await;
         snapshots["items"][0]["copies"][0]["state"] == "stored"
@@ -234,7 +235,7 @@ async fn failed_restore_test_shows_in_rest_metrics_and_page() {
     let page = console.get("/snapshots").header("cookie", cookie).send();
     let page = page.await.unwrap().text().await.unwrap();
     assert!(page.contains("&lt;b&gt;No&lt;/b&gt; snapshot."), "{page}");
-    until("the metric shows the failure", async || {
+    wait::until("the metric shows the failure", wait::DEFAULT, async || {
         // It changes with the next poll.
         read("/api/v1/clusters/sim").await;
         let metrics = read("/metrics").await.text().await.unwrap();

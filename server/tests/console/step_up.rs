@@ -8,8 +8,11 @@ use quorate_domain::{
     audit::{Entry, Filter, Outcome},
     permission::AccessRole,
 };
-use quorate_test_console::console::{CLUSTER, Form as _, Running, cookie, json as body_of, until};
-use quorate_test_support::authenticator::{Answer, Authenticator, Said, text};
+use quorate_test_console::console::{CLUSTER, Form as _, Running, cookie, json as body_of};
+use quorate_test_support::{
+    authenticator::{Answer, Authenticator, Said, text},
+    wait,
+};
 use reqwest::Response;
 use serde_json::{Value, json};
 
@@ -180,7 +183,7 @@ async fn password_confirms_removal_and_rotates_session() {
     assert!(old == 303 || old == 307, "{old}");
     // The step-up request is finished for every user.
     assert_eq!(browser.get(&step_up_page).await.status(), 404);
-    until("the member is gone", async || {
+    wait::until("the member is gone", wait::DEFAULT, async || {
         let entries = audit_entries_of(&browser.console, "remove").await;
         entries
             .iter()

@@ -10,7 +10,8 @@ use quorate_domain::{
 };
 use quorate_drivers::Driver;
 use quorate_simulated::Cluster;
-use quorate_test_console::console::{Events, Running, cookie, json, until};
+use quorate_test_console::console::{Events, Running, cookie, json};
+use quorate_test_support::wait;
 use serde_json::Value;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -169,7 +170,7 @@ async fn fleet_page_receives_only_rows_that_change() {
     let named = named.map(|(number, it)| (format!("c{number:02}"), it.driver()));
     let console = console_with(named.collect()).await;
     let everyone = console.control.access.command_line_operator();
-    until("all clusters are healthy", async || {
+    wait::until("all clusters are healthy", wait::DEFAULT, async || {
         let fleet = console.control.monitor.fleet(&everyone);
         fleet.iter().all(|row| row.verdict == Verdict::Ok)
     })
@@ -233,11 +234,15 @@ async fn viewer_receives_only_clusters_of_their_role() {
         ("problem", &404.into())
     );
     hidden.kill("n3");
-    until("the other cluster has an issue", async || {
-        let fleet = console.control.monitor.fleet(&actor);
-        let found = fleet.iter().find(|row| row.name.as_str() == "green");
-        found.is_some_and(|row| row.verdict == Verdict::AtRisk)
-    })
+    wait::until(
+        "the other cluster has an issue",
+        wait::DEFAULT,
+        async || {
+            let fleet = console.control.monitor.fleet(&actor);
+            let found = fleet.iter().find(|row| row.name.as_str() == "green");
+            found.is_some_and(|row| row.verdict == Verdict::AtRisk)
+        },
+    )
     .await;
     // The next change that the viewer may see comes after it.
     console.cluster.kill("n2");
@@ -298,7 +303,7 @@ async fn one_viewer_cannot_take_all_streams() {
     let page = console.get("/events?page=fleet").header("cookie", &cookie);
     Events::of(page.send().await.unwrap());
     open.pop();
-    until("a stream is free", async || {
+    wait::until("a stream is free", wait::DEFAULT, async || {
         ask().send().await.unwrap().status() == 200
     })
     .await;

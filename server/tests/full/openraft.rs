@@ -7,8 +7,9 @@ use quorate_demo::supervisor::{Demo, NodeLine, Options};
 use quorate_domain::{cluster::Kind, permission::AccessRole};
 use quorate_test_console::console::{
     self,
-    watching::{Console, act, driver, member, rules, until},
+    watching::{Console, act, driver, member, rules},
 };
+use quorate_test_support::wait;
 use reqwest::Client;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -65,7 +66,7 @@ impl DemoSetup {
         let mut identity: Value = serde_json::from_slice(&fs::read(&record).unwrap()).unwrap();
         identity["address"] = json!(address.strip_prefix("http://"));
         fs::write(record, identity.to_string()).unwrap();
-        until("it answers elsewhere", 60, async || {
+        wait::for_some("it answers elsewhere", 60, async || {
             (self.line(id).url == address).then_some(())
         })
         .await;
@@ -92,7 +93,7 @@ impl DemoSetup {
 
     /// The status reported by the leader that has a quorum.
     async fn leader_status(&self) -> Value {
-        until("an agent that leads", 60, async || {
+        wait::for_some("an agent that leads", 60, async || {
             for line in self.demo.lines() {
                 let agent_status = self.agent_status(&line).await;
                 let leads = |agent_status: &Value| {
@@ -131,7 +132,7 @@ impl DemoSetup {
 
     /// Changes the cluster directly, without Quorate.
     async fn change_directly(&self, change: Value) {
-        until("the direct change is accepted", 60, async || {
+        wait::for_some("the direct change is accepted", 60, async || {
             let leader_status = self.leader_status().await;
             let leader = self.line(leader_status["member"].as_str().unwrap());
             let mut change = change.clone();
@@ -311,7 +312,7 @@ async fn report_a1_moved_voter_of_openraft_does_not_count() {
 
     // The demo restarts a removed node without data and under a new id.
     let start_empty = async |_: &str| {
-        let spare = until("a spare node", 60, async || {
+        let spare = wait::for_some("a spare node", 60, async || {
             setup.demo.lines().into_iter().find(|line| line.spare)
         });
         let spare = spare.await;

@@ -12,8 +12,8 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_drivers::{Connection, Secret, connect};
-use quorate_test_console::console::{Events, Running, until};
-use quorate_test_support::{etcd, openbao, openziti, raftadmin::Nodes};
+use quorate_test_console::console::{Events, Running};
+use quorate_test_support::{etcd, openbao, openziti, raftadmin::Nodes, wait};
 
 const DOCUMENTATION: &str = include_str!("../../../docs/operations.md");
 const MINUTE: Duration = Duration::from_secs(60);
@@ -155,7 +155,7 @@ async fn soak_polls_cost_what_the_documentation_says() {
         openbao,
     };
     // After the start, polls are frequent until each cluster has been judged.
-    until("polls are rare", async || {
+    wait::until("polls are rare", wait::DEFAULT, async || {
         let before = watched.requests().await;
         tokio::time::sleep(Duration::from_secs(5)).await;
         let after = watched.requests().await;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, connect};
-use quorate_test_console::console::watching::{Console, act, finding, member, rules, until};
-use quorate_test_support::raftadmin::Nodes;
+use quorate_test_console::console::watching::{Console, act, finding, member, rules};
+use quorate_test_support::{raftadmin::Nodes, wait};
 use serde_json::{Value, json};
 
 use crate::moved_voter;
@@ -30,7 +30,7 @@ fn has(rules: &[String], rule: &str) -> bool {
 /// Requests a change until the cluster shows it. On a busy machine leadership may move at any time; a
 /// rejected or lost request is then sent again.
 async fn done(console: &Console, action: &Value, holds: impl Fn(&Value) -> bool) {
-    until(&format!("{action}"), 120, async || {
+    wait::for_some(&format!("{action}"), 120, async || {
         let (status, answer) = console.submit(action).await;
         if status == 202 {
             console.end(answer["id"].as_str().unwrap()).await;
@@ -107,13 +107,13 @@ async fn raftadmin_changes_work_and_silent_failures_are_rejected() {
     }
     // If nothing was written since the start, the library writes no entry.
     nodes.load(200).await;
-    until("something is written", 60, async || {
+    wait::for_some("something is written", 60, async || {
         let words = nodes.raft_status("b").await;
         (words["applied_by_machine"].as_u64() > Some(0)).then_some(())
     })
     .await;
     nodes.load(0).await;
-    until("a snapshot is taken", 120, async || {
+    wait::for_some("a snapshot is taken", 120, async || {
         let (status, answer) = console.submit(&json!({ "action": "snapshot" })).await;
         if status != 202 {
             return None;

@@ -7,8 +7,7 @@ use quorate_domain::{
     activity::{ActivityItem, ActivityKind, rows},
     timestamp::Timestamp,
 };
-use quorate_test_console::console::watching::until;
-use quorate_test_support::etcd::Version;
+use quorate_test_support::{etcd::Version, wait};
 use serde_json::Value;
 
 use crate::plans::{
@@ -62,7 +61,7 @@ async fn activity_reconstructs_a_staged_night() {
     site.hooks.machines.start(&first).await;
     site.wait_until_healthy().await;
     let writes = site.client.count();
-    until("a write", 60, async || {
+    wait::for_some("a write", 60, async || {
         (site.client.count() > writes).then_some(())
     })
     .await;

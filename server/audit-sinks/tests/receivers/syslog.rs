@@ -19,10 +19,10 @@ use quorate_audit_verify::{
 };
 use quorate_control::Control;
 use quorate_domain::audit::Source;
-use quorate_test_support::{process, tools};
+use quorate_test_support::{process, tools, wait};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::{certificates::Authority, program::Program, until};
+use crate::{TIMEOUT_SECONDS, certificates::Authority, program::Program};
 
 struct Rsyslog {
     home: PathBuf,
@@ -62,7 +62,7 @@ impl Rsyslog {
             .arg(libraries.join("rsyslog"))
             .env("LD_LIBRARY_PATH", &libraries);
         let program = Program(process::spawn(command));
-        let port = until("rsyslog listens", || async {
+        let port = wait::for_some("rsyslog listens", TIMEOUT_SECONDS, async || {
             let text = std::fs::read_to_string(&port_file).ok()?;
             text.trim().parse().ok()
         })
@@ -123,7 +123,7 @@ async fn write_and_wait(control: &Control, folder: &Path, more: u32) {
     }
     let actor = control.access.command_line_operator();
     let size = control.audit_log.size(&actor).await.unwrap();
-    until("rsyslog has everything", || async {
+    wait::for_some("rsyslog has everything", TIMEOUT_SECONDS, async || {
         let found = gathered(folder);
         let newest = found.checkpoints.iter().map(|it| it.checkpoint.size).max();
         let entries = u64::try_from(found.entries.len()).unwrap();
@@ -201,7 +201,7 @@ async fn rsyslog_copy_verifies_log_and_reveals_truncation() {
     write_and_wait(&control, dir, 3).await;
     receiver.end();
     let actor = control.access.command_line_operator();
-    until("both copies fail", || async {
+    wait::for_some("both copies fail", TIMEOUT_SECONDS, async || {
         let entry = control
             .audit_log
             .append_benchmark_entry("nobody listens", Source::default());

@@ -9,8 +9,9 @@ use quorate_domain::{
     preflight::ReasonCode,
 };
 use quorate_simulated::{Cluster, Fault};
+use quorate_test_support::wait;
 
-use crate::fixture::{CLUSTER, Fixture, assert_ended, demote, person, promote, remove, until};
+use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, assert_ended, demote, person, promote, remove};
 
 /// Leadership moves between the poll and the request: the backend accepts the change but never
 /// applies it.
@@ -68,7 +69,7 @@ async fn accident_17_unconfirmed_promotion_ends_unknown() {
     let fixture = Fixture::small().await;
     fixture.cluster.apply_after(Duration::from_secs(3_600));
     let change = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap();
-    until("it waits", || async {
+    wait::for_some("it waits", WAIT_LIMIT, async || {
         let now = fixture
             .control
             .changes

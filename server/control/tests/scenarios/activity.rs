@@ -15,9 +15,10 @@ use quorate_domain::{
     selector::ClusterSelector,
 };
 use quorate_simulated::Cluster;
+use quorate_test_support::wait;
 
 use crate::{
-    fixture::{CLUSTER, Fixture, granted, promote, until},
+    fixture::{CLUSTER, Fixture, WAIT_LIMIT, granted, promote},
     maintenance::{end_at_once, grant, request},
     notifications::{Receiver, notify},
     plans,
@@ -40,7 +41,7 @@ async fn items(fixture: &Fixture, query: &ActivityQuery) -> Vec<ActivityItem> {
 
 /// Waits for the newest item whose title begins like this.
 async fn item(fixture: &Fixture, title: &str) -> ActivityItem {
-    until(title, || async {
+    wait::for_some(title, WAIT_LIMIT, async || {
         fixture
             .control
             .monitor

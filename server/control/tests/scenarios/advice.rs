@@ -16,10 +16,11 @@ use quorate_domain::{
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
 use quorate_simulated::Cluster;
+use quorate_test_support::wait;
 
 use crate::{
     audit_failures::fill_up,
-    fixture::{CLUSTER, Fixture, remove, settings_with, until},
+    fixture::{CLUSTER, Fixture, WAIT_LIMIT, remove, settings_with},
 };
 
 fn problem(fixture: &Fixture, code: FindingCode) -> Option<Finding> {
@@ -31,7 +32,7 @@ fn problem(fixture: &Fixture, code: FindingCode) -> Option<Finding> {
 /// Waits for the finding, and for a next step that contains `words`.
 async fn wait_for_advice(fixture: &Fixture, code: FindingCode, words: &str) {
     let what = format!("{} advises \"{words}\"", code.as_str());
-    until(&what, || async {
+    wait::for_some(&what, WAIT_LIMIT, async || {
         let steps = problem(fixture, code)?.next_steps;
         steps
             .iter()
@@ -43,7 +44,7 @@ async fn wait_for_advice(fixture: &Fixture, code: FindingCode, words: &str) {
 
 async fn is_settled(fixture: &Fixture, code: FindingCode) {
     let what = format!("{} is settled", code.as_str());
-    until(&what, || async {
+    wait::for_some(&what, WAIT_LIMIT, async || {
         problem(fixture, code).is_none().then_some(())
     })
     .await;

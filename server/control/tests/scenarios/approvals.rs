@@ -12,9 +12,10 @@ use quorate_domain::{
     selector::ClusterSelector,
 };
 use quorate_simulated::Cluster;
+use quorate_test_support::wait;
 
 use crate::fixture::{
-    CLUSTER, Fixture, assert_ended, granted, person, promote, settings, source, until,
+    CLUSTER, Fixture, WAIT_LIMIT, assert_ended, granted, person, promote, settings, source,
 };
 
 pub const HOUR_MS: u64 = 3_600_000;
@@ -38,7 +39,7 @@ pub async fn fixture(rule: Rule) -> Fixture {
 pub async fn start(directory: tempfile::TempDir, cluster: Cluster, rule: Rule) -> Fixture {
     // A late response must not look like a degraded cluster.
     cluster.status_timeout(Duration::from_millis(1_000));
-    let control = until("the console starts", || async {
+    let control = wait::for_some("the console starts", WAIT_LIMIT, async || {
         let mut settings = settings(directory.path(), &cluster);
         settings.approvals.rules = vec![rule.clone()];
         match Control::start(settings).await {

@@ -19,8 +19,9 @@ use quorate_domain::{
     audit::CopyStatus,
     health::{Finding, FindingCode, Severity},
 };
+use quorate_test_support::wait;
 
-use crate::fixture::{Fixture, source, until};
+use crate::fixture::{Fixture, WAIT_LIMIT, source};
 
 const TAKES: u8 = 0;
 const REFUSES: u8 = 1;
@@ -117,7 +118,7 @@ async fn recorded(fixture: &Fixture, action: &str) -> usize {
 async fn refusals(fixture: &Fixture, more: u8) {
     for number in 0..more {
         let peer = source(&format!("10.9.0.{number}"));
-        until("the log took it", || async {
+        wait::for_some("the log took it", WAIT_LIMIT, async || {
             let refused = fixture
                 .control
                 .access
@@ -129,7 +130,7 @@ async fn refusals(fixture: &Fixture, more: u8) {
 }
 
 async fn wait_until_synced(fixture: &Fixture) -> CopyStatus {
-    until("the copy has everything", || async {
+    wait::for_some("the copy has everything", WAIT_LIMIT, async || {
         let standing = fixture
             .control
             .audit_log
@@ -202,13 +203,13 @@ async fn hanging_copy_blocks_nothing_and_alarms_until_synced() {
         .await
         .unwrap();
     refusals(&fixture, 20).await;
-    let alarm = until("it is an alarm", || async {
+    let alarm = wait::for_some("it is an alarm", WAIT_LIMIT, async || {
         let copy = copy(&fixture).await;
         copy.alarm.then_some(copy)
     })
     .await;
     assert!(alarm.behind > 0);
-    let found = until("it stands among the problems", || async {
+    let found = wait::for_some("it stands among the problems", WAIT_LIMIT, async || {
         own(&fixture, FindingCode::AuditCopyBehind)
     })
     .await;
@@ -216,7 +217,7 @@ async fn hanging_copy_blocks_nothing_and_alarms_until_synced() {
     assert_eq!(found.severity, Severity::Critical);
     let again = own(&fixture, FindingCode::AuditCopyBehind);
     assert_eq!(again.map(|it| it.since), Some(found.since));
-    until("the alarm is on record", || async {
+    wait::for_some("the alarm is on record", WAIT_LIMIT, async || {
         (recorded(&fixture, "audit_copy_behind").await == 1).then_some(())
     })
     .await;
@@ -224,15 +225,17 @@ async fn hanging_copy_blocks_nothing_and_alarms_until_synced() {
     does.store(TAKES, Ordering::SeqCst);
     // The delivery times out and is repeated.
     wait_until_synced(&fixture).await;
-    until("it is no problem any more", || async {
+    wait::for_some("it is no problem any more", WAIT_LIMIT, async || {
         let late = own(&fixture, FindingCode::AuditCopyBehind);
         let fails = own(&fixture, FindingCode::AuditCopyFails);
         late.or(fails).is_none().then_some(())
     })
     .await;
-    until("that it has caught up is on record", || async {
-        (recorded(&fixture, "audit_copy_caught_up").await > 0).then_some(())
-    })
+    wait::for_some(
+        "that it has caught up is on record",
+        WAIT_LIMIT,
+        async || (recorded(&fixture, "audit_copy_caught_up").await > 0).then_some(()),
+    )
     .await;
 }
 
@@ -247,7 +250,7 @@ async fn recovered_copy_receives_all_entries_after_one_alarm() {
         .start_copies(destinations)
         .await
         .unwrap();
-    until("it fails", || async {
+    wait::for_some("it fails", WAIT_LIMIT, async || {
         let error = copy(&fixture).await.error;
         error.filter(|error| error.contains("500"))
     })
@@ -274,7 +277,7 @@ async fn copy_is_not_written_before_its_content_is_read() {
         .await
         .unwrap();
     refusals(&fixture, 3).await;
-    until("it is on record that it fails", || async {
+    wait::for_some("it is on record that it fails", WAIT_LIMIT, async || {
         (recorded(&fixture, "audit_copy_failed").await == 1).then_some(())
     })
     .await;
@@ -295,7 +298,7 @@ async fn full_remote_disk_only_fails_that_copy() {
         .start_copies(vec![Arc::new(full)])
         .await
         .unwrap();
-    until("it fails", || async { copy(&fixture).await.error }).await;
+    wait::for_some("it fails", WAIT_LIMIT, async || copy(&fixture).await.error).await;
     refusals(&fixture, 3).await;
     assert!(fixture.control.ready().await.is_ok());
 }

@@ -9,11 +9,11 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_drivers::Secret;
-use quorate_test_support::stored::Part;
+use quorate_test_support::{stored::Part, wait};
 
 use crate::{
     audit_signed::{bundle, export, keys, verified},
-    fixture::{Fixture, person, promote, source, until},
+    fixture::{Fixture, WAIT_LIMIT, person, promote, source},
     step_up::{by_password, challenge_id, create_user, move_session},
 };
 
@@ -164,7 +164,7 @@ async fn erasure_hides_identity_and_keeps_proofs_valid() {
     // The log's files do not contain it either, once no reader prevents truncating the WAL.
     let directory = fixture.directory.path();
     for word in [NAME, "Adelheids", "10.9.8.7"] {
-        until(&format!("{word} is nowhere"), || async {
+        wait::for_some(&format!("{word} is nowhere"), WAIT_LIMIT, async || {
             (!Part::AuditLog.contains(directory, word).await).then_some(())
         })
         .await;

@@ -2,11 +2,14 @@
 
 use quorate_control::ControlError;
 use quorate_domain::{audit::EntryKind, job::ChangeState};
-use quorate_test_support::stored::{Part, accept, refuse};
+use quorate_test_support::{
+    stored::{Part, accept, refuse},
+    wait,
+};
 
 use crate::{
     audit_log::assert_gapless,
-    fixture::{Fixture, assert_ended, demote, promote, source, until},
+    fixture::{Fixture, WAIT_LIMIT, assert_ended, demote, promote, source},
 };
 
 /// Triggers a real "database or disk is full" from SQLite, for long entries and then for short
@@ -77,7 +80,7 @@ async fn unsaved_outcome_releases_slot_when_disk_has_space() {
     let change = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap();
     assert_ended(&fixture.ended(&change).await, ChangeState::Succeeded, &[]);
     accept(fixture.directory.path(), "changes").await;
-    let change = until("the place is free again", || async {
+    let change = wait::for_some("the place is free again", WAIT_LIMIT, async || {
         fixture.ask(&fixture.ada, &demote("n4")).await.ok()
     })
     .await;
@@ -188,7 +191,10 @@ mod sqlite {
             .await
             .unwrap();
         accept(fixture.directory.path(), "changes").await;
-        let change = until("the place is free again", || async { submit().await.ok() }).await;
+        let change = wait::for_some("the place is free again", WAIT_LIMIT, async || {
+            submit().await.ok()
+        })
+        .await;
         assert_ended(&fixture.ended(&change).await, ChangeState::Succeeded, &[]);
     }
 }

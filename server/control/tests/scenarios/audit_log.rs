@@ -9,9 +9,12 @@ use quorate_domain::{
     permission::{AccessRole, Grant},
     selector::ClusterSelector,
 };
-use quorate_test_support::stored::{Part, literal};
+use quorate_test_support::{
+    stored::{Part, literal},
+    wait,
+};
 
-use crate::fixture::{CLUSTER, Fixture, granted, person, promote, source, until};
+use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, granted, person, promote, source};
 
 #[tokio::test]
 async fn entry_numbers_are_gapless_with_concurrent_writers() {
@@ -119,11 +122,15 @@ async fn startup_entry_reports_configuration_changes() {
     let fixture = Fixture::small().await;
     let (directory, cluster) = fixture.stop().await;
     for (version, another) in [("aa", false), ("aa", false), ("bb", true), ("bb", false)] {
-        let control = until("the former console let go of its files", || async {
-            let mut settings = crate::fixture::settings(directory.path(), &cluster);
-            settings.configuration = Some(version.to_owned());
-            Control::start(settings).await.ok()
-        })
+        let control = wait::for_some(
+            "the former console let go of its files",
+            WAIT_LIMIT,
+            async || {
+                let mut settings = crate::fixture::settings(directory.path(), &cluster);
+                settings.configuration = Some(version.to_owned());
+                Control::start(settings).await.ok()
+            },
+        )
         .await;
         let operator = control.access.command_line_operator();
         let filter = Filter {

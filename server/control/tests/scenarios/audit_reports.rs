@@ -21,10 +21,10 @@ use quorate_domain::{
     audit::{Entry, Filter, Outcome, ReportStatus},
     timestamp::Timestamp,
 };
-use quorate_test_support::stored::state_files;
+use quorate_test_support::{stored::state_files, wait};
 use serde_json::{Value, json};
 
-use crate::fixture::{CLUSTER, Fixture, promote, until};
+use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, promote};
 
 fn bytes(export: &mut Export) -> Vec<u8> {
     let mut bytes = Vec::new();
@@ -146,7 +146,7 @@ async fn plan(fixture: &Fixture, days: u64) -> ReportPlan {
 }
 
 async fn standing(fixture: &Fixture, what: &str, is: fn(&ReportStatus) -> bool) -> ReportStatus {
-    until(what, || async {
+    wait::for_some(what, WAIT_LIMIT, async || {
         let standing = fixture
             .control
             .audit_log
@@ -173,7 +173,7 @@ async fn first_report(fixture: &Fixture, plan: ReportPlan) -> (ReportStatus, Vec
     });
     let log = &fixture.control.audit_log;
     log.start_reports(vec![plan], vec![archive]);
-    until("the report is delivered", || async {
+    wait::for_some("the report is delivered", WAIT_LIMIT, async || {
         made(fixture, "audit_report_delivered").await.pop()
     })
     .await;
@@ -191,9 +191,10 @@ async fn reports_continue_after_clock_was_years_ahead() {
     files.write(STATE, memory.to_string().into()).await.unwrap();
     let log = &fixture.control.audit_log;
     log.start_reports(vec![plan], Vec::new());
-    until(
+    wait::for_some(
         "the next report begins at the last planned time",
-        || async {
+        WAIT_LIMIT,
+        async || {
             let state = files.read(STATE).await.unwrap().unwrap();
             let state: Value = serde_json::from_slice(&state).unwrap();
             let up_to: Timestamp = serde_json::from_value(state["daily"]["up_to"].clone()).unwrap();
@@ -302,7 +303,7 @@ async fn queued_report_survives_restart_and_arrives_unchanged() {
     control.audit_log.start_reports(plans.clone(), archive());
     let shown = standing(&fixture, "the report is queued", |it| it.file.is_some()).await;
     let file = shown.file.unwrap();
-    until("the delivery fails", || async {
+    wait::for_some("the delivery fails", WAIT_LIMIT, async || {
         let standing = control.audit_log.status(&fixture.ada).await.unwrap();
         let delivery = standing.deliveries.into_iter().next()?;
         let fails = delivery.error.is_some_and(|error| error.contains("503"));
@@ -323,7 +324,7 @@ async fn queued_report_survives_restart_and_arrives_unchanged() {
     let fixture = Fixture::again(directory, cluster).await;
     takes.store(true, Ordering::SeqCst);
     fixture.control.audit_log.start_reports(plans, archive());
-    until("it arrived", || async {
+    wait::for_some("it arrived", WAIT_LIMIT, async || {
         let standing = fixture
             .control
             .audit_log
@@ -381,7 +382,7 @@ async fn modified_queued_report_is_quarantined() {
     });
     let control = &fixture.control;
     control.audit_log.start_reports(vec![plan], vec![archive]);
-    let standing = until("the new one arrived", || async {
+    let standing = wait::for_some("the new one arrived", WAIT_LIMIT, async || {
         let standing = control.audit_log.status(&fixture.ada).await.unwrap();
         let delivery = standing.deliveries.into_iter().next()?;
         (delivery.last.is_some() && delivery.waiting == 0).then_some(delivery)
@@ -440,7 +441,7 @@ async fn rejected_report_does_not_block_later_ones() {
     control
         .audit_log
         .start_reports(vec![plan], vec![Arc::new(SelectiveRecipient)]);
-    let standing = until("the later one arrived", || async {
+    let standing = wait::for_some("the later one arrived", WAIT_LIMIT, async || {
         let standing = control.audit_log.status(&fixture.ada).await.unwrap();
         let delivery = standing.deliveries.into_iter().next()?;
         (delivery.last.is_some() && delivery.error.is_some()).then_some(delivery)

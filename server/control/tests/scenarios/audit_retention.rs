@@ -9,11 +9,14 @@ use quorate_domain::{
     permission::AccessRole,
     timestamp::Timestamp,
 };
-use quorate_test_support::stored::{Part, attack, literal};
+use quorate_test_support::{
+    stored::{Part, attack, literal},
+    wait,
+};
 
 use crate::{
     audit_signed::{bundle, export, keys, outside, standing, verified, with_entries},
-    fixture::{Fixture, person, promote, until},
+    fixture::{Fixture, WAIT_LIMIT, person, promote},
 };
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -40,7 +43,7 @@ async fn removed(fixture: &Fixture, policy: &Retention) -> Option<u64> {
 
 /// Waits until the external copy has this many entries.
 async fn wait_for_copy(fixture: &Fixture, size: u64) {
-    until("the copy has caught up", || async {
+    wait::for_some("the copy has caught up", WAIT_LIMIT, async || {
         let now = standing(&fixture.control).await;
         let copy = now.copies.first();
         copy.is_some_and(|it| it.reaches >= size).then_some(())

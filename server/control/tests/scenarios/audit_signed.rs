@@ -17,9 +17,12 @@ use quorate_domain::{
     audit::{EntryKind, Filter, LogStatus},
     permission::AccessRole,
 };
-use quorate_test_support::stored::{attack, edit_entry, literal};
+use quorate_test_support::{
+    stored::{attack, edit_entry, literal},
+    wait,
+};
 
-use crate::fixture::{Fixture, person, promote, source, until};
+use crate::fixture::{Fixture, WAIT_LIMIT, person, promote, source};
 
 /// Starts Quorate with `more` entries in its log in addition to those of the start.
 pub async fn with_entries(more: u32) -> Fixture {
@@ -97,7 +100,7 @@ pub async fn standing(control: &Control) -> LogStatus {
 #[tokio::test]
 async fn signs_log_while_running_and_at_shutdown() {
     let fixture = with_entries(300).await;
-    let signed = until("everything is signed", || async {
+    let signed = wait::for_some("everything is signed", WAIT_LIMIT, async || {
         let now = standing(&fixture.control).await;
         (now.signed == now.entries).then_some(now)
     })
@@ -189,7 +192,7 @@ async fn entry_changed_at_runtime_is_detected_by_next_start() {
         directory: _kept,
         ..
     } = Fixture::again(directory, cluster).await;
-    let trouble = until("the change is found", || async {
+    let trouble = wait::for_some("the change is found", WAIT_LIMIT, async || {
         standing(&control).await.trouble
     })
     .await;
@@ -217,7 +220,7 @@ async fn external_copy_is_complete_and_reveals_truncation() {
         .start_copies(places)
         .await
         .unwrap();
-    let now = until("the copy has caught up", || async {
+    let now = wait::for_some("the copy has caught up", WAIT_LIMIT, async || {
         let now = standing(&fixture.control).await;
         now.copies
             .first()
@@ -281,7 +284,7 @@ async fn failing_copy_is_audited_and_lags() {
         .start_copies(vec![place])
         .await
         .unwrap();
-    let now = until("it is behind", || async {
+    let now = wait::for_some("it is behind", WAIT_LIMIT, async || {
         let now = standing(&fixture.control).await;
         now.copies
             .first()
@@ -290,7 +293,7 @@ async fn failing_copy_is_audited_and_lags() {
     })
     .await;
     assert!(now.copies[0].behind > 0);
-    let recorded = until("it is on record", || async {
+    let recorded = wait::for_some("it is on record", WAIT_LIMIT, async || {
         let entries = fixture.entries().await;
         entries
             .into_iter()

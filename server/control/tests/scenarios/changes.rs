@@ -11,8 +11,9 @@ use quorate_domain::{
     job::{ChangeState, StepState},
 };
 use quorate_simulated::{Cluster, Fault};
+use quorate_test_support::wait;
 
-use crate::fixture::{CLUSTER, Fixture, assert_ended, promote, transfer, until};
+use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, assert_ended, promote, transfer};
 
 #[tokio::test]
 async fn promotes_learner_and_confirms_by_polling() {
@@ -75,7 +76,7 @@ async fn promotes_learner_and_confirms_by_polling() {
     assert!(!outcome.received.is_null());
     assert_eq!(change.outcome_seq, Some(outcome.seq));
 
-    until("all of it is reported", || async {
+    wait::for_some("all of it is reported", WAIT_LIMIT, async || {
         let events = fixture
             .control
             .monitor
@@ -139,7 +140,7 @@ async fn accepted_but_unfinished_change_waits_with_reason() {
     let fixture = Fixture::small().await;
     fixture.cluster.apply_after(Duration::from_secs(3_600));
     let change = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap();
-    let waiting = until("it waits", || async {
+    let waiting = wait::for_some("it waits", WAIT_LIMIT, async || {
         let now = fixture
             .control
             .changes

@@ -1,6 +1,6 @@
 //! Test fixture: Quorate with one simulated cluster named `blue`, and its users.
 
-use std::{collections::BTreeMap, future::Future, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use quorate_control::{
     ChangeParameters, ClusterSetup, Control, ControlError, Operator, PollIntervals, SessionRecord,
@@ -18,10 +18,11 @@ use quorate_domain::{
 };
 use quorate_drivers::Driver;
 use quorate_simulated::Cluster;
+use quorate_test_support::wait;
 
 pub const CLUSTER: &str = "blue";
 /// Generous, because the machine may be slow and busy.
-const TIMEOUT: Duration = Duration::from_secs(90);
+pub const WAIT_LIMIT: wait::Limit = wait::seconds(90).every_ms(20);
 
 pub struct Fixture {
     pub control: Control,
@@ -68,15 +69,19 @@ impl Fixture {
         cluster: Cluster,
         change: impl Fn(&mut Settings),
     ) -> Self {
-        let control = until("the former console let go of its files", || async {
-            let mut settings = settings(directory.path(), &cluster);
-            change(&mut settings);
-            match Control::start(settings).await {
-                Ok(control) => Some(control),
-                Err(ControlError::AlreadyRunning { .. }) => None,
-                Err(other) => panic!("{other}"),
-            }
-        })
+        let control = wait::for_some(
+            "the former console let go of its files",
+            WAIT_LIMIT,
+            async || {
+                let mut settings = settings(directory.path(), &cluster);
+                change(&mut settings);
+                match Control::start(settings).await {
+                    Ok(control) => Some(control),
+                    Err(ControlError::AlreadyRunning { .. }) => None,
+                    Err(other) => panic!("{other}"),
+                }
+            },
+        )
         .await;
         Self {
             control,
@@ -107,11 +112,8 @@ impl Fixture {
 
     /// Waits until the view matches `wanted`.
     pub async fn wait_for_view(&self, wanted: impl Fn(&ClusterView) -> bool) -> ClusterView {
-        until("the view shows it", || async {
-            let view = self.control.monitor.view(&self.ada, CLUSTER).await.unwrap();
-            wanted(&view).then_some(view)
-        })
-        .await
+        let read = || async { self.control.monitor.view(&self.ada, CLUSTER).await.unwrap() };
+        wait::for_value("the view shows it", WAIT_LIMIT, read, wanted).await
     }
 
     /// Works like the dialog: previews the action, then submits it with the previewed state.
@@ -137,10 +139,8 @@ impl Fixture {
 
     /// Waits until the cluster has received a change.
     pub async fn wait_until_sent(&self) {
-        until("a change was sent", || async {
-            (!self.cluster.sent().is_empty()).then_some(())
-        })
-        .await;
+        let count = || async { self.cluster.sent().len() };
+        wait::for_value("a change was sent", WAIT_LIMIT, count, |count| *count > 0).await;
     }
 
     /// A request based on the current preview.
@@ -163,21 +163,17 @@ impl Fixture {
     }
 
     pub async fn ended(&self, change: &Change) -> Change {
-        until("the change ends", || async {
-            let now = self
-                .control
-                .changes
-                .get(&self.ada, &change.id.0)
-                .await
-                .unwrap();
-            now.state.is_final().then_some(now)
+        let (changes, id) = (&self.control.changes, &change.id.0);
+        let read = || async move { changes.get(&self.ada, id).await.unwrap() };
+        wait::for_value("the change ends", WAIT_LIMIT, read, |now| {
+            now.state.is_final()
         })
         .await
     }
 
     /// Waits until no change runs. That of a schedule may still run when a finding reports its failure.
     pub async fn until_idle(&self) {
-        until("no change runs", || async {
+        wait::for_some("no change runs", WAIT_LIMIT, async || {
             (self.control.changes.running(&self.ada) == 0).then_some(())
         })
         .await;
@@ -331,21 +327,5 @@ pub fn assert_ended(change: &Change, state: ChangeState, words: &[&str]) {
     assert_eq!(change.state, state, "{outcome}");
     for word in words {
         assert!(outcome.contains(word), "`{word}` is missing in: {outcome}");
-    }
-}
-
-/// Repeats `ask` until it returns a value.
-pub async fn until<T, F: Future<Output = Option<T>>>(what: &str, ask: impl Fn() -> F) -> T {
-    let asking = async {
-        loop {
-            if let Some(answer) = ask().await {
-                return answer;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    match tokio::time::timeout(TIMEOUT, asking).await {
-        Ok(answer) => answer,
-        Err(_late) => panic!("waited too long until {what}"),
     }
 }

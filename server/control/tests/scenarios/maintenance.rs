@@ -15,10 +15,11 @@ use quorate_domain::{
     view::ClusterView,
 };
 use quorate_simulated::Cluster;
+use quorate_test_support::wait;
 
 use crate::{
     approvals::HOUR_MS,
-    fixture::{CLUSTER, Fixture, granted, person, remove, settings, until},
+    fixture::{CLUSTER, Fixture, WAIT_LIMIT, granted, person, remove, settings},
     notifications::{N2_SILENT, N4_SILENT, Receiver, notify},
 };
 
@@ -122,9 +123,11 @@ pub async fn wait_for_state(
     maintenance: &Maintenance,
     state: MaintenanceState,
 ) -> Maintenance {
-    until(&format!("the maintenance is {state:?}"), || async {
-        Some(current(fixture, maintenance).await).filter(|it| it.state == state)
-    })
+    wait::for_some(
+        &format!("the maintenance is {state:?}"),
+        WAIT_LIMIT,
+        async || Some(current(fixture, maintenance).await).filter(|it| it.state == state),
+    )
     .await
 }
 

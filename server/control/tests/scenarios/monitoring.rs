@@ -10,9 +10,10 @@ use quorate_domain::{
     view::LeaderStatus,
 };
 use quorate_simulated::Cluster;
+use quorate_test_support::wait;
 use sqlx::{Connection as _, Executor as _, SqliteConnection};
 
-use crate::fixture::{CLUSTER, Fixture, person, settings, until};
+use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, person, settings};
 
 #[tokio::test]
 async fn reports_leader_loss_and_following_election() {
@@ -30,7 +31,7 @@ async fn reports_leader_loss_and_following_election() {
         })
         .await;
     let winner = view.leader.member.unwrap();
-    let events = until("it is reported", || async {
+    let events = wait::for_some("it is reported", WAIT_LIMIT, async || {
         let events = fixture
             .control
             .monitor
@@ -69,7 +70,7 @@ async fn e2_incomplete_first_poll_leaves_no_history() {
     cluster.show("n2");
     cluster.show("n3");
     let ada = person("ada", AccessRole::Admin);
-    until("the cluster is healthy", || async {
+    wait::for_some("the cluster is healthy", WAIT_LIMIT, async || {
         let view = control.monitor.view(&ada, CLUSTER).await.unwrap();
         (view.verdict == Verdict::Ok).then_some(())
     })
@@ -104,7 +105,7 @@ const TRIES: usize = 6;
 async fn time_polls(fixture: &Fixture, count: u64) -> Duration {
     let before = fixture.cluster.poll_count();
     let began = std::time::Instant::now();
-    until("there were some polls", || async {
+    wait::for_some("there were some polls", WAIT_LIMIT, async || {
         (fixture.cluster.poll_count() >= before + count).then_some(())
     })
     .await;
@@ -123,7 +124,7 @@ async fn search_returns_the_best_clusters_by_keywords() {
     both.clusters.append(&mut second);
     let control = Control::start(both).await.unwrap();
     let ada = person("ada", AccessRole::Admin);
-    let address = until("the learner is seen", || async {
+    let address = wait::for_some("the learner is seen", WAIT_LIMIT, async || {
         let view = control.monitor.view_now(&ada, "green").ok()?;
         let learner = view.members.into_iter().find(|member| !member.votes())?;
         Some(learner.address)
@@ -154,7 +155,7 @@ async fn sorts_leaderless_cluster_before_intolerant_one() {
     leaderless.kill("n1");
     let control = Control::start(both).await.unwrap();
     let ada = person("ada", AccessRole::Admin);
-    let fleet = until("both are seen", || async {
+    let fleet = wait::for_some("both are seen", WAIT_LIMIT, async || {
         let fleet = control.monitor.fleet(&ada);
         let has_status = |name: &str, status: LeaderStatus| {
             fleet

@@ -14,9 +14,10 @@ use quorate_domain::{
     permission::AccessRole,
     selector::ClusterSelector,
 };
+use quorate_test_support::wait;
 
 use crate::{
-    fixture::{Fixture, person, until},
+    fixture::{Fixture, WAIT_LIMIT, person},
     snapshots,
 };
 
@@ -62,7 +63,7 @@ impl Receiver {
     }
 
     pub async fn wait_for_reports(&self, subject: Subject, expected: (usize, usize)) {
-        until("the receiver is notified", || async {
+        wait::for_some("the receiver is notified", WAIT_LIMIT, async || {
             (self.reports_about(subject) == expected).then_some(())
         })
         .await;
@@ -131,7 +132,10 @@ async fn unreachable_receiver_gets_one_summary() {
     receiver.is_down.store(true, Ordering::SeqCst);
     notify(&fixture, &receiver).await;
     fixture.cluster.kill("n2");
-    let found = until("the failure is an issue", || async { failure(&fixture) }).await;
+    let found = wait::for_some("the failure is an issue", WAIT_LIMIT, async || {
+        failure(&fixture)
+    })
+    .await;
     assert!(found.text.contains("on-call"), "{}", found.text);
     assert!(found.hint.is_some_and(|hint| hint.contains("status 503")));
     let viewer = person("bob", AccessRole::Viewer);
@@ -159,7 +163,7 @@ async fn unreachable_receiver_gets_one_summary() {
         .await;
     receiver.is_down.store(false, Ordering::SeqCst);
     receiver.wait_for_reports(N4_SILENT, (1, 0)).await;
-    until("the issue is resolved", || async {
+    wait::for_some("the issue is resolved", WAIT_LIMIT, async || {
         failure(&fixture).is_none().then_some(())
     })
     .await;

@@ -9,8 +9,9 @@ use quorate_domain::{
     job::{Change, ChangeState},
 };
 use quorate_simulated::{Cluster, Fault};
+use quorate_test_support::wait;
 
-use crate::fixture::{CLUSTER, Fixture, assert_ended, promote, remove, until};
+use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, assert_ended, promote, remove};
 
 /// Two consoles on a cluster of five voters, after the first one has removed `n5`.
 async fn two_consoles() -> (Fixture, Fixture) {
@@ -25,7 +26,7 @@ async fn two_consoles() -> (Fixture, Fixture) {
 async fn waiting_removal(console: &Fixture, member: &str) -> Change {
     console.wait_for_view(|view| view.members.len() == 4).await;
     let change = console.ask(&console.ada, &remove(member)).await.unwrap();
-    until("the change waits", || async {
+    wait::for_some("the change waits", WAIT_LIMIT, async || {
         let now = console.control.changes.get(&console.ada, &change.id.0);
         let waiting_for = now.await.unwrap().waiting_for?;
         waiting_for.contains("outside this Quorate").then_some(())
@@ -67,7 +68,7 @@ async fn outside_change_after_request_stops_change() {
     let cluster = &first.cluster;
     cluster.next_change(Fault::Held);
     let held = first.ask(&first.ada, &remove("n4")).await.unwrap();
-    until("the removal is sent", || async {
+    wait::for_some("the removal is sent", WAIT_LIMIT, async || {
         (cluster.sent().len() == 2).then_some(())
     })
     .await;
@@ -101,7 +102,7 @@ async fn two_names(is_green_read_only: bool) -> Fixture {
         });
     })
     .await;
-    until("green is polled", || async {
+    wait::for_some("green is polled", WAIT_LIMIT, async || {
         let view = fixture.control.monitor.view(&fixture.ada, "green").await;
         view.unwrap().observed_at
     })

@@ -8,9 +8,10 @@ use quorate_domain::{
     preflight::ReasonCode,
 };
 use quorate_simulated::Cluster;
+use quorate_test_support::wait;
 
 use crate::{
-    fixture::{CLUSTER, Fixture, until},
+    fixture::{CLUSTER, Fixture, WAIT_LIMIT},
     maintenance::kill,
     step_up::create_user,
 };
@@ -91,7 +92,7 @@ pub async fn current(fixture: &Fixture, plan: &Plan) -> Plan {
 
 /// Fails at once if the plan ends in another state.
 pub async fn wait_for_state(fixture: &Fixture, plan: &Plan, state: PlanState) -> Plan {
-    let plan = until(&format!("the plan is {state:?}"), || async {
+    let plan = wait::for_some(&format!("the plan is {state:?}"), WAIT_LIMIT, async || {
         Some(current(fixture, plan).await).filter(|it| it.state == state || it.state.is_final())
     })
     .await;
@@ -103,7 +104,7 @@ pub async fn wait_for_state(fixture: &Fixture, plan: &Plan, state: PlanState) ->
 pub async fn complete(fixture: &Fixture, plan: &Plan) -> Plan {
     let mut last_step = None;
     loop {
-        let plan = until("the plan ends or needs a person", || async {
+        let plan = wait::for_some("the plan ends or needs a person", WAIT_LIMIT, async || {
             let plan = current(fixture, plan).await;
             let is_new_step = plan.current().map(|(position, _)| position) != last_step;
             (plan.state.is_final() || plan.state == PlanState::Waiting && is_new_step)

@@ -8,10 +8,11 @@ use quorate_domain::{
     policy::{self, MAX_REPAIRS, Policy, PolicyMode, PolicyState, PolicyStatus},
 };
 use quorate_simulated::{Cluster, Fault};
+use quorate_test_support::wait;
 
 use crate::{
     approvals::{HOUR_MS, approver, because, rule},
-    fixture::{CLUSTER, Fixture, person, settings, until},
+    fixture::{CLUSTER, Fixture, WAIT_LIMIT, person, settings},
     maintenance::{grant, request},
     plans::{current, replace, sent, submit, voters, wait_for_state, with_account},
     step_up::{by_password, challenge_id, move_session, rules},
@@ -44,11 +45,15 @@ async fn proposing() -> (Fixture, Plan) {
 }
 
 async fn wait_for_newest(fixture: &Fixture, state: PlanState) -> Plan {
-    until(&format!("the newest plan is {state:?}"), || async {
-        let page = fixture.control.plans.list(&fixture.ada, None, None, 1);
-        let newest = page.await.unwrap().items.pop();
-        newest.filter(|it| it.state == state)
-    })
+    wait::for_some(
+        &format!("the newest plan is {state:?}"),
+        WAIT_LIMIT,
+        async || {
+            let page = fixture.control.plans.list(&fixture.ada, None, None, 1);
+            let newest = page.await.unwrap().items.pop();
+            newest.filter(|it| it.state == state)
+        },
+    )
     .await
 }
 
@@ -85,11 +90,15 @@ async fn five_failures_are_repaired_three_at_a_time() {
         assert!(count <= MAX_REPAIRS, "{count} repairs are open");
         count
     };
-    until("two clusters wait for the other three", || async {
-        let policies = control.policies.list(ada).into_iter();
-        let waiting = policies.filter(|it| it.status.sentence.contains("three other clusters"));
-        (repairs_within_limit() == MAX_REPAIRS && waiting.count() == 2).then_some(())
-    })
+    wait::for_some(
+        "two clusters wait for the other three",
+        WAIT_LIMIT,
+        async || {
+            let policies = control.policies.list(ada).into_iter();
+            let waiting = policies.filter(|it| it.status.sentence.contains("three other clusters"));
+            (repairs_within_limit() == MAX_REPAIRS && waiting.count() == 2).then_some(())
+        },
+    )
     .await;
 
     clusters.iter().for_each(Cluster::carry_out);
@@ -97,7 +106,7 @@ async fn five_failures_are_repaired_three_at_a_time() {
         let voters = cluster.members().into_iter().filter(|(_, votes)| *votes);
         voters.map(|(id, _)| id).eq(["n1", "n2", "n4"])
     };
-    until("all clusters are repaired", || async {
+    wait::for_some("all clusters are repaired", WAIT_LIMIT, async || {
         (repairs_within_limit() == 0 && clusters.iter().all(is_repaired)).then_some(())
     })
     .await;
@@ -111,9 +120,11 @@ async fn wait_after_repair_survives_restart_until_resumed() {
     let (directory, cluster) = fixture.stop().await;
     let again = Fixture::again_with(directory, cluster, set_automatic).await;
     again.cluster.kill("n2");
-    let blocked = until("the policy waits after its repair", || async {
-        Some(status(&again)).filter(|it| it.can_resume)
-    })
+    let blocked = wait::for_some(
+        "the policy waits after its repair",
+        WAIT_LIMIT,
+        async || Some(status(&again)).filter(|it| it.can_resume),
+    )
     .await;
     assert_eq!(blocked.state, PolicyState::Blocked);
     assert_eq!(blocked.until, repair.ended_at.map(|at| at.plus_ms(HOUR_MS)));
@@ -122,7 +133,7 @@ async fn wait_after_repair_survives_restart_until_resumed() {
     let (policies, reason) = (&again.control.policies, because("two broken disks"));
     let resumed = policies.resume(&again.ada, Some(CLUSTER), &reason);
     resumed.await.unwrap();
-    until("the second voter is replaced", || async {
+    wait::for_some("the second voter is replaced", WAIT_LIMIT, async || {
         (voters(&again) == ["n1", "n4", "n5"]).then_some(())
     })
     .await;
@@ -198,7 +209,7 @@ async fn approval_starts_no_plan_of_a_removed_policy() {
     let (bob, reason) = (approver("bob"), because("checked the steps"));
     // It does not matter whether the plan ends before or after its approval.
     let _approved = again.control.plans.approve(&bob, &plan.id, &reason).await;
-    until("the plan ends", || async {
+    wait::for_some("the plan ends", WAIT_LIMIT, async || {
         current(&again, &plan).await.state.is_final().then_some(())
     })
     .await;

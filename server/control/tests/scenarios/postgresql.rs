@@ -13,11 +13,11 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_simulated::Cluster;
-use quorate_test_support::postgres::PostgresServer;
+use quorate_test_support::{postgres::PostgresServer, wait};
 
 use crate::{
     audit_signed::{keys, verified},
-    fixture::{Fixture, promote, session_of, source, until},
+    fixture::{Fixture, WAIT_LIMIT, promote, session_of, source},
     maintenance::request,
     snapshots::storage,
 };
@@ -72,12 +72,14 @@ async fn everything_continues_after_the_move() {
     let (_, cluster) = fixture.stop().await;
 
     let postgres = new_database();
-    let moved = until("the server has let go of its files", || async {
-        match move_to_postgres(&data, &postgres, |_, _| {}).await {
+    let moved = wait::for_some(
+        "the server has let go of its files",
+        WAIT_LIMIT,
+        async || match move_to_postgres(&data, &postgres, |_, _| {}).await {
             Err(error) if error.to_string().contains("is running") => None,
             moved => Some(moved.unwrap()),
-        }
-    })
+        },
+    )
     .await;
     assert!(moved.join("quorate-audit.db").is_file());
 

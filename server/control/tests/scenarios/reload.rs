@@ -15,10 +15,11 @@ use quorate_domain::{
 };
 use quorate_drivers::Driver;
 use quorate_simulated::{Cluster, Fault};
+use quorate_test_support::wait;
 
 use crate::{
     approvals::rule,
-    fixture::{CLUSTER, Fixture, granted, promote, settings_with, until},
+    fixture::{CLUSTER, Fixture, WAIT_LIMIT, granted, promote, settings_with},
     maintenance::{grant, request},
     notifications::{N2_SILENT, N4_SILENT, Receiver, notify},
     plans::{complete, replace, submit, wait_for_state, with_account},
@@ -163,7 +164,10 @@ async fn added_policy_proposes_and_removed_one_withdraws() {
     let removals: [fn(&mut Reload); 2] = [|_| {}, |it| it.clusters.clear()];
     for removal in removals {
         test.reload(with_policy).await.unwrap();
-        let proposal = until("a proposal", || async { control.plans.open(ada).pop() }).await;
+        let proposal = wait::for_some("a proposal", WAIT_LIMIT, async || {
+            control.plans.open(ada).pop()
+        })
+        .await;
         test.reload(removal).await.unwrap();
         let ended = wait_for_state(&test.fixture, &proposal, PlanState::Cancelled).await;
         assert!(ended.is_withdrawn);
@@ -181,7 +185,7 @@ async fn added_schedule_runs_into_added_storage() {
     };
     test.reload(edit).await.unwrap();
     schedules.make_due_for_tests().await;
-    until("the schedule runs", || async {
+    wait::for_some("the schedule runs", WAIT_LIMIT, async || {
         fixture.snapshots().await.pop()
     })
     .await;
@@ -249,7 +253,7 @@ async fn running_snapshot_keeps_removed_keys() {
     test.reload(with_keys).await.unwrap();
     fixture.cluster.next_change(Fault::Held);
     let change = fixture.ask(&fixture.ada, &Action::Snapshot).await.unwrap();
-    until("the request is sent", || async {
+    wait::for_some("the request is sent", WAIT_LIMIT, async || {
         fixture.cluster.sent().pop()
     })
     .await;

@@ -10,9 +10,12 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_simulated::{Cluster, Fault};
-use quorate_test_support::stored::{accept, refuse};
+use quorate_test_support::{
+    stored::{accept, refuse},
+    wait,
+};
 
-use crate::fixture::{Fixture, assert_ended, person, promote, settings, until};
+use crate::fixture::{Fixture, WAIT_LIMIT, assert_ended, person, promote, settings};
 
 /// Quorate on its own runtime, so that it can crash at any moment.
 pub struct CrashingServer {
@@ -207,7 +210,7 @@ async fn shutdown_waits_for_audit_entries_and_events_persist() {
         })
         .await;
     // More events than the cache holds, so they are read from the store.
-    until("the leader is in the store", || async {
+    wait::for_some("the leader is in the store", WAIT_LIMIT, async || {
         let events = fixture
             .control
             .monitor
@@ -304,7 +307,7 @@ mod sqlite {
         }
         // If the outcome was recorded before the crash, there is nothing to close.
         let fixture = Fixture::again(directory, cluster).await;
-        let closed = until("the intent is closed", || async {
+        let closed = wait::for_some("the intent is closed", WAIT_LIMIT, async || {
             fixture
                 .story()
                 .await

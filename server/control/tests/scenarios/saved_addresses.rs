@@ -16,9 +16,10 @@ use quorate_domain::{
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
 use quorate_simulated::Cluster;
+use quorate_test_support::wait;
 use url::Url;
 
-use super::fixture::{CLUSTER, person, settings_with, until};
+use super::fixture::{CLUSTER, WAIT_LIMIT, person, settings_with};
 
 /// A driver with dead seeds: it reaches the cluster only through the saved addresses.
 struct SavedAddressDriver {
@@ -96,20 +97,24 @@ impl Driver for SavedAddressDriver {
 }
 
 async fn start(directory: &std::path::Path, driver: &Arc<SavedAddressDriver>) -> Control {
-    until("the former console let go of its files", || async {
-        let driver: Arc<dyn Driver> = Arc::<SavedAddressDriver>::clone(driver);
-        match Control::start(settings_with(directory, driver)).await {
-            Ok(control) => Some(control),
-            Err(ControlError::AlreadyRunning { .. }) => None,
-            Err(other) => panic!("{other}"),
-        }
-    })
+    wait::for_some(
+        "the former console let go of its files",
+        WAIT_LIMIT,
+        async || {
+            let driver: Arc<dyn Driver> = Arc::<SavedAddressDriver>::clone(driver);
+            match Control::start(settings_with(directory, driver)).await {
+                Ok(control) => Some(control),
+                Err(ControlError::AlreadyRunning { .. }) => None,
+                Err(other) => panic!("{other}"),
+            }
+        },
+    )
     .await
 }
 
 async fn wait_for_view(control: &Control, wanted: impl Fn(&ClusterView) -> bool) -> ClusterView {
     let ada = person("ada", quorate_domain::permission::AccessRole::Admin);
-    until("the view shows it", || async {
+    wait::for_some("the view shows it", WAIT_LIMIT, async || {
         let view = control.monitor.view(&ada, CLUSTER).await.unwrap();
         wanted(&view).then_some(view)
     })

@@ -9,9 +9,9 @@ use std::{
 use quorate_control::{Settings, diagnose};
 use quorate_domain::{cluster::Kind, health::FindingCode, view::ClusterView};
 use quorate_simulated::Cluster;
-use quorate_test_support::stored::Part;
+use quorate_test_support::{stored::Part, wait};
 
-use crate::fixture::{Fixture, settings, until};
+use crate::fixture::{Fixture, WAIT_LIMIT, settings};
 
 /// A race between the stop and the last write would lose at least one of this many.
 const STOPS: usize = 10;
@@ -78,7 +78,7 @@ mod sqlite {
         let fixture = Fixture::with(Cluster::healthy(3, 0), register_as_real).await;
         write(&fixture).await;
         let (directory, _) = fixture.stop().await;
-        let before = until("the write-ahead file is gone", || async {
+        let before = wait::for_some("the write-ahead file is gone", WAIT_LIMIT, async || {
             let files = store_files(directory.path());
             (files.len() == 1).then_some(files)
         })

@@ -4,10 +4,11 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use quorate_control::{Control, ControlError, ProviderSignOut, SIGNED_ON, SessionRecord, Settings};
 use quorate_domain::permission::AccessRole;
+use quorate_test_support::wait;
 
 use crate::{
     account_fixture::AccountFixture,
-    fixture::{session_of, source},
+    fixture::{WAIT_LIMIT, session_of, source},
 };
 
 #[tokio::test]
@@ -31,7 +32,7 @@ async fn sessions_expire_when_idle_and_at_maximum_age() {
             assert!(again.is_err(), "never taken over");
             assert_eq!(loaded.unwrap().data, record.data);
         }
-        crate::fixture::until("it is over", || async {
+        wait::for_some("it is over", WAIT_LIMIT, async || {
             (!control.sessions.is_valid("s1").await.unwrap()).then_some(())
         })
         .await;

@@ -7,8 +7,9 @@ use quorate_domain::{
     job::{Change, ChangeState, StepState},
 };
 use quorate_simulated::Fault;
+use quorate_test_support::wait;
 
-use crate::fixture::{Fixture, assert_ended, promote, until};
+use crate::fixture::{Fixture, WAIT_LIMIT, assert_ended, promote};
 
 /// Promotes n4, and stops waiting after a second.
 async fn unknown_promotion(fixture: &Fixture) -> Change {
@@ -27,7 +28,7 @@ async fn outcomes(fixture: &Fixture, change: &Change) -> Vec<Outcome> {
 }
 
 async fn assert_settled(fixture: &Fixture, change: &Change) {
-    let settled = until("the change is settled", || async {
+    let settled = wait::for_some("the change is settled", WAIT_LIMIT, async || {
         fixture.settled().await;
         let now = fixture.ended(change).await;
         (now.state != ChangeState::Unknown).then_some(now)
@@ -71,10 +72,14 @@ async fn result_of_repeated_change_settles_nothing() {
     assert_ended(&repeated, ChangeState::Succeeded, &[]);
     // Settling needs two polls and a pause of a second.
     let polls = fixture.cluster.poll_count();
-    until("the cluster was polled five times", || async {
-        fixture.settled().await;
-        (fixture.cluster.poll_count() >= polls + 5).then_some(())
-    })
+    wait::for_some(
+        "the cluster was polled five times",
+        WAIT_LIMIT,
+        async || {
+            fixture.settled().await;
+            (fixture.cluster.poll_count() >= polls + 5).then_some(())
+        },
+    )
     .await;
     assert_eq!(fixture.ended(&lost).await.state, ChangeState::Unknown);
     assert_eq!(outcomes(&fixture, &lost).await, [Outcome::Unknown]);

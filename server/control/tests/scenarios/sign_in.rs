@@ -6,10 +6,11 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_drivers::Secret;
+use quorate_test_support::wait;
 
 use crate::{
     account_fixture::{AccountFixture, PASSWORD},
-    fixture::source,
+    fixture::{WAIT_LIMIT, source},
 };
 
 #[tokio::test]
@@ -161,13 +162,17 @@ async fn password_guessing_is_throttled_and_audited() {
     let fixture = AccountFixture::open().await;
     fixture.create_account("ada", AccessRole::Admin).await;
     let peer = source("10.66.0.1");
-    crate::fixture::until("the guessing client has to wait long", || async {
-        let guess = fixture.sign_in("ada", "guess", &peer).await;
-        match guess.unwrap_err() {
-            ControlError::Throttled { seconds: 2.. } => Some(()),
-            _ => None,
-        }
-    })
+    wait::for_some(
+        "the guessing client has to wait long",
+        WAIT_LIMIT,
+        async || {
+            let guess = fixture.sign_in("ada", "guess", &peer).await;
+            match guess.unwrap_err() {
+                ControlError::Throttled { seconds: 2.. } => Some(()),
+                _ => None,
+            }
+        },
+    )
     .await;
     let right = fixture.sign_in("ada", PASSWORD, &peer).await;
     assert!(

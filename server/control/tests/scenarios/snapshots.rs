@@ -16,8 +16,9 @@ use quorate_domain::{
     view::ClusterView,
 };
 use quorate_simulated::Cluster;
+use quorate_test_support::wait;
 
-use crate::fixture::{CLUSTER, Fixture, person, until};
+use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, person};
 
 #[tokio::test]
 async fn oldest_snapshots_are_removed_after_audit_entry() {
@@ -31,7 +32,7 @@ async fn oldest_snapshots_are_removed_after_audit_entry() {
     for _ in 0..4 {
         taken.push(fixture.done(&Action::Snapshot).await);
     }
-    until("two stay and two are gone", || async {
+    wait::for_some("two stay and two are gone", WAIT_LIMIT, async || {
         let listed = fixture.snapshots().await;
         let here: Vec<bool> = listed.iter().map(|snapshot| snapshot.here).collect();
         (here == [true, true, false, false]).then_some(())
@@ -76,7 +77,7 @@ async fn oversized_snapshot_is_kept_while_newest() {
     });
     let first = fixture.done(&Action::Snapshot).await;
     let second = fixture.done(&Action::Snapshot).await;
-    until("the first is gone", || async {
+    wait::for_some("the first is gone", WAIT_LIMIT, async || {
         let listed = fixture.snapshots().await;
         let here = |id: &Option<String>| {
             let of = listed.iter().find(|it| Some(&it.id) == id.as_ref());
@@ -161,7 +162,7 @@ async fn storage_keeps_what_schedule_says() {
         assert!(outcome.ends_with("Stored in backups."), "{outcome}");
     }
     let expected = [CopyState::Stored, CopyState::Stored, CopyState::Deleted];
-    until("the oldest copy is deleted", || async {
+    wait::for_some("the oldest copy is deleted", WAIT_LIMIT, async || {
         (copies(&fixture).await == expected).then_some(())
     })
     .await;
@@ -186,7 +187,7 @@ async fn preview_names_what_next_run_deletes() {
     };
     let run = async |count: usize| {
         fixture.control.schedules.make_due_for_tests().await;
-        until("the schedule has run", || async {
+        wait::for_some("the schedule has run", WAIT_LIMIT, async || {
             (copies(&fixture).await == vec![CopyState::Stored; count]).then_some(())
         })
         .await;
@@ -258,7 +259,7 @@ async fn failed_deletion_is_in_audit_log() {
     for _ in 0..2 {
         fixture.done(&Action::Snapshot).await;
     }
-    until("the failure is recorded", || async {
+    wait::for_some("the failure is recorded", WAIT_LIMIT, async || {
         let mut entries = fixture.entries().await.into_iter();
         entries.find(|it| it.action == "snapshot_removed" && it.outcome == Some(Outcome::Failed))
     })
@@ -329,7 +330,7 @@ async fn working_schedule_does_not_hide_failing_one() {
     })
     .await;
     fixture.control.schedules.make_due_for_tests().await;
-    until("both have run", || async {
+    wait::for_some("both have run", WAIT_LIMIT, async || {
         (copies(&fixture).await == [CopyState::Stored, CopyState::Pending]).then_some(())
     })
     .await;
@@ -374,7 +375,7 @@ async fn paused_schedule_runs_after_it_is_resumed() {
         .set_paused(ada, "nightly", false, "")
         .await
         .unwrap();
-    until("the missed run is made up for", || async {
+    wait::for_some("the missed run is made up for", WAIT_LIMIT, async || {
         (copies(&fixture).await.len() == 2).then_some(())
     })
     .await;

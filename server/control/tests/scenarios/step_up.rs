@@ -17,8 +17,9 @@ use quorate_domain::{
 };
 use quorate_drivers::Secret;
 use quorate_simulated::Cluster;
+use quorate_test_support::wait;
 
-use crate::fixture::{CLUSTER, Fixture, person, promote, session_of, settings, source, until};
+use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, person, promote, session_of, settings, source};
 
 pub const PASSWORD: &str = "kelp violin tundra";
 pub const ORIGIN: &str = "https://raft.example";
@@ -283,7 +284,7 @@ async fn step_up_without_session_refers_to_page() {
         tokens: true,
         ..rules()
     });
-    until("the removal is taken", || async {
+    wait::for_some("the removal is taken", WAIT_LIMIT, async || {
         fixture.ask(&token, &remove()).await.ok()
     })
     .await;

@@ -5,7 +5,10 @@ use std::time::Duration;
 use openraft::{ServerState, async_runtime::watch::WatchReceiver};
 use quorate_agent_openraft::wire::{ChangeRequest, State, Verb};
 use quorate_demo::node::{Node, NodeError};
-use quorate_test_support::openraft::{Cluster, code, eventually};
+use quorate_test_support::{
+    openraft::{Cluster, code},
+    wait,
+};
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -107,16 +110,20 @@ async fn accident_33_agent_reports_leader_stopped_by_wiped_voter() {
         .address;
     let mut options = cluster.options(wiped, true);
     options.listen = address.parse().unwrap();
-    let empty = eventually("its old address is free", || async {
+    let empty = wait::for_some("its old address is free", wait::DEFAULT, async || {
         Node::start(&options).await.ok()
     })
     .await;
     cluster.nodes.insert(wiped, empty);
 
-    let dead_core = eventually("the agent reports the dead core", || async {
-        let view = cluster.view(leader).await;
-        view.fault.is_some().then_some(view)
-    })
+    let dead_core = wait::for_some(
+        "the agent reports the dead core",
+        wait::DEFAULT,
+        async || {
+            let view = cluster.view(leader).await;
+            view.fault.is_some().then_some(view)
+        },
+    )
     .await;
     assert_eq!(dead_core.state, State::Stopped);
     assert!(!dead_core.claims_leadership);
@@ -234,7 +241,7 @@ async fn isolated_leader_is_replaced_and_not_confirmed() {
         .map(|id| format!("node-{id}"))
         .collect();
     cluster.fault(leader, json!({ "cut": others })).await;
-    let next = eventually("another leader", || async {
+    let next = wait::for_some("another leader", wait::DEFAULT, async || {
         let next = cluster.leader().await;
         (next != leader).then_some(next)
     })
@@ -246,7 +253,7 @@ async fn isolated_leader_is_replaced_and_not_confirmed() {
         .is_some_and(|age| age <= old.election_timeout_ms);
     assert!(!(old.claims_leadership && fresh), "{old:?}");
     cluster.fault(leader, json!({})).await;
-    eventually("it follows again", || async {
+    wait::for_some("it follows again", wait::DEFAULT, async || {
         let view = cluster.view(leader).await;
         (view.state == State::Follower).then_some(())
     })

@@ -2,7 +2,10 @@
 
 use openraft::{Instant as _, async_runtime::watch::WatchReceiver as _};
 use quorate_agent_openraft::wire::{ChangeRequest, Outcome, Role, State, Verb};
-use quorate_test_support::openraft::{Cluster, code, eventually};
+use quorate_test_support::{
+    openraft::{Cluster, code},
+    wait,
+};
 
 fn role_in(view: &quorate_agent_openraft::wire::GroupView, member: &str) -> Option<Role> {
     view.membership
@@ -91,10 +94,14 @@ async fn snapshot_is_verified_and_sent_to_new_member() {
     cluster.first_start(2).await.unwrap();
     cluster.join(2).await;
     let url = format!("http://{}/kv/k19?stale=true", cluster.nodes[&2].address);
-    eventually("the new member has all earlier writes", || async {
-        let response = cluster.http.get(&url).send().await.ok()?;
-        (response.text().await.ok()? == "v").then_some(())
-    })
+    wait::for_some(
+        "the new member has all earlier writes",
+        wait::DEFAULT,
+        async || {
+            let response = cluster.http.get(&url).send().await.ok()?;
+            (response.text().await.ok()? == "v").then_some(())
+        },
+    )
     .await;
 }
 
@@ -102,10 +109,14 @@ async fn snapshot_is_verified_and_sent_to_new_member() {
 async fn idle_single_voter_stays_confirmed_leader() {
     let cluster = Cluster::start(1, 0).await;
     let metrics = cluster.nodes[&1].raft.metrics();
-    eventually("openraft's last quorum evidence is old", || async {
-        let acked = metrics.borrow_watched().last_quorum_acked?;
-        (acked.elapsed().as_millis() > 600).then_some(())
-    })
+    wait::for_some(
+        "openraft's last quorum evidence is old",
+        wait::DEFAULT,
+        async || {
+            let acked = metrics.borrow_watched().last_quorum_acked?;
+            (acked.elapsed().as_millis() > 600).then_some(())
+        },
+    )
     .await;
     let view = cluster.view(1).await;
     assert_eq!(view.quorum_evidence_ms, Some(0));
@@ -145,12 +156,16 @@ async fn without_quorum_changes_are_rejected() {
     for id in (1..=3).filter(|id| *id != leader) {
         cluster.stop(id).await;
     }
-    let view = eventually("the evidence is older than an election timeout", || async {
-        let view = cluster.view(leader).await;
-        view.quorum_evidence_ms
-            .is_none_or(|age| age > view.election_timeout_ms)
-            .then_some(view)
-    })
+    let view = wait::for_some(
+        "the evidence is older than an election timeout",
+        wait::DEFAULT,
+        async || {
+            let view = cluster.view(leader).await;
+            view.quorum_evidence_ms
+                .is_none_or(|age| age > view.election_timeout_ms)
+                .then_some(view)
+        },
+    )
     .await;
     let request = ChangeRequest {
         action: Verb::Remove,

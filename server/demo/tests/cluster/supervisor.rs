@@ -10,7 +10,7 @@ use std::{
 };
 
 use quorate_agent_openraft::wire::{GroupView, Role};
-use quorate_test_support::{process, tools};
+use quorate_test_support::{process, tools, wait};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use serde_json::json;
 use tempfile::TempDir;
@@ -83,18 +83,12 @@ impl Demo {
     }
 
     async fn until<T>(&self, what: &str, poll: impl AsyncFn(&Self) -> Option<T>) -> T {
-        let end = Instant::now() + TIMEOUT;
-        loop {
-            if let Some(found) = poll(self).await {
-                return found;
-            }
-            assert!(
-                Instant::now() < end,
-                "timed out waiting for: {what}; {:?}",
-                self.lines()
-            );
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        wait::for_ok(what, wait::within(TIMEOUT), async || {
+            poll(self)
+                .await
+                .ok_or_else(|| format!("{:?}", self.lines()))
+        })
+        .await
     }
 
     fn lines(&self) -> Vec<Line> {

@@ -1,6 +1,6 @@
 //! Polls a healthy cluster and carries out every verb.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use quorate_domain::{
     action::{Action, Verb},
@@ -23,13 +23,14 @@ use quorate_test_support::{
         Hosts, TOKEN,
         driving::{add, driver, driver_of, id, leader, settled},
     },
+    wait,
 };
 
 /// Dragonboat refuses a transfer shortly after a member started; nothing changes then. On a busy
 /// machine the transfer may cause an election that another member wins. So this retries.
 async fn transfer(driver: &Arc<dyn Driver>, hosts: &Hosts, to: &str) {
-    let start = std::time::Instant::now();
-    loop {
+    let limit = wait::seconds(60).every_ms(100);
+    wait::for_ok("the target leads", limit, async || {
         let action = Action::Transfer {
             member: Some(id(to)),
         };
@@ -41,11 +42,11 @@ async fn transfer(driver: &Arc<dyn Driver>, hosts: &Hosts, to: &str) {
             assert!(is_transient, "{applied:?}");
         }
         if leader(&settled(driver).await) == to {
-            return;
+            return Ok(());
         }
-        assert!(start.elapsed() < Duration::from_secs(60), "{applied:?}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+        Err(format!("{applied:?}"))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -165,8 +166,8 @@ async fn wait_until_reports_match(
     hosts: &Hosts,
     host: &str,
 ) -> serde_json::Value {
-    let start = std::time::Instant::now();
-    loop {
+    let limit = wait::seconds(30).every_ms(100);
+    wait::for_ok("the reports match", limit, async || {
         let actual = hosts.raft_status(host).await;
         let observation = driver.observe(DEADLINE).await;
         let own = actual["Info"]["ReplicaID"].to_string();
@@ -183,15 +184,13 @@ async fn wait_until_reports_match(
                     && listed == (host != "host-4")
             });
         if same {
-            return actual["Leader"].clone();
+            return Ok(actual["Leader"].clone());
         }
-        let limit = Duration::from_secs(30);
-        assert!(
-            start.elapsed() < limit,
+        Err(format!(
             "{host}: {actual:#} is reported as {observation:#?}"
-        );
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+        ))
+    })
+    .await
 }
 
 mod full {

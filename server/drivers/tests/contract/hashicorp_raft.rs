@@ -1,6 +1,6 @@
 //! Polls a healthy cluster and carries out every verb.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use quorate_domain::{
     action::Action,
@@ -20,6 +20,7 @@ use quorate_test_support::{
         Nodes, TOKEN,
         driving::{add, id, leader, other, settled, start_three_voters},
     },
+    wait,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -124,11 +125,9 @@ async fn reports_same_state_as_hashicorp_raft() {
     })
     .await;
     checks::assert_reports_healthy_cluster(&driver, &expected).await;
-    let start = std::time::Instant::now();
-    while let Err(differs) = compare_with_raft(&driver, &nodes).await {
-        assert!(start.elapsed() < Duration::from_secs(30), "{differs}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    let compare = async || compare_with_raft(&driver, &nodes).await;
+    let limit = wait::seconds(30).every_ms(100);
+    wait::for_ok("the reports match", limit, compare).await;
 }
 
 /// Compares one poll with the state of Raft right after it. They may differ once if the state

@@ -2,10 +2,7 @@
 //! Compares what the driver reports with what each member itself reports. Independent of the
 //! backend.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use quorate_domain::{
     action::{Action, Verb},
@@ -16,15 +13,18 @@ use quorate_domain::{
     view::LeaderStatus,
 };
 use quorate_drivers::{Applied, SnapshotTarget};
-use quorate_test_support::contract::{
-    actions::{promote, remove},
-    checks::{DEADLINE, apply, claims, observe_until, report, role},
-    console_view::view_of,
+use quorate_test_support::{
+    contract::{
+        actions::{promote, remove},
+        checks::{DEADLINE, apply, claims, observe_until, report, role},
+        console_view::view_of,
+    },
+    wait,
 };
 
 use crate::test_cluster::{
     Fault, FaultyMember, Members, TIMEOUT_SECONDS, TestCluster, assert_lag_matches,
-    assert_report_matches, follower, lag_of, leader_except, member_votes, members, pause, settled,
+    assert_report_matches, follower, lag_of, leader_except, member_votes, members, settled,
     wait_for_members,
 };
 
@@ -94,22 +94,23 @@ async fn fail_leader<S: TestCluster>(cluster: &mut S, fault: Fault) -> bool {
     cluster.repair().await;
     settled(cluster).await;
     // The old leader drops its uncommitted change only when it receives the log of the new leader.
-    let start = Instant::now();
-    while members(cluster, &old.member).await.as_ref() != Some(&before) {
+    let is_dropped = wait::for_ok("the lists match", TIMEOUT_SECONDS, async || {
+        if members(cluster, &old.member).await.as_ref() == Some(&before) {
+            return Ok(true);
+        }
         // A frozen member may forward an earlier request to the new leader when it resumes.
         let leader = leader_except(cluster, None).await;
         if wait_for_members(cluster, &leader).await != before {
             assert!(matches!(outcome, Applied::Unknown { .. }), "{outcome:?}");
-            return false;
+            return Ok(false);
         }
-        assert!(
-            start.elapsed().as_secs() < TIMEOUT_SECONDS,
-            "{old:?} keeps its own list"
-        );
-        pause().await;
+        Err(format!("{old:?} keeps its own list"))
+    })
+    .await;
+    if is_dropped {
+        assert_report_matches(cluster, None).await;
     }
-    assert_report_matches(cluster, None).await;
-    true
+    is_dropped
 }
 
 /// A killed member has received the request but not responded.
@@ -269,20 +270,19 @@ async fn assert_has_old_members<S: TestCluster>(
 }
 
 async fn take_snapshot<S: TestCluster>(cluster: &S) {
-    let start = Instant::now();
-    loop {
+    wait::for_ok("a snapshot", TIMEOUT_SECONDS, async || {
         match apply(cluster.driver(), Action::Snapshot, cluster.dir()).await {
             Applied::Accepted(receipt) => {
                 let taken = receipt.snapshot.expect("a snapshot's receipt");
                 assert!(taken.index > Some(0), "{taken:?}");
-                return;
+                return Ok(());
             }
             Applied::Refused { code, .. } if S::TRANSIENT_REFUSALS.contains(&code.as_str()) => {}
             other => panic!("{other:?}"),
         }
-        assert!(start.elapsed().as_secs() < TIMEOUT_SECONDS, "no snapshot");
-        pause().await;
-    }
+        Err("the cluster refuses it".to_owned())
+    })
+    .await;
 }
 
 /// Retries a change until the leader has it. A refused change was not applied, an accepted one will
@@ -293,20 +293,15 @@ async fn apply_until_done<S: TestCluster>(
     action: &Action,
     done: impl Fn(&Members) -> bool,
 ) {
-    let start = Instant::now();
     let mut accepted = false;
-    loop {
+    wait::for_ok("the change is done", TIMEOUT_SECONDS, async || {
         let leader = leader_except(cluster, Some(faulty)).await;
         if members(cluster, &leader)
             .await
             .is_some_and(|now| done(&now))
         {
-            break;
+            return Ok(());
         }
-        assert!(
-            start.elapsed().as_secs() < TIMEOUT_SECONDS,
-            "timed out: {action:?}"
-        );
         if !accepted {
             match apply(cluster.driver(), action.clone(), cluster.dir()).await {
                 Applied::Accepted(_) => accepted = true,
@@ -316,8 +311,9 @@ async fn apply_until_done<S: TestCluster>(
                 other @ Applied::Refused { .. } => panic!("{action:?}: {other:?}"),
             }
         }
-        pause().await;
-    }
+        Err(format!("{action:?}"))
+    })
+    .await;
     let what = format!("{action:?} shows");
     observe_until(cluster.driver(), &what, TIMEOUT_SECONDS, |observation| {
         done(&member_votes(observation))
@@ -330,17 +326,12 @@ async fn transfer_leadership<S: TestCluster>(
     target: Option<&str>,
     faulty: &FaultyMember,
 ) {
-    let start = Instant::now();
     let before = leader_except(cluster, Some(faulty)).await;
-    loop {
+    wait::for_ok("the leadership moves", TIMEOUT_SECONDS, async || {
         let now = leader_except(cluster, Some(faulty)).await;
         if target.map_or(now != before, |target| now == target) {
-            break;
+            return Ok(());
         }
-        assert!(
-            start.elapsed().as_secs() < TIMEOUT_SECONDS,
-            "it never moves"
-        );
         let member = target.map(MemberId::from);
         match apply(cluster.driver(), Action::Transfer { member }, cluster.dir()).await {
             Applied::Accepted(_) | Applied::Unknown { .. } => {}
@@ -348,13 +339,14 @@ async fn transfer_leadership<S: TestCluster>(
             other => panic!("{other:?}"),
         }
         // A leader needs a moment to step down.
-        for _ in 0..20 {
-            pause().await;
-            if leader_except(cluster, Some(faulty)).await != before {
-                break;
-            }
-        }
-    }
+        let has_moved = async || {
+            let now = leader_except(cluster, Some(faulty)).await;
+            (now != before).then_some(()).ok_or(())
+        };
+        let _ = wait::try_for_ok("it steps down", 2, has_moved).await;
+        Err(format!("{now} leads"))
+    })
+    .await;
 }
 
 /// Makes the member fail and waits until the others have a leader.

@@ -1,11 +1,7 @@
 //! A real cluster with members that tests can make fail, and checks that compare what the driver
 //! reports with what each member itself reports.
 
-use std::{
-    path::Path,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{path::Path, sync::Arc};
 
 use quorate_domain::{
     action::Action,
@@ -14,7 +10,10 @@ use quorate_domain::{
     observation::{NodeReport, Observation},
 };
 use quorate_drivers::Driver;
-use quorate_test_support::contract::checks::{DEADLINE, claims, observe_until, report};
+use quorate_test_support::{
+    contract::checks::{DEADLINE, claims, observe_until, report},
+    wait,
+};
 
 /// For busy machines.
 pub const TIMEOUT_SECONDS: u64 = 120;
@@ -82,15 +81,11 @@ pub async fn members<S: TestCluster>(cluster: &S, member: &str) -> Option<Member
 
 /// Like `members` for a healthy member, with retries until it responds.
 pub async fn wait_for_members<S: TestCluster>(cluster: &S, member: &str) -> Members {
-    let start = Instant::now();
-    loop {
-        if let Some(reported) = members(cluster, member).await {
-            return reported;
-        }
-        let timed_out = start.elapsed().as_secs() >= TIMEOUT_SECONDS;
-        assert!(!timed_out, "{member} does not answer");
-        pause().await;
-    }
+    let what = format!("{member} responds");
+    wait::for_some(&what, TIMEOUT_SECONDS, async || {
+        members(cluster, member).await
+    })
+    .await
 }
 
 pub async fn follower<S: TestCluster>(cluster: &S) -> String {
@@ -128,9 +123,8 @@ pub async fn settled<S: TestCluster>(cluster: &S) -> Observation {
 
 /// The leader that all healthy members name, as they report it themselves.
 pub async fn leader_except<S: TestCluster>(cluster: &S, faulty: Option<&FaultyMember>) -> String {
-    let start = Instant::now();
     let fails = |id: &str| faulty.is_some_and(|it| it.member == id);
-    loop {
+    wait::for_ok("a leader", TIMEOUT_SECONDS, async || {
         let observation = cluster.driver().observe(DEADLINE).await;
         let members = member_votes(&observation);
         let mut named = Vec::new();
@@ -146,20 +140,18 @@ pub async fn leader_except<S: TestCluster>(cluster: &S, faulty: Option<&FaultyMe
         if let [Some(leader)] = &named[..]
             && !fails(leader)
         {
-            return leader.clone();
+            return Ok(leader.clone());
         }
-        let timed_out = start.elapsed().as_secs() >= TIMEOUT_SECONDS;
-        assert!(!timed_out, "no leader except {faulty:?}: {named:?}");
-        pause().await;
-    }
+        Err(format!("no leader except {faulty:?}: {named:?}"))
+    })
+    .await
 }
 
 /// The driver reports the same members, votes, reachable nodes and leader as the members
 /// themselves.
 pub async fn assert_report_matches<S: TestCluster>(cluster: &S, faulty: Option<&FaultyMember>) {
-    let start = Instant::now();
     let silent = |id: &str| faulty.is_some_and(|it| it.member == id && !it.can_answer());
-    loop {
+    wait::for_ok("the reports match", TIMEOUT_SECONDS, async || {
         let leader = leader_except(cluster, faulty).await;
         let before = members(cluster, &leader).await;
         let named = async || {
@@ -184,18 +176,15 @@ pub async fn assert_report_matches<S: TestCluster>(cluster: &S, faulty: Option<&
         {
             let reported = difference(&observation, &now, &first);
             if reported.is_none() {
-                return;
+                return Ok(());
             }
-            let timed_out = start.elapsed().as_secs() >= TIMEOUT_SECONDS;
-            assert!(!timed_out, "{reported:?} of {first:?}: {observation:#?}");
+            return Err(format!("{reported:?} of {first:?}: {observation:#?}"));
         }
-        let timed_out = start.elapsed().as_secs() >= TIMEOUT_SECONDS;
-        assert!(
-            !timed_out,
+        Err(format!(
             "the state never settles: {first:?} {second:?} {observation:#?}"
-        );
-        pause().await;
-    }
+        ))
+    })
+    .await;
 }
 
 /// The difference between what the driver and the members report.
@@ -217,8 +206,8 @@ fn difference(
 
 /// The reported lag is between the values that the members report before and after the poll.
 pub async fn assert_lag_matches<S: TestCluster>(cluster: &S, faulty: &FaultyMember) {
-    let (start, id) = (Instant::now(), faulty.member.as_str());
-    loop {
+    let id = faulty.member.as_str();
+    wait::for_ok("the lag matches", TIMEOUT_SECONDS, async || {
         let leader = leader_except(cluster, Some(faulty)).await;
         let both = async || {
             let leader = cluster.raft_status(&leader).await.unwrap();
@@ -231,15 +220,13 @@ pub async fn assert_lag_matches<S: TestCluster>(cluster: &S, faulty: &FaultyMemb
         let most = after.0.last_index.saturating_sub(before.1.applied_index);
         let reported = lag_of(&observation, id);
         if reported.is_some_and(|lag| (least..=most).contains(&lag)) {
-            return;
+            return Ok(());
         }
-        let timed_out = start.elapsed().as_secs() >= TIMEOUT_SECONDS;
-        assert!(
-            !timed_out,
+        Err(format!(
             "{reported:?} of {least}..={most}: {observation:#?}"
-        );
-        pause().await;
-    }
+        ))
+    })
+    .await;
 }
 
 pub fn lag_of(observation: &Observation, id: &str) -> Option<u64> {
@@ -255,8 +242,4 @@ pub fn member_votes(observation: &Observation) -> Vec<(String, bool)> {
         .collect();
     rows.sort();
     rows
-}
-
-pub async fn pause() {
-    tokio::time::sleep(Duration::from_millis(50)).await;
 }

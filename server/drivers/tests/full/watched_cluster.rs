@@ -16,6 +16,7 @@ use quorate_domain::{
     view::{ClusterView, render},
 };
 use quorate_drivers::{Depth, Driver};
+use quorate_test_support::wait;
 
 const POLL_TIMEOUT: Duration = Duration::from_millis(1_200);
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -95,16 +96,14 @@ impl WatchedCluster {
         seconds: u64,
         holds: impl Fn(&ClusterView) -> bool,
     ) -> ClusterView {
-        let start = Instant::now();
-        loop {
+        wait::for_ok(what, wait::seconds(seconds).every(POLL_EVERY), async || {
             let view = self.poll().await;
             if holds(&view) {
-                return view;
+                return Ok(view);
             }
-            let late = start.elapsed() >= Duration::from_secs(seconds);
-            assert!(!late, "timed out: {what}: {}", summary(&view));
-            tokio::time::sleep(POLL_EVERY).await;
-        }
+            Err(summary(&view))
+        })
+        .await
     }
 
     /// Waits until `code` is the first finding, and returns it.

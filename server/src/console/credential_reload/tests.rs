@@ -2,6 +2,7 @@
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::Secret;
+use quorate_test_support::wait;
 
 use super::*;
 
@@ -72,14 +73,8 @@ fn connection(token: &str) -> Connection {
 }
 
 async fn uses(driver: &dyn Driver, token: &str) {
-    let used = async {
-        while driver.diagnose().await.first().unwrap().code != token {
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(30), used)
-        .await
-        .unwrap();
+    let is_used = async || driver.diagnose().await.first().unwrap().code == token;
+    wait::until("the token is used", wait::seconds(30).every_ms(2), is_used).await;
 }
 
 #[tokio::test]

@@ -1,9 +1,6 @@
 //! A Quorate server that watches one real cluster, used through its REST API.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use quorate::console::Settings;
 use quorate_control::{ClusterSetup, PollIntervals};
@@ -25,22 +22,6 @@ pub struct Console {
     pub running: Running,
     /// An administrator's token.
     pub admin: String,
-}
-
-/// Polls until there is a result.
-pub async fn until<T>(what: &str, seconds: u64, mut poll: impl AsyncFnMut() -> Option<T>) -> T {
-    let start = Instant::now();
-    loop {
-        if let Some(found) = poll().await {
-            return found;
-        }
-        let waited = start.elapsed();
-        assert!(
-            waited < Duration::from_secs(seconds),
-            "timed out waiting for: {what}"
-        );
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
 }
 
 /// A driver for these seeds; an empty `token` means none.
@@ -218,7 +199,7 @@ impl Console {
 
     /// The change after it has finished.
     pub async fn end(&self, id: &str) -> Value {
-        until("the change ends", 80, async || {
+        wait::for_some("the change ends", 80, async || {
             let change = self.change(id).await;
             let open = ["queued", "running"].contains(&change["state"].as_str().unwrap());
             (!open).then_some(change)

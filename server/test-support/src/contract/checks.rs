@@ -143,11 +143,9 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// Checks that a poll ends in time and reports all members except the failed one. Retries, because on a
 /// busy machine another member may be late.
 pub async fn assert_only_failed_member_is_silent(driver: &Arc<dyn Driver>, failed: &str) {
-    let start = Instant::now();
-    while let Err(wrong) = check_only_failed_is_silent(driver, failed).await {
-        assert!(start.elapsed() < TIMEOUT, "{wrong}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    let check = async || check_only_failed_is_silent(driver, failed).await;
+    let limit = wait::within(TIMEOUT).every_ms(100);
+    wait::for_ok("only it is silent", limit, check).await;
 }
 
 async fn check_only_failed_is_silent(driver: &Arc<dyn Driver>, failed: &str) -> Result<(), String> {
@@ -197,18 +195,21 @@ pub async fn apply_until_accepted(
     action: Action,
     dir: &Path,
 ) -> quorate_drivers::Receipt {
-    let start = Instant::now();
-    loop {
-        match apply(driver, action.clone(), dir).await {
-            Applied::Accepted(receipt) => return receipt,
+    let limit = wait::within(TIMEOUT).every_ms(100);
+    wait::for_ok("the change is accepted", limit, async || {
+        let applied = apply(driver, action.clone(), dir).await;
+        let text = format!("{action:?}: {applied:?}");
+        match applied {
+            Applied::Accepted(receipt) => Ok(receipt),
             Applied::Refused { code, .. }
-                if start.elapsed() < TIMEOUT
-                    && (TRANSIENT_REFUSALS.contains(&code.as_str())
-                        || code == "majority-at-risk") => {}
-            other => panic!("{action:?}: {other:?}"),
+                if TRANSIENT_REFUSALS.contains(&code.as_str()) || code == "majority-at-risk" =>
+            {
+                Err(text)
+            }
+            _ => panic!("{text}"),
         }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    })
+    .await
 }
 
 /// Expects that the cluster refuses the change with this code.
@@ -218,16 +219,19 @@ pub async fn assert_refused_with(
     dir: &Path,
     reason: &str,
 ) {
-    let start = Instant::now();
-    loop {
-        match apply(driver, action.clone(), dir).await {
-            Applied::Refused { code, .. } if code == reason => return,
-            Applied::Refused { code, .. }
-                if start.elapsed() < TIMEOUT && TRANSIENT_REFUSALS.contains(&code.as_str()) => {}
-            other => panic!("{action:?}: {other:?} instead of {reason}"),
+    let limit = wait::within(TIMEOUT).every_ms(100);
+    wait::for_ok("the change is refused", limit, async || {
+        let applied = apply(driver, action.clone(), dir).await;
+        let text = format!("{action:?}: {applied:?} instead of {reason}");
+        match applied {
+            Applied::Refused { code, .. } if code == reason => Ok(()),
+            Applied::Refused { code, .. } if TRANSIENT_REFUSALS.contains(&code.as_str()) => {
+                Err(text)
+            }
+            _ => panic!("{text}"),
         }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    })
+    .await;
 }
 
 /// Sends one step based on a new observation.

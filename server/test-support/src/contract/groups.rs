@@ -2,13 +2,13 @@
 
 use std::{
     sync::{Arc, RwLock},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use quorate_domain::{cluster::Kind, groups::Fleet, timestamp::Timestamp};
 use quorate_drivers::{Connection, Driver, Secret, connect};
 
-use crate::dragonboat::TOKEN;
+use crate::{dragonboat::TOKEN, wait};
 
 /// For busy machines.
 pub const TIMEOUT: Duration = Duration::from_secs(120);
@@ -25,20 +25,16 @@ pub fn connect_program(seed: String) -> Arc<dyn Driver> {
 
 /// Polls until `holds` is true for the groups.
 pub async fn observe_until(driver: &Arc<dyn Driver>, what: &str, holds: impl Fn(&Fleet) -> bool) {
-    let start = Instant::now();
-    loop {
+    wait::for_ok(what, wait::within(TIMEOUT).every_ms(100), async || {
         driver.observe(TIMEOUT).await;
         let fleet = driver.groups();
         if fleet.as_ref().is_some_and(|it| holds(&it.read().unwrap())) {
-            return;
+            return Ok(());
         }
         let observation = fleet.map(|it| groups_view(&it));
-        assert!(
-            start.elapsed() < TIMEOUT,
-            "timed out: {what}: {observation:#?}"
-        );
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+        Err(format!("{observation:#?}"))
+    })
+    .await;
 }
 
 pub fn groups_view(fleet: &RwLock<Fleet>) -> quorate_domain::groups::GroupsView {

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::TOKEN;
-use crate::{ports, process, tools};
+use crate::{ports, process, tools, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -94,19 +94,15 @@ impl Processes {
 
     /// The address in the node's own record, as soon as the node responds there.
     async fn address(&self, dir: &Path) -> String {
-        let start = Instant::now();
-        loop {
-            assert!(start.elapsed() < TIMEOUT, "it does not start");
+        wait::for_some("the node starts", wait::DEFAULT, async || {
             let record = fs::read(dir.join("node.json")).unwrap_or_default();
             let record: Value = serde_json::from_slice(&record).unwrap_or_default();
-            if let Some(address) = record["address"].as_str() {
-                let hello = self.http.get(format!("http://{address}/demo/hello"));
-                if hello.send().await.is_ok() {
-                    return address.to_owned();
-                }
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+            let address = record["address"].as_str()?;
+            let hello = self.http.get(format!("http://{address}/demo/hello"));
+            hello.send().await.ok()?;
+            Some(address.to_owned())
+        })
+        .await
     }
 
     pub fn freeze(&self, id: u64) {

@@ -18,7 +18,7 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 
 use super::simulation::{ProcessState, Simulation};
-use crate::ports;
+use crate::{ports, wait};
 
 /// The client and its certificate, if any.
 #[derive(Clone, Debug, Default)]
@@ -127,12 +127,9 @@ impl Server {
 
     /// Listens again on the same port.
     pub async fn restart(&mut self) {
-        let listener = loop {
-            match TcpListener::bind(self.address).await {
-                Ok(listener) => break listener,
-                Err(_) => tokio::time::sleep(Duration::from_millis(10)).await,
-            }
-        };
+        let bind = async || TcpListener::bind(self.address).await.ok();
+        let listener =
+            wait::for_some("the port is free", wait::seconds(120).every_ms(10), bind).await;
         self.accept(listener);
         self.simulation.state().node_mut(&self.id).process_state = ProcessState::Running;
     }

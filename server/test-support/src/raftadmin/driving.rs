@@ -1,9 +1,6 @@
 //! The driver on real nodes with raftadmin, for the tests of `quorate-drivers`.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
 
 use quorate_domain::{
     action::Action,
@@ -20,6 +17,7 @@ use crate::{
         raftadmin::connection,
     },
     raftadmin::Nodes,
+    wait,
 };
 
 pub fn driver(seeds: Vec<String>) -> Arc<dyn Driver> {
@@ -69,14 +67,11 @@ pub async fn apply_until_done(
         "busy",
         "transfer-in-progress",
     ];
-    let start = Instant::now();
-    loop {
-        assert!(
-            start.elapsed() < Duration::from_secs(TIMEOUT_SECONDS),
-            "{action:?}"
-        );
+    let what = format!("{action:?}");
+    let limit = wait::seconds(TIMEOUT_SECONDS).every_ms(100);
+    let shown = wait::for_ok(&what, limit, async || {
         match apply(driver, action.clone(), nodes.dir.path()).await {
-            Applied::Accepted(_) => break,
+            Applied::Accepted(_) => return Ok(None),
             Applied::Refused { code, .. } if transient.contains(&code.as_str()) => {}
             Applied::Unknown { .. } => {}
             other @ Applied::Refused { .. } => panic!("{action:?}: {other:?}"),
@@ -86,11 +81,15 @@ pub async fn apply_until_done(
             && !observation.membership_remembered
             && holds(&observation)
         {
-            return observation;
+            return Ok(Some(observation));
         }
-        tokio::time::sleep(Duration::from_millis(100)).await;
+        Err(format!("{observation:#?}"))
+    })
+    .await;
+    match shown {
+        Some(observation) => observation,
+        None => observe_until(driver, &what, TIMEOUT_SECONDS, holds).await,
     }
-    observe_until(driver, &format!("{action:?}"), TIMEOUT_SECONDS, holds).await
 }
 
 pub async fn add(driver: &Arc<dyn Driver>, nodes: &mut Nodes, member: &str) {
@@ -164,27 +163,30 @@ pub async fn assert_report_matches(driver: &Arc<dyn Driver>, nodes: &Nodes) {
         }
         all
     };
-    let start = Instant::now();
-    let (before, observation, after) = loop {
-        let (before, observation, after) = (
-            raft_status().await,
-            driver.observe(DEADLINE).await,
-            raft_status().await,
-        );
-        let leadership = |raft_status: &[(String, Value)]| {
-            let of = |it: &Value| (it["stats"]["term"].clone(), it["leader"].clone());
-            raft_status.iter().map(|(_, it)| of(it)).collect::<Vec<_>>()
-        };
-        let answered = observation.nodes.iter().all(|node| node.answered());
-        if leadership(&before) == leadership(&after) && answered && claims(&observation).len() == 1
-        {
-            break (before, observation, after);
-        }
-        assert!(
-            start.elapsed() < Duration::from_secs(TIMEOUT_SECONDS),
-            "it never holds still"
-        );
-    };
+    let (before, observation, after) = wait::for_ok(
+        "a stable leader",
+        wait::seconds(TIMEOUT_SECONDS).every_ms(0),
+        async || {
+            let (before, observation, after) = (
+                raft_status().await,
+                driver.observe(DEADLINE).await,
+                raft_status().await,
+            );
+            let leadership = |raft_status: &[(String, Value)]| {
+                let of = |it: &Value| (it["stats"]["term"].clone(), it["leader"].clone());
+                raft_status.iter().map(|(_, it)| of(it)).collect::<Vec<_>>()
+            };
+            let answered = observation.nodes.iter().all(|node| node.answered());
+            if leadership(&before) == leadership(&after)
+                && answered
+                && claims(&observation).len() == 1
+            {
+                return Ok((before, observation, after));
+            }
+            Err(format!("{observation:#?}"))
+        },
+    )
+    .await;
     let membership = observation.membership.as_ref().unwrap();
     for ((member, before), (_, after)) in before.iter().zip(&after) {
         let status = report(&observation, member).says.as_ref().unwrap();

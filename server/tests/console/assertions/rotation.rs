@@ -9,6 +9,7 @@ use std::{
 };
 
 use quorate::identity::{IdentityError, KeyLocation, KeyTimeouts, Preset};
+use quorate_test_support::wait;
 use serde_json::json;
 
 use super::{NOW, Signer, ask, claims, expecting, keys};
@@ -67,7 +68,7 @@ async fn rotated_keys_overlap_and_revoked_key_is_rejected() {
     assert_eq!(verify(&new).await, Ok(true));
     assert_eq!(verify(&old).await, Ok(true));
     *body.lock().unwrap() = set(&[&new]);
-    quorate_test_console::console::until("the old key is gone", async || {
+    wait::until("the old key is gone", wait::DEFAULT, async || {
         verify(&old).await == Err(IdentityError::UnknownKey)
     })
     .await;
@@ -133,7 +134,7 @@ async fn rejects_assertion_when_cached_keys_are_too_old() {
     };
     assert_eq!(verify().await, Ok(true));
     body.lock().unwrap().clear();
-    quorate_test_console::console::until("the keys are too old", async || {
+    wait::until("the keys are too old", wait::DEFAULT, async || {
         verify().await == Err(IdentityError::NoKeys)
     })
     .await;

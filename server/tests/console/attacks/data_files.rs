@@ -3,7 +3,8 @@
 use std::{fs, os::unix::fs::FileExt as _, path::Path, process::Command};
 
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{Running, client, json as body_of, until};
+use quorate_test_console::console::{Running, client, json as body_of};
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection as _, SqliteConnection};
 
@@ -49,7 +50,7 @@ async fn issue(program: &Program, token: &str, code: &str) -> Option<Value> {
 }
 
 async fn until_not_ready(program: &Program) {
-    until("the server is not ready", async || {
+    wait::until("the server is not ready", wait::DEFAULT, async || {
         let response = client().get(format!("{}/readyz", program.address)).send();
         response.await.unwrap().status() == 503
     })
@@ -65,7 +66,10 @@ async fn follow_advice(site: &Site, advice: &str) {
     // The server is not ready before the acknowledgement.
     let address = site.data().join("address");
     let acknowledge = async {
-        until("the server has started", async || address.exists()).await;
+        wait::until("the server has started", wait::DEFAULT, async || {
+            address.exists()
+        })
+        .await;
         shell(site, commands[1]);
     };
     let (program, ()) = tokio::join!(biased; site.start(""), acknowledge);
@@ -93,7 +97,7 @@ async fn idle_server_copies_entries_of_commands() {
     for name in ["first", "second", "third"] {
         create_token(&site, name);
         let checkpoint = shell(&site, "quorate audit checkpoint");
-        until("the copy has the entry", async || {
+        wait::until("the copy has the entry", wait::DEFAULT, async || {
             let copied = fs::read_to_string(&copy).unwrap_or_default();
             copied.contains(checkpoint.trim_end())
         })
@@ -112,7 +116,10 @@ async fn partial_line_in_copy_swallows_no_entry() {
     ));
     let _program = site.start("").await;
     let read = || fs::read_to_string(&copy).unwrap();
-    until("the copy has entries", async || read().ends_with("}\n")).await;
+    wait::until("the copy has entries", wait::DEFAULT, async || {
+        read().ends_with("}\n")
+    })
+    .await;
     let copied = read();
     let mut lines = copied.lines();
     assert_eq!(lines.next(), Some(PARTIAL));
@@ -235,7 +242,7 @@ async fn idle_server_notices_replaced_audit_log() {
         let program = site.start("").await;
         let token = create_token(&site, "old");
         attack(&site.data().join("quorate-audit.db"));
-        until("the issue appears", async || {
+        wait::until("the issue appears", wait::DEFAULT, async || {
             issue(&program, &token, "audit-refuses").await.is_some()
         })
         .await;

@@ -2,7 +2,8 @@
 
 use quorate::configuration::Configuration;
 use quorate_domain::permission::AccessRole;
-use quorate_test_console::console::{Form as _, Running, cookie, json, until};
+use quorate_test_console::console::{Form as _, Running, cookie, json};
+use quorate_test_support::wait;
 
 use crate::step_up::{attribute, audit_entries_of, location};
 
@@ -32,7 +33,7 @@ async fn each_download_needs_its_own_step_up() {
     post("/password", &[("new", PASSWORD)]).await;
     post("/snapshots/schedules/yearly", &[("action", "run")]).await;
     let mut id = None;
-    until("the snapshot is taken", async || {
+    wait::until("the snapshot is taken", wait::DEFAULT, async || {
         let list = console.get("/api/v1/snapshots").bearer_auth(&token);
         let list = json(list.send().await.unwrap()).await;
         id = list["items"][0]["id"].as_str().map(str::to_owned);

@@ -9,7 +9,8 @@ use std::{
 
 use quorate_domain::permission::AccessRole;
 use quorate_object_storage::StorageSettings;
-use quorate_test_console::console::{client, until};
+use quorate_test_console::console::client;
+use quorate_test_support::wait;
 use url::Url;
 
 use crate::program::{ADMIN, Site};
@@ -79,7 +80,7 @@ async fn copy_follows_own_links() {
     let site = site_with_copy(&folder.path().join("linked/copy"));
     let _program = site.start("").await;
     let target = folder.path().join("target");
-    until("the copy has a checkpoint", async || {
+    wait::until("the copy has a checkpoint", wait::DEFAULT, async || {
         fs::metadata(&target).is_ok_and(|found| found.len() > 0)
     })
     .await;
@@ -193,7 +194,7 @@ mod needs_root {
             } else {
                 "symbolic link"
             };
-            until("the link is reported", async || {
+            wait::until("the link is reported", wait::DEFAULT, async || {
                 let request = client().get(format!("{}/api/v1/problems", program.address));
                 let response = request.bearer_auth(&token).send().await.unwrap();
                 let issues = response.text().await.unwrap();

@@ -11,7 +11,8 @@ use quorate_domain::{
     permission::{AccessRole, Grant},
     selector::ClusterSelector,
 };
-use quorate_test_console::console::{CLUSTER, Running, client, until};
+use quorate_test_console::console::{CLUSTER, Running, client};
+use quorate_test_support::wait;
 use reqwest::RequestBuilder;
 use serde_json::{Value, json};
 
@@ -69,7 +70,7 @@ async fn storage_response_is_reduced_to_status_and_code() {
     let program = site.start(keys).await;
     let api = |path: &str| format!("{}/api/v1/{path}", program.address);
     let read = async |path: &str| text(client().get(api(path)).bearer_auth(&token)).await;
-    until("the cluster has a leader", async || {
+    wait::until("the cluster has a leader", wait::DEFAULT, async || {
         read("clusters/sim").await.contains("\"verdict\":\"ok\"")
     })
     .await;
@@ -77,7 +78,7 @@ async fn storage_response_is_reduced_to_status_and_code() {
     let run = run.bearer_auth(&token).json(&json!({ "reason": "a test" }));
     assert!(run.send().await.unwrap().status().is_success());
     let mut shown = String::new();
-    until("the failure is reported", async || {
+    wait::until("the failure is reported", wait::DEFAULT, async || {
         shown = read("problems").await;
         shown.contains("status 400, ExpiredToken: check the credentials")
     })
@@ -97,7 +98,7 @@ async fn receiver_response_is_reduced_to_status_and_code() {
     let token = console.token(AccessRole::Admin).await;
     console.cluster.kill("n2");
     let mut shown = String::new();
-    until("the failure is reported", async || {
+    wait::until("the failure is reported", wait::DEFAULT, async || {
         shown = text(console.get("/api/v1/problems").bearer_auth(&token)).await;
         shown.contains("status 403, ExpiredToken")
     })
@@ -112,7 +113,7 @@ async fn metrics_name_receivers_only_to_viewers_of_everything() {
     let console = notifying("webhook", &url).await;
     let token = console.token(AccessRole::Viewer).await;
     console.cluster.kill("n2");
-    until("the notification is counted", async || {
+    wait::until("the notification is counted", wait::DEFAULT, async || {
         let metrics = text(console.get("/metrics").bearer_auth(&token)).await;
         metrics.contains(RECEIVER)
     })
@@ -144,7 +145,7 @@ async fn member_cannot_put_links_or_mentions_into_chat() {
     let markup = "` [lure](https://lure.example) <https://lure.example|lure> @channel *lure*";
     console.cluster.fault("n2", markup);
     let mut message = None;
-    until("the chat is notified", async || {
+    wait::until("the chat is notified", wait::DEFAULT, async || {
         let received = received.lock().unwrap();
         message = received.iter().find(|body| body.contains("lure")).cloned();
         message.is_some()

@@ -5,7 +5,8 @@ use std::{path::Path, process::Command, sync::Arc, time::Duration};
 use quorate::console::Settings;
 use quorate_control::{CopyKind, FileSink, SinkSettings, everywhere};
 use quorate_domain::{action::Verb, approval::Rule, permission::AccessRole};
-use quorate_test_console::console::{Form as _, Running, cookie, json, until};
+use quorate_test_console::console::{Form as _, Running, cookie, json};
+use quorate_test_support::wait;
 use serde_json::{Value, json as body};
 
 use crate::{
@@ -59,7 +60,7 @@ fn copying(file: &Path, kind: CopyKind) -> impl Fn(&mut Settings) + Copy {
 /// Stops the console, and waits for its connections: they close a moment later, which changes its files.
 async fn closed(console: Running) -> (tempfile::TempDir, quorate_simulated::Cluster) {
     let stopped = console.stopped().await;
-    until("all files are closed", async || {
+    wait::until("all files are closed", wait::DEFAULT, async || {
         let open = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
         let mut files = open.filter_map(|it| std::fs::read_link(it.path()).ok());
         // A connection that was cancelled while it opened has a thread before it has a file.
@@ -201,7 +202,7 @@ async fn restore_is_noticed_when_copy_returns() {
         assert_eq!(read_status(&console, &token).await, 200);
         let copied = std::fs::read_to_string(away.join("copy")).unwrap();
         std::fs::rename(&away, &share).unwrap();
-        until("the restore is noticed", async || {
+        wait::until("the restore is noticed", wait::DEFAULT, async || {
             read_status(&console, &token).await != 200
         })
         .await;

@@ -7,8 +7,11 @@ use std::{
 
 use quorate_control::Control;
 use quorate_domain::{audit::Source, permission::AccessRole, timestamp::Timestamp};
-use quorate_test_console::console::{Form as _, Running, client, json as body_of, until};
-use quorate_test_support::fake_clock::{DAY_SECONDS, FakeClock};
+use quorate_test_console::console::{Form as _, Running, client, json as body_of};
+use quorate_test_support::{
+    fake_clock::{DAY_SECONDS, FakeClock},
+    wait,
+};
 use serde_json::{Value, json};
 
 use crate::program::{ADMIN, Program, Site};
@@ -114,7 +117,7 @@ async fn clock_that_returns_revives_tokens_and_sessions() {
         let request = http.post(format!("{}{path}", program.address));
         request.header("sec-fetch-site", "same-origin")
     };
-    until("the sign-in is throttled", async || {
+    wait::until("the sign-in is throttled", wait::DEFAULT, async || {
         let request = post("/sign-in").form(&[("name", ADMIN), ("password", "wrong")]);
         request.send().await.unwrap().status() == 429
     })
@@ -125,11 +128,11 @@ async fn clock_that_returns_revives_tokens_and_sessions() {
     assert_eq!(first_page(&session).await, 200);
     assert_eq!(first_page(&future_session).await, 303);
     assert_eq!(issue(&program, &valid).await, None);
-    until("both jumps are recorded", async || {
+    wait::until("both jumps are recorded", wait::DEFAULT, async || {
         jumps(&program, &valid).await == [100, -100]
     })
     .await;
-    until("the owner signs in", async || {
+    wait::until("the owner signs in", wait::DEFAULT, async || {
         program.sign_in(&http, ADMIN).await.is_ok()
     })
     .await;
@@ -168,11 +171,13 @@ async fn start_years_ahead_deletes_nothing_until_confirmed() {
         &clock,
         &["audit", "acknowledge", "--clock", "--reason", reason],
     );
-    until("the server follows the command", async || {
-        issue(&program, &token).await.is_none()
-    })
+    wait::until(
+        "the server follows the command",
+        wait::DEFAULT,
+        async || issue(&program, &token).await.is_none(),
+    )
     .await;
-    until("retention continues", async || {
+    wait::until("retention continues", wait::DEFAULT, async || {
         removed(&program, &token).await == 256
     })
     .await;

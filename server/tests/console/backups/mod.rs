@@ -13,9 +13,10 @@ use quorate::configuration::Configuration;
 use quorate_domain::{permission::AccessRole, policy::PolicyMode};
 use quorate_object_storage::BackupName;
 use quorate_test_console::{
-    console::{Running, client, json as body_of, until},
+    console::{Running, client, json as body_of},
     object_storage::new_identity,
 };
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 use sqlx::{Connection as _, SqliteConnection};
 
@@ -170,7 +171,10 @@ async fn three_documented_commands_replace_lost_machine() {
     // The server is not ready before the acknowledgement.
     let acknowledge = async {
         let address = site.data().join("address");
-        until("the server has started", async || address.exists()).await;
+        wait::until("the server has started", wait::DEFAULT, async || {
+            address.exists()
+        })
+        .await;
         elsewhere.expect(0, &site, commands[2]);
     };
     let (program, ()) = tokio::join!(biased; site.start(""), acknowledge);
@@ -317,14 +321,20 @@ async fn failing_backup_is_an_issue_until_fixed() {
         let issues = items(&program, &token, "problems").await;
         issues.into_iter().find(|it| it["code"] == "backup-fails")
     };
-    until("the issue appears", async || issue().await.is_some()).await;
+    wait::until("the issue appears", wait::DEFAULT, async || {
+        issue().await.is_some()
+    })
+    .await;
     let found = issue().await.unwrap();
     let advice = found["hint"].as_str().unwrap();
     assert!(advice.contains("does not exist"), "{advice}");
 
     fs::rename(elsewhere.path("unmounted"), elsewhere.path("storage")).unwrap();
     elsewhere.expect(0, &site, advice.split('`').nth(1).unwrap());
-    until("the issue ends", async || issue().await.is_none()).await;
+    wait::until("the issue ends", wait::DEFAULT, async || {
+        issue().await.is_none()
+    })
+    .await;
     let after = elsewhere.stored();
     assert_eq!(
         (after.len(), &after[0], &after[1]),

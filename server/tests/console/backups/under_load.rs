@@ -5,8 +5,8 @@ use std::{cell::Cell, ffi::OsStr, path::Path, time::Duration};
 use quorate_control::{Doubt, everywhere};
 use quorate_domain::permission::AccessRole;
 use quorate_simulated::Cluster;
-use quorate_test_console::console::{Running, until};
-use quorate_test_support::seed;
+use quorate_test_console::console::Running;
+use quorate_test_support::{seed, wait};
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
 use tokio::{process::Command, time::sleep};
 
@@ -107,7 +107,7 @@ async fn back_up_under_load(backups: u32) {
     let data = console.data.path().join("data");
     let backing_up = async {
         let counts = [&load.changes, &load.sign_ins, &load.tokens];
-        until("all kinds of load run", async || {
+        wait::until("all kinds of load run", wait::DEFAULT, async || {
             counts.iter().all(|it| it.get() > 0)
         })
         .await;

@@ -33,7 +33,7 @@ async fn change_and_audit_entry_name_the_group() {
         let refused = ask(group, revision).send().await.unwrap();
         assert_eq!(refused.status(), status, "{group:?}");
     }
-    until("the group's own view is led", async || {
+    wait::until("the group's own view is led", wait::DEFAULT, async || {
         let view = groups_setup.get("many/groups/group-00007").await;
         view["leader"]["member"] == "host-2"
     })
@@ -49,7 +49,7 @@ async fn change_and_audit_entry_name_the_group() {
     assert_eq!(status, 202, "{accepted}");
     let path = format!("changes/{}", accepted["id"].as_str().unwrap());
     let mut change = Value::Null;
-    until("the change has ended", async || {
+    wait::until("the change has ended", wait::DEFAULT, async || {
         let response = call(Method::GET, &path).send().await.unwrap();
         change = response.json().await.unwrap();
         !["queued", "running"].contains(&change["state"].as_str().unwrap())
@@ -60,7 +60,7 @@ async fn change_and_audit_entry_name_the_group() {
     let view = groups_setup.get("many/groups/group-00007").await;
     assert_eq!(view["leader"]["member"], "host-3");
     // The neighbouring group had the same leader and keeps it.
-    until("the list shows it", async || {
+    wait::until("the list shows it", wait::DEFAULT, async || {
         let page = groups_setup.get("many/groups?q=group-0000").await;
         let leader = |group: usize| page["items"][group]["leader"].clone();
         (leader(7), leader(4)) == (json!("host-3"), json!("host-2"))
@@ -92,11 +92,15 @@ async fn maintenance_of_host_covers_all_its_groups() {
     let id = ctl.json(&start("host-1")).await["id"].clone();
     let until_reserved = async |expected: &Value| {
         for group in ["group-00001", "group-00004"] {
-            until(&format!("{group} shows {expected}"), async || {
-                let view = groups_setup.get(&format!("many/groups/{group}")).await;
-                let mut members = view["members"].as_array().unwrap().iter();
-                members.any(|it| it["id"] == "host-1" && it["maintenance"] == *expected)
-            })
+            wait::until(
+                &format!("{group} shows {expected}"),
+                wait::DEFAULT,
+                async || {
+                    let view = groups_setup.get(&format!("many/groups/{group}")).await;
+                    let mut members = view["members"].as_array().unwrap().iter();
+                    members.any(|it| it["id"] == "host-1" && it["maintenance"] == *expected)
+                },
+            )
             .await;
         }
     };

@@ -13,8 +13,8 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_drivers::{Connection, Secret, connect};
-use quorate_test_console::console::{Events, Running, until};
-use quorate_test_support::dragonboat::fake_hosts::FakeHosts;
+use quorate_test_console::console::{Events, Running};
+use quorate_test_support::{dragonboat::fake_hosts::FakeHosts, wait};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -70,9 +70,11 @@ impl GroupsSetup {
     }
 
     async fn counts(&self, class: &str, number: u32) {
-        until(&format!("{number} are {class}"), async || {
-            self.get("many").await["classes"][class] == number
-        })
+        wait::until(
+            &format!("{number} are {class}"),
+            wait::DEFAULT,
+            async || self.get("many").await["classes"][class] == number,
+        )
         .await;
     }
 }
@@ -143,7 +145,7 @@ async fn multi_group_program_has_summary_and_group_views() {
     let sim = lines.iter().find(|line| line["name"] == "sim").unwrap();
     assert!(sim["leader"].is_object() && sim["quorum"].is_object());
 
-    until("the group's own view is led", async || {
+    wait::until("the group's own view is led", wait::DEFAULT, async || {
         let view = groups_setup.get("many/groups/group-00007").await;
         view["leader"]["member"] == "host-2"
     })
@@ -216,10 +218,14 @@ async fn multi_group_pages_are_complete_without_scripts() {
     let narrowed = page("/clusters/many/groups?class=no_leader&q=Group").await;
     assert!(narrowed.contains("group-00005<") && !narrowed.contains("group-00004<"));
 
-    until("the group's page shows its members", async || {
-        let group = page("/clusters/many/groups/group-00007").await;
-        group.contains("many/group-00007") && group.contains("host-3")
-    })
+    wait::until(
+        "the group's page shows its members",
+        wait::DEFAULT,
+        async || {
+            let group = page("/clusters/many/groups/group-00007").await;
+            group.contains("many/group-00007") && group.contains("host-3")
+        },
+    )
     .await;
     let missing = groups_setup
         .console

@@ -33,7 +33,7 @@ async fn group_stream_is_live_and_continues_its_timeline() {
         let call = groups_setup.console.get(path).header("cookie", &session);
         call.send().await.unwrap().text().await.unwrap()
     };
-    until("its page shows the election", async || {
+    wait::until("its page shows the election", wait::DEFAULT, async || {
         let page = page("/clusters/many/groups/group-00007").await;
         page.matches("class=\"history-line\"").count() >= 2
     })
@@ -65,13 +65,13 @@ async fn events_of_unwatched_group_appear_once_later() {
         event["title"] == format!("{host} became leader of many/group-00004")
     };
     hosts.set_leader(4, Some(0));
-    until("the election is reported", async || {
+    wait::until("the election is reported", wait::DEFAULT, async || {
         let events = events("group-00004").await;
         events.iter().any(|event| agreed(event, "host-1"))
     })
     .await;
     hosts.set_learners(4, 1);
-    until("the new learner is reported", async || {
+    wait::until("the new learner is reported", wait::DEFAULT, async || {
         let title = "many/group-00004: 3 voters and 1 learner";
         let events = events("group-00004").await;
         events
@@ -90,13 +90,13 @@ async fn events_of_unwatched_group_appear_once_later() {
     let page = groups_setup.console.get(path).header("cookie", &session);
     let page = page.send().await.unwrap().text().await.unwrap();
     assert!(page.contains("host-1"), "{page}");
-    until("the group's own view is led", async || {
+    wait::until("the group's own view is led", wait::DEFAULT, async || {
         let view = groups_setup.get("many/groups/group-00004").await;
         view["leader"]["member"] == "host-1"
     })
     .await;
     hosts.set_leader(4, Some(2));
-    until("the next election is reported", async || {
+    wait::until("the next election is reported", wait::DEFAULT, async || {
         groups_setup.get("many/groups/group-00004").await;
         let events = events("group-00004").await;
         events.iter().any(|event| agreed(event, "host-3"))

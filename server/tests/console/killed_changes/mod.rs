@@ -8,13 +8,13 @@ use std::{
     path::Path,
     process::{Child, Command, Stdio},
     sync::Arc,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use quorate_control::Control;
 use quorate_domain::audit::{Entry, EntryKind, Filter};
 use quorate_test_console::console::client;
-use quorate_test_support::seed;
+use quorate_test_support::{seed, wait};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 
@@ -130,7 +130,7 @@ impl KillTest {
             .stderr(Stdio::null())
             .stdin(Stdio::null());
         let served = ServerProcess(command.spawn().unwrap());
-        let base = until("the console is ready", async || {
+        let base = wait::for_some("the console is ready", wait::within(TIMEOUT), async || {
             let base = std::fs::read_to_string(&address).ok()?;
             let ready = client().get(format!("{base}readyz")).send().await.ok()?;
             (ready.status() == 200).then_some(base)
@@ -161,9 +161,11 @@ impl KillTest {
         let (served, base) = self.serve().await;
         let simulated = &self.simulated_clusters[chosen];
         *simulated.kill_point.lock().unwrap() = Some(kill_point);
-        let id = until("the change is accepted", async || {
-            request_change(&base, &self.token, &simulated.name).await
-        })
+        let id = wait::for_some(
+            "the change is accepted",
+            wait::within(TIMEOUT),
+            async || request_change(&base, &self.token, &simulated.name).await,
+        )
         .await;
         let arrived = tokio::time::timeout(TIMEOUT, self.die.notified()).await;
         drop(served);
@@ -176,7 +178,7 @@ impl KillTest {
     async fn kill_at(&mut self, kill_point: KillPoint, chosen: usize) {
         let (served, base) = self.serve().await;
         // Waits until the clusters are known; one with an open change rejects another.
-        until("a cluster is known", async || {
+        wait::for_some("a cluster is known", wait::within(TIMEOUT), async || {
             preview(&base, &self.token, &self.simulated_clusters[0].name).await
         })
         .await;
@@ -209,7 +211,8 @@ impl KillTest {
     /// Runs the server until no change is open.
     async fn finish_open_changes(&self) {
         let (_served, _base) = self.serve().await;
-        until("every intent has its outcome", async || {
+        let limit = wait::within(TIMEOUT);
+        wait::for_some("every intent has its outcome", limit, async || {
             tokio::time::sleep(Duration::from_millis(400)).await;
             let entries = entries(&self.data()).await;
             open(&entries).is_empty().then_some(())
@@ -254,17 +257,6 @@ fn quorate(arguments: &[&str]) -> String {
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(output.status.success(), "{text}{output:?}");
     text
-}
-
-async fn until<T>(what: &str, mut poll: impl AsyncFnMut() -> Option<T>) -> T {
-    let began = Instant::now();
-    loop {
-        if let Some(found) = poll().await {
-            return found;
-        }
-        assert!(began.elapsed() < TIMEOUT, "never: {what}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
 }
 
 /// All entries; fails if a number is missing.

@@ -15,7 +15,8 @@ use quorate_domain::{
     audit::{Assurance, AuthMethod, Outcome},
     permission::AccessRole,
 };
-use quorate_test_console::console::{Events, Form as _, Running, cookie, json as body_of, until};
+use quorate_test_console::console::{Events, Form as _, Running, cookie, json as body_of};
+use quorate_test_support::wait;
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::json;
 
@@ -153,7 +154,7 @@ async fn emergency_sign_in_by_socket_is_announced() {
     assert_eq!(entry.source.assurance, Some(Assurance::Socket));
 
     for path in ["/", "/changes", "/clusters/sim", "/problems", "/access"] {
-        until("the banner", async || {
+        wait::until("the banner", wait::DEFAULT, async || {
             let html = setup.html(path, &vera).await;
             html.contains("Emergency access is open") && html.contains(REASON)
         })
@@ -166,7 +167,7 @@ async fn emergency_sign_in_by_socket_is_announced() {
     assert_eq!(out.form(&[]).send().await.unwrap().status(), 303);
     let after = setup.get("/").header("cookie", &session).send().await;
     assert_eq!(after.unwrap().status(), 401);
-    until("the finding afterwards", async || {
+    wait::until("the finding afterwards", wait::DEFAULT, async || {
         let html = setup.html("/problems", &vera).await;
         html.contains("Emergency access was used") && !html.contains("Emergency access is open")
     })
@@ -342,7 +343,7 @@ async fn rejects_and_audits_unlisted_socket_users() {
     })
     .await;
     assert!(at(&socket).get(TUNNEL).send().await.is_err());
-    until("the record", async || {
+    wait::until("the record", wait::DEFAULT, async || {
         let found = recorded(&console.control, "break_glass_refused").await;
         let own = rustix::process::geteuid().as_raw();
         found

@@ -8,7 +8,8 @@ use std::{
 
 use quorate::{configuration::Configuration, http::listening::tls::TlsFiles};
 use quorate_domain::audit::Assurance;
-use quorate_test_console::console::{Running, client_builder, json as body_of, until};
+use quorate_test_console::console::{Running, client_builder, json as body_of};
+use quorate_test_support::wait;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
 use reqwest::{Certificate, Client, Identity, Response};
 use tempfile::TempDir;
@@ -174,7 +175,7 @@ async fn rejects_and_logs_certificate_of_other_ca() {
     for stranger in [Authority::new().client(NAME), setup.server_ca.client(NAME)] {
         assert!(setup.send_forged_headers(Some(stranger)).await.is_err());
     }
-    until("both records", async || {
+    wait::until("both records", wait::DEFAULT, async || {
         let refusals = setup.refusals().await;
         refusals.len() == 2 && refusals.iter().all(|text| text.contains("authority"))
     })
@@ -243,7 +244,7 @@ async fn reloads_valid_certificates_and_keeps_old_on_error() {
     write_own(&server_ca, &setup.files);
     write_proxies(&proxy_ca, &setup.files);
     (setup.server_ca, setup.proxy_ca) = (server_ca, proxy_ca);
-    until("the new certificates", async || {
+    wait::until("the new certificates", wait::DEFAULT, async || {
         let response = setup
             .send_forged_headers(Some(setup.proxy_ca.client(NAME)))
             .await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorate_domain::audit::Outcome;
-use quorate_test_console::console::until;
+use quorate_test_support::wait;
 use ring::hmac;
 use serde_json::{Value, json};
 
@@ -367,7 +367,7 @@ async fn rejects_discovery_of_other_or_insecure_issuer() {
     assert_eq!(setup.count("another issuer").await, 1);
     // Discovery is fetched again, but not for each request.
     setup.provider.lies().discovery = None;
-    until("the provider is asked again", async || {
+    wait::until("the provider is asked again", wait::DEFAULT, async || {
         tokio::time::sleep(Duration::from_millis(500)).await;
         let response = setup.console.get("/sign-in/oidc").send().await.unwrap();
         response.headers().get("set-cookie").is_some()

@@ -3,7 +3,8 @@
 use quorate_domain::{
     action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
 };
-use quorate_test_console::console::{Running, json as body_of, until};
+use quorate_test_console::console::{Running, json as body_of};
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 use super::{Said as _, TRUST_LOCALHOST, headers_mode, identity};
@@ -140,7 +141,7 @@ async fn denied_users_lose_tokens_changes_and_approvals() {
     for person in [carl, ("dana", "approvers")] {
         approve(&console, person, &annas).await;
     }
-    until("the change's end", async || {
+    wait::until("the change's end", wait::DEFAULT, async || {
         read(&annas).await["ended_at"].is_string()
     })
     .await;

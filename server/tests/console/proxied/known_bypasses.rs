@@ -16,7 +16,8 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_drivers::{Connection, Secret};
-use quorate_test_console::console::{Running, cookie, json as body_of, until};
+use quorate_test_console::console::{Running, cookie, json as body_of};
+use quorate_test_support::wait;
 use serde_json::json;
 
 use super::{
@@ -345,9 +346,11 @@ async fn browser_headers_are_not_forwarded_to_members() {
     let preview = brought(console.post("/api/ui/preview")).json(&change_body);
     let preview = preview.send().await.unwrap();
     assert_eq!(preview.status(), 200, "{}", body_of(preview).await);
-    until("it is polled while a page is open", async || {
-        sent.lock().unwrap().len() > before
-    })
+    wait::until(
+        "it is polled while a page is open",
+        wait::DEFAULT,
+        async || sent.lock().unwrap().len() > before,
+    )
     .await;
     let own = session.split_once('=').unwrap().1;
     for headers in sent.lock().unwrap().iter() {

@@ -7,7 +7,8 @@ use quorate_domain::{
     permission::AccessRole,
     selector::ClusterSelector,
 };
-use quorate_test_console::console::{Running, cookie, json as body_of, until};
+use quorate_test_console::console::{Running, cookie, json as body_of};
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 use super::{call, entries, make_token};
@@ -50,7 +51,7 @@ async fn queued_changes_stop_when_the_account_is_disabled() {
         }
     });
     let disabling = async {
-        until("two of them were sent", async || {
+        wait::until("two of them were sent", wait::DEFAULT, async || {
             console.cluster.sent().len() >= 2
         })
         .await;
@@ -113,7 +114,7 @@ async fn change_is_not_sent_after_credential_ends() {
         };
         let done = call(&console, &admin, function, &body).await;
         assert_eq!(done.status(), 200, "{ended}");
-        until("the change's end", async || {
+        wait::until("the change's end", wait::DEFAULT, async || {
             let change = call(&console, &admin, "change", &json!({ "id": id })).await;
             body_of(change).await["ended_at"].is_string()
         })

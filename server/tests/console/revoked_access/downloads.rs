@@ -11,7 +11,8 @@ use quorate_domain::{
     permission::AccessRole,
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
-use quorate_test_console::console::{Running, json as body_of, until};
+use quorate_test_console::console::{Running, json as body_of};
+use quorate_test_support::wait;
 use serde_json::json;
 
 use super::{call, entries, make_token};
@@ -82,7 +83,7 @@ async fn download_ends_when_its_token_is_revoked() {
         change["id"].as_str().unwrap()
     );
     let mut taken = None;
-    until("the snapshot is here", async || {
+    wait::until("the snapshot is here", wait::DEFAULT, async || {
         let answer = console.get(&path).bearer_auth(&token).send().await.unwrap();
         let is_available = answer.status() == 200;
         taken = is_available.then_some(answer);
@@ -94,7 +95,7 @@ async fn download_ends_when_its_token_is_revoked() {
 
     let revoked = call(&console, &admin, "token-revoke", &json!({ "id": "backup" })).await;
     assert_eq!(revoked.status(), 200);
-    until("the refusal is on record", async || {
+    wait::until("the refusal is on record", wait::DEFAULT, async || {
         let entries = entries(&console.control, "snapshot_downloaded").await;
         entries.iter().any(|entry| entry.kind == EntryKind::Refusal)
     })

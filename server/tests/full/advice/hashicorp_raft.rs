@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 
 use quorate_domain::cluster::Kind;
-use quorate_test_console::console::watching::{Console, act, driver, member, until};
-use quorate_test_support::hashicorp_raft::{Nodes, TOKEN};
+use quorate_test_console::console::watching::{Console, act, driver, member};
+use quorate_test_support::{
+    hashicorp_raft::{Nodes, TOKEN},
+    wait,
+};
 use serde_json::{Value, json};
 
 use super::{next_steps, offered, wait_until_resolved};
@@ -192,7 +195,7 @@ struct OtherProgram(tokio::task::JoinHandle<()>);
 impl OtherProgram {
     async fn at(address: &str) -> Self {
         let address = address.trim_start_matches("http://");
-        let listener = until("the port is free", 10, async || {
+        let listener = wait::for_some("the port is free", 10, async || {
             tokio::net::TcpListener::bind(address).await.ok()
         })
         .await;

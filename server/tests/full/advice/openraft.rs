@@ -6,8 +6,9 @@ use quorate_demo::supervisor::{Demo, NodeLine, Options};
 use quorate_domain::cluster::Kind;
 use quorate_test_console::console::{
     self,
-    watching::{Console, act, driver, until},
+    watching::{Console, act, driver},
 };
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 use super::{next_steps, wait_until_resolved};
@@ -51,7 +52,7 @@ async fn next_leader_ends_joint_configuration() {
         "{}/quorate/agent/v1/groups/default",
         line(&demo, &leader).url
     );
-    until("the leader has a joint configuration", 30, async || {
+    wait::for_some("the leader has a joint configuration", 30, async || {
         let request = http.get(&group).bearer_auth(demo.token());
         let view: Value = request.send().await.ok()?.json().await.ok()?;
         (view["membership"]["configs"].as_array()?.len() == 2).then_some(())

@@ -6,7 +6,7 @@ use quorate_domain::cluster::Kind;
 use quorate_test_console::{
     console::{
         self,
-        watching::{Console, driver, until},
+        watching::{Console, driver},
     },
     program::Program,
 };
@@ -14,6 +14,7 @@ use quorate_test_support::{
     etcd::free_host,
     openbao::{Cluster, Shape},
     process::Process,
+    wait,
 };
 use serde_json::{Value, json};
 
@@ -68,7 +69,7 @@ async fn e9_cause_openbao_cluster_is_initialized_again() {
     let console = Console::start(Kind::Openbao, driver(Kind::Openbao, seeds, TOKEN)).await;
     cluster.rebuild().await;
     // OpenBao revokes a token that is used while it is being created, as a poll may do.
-    until("the token is valid again", 60, async || {
+    wait::for_some("the token is valid again", 60, async || {
         let leader = cluster.leader().await?;
         let lookup = json!({ "token": TOKEN });
         if cluster.put(&leader, "auth/token/lookup", lookup).await.0 == 200 {
@@ -103,7 +104,7 @@ async fn openraft(dir: &Path, address: &str, cluster_id: &str) -> Process {
         format!("--dir={}", dir.join(cluster_id).display()),
         format!("--token-file={}", token.display()),
     ]);
-    until("the node is initialized", 30, async || {
+    wait::for_some("the node is initialized", 30, async || {
         let request = console::client().post(format!("http://{address}/demo/init"));
         let request = request.bearer_auth(TOKEN).json(&json!({ "1": address }));
         request.send().await.ok()?.error_for_status().ok()

@@ -4,11 +4,8 @@
 use std::{path::PathBuf, process::Stdio, time::Duration};
 
 use quorate_demo::supervisor::{Demo, Options};
-use quorate_test_console::{
-    console::{self, watching::until},
-    program::Program,
-};
-use quorate_test_support::{process, tools};
+use quorate_test_console::{console, program::Program};
+use quorate_test_support::{process, tools, wait};
 use serde_json::Value;
 
 const AGENT_TOKEN: &str = "a-token-for-tests";
@@ -44,7 +41,7 @@ async fn run_schemathesis(program: &Program, seed: u64) {
 /// The changes that `hooks.py` has completed with real names, once none of them is running.
 async fn generated_changes(program: &Program) -> Vec<Value> {
     let url = format!("{}/api/v1/changes?limit=1000", program.address);
-    until("no change is running", 90, async || {
+    wait::for_some("no change is running", 90, async || {
         let request = console::client().get(&url).bearer_auth(&program.token);
         let list = console::json(request.send().await.unwrap()).await;
         let mut changes = list["items"].as_array().unwrap().clone();

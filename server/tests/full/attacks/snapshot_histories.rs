@@ -2,12 +2,10 @@
 
 use std::process::Command;
 
-use quorate_test_console::{
-    console::watching::until, object_storage::ObjectStorage, program::Program,
-};
+use quorate_test_console::{object_storage::ObjectStorage, program::Program};
 use quorate_test_support::{
     etcd::{self, Restore},
-    openbao,
+    openbao, wait,
 };
 use serde_json::Value;
 
@@ -50,7 +48,7 @@ async fn take(program: &Program, cluster: &str) -> String {
 
 /// Waits until the storage and the data directory have exactly these snapshots, oldest first.
 async fn wait_until_only(program: &Program, ids: &[String]) {
-    until(&format!("only {ids:?} are left"), 30, async || {
+    wait::for_some(&format!("only {ids:?} are left"), 30, async || {
         let files = std::fs::read_dir(program.path("data/snapshots")).unwrap();
         let has_file = |id: &String| {
             let file = program.path(&format!("data/snapshots/kv-{id}.snap"));
@@ -127,7 +125,7 @@ async fn return_empty(restore: Restore, issue: &str) {
     program.wait_for_view("kv", issue, asks).await;
     let accept = ["accept-cluster", "kv", "--reason", "x", "--yes", "--wait"];
     // The issue may be shown before the first poll after the start has ended.
-    until("the cluster is accepted", 60, async || {
+    wait::for_some("the cluster is accepted", 60, async || {
         (program.ctl(&accept).await.0 == 0).then_some(())
     })
     .await;

@@ -6,7 +6,7 @@ use quorate_domain::cluster::Kind;
 use quorate_test_console::{
     console::{
         self,
-        watching::{Console, act, driver, finding, member, until},
+        watching::{Console, act, driver, finding, member},
     },
     program::Program,
 };
@@ -15,7 +15,7 @@ use quorate_test_support::{
     etcd::free_host,
     hashicorp_raft::{self, Nodes},
     process::Process,
-    tools,
+    tools, wait,
 };
 use serde_json::{Value, json};
 
@@ -123,7 +123,7 @@ async fn wiped_dragonboat_host_is_removed_and_added_again() {
     // First its whole disk, then only Dragonboat's folder of the replica that was added again.
     for (folder, replicas) in [("host-3", 3), ("host-3/data", 4)] {
         wait_until_healthy(&console).await;
-        until("host-1 knows that all replicas have run", 30, async || {
+        wait::for_some("host-1 knows that all replicas have run", 30, async || {
             let path = "quorate/agent/v1/dragonboat/reports?cluster=c1";
             let reported = hosts[0].get(path).await?;
             (reported["reports"][0]["started"].as_array()?.len() == replicas).then_some(())
@@ -134,7 +134,7 @@ async fn wiped_dragonboat_host_is_removed_and_added_again() {
         fs::remove_dir_all(dir.path().join(folder)).unwrap();
         wiped.process.start(&wiped.arguments);
         let wiped = &hosts[2];
-        let state = until("the host responds", 30, async || {
+        let state = wait::for_some("the host responds", 30, async || {
             wiped.get("switches/truth?shard=1").await
         })
         .await;
@@ -224,7 +224,7 @@ async fn wiped_hashicorp_raft_voter_gets_log_again() {
         "{}/quorate/agent/v1/groups/default",
         nodes.running[wiped].origin()
     );
-    until("it is a voter in its own log again", 60, async || {
+    wait::for_some("it is a voter in its own log again", 60, async || {
         let request = nodes.http.get(&url).bearer_auth(hashicorp_raft::TOKEN);
         let view: Value = request.send().await.ok()?.json().await.ok()?;
         (view["voter"] == true).then_some(())

@@ -8,6 +8,7 @@ use quorate_test_console::{
 use quorate_test_support::{
     etcd::{self, Restore},
     openbao::Cluster,
+    wait,
 };
 use serde_json::{Value, json};
 
@@ -100,7 +101,7 @@ async fn restore_with_same_ids_is_reported() {
         let events = console.get("/activity?cluster=real").await.to_string();
         events.contains("went back to revision 73")
     };
-    quorate_test_console::console::until("an event", has_event).await;
+    wait::until("an event", wait::DEFAULT, has_event).await;
     accept(&console, &view).await;
     console.wait_for_view("ok", 30, is_ok).await;
     assert!(

@@ -4,8 +4,8 @@ use std::{fs, sync::Arc, time::Duration};
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, Driver, Secret, connect};
-use quorate_test_console::console::watching::{Console, act, connection, member, until};
-use quorate_test_support::kubeadm::ControlPlane;
+use quorate_test_console::console::watching::{Console, act, connection, member};
+use quorate_test_support::{kubeadm::ControlPlane, wait};
 use serde_json::{Value, json};
 
 use super::{first_is, text};
@@ -20,7 +20,7 @@ fn id_at(view: &Value, peer: &str) -> Option<String> {
 
 /// Waits until the API server has stored the object. An attempt that timed out may have stored it.
 async fn create(plane: &ControlPlane, name: &str) {
-    until("the API server stores an object", 120, async || {
+    wait::for_some("the API server stores an object", 120, async || {
         matches!(plane.create_object(name).await, 201 | 409).then_some(())
     })
     .await;
@@ -67,7 +67,7 @@ async fn api_server_works_after_its_member_is_replaced() {
     let warning = note(&console.preview(&remove).await, "Clients that use only cp3");
     assert!(warning.contains("API server"), "{warning}");
     console.done(&remove).await;
-    until("the removed member exits", 60, async || {
+    wait::for_some("the removed member exits", 60, async || {
         (!plane.machines[2].etcd.runs()).then_some(())
     })
     .await;

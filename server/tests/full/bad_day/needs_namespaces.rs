@@ -5,12 +5,12 @@ use std::{fs, path::Path, time::Duration};
 use quorate_domain::cluster::Kind;
 use quorate_test_console::console::{
     self,
-    watching::{Console, driver, until},
+    watching::{Console, driver},
 };
 use quorate_test_support::{
     own_network::{Machine, in_own_network},
     process::Process,
-    tools,
+    tools, wait,
 };
 use serde_json::{Value, json};
 
@@ -47,7 +47,7 @@ impl Node {
 
     /// Repeats a call until it succeeds.
     async fn call(&self, path: &str, token: &str, body: Option<Value>) -> Value {
-        until(path, 90, async || {
+        wait::for_some(path, 90, async || {
             self.try_call(path, token, body.as_ref()).await
         })
         .await
@@ -134,7 +134,7 @@ async fn replace_leader() {
         tools.parent().unwrap().display()
     );
     let mut joining = nodes[0].machine.start(&join, &dir.path().join("join.log"));
-    console::until("the command ends", async || !joining.runs()).await;
+    wait::until("the command ends", wait::DEFAULT, async || !joining.runs()).await;
     nodes[0].call("sys/unseal", "", Some(key)).await;
     console.wait_for_view("ok", 90, is_ok).await;
     let leader = console.view().await["leader"]["member"].clone();

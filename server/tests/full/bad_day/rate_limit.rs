@@ -5,9 +5,12 @@ use std::{cell::Cell, process::Command};
 use quorate_domain::cluster::Kind;
 use quorate_test_console::console::{
     Events,
-    watching::{Console, driver, until},
+    watching::{Console, driver},
 };
-use quorate_test_support::openbao::{Cluster, Shape};
+use quorate_test_support::{
+    openbao::{Cluster, Shape},
+    wait,
+};
 use serde_json::{Value, json};
 
 fn codes(view: &Value) -> Vec<&str> {
@@ -56,7 +59,7 @@ async fn rate_limit_is_one_issue_with_a_remedy() {
     let command = view["findings"][0]["next_steps"][0]["command"]
         .as_str()
         .unwrap();
-    until("the printed command works", 120, async || {
+    wait::for_some("the printed command works", 120, async || {
         let output = Command::new("/bin/sh")
             .args(["-c", command])
             .env("PATH", cluster.nodes[0].program.parent().unwrap())

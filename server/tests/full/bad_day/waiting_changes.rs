@@ -6,13 +6,13 @@ use quorate_domain::{cluster::Kind, permission::AccessRole};
 use quorate_test_console::{
     console::{
         Form as _,
-        watching::{Console, act, driver, until},
+        watching::{Console, act, driver},
     },
     program::Program,
 };
 use quorate_test_support::{
     openbao::{Cluster, Seal, Shape},
-    ports,
+    ports, wait,
 };
 use serde_json::{Value, json};
 
@@ -42,7 +42,7 @@ pub(super) async fn add(cluster: &Cluster, address: &str) -> (Console, String) {
 }
 
 pub(super) async fn until_waiting_for(console: &Console, id: &str, words: &str) {
-    until(words, 30, async || {
+    wait::for_some(words, 30, async || {
         let change = console.change(id).await;
         assert_eq!(change["state"], "running", "{change}");
         let text = change["waiting_for"].as_str()?;
@@ -146,7 +146,7 @@ async fn late_join_is_settled_after_restart() {
     program.configure(&clusters).await;
     cluster.unseal("n2").await;
     let settled = "was observed later: n2 is now a learner";
-    until("the change is settled", 60, async || {
+    wait::for_some("the change is settled", 60, async || {
         program.wait_for_view("bao", "a leader", is_led).await;
         let (_, changes) = program.ctl(&["changes", "--json"]).await;
         changes.contains(settled).then_some(())

@@ -7,8 +7,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use quorate_test_console::console::watching::until;
-use quorate_test_support::{kubeadm::ControlPlane, process::Process, tools};
+use quorate_test_support::{kubeadm::ControlPlane, process::Process, tools, wait};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -95,7 +94,7 @@ impl Shell {
     /// Waits until the object, such as `pod/quorate-0`, exists and meets the condition.
     pub async fn wait_for(&self, object: &str, holds: impl Fn(&Value) -> bool) -> Value {
         let get = format!("kubectl get {object} --output json");
-        until(object, 60, async || {
+        wait::for_some(object, 60, async || {
             let found: Value = serde_json::from_str(&self.try_run(&get).ok()?).unwrap();
             holds(&found).then_some(found)
         })

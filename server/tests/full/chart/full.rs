@@ -1,8 +1,7 @@
 use std::fs;
 
 use quorate::configuration::Configuration;
-use quorate_test_console::console::watching::until;
-use quorate_test_support::postgres::PostgresServer;
+use quorate_test_support::{postgres::PostgresServer, wait};
 use serde_json::{Value, json};
 
 use super::{
@@ -139,7 +138,7 @@ async fn one_instance_is_upgraded_and_gets_restore_test_results() {
         .await;
     let mut test = Pod::start(shell, &pods["items"][0], Some(pod.port)).await;
     let has_ended = async || (!test.process.runs()).then_some(());
-    until("the restore test ends", 60, has_ended).await;
+    wait::for_some("the restore test ends", 60, has_ended).await;
     let log = test.process.log();
     assert!(log.contains("failed: There is no such snapshot"), "{log}");
     let entries = shell.run(
@@ -187,7 +186,7 @@ async fn drain_and_upgrade_complete_with_a_standby() {
     let evict = format!(
         "kubectl create --raw /api/v1/namespaces/quorate/pods/member-0/eviction --filename - <<< '{eviction}'"
     );
-    until("the webhook refuses an eviction", 60, async || {
+    wait::for_some("the webhook refuses an eviction", 60, async || {
         let error = shell.try_run(&evict).err()?;
         error.contains("failed calling webhook").then_some(())
     })

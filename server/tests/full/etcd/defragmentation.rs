@@ -5,8 +5,11 @@ use quorate_domain::{
     cluster::Kind,
     plan::{PlanState, Task},
 };
-use quorate_test_console::console::watching::{Console, driver, until};
-use quorate_test_support::etcd::{self, Cluster, Shape};
+use quorate_test_console::console::watching::{Console, driver};
+use quorate_test_support::{
+    etcd::{self, Cluster, Shape},
+    wait,
+};
 use serde_json::json;
 
 use super::leader;
@@ -61,7 +64,7 @@ async fn schedule_defragments_all_members_leader_last() {
     .await;
     let control = &console.running.control;
     let operator = control.access.command_line_operator();
-    let plan = until("a plan has ended", 150, async || {
+    let plan = wait::for_some("a plan has ended", 150, async || {
         let plans = control.plans.list(&operator, Some("real"), None, 10).await;
         plans.unwrap().items.pop().filter(|it| it.state.is_final())
     })

@@ -9,8 +9,11 @@ use std::time::Duration;
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, connect};
-use quorate_test_console::console::watching::{Console, act, finding, member, rules, until};
-use quorate_test_support::etcd::{self, Cluster, Shape};
+use quorate_test_console::console::watching::{Console, act, finding, member, rules};
+use quorate_test_support::{
+    etcd::{self, Cluster, Shape},
+    wait,
+};
 use serde_json::{Value, json};
 
 pub async fn console(cluster: &Cluster) -> Console {
@@ -23,7 +26,7 @@ pub async fn console(cluster: &Cluster) -> Console {
 }
 
 pub async fn leader(cluster: &Cluster) -> String {
-    until("etcd has a leader", 30, async || cluster.leader().await).await
+    wait::for_some("etcd has a leader", 30, async || cluster.leader().await).await
 }
 
 /// A cluster in which many revisions of one key have filled the store of every member. Sometimes one
@@ -40,17 +43,19 @@ pub async fn full_cluster(has_learner: bool) -> Cluster {
         let is_full = async |it: &Cluster| it.put(&leader, "same", 30_000).await.0 != 200;
         cluster.until("a store is full", 30, is_full).await;
         // A member may apply the last writes later than the others.
-        for _ in 0..20 {
+        let are_all_full = async || {
             let mut smallest = u64::MAX;
             for node in &cluster.nodes {
                 let status = cluster.status(&node.name).await.unwrap_or_default();
                 let bytes = status["dbSize"].as_str().and_then(|it| it.parse().ok());
                 smallest = smallest.min(bytes.unwrap_or(0));
             }
-            if smallest >= 2_700_000 {
-                return cluster;
-            }
-            tokio::time::sleep(Duration::from_millis(250)).await;
+            (smallest >= 2_700_000).then_some(()).ok_or(())
+        };
+        let limit = wait::seconds(6).every_ms(250);
+        let filled = wait::try_for_ok("all stores are full", limit, are_all_full).await;
+        if filled.is_ok() {
+            return cluster;
         }
     }
     panic!("the stores did not fill evenly");
@@ -150,7 +155,7 @@ async fn etcd_membership_changes_with_printed_manual_steps() {
         "{by_hand}"
     );
     // The process exits by itself, as the note says.
-    until("its process ends", 60, async || {
+    wait::for_some("its process ends", 60, async || {
         (!cluster.node_mut("n1").process.runs()).then_some(())
     })
     .await;

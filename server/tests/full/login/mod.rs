@@ -7,7 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_console::{console::watching::until, program::Program};
+use quorate_test_console::program::Program;
+use quorate_test_support::wait;
 use serde_json::Value;
 
 use crate::advice::finding;
@@ -187,7 +188,7 @@ async fn rejected_secret_id_is_an_issue_until_it_is_replaced() {
     let (code, lines) = quorate.check().await;
     assert!(code == 1 && lines.contains("login-failed"), "{lines}");
     // After the last quick attempt, the role must not be locked out.
-    until("two attempts", 90, async || {
+    wait::for_some("two attempts", 90, async || {
         (quorate.log().matches("cannot log in").count() >= 2).then_some(())
     })
     .await;

@@ -7,7 +7,7 @@ use std::{
 
 use futures::future::join_all;
 use quorate_test_console::program::Program;
-use quorate_test_support::{process::succeed, seed};
+use quorate_test_support::{process::succeed, seed, wait};
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 
@@ -143,15 +143,15 @@ async fn release(caller: &Caller, path: &str) {
 
 /// Polls slowly, because all callers do it at once.
 async fn wait_while(caller: &Caller, path: &str, state: &str) -> Value {
-    let began = Instant::now();
-    loop {
+    let limit = wait::within(LONGEST_WAIT).every_ms(250);
+    wait::for_ok("the next state", limit, async || {
         let maintenance = caller.get(path).await;
         if maintenance["state"] != state {
-            return maintenance;
+            return Ok(maintenance);
         }
-        assert!(began.elapsed() < LONGEST_WAIT, "{maintenance}");
-        sleep_ms(250).await;
-    }
+        Err(maintenance.to_string())
+    })
+    .await
 }
 
 /// Up to `failures_at_once` members are down by failure at any time.

@@ -4,12 +4,12 @@
 use std::{fs, process::Command};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use quorate_test_console::{console::watching::until, program::Program};
+use quorate_test_console::program::Program;
 use quorate_test_support::{
     kubeadm::ControlPlane,
     process::{run, succeed},
     relay::{Relay, tls_file},
-    tools,
+    tools, wait,
 };
 use serde_json::{Value, json};
 
@@ -151,7 +151,7 @@ async fn drain_waits_until_the_member_may_stop() {
     let kubernetes = Kubernetes::start(&program, &caller.token).await;
 
     // A new webhook takes effect after a moment.
-    until("a dry run reaches Quorate", 60, async || {
+    wait::for_some("a dry run reaches Quorate", 60, async || {
         let mut dry_run = kubernetes.drain("n1");
         dry_run.arg("--dry-run=server");
         succeed(dry_run).await;
@@ -172,7 +172,7 @@ async fn drain_waits_until_the_member_may_stop() {
     let output = first + &second;
     let is_retry = |line: &str| line.contains("will retry") && line.contains("denied the request");
     assert!(output.lines().any(is_retry), "{output}");
-    until("both members are back", 60, async || {
+    wait::for_some("both members are back", 60, async || {
         caller.open_maintenance().await.is_empty().then_some(())
     })
     .await;

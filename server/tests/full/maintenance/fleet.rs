@@ -9,8 +9,11 @@ use std::{
 };
 
 use futures::future::join_all;
-use quorate_test_console::{console::watching::until, program::Program};
-use quorate_test_support::etcd::{self, Cluster, Shape};
+use quorate_test_console::program::Program;
+use quorate_test_support::{
+    etcd::{self, Cluster, Shape},
+    wait,
+};
 use serde_json::Value;
 
 use super::sleep_ms;
@@ -160,7 +163,7 @@ impl Fleet {
     /// The test's side of [`super::ASK_FOR_RESTART`].
     pub async fn restart_on_request(&self, file: &Path, members: &[Member], down_ms: u64) {
         let is_requested = async || file.exists().then_some(());
-        until("the caller gets its turn", 1_200, is_requested).await;
+        wait::for_some("the caller gets its turn", 1_200, is_requested).await;
         self.judge_grant(members);
         self.restart(members, down_ms).await;
         std::fs::remove_file(file).unwrap();

@@ -1,7 +1,7 @@
 //! Kills Quorate at random moments of plans that replace and restart the members of a real etcd cluster.
 
 use quorate_domain::audit::{Entry, EntryKind};
-use quorate_test_console::{console::watching::until, program::Program};
+use quorate_test_console::program::Program;
 use quorate_test_support::{
     etcd::{
         self, Cluster, Shape,
@@ -261,7 +261,7 @@ impl KillTest {
 
     async fn check_finished(&mut self, run: &Run, term_before: usize) {
         let received = self.check_limits(run).await;
-        let entries = until("every intent has an outcome", 90, async || {
+        let entries = wait::for_some("every intent has an outcome", 90, async || {
             let entries = self.audit_entries().await;
             let has_outcome = |seq: u64| entries.iter().any(|it| it.intent_seq == Some(seq));
             let mut intents = entries.iter().filter(|it| it.kind == EntryKind::Intent);
@@ -291,7 +291,7 @@ impl KillTest {
 
     async fn term(&self) -> usize {
         let read = async || self.cluster.status("n1").await;
-        let status = until("n1 responds", 30, read).await;
+        let status = wait::for_some("n1 responds", 30, read).await;
         status["raftTerm"].as_str().unwrap().parse().unwrap()
     }
 

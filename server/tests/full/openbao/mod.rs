@@ -7,12 +7,11 @@ mod partitions;
 use std::time::{Duration, Instant};
 
 use quorate_domain::cluster::Kind;
-use quorate_test_console::console::watching::{
-    Console, act, driver, finding, member, rules, until,
-};
+use quorate_test_console::console::watching::{Console, act, driver, finding, member, rules};
 use quorate_test_support::{
     lossy_proxy::{Dropped, LossyProxy},
     openbao::{Cluster, Shape},
+    wait,
 };
 use serde_json::{Value, json};
 
@@ -25,7 +24,7 @@ async fn console(cluster: &Cluster) -> Console {
 }
 
 async fn leader(cluster: &Cluster) -> String {
-    until("OpenBao has a leader", 30, async || cluster.leader().await).await
+    wait::for_some("OpenBao has a leader", 30, async || cluster.leader().await).await
 }
 
 /// (id, votes) in the leader's own configuration, sorted.

@@ -4,13 +4,12 @@
 use std::{path::Path, time::Duration};
 
 use quorate_test_console::{
-    console::watching::until,
     object_storage::{ObjectStorage, new_identity},
     program::Program,
 };
 use quorate_test_support::{
     etcd::{self, Shape},
-    seed,
+    seed, wait,
 };
 use serde_json::Value;
 
@@ -36,7 +35,7 @@ async fn check_listed(storage: &ObjectStorage, identity: &Path, checked: &[Strin
 
 /// Starts a snapshot. A change that the last round interrupted is finished first.
 async fn begin(program: &Program) {
-    until("the snapshot has begun", 90, async || {
+    wait::for_some("the snapshot has begun", 90, async || {
         let arguments = ["snapshot", "real", "--reason", "a test", "--yes"];
         let (code, _) = program.ctl(&arguments).await;
         (code == 0).then_some(())
@@ -86,7 +85,7 @@ async fn kill_during_snapshots(rounds: u32, megabytes: usize, waits_for_copies: 
         checked = check_listed(&storage, &identity, &checked).await;
     }
 
-    let outcome = until("the next snapshot succeeds", 90, async || {
+    let outcome = wait::for_some("the next snapshot succeeds", 90, async || {
         let arguments = ["snapshot", "real", "--reason", "a test", "--yes", "--wait"];
         let (code, text) = program.ctl(&arguments).await;
         (code == 0).then_some(text)
@@ -95,7 +94,7 @@ async fn kill_during_snapshots(rounds: u32, megabytes: usize, waits_for_copies: 
     assert!(outcome.contains("Stored in backups"), "{outcome}");
     // Failed copies are repeated once a minute.
     let is_missing = |it: &Value| it["here"] == true && it["copies"][0]["state"] != "stored";
-    let known = until("all snapshots are stored", 180, async || {
+    let known = wait::for_some("all snapshots are stored", 180, async || {
         let (_, text) = program.ctl(&["snapshots", "real", "--json"]).await;
         let known: Value = serde_json::from_str(&text).unwrap();
         let known = known["items"].as_array().unwrap().clone();

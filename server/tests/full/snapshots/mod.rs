@@ -10,14 +10,14 @@ use quorate_control::{Schedule, SnapshotSchedule};
 use quorate_domain::{cluster::Kind, selector::ClusterSelector, snapshots::KeepRule};
 use quorate_drivers::Driver;
 use quorate_test_console::{
-    console::watching::{Console, driver, until},
+    console::watching::{Console, driver},
     object_storage::{ObjectStorage, new_identity, store_snapshot},
 };
 use quorate_test_support::{
     etcd,
     openbao::{self, Cluster},
     process::Process,
-    tools,
+    tools, wait,
 };
 use serde_json::{Value, json};
 
@@ -54,7 +54,7 @@ async fn scheduled_snapshot(
     .await;
     let schedules = &console.running.control.schedules;
     schedules.make_due_for_tests().await;
-    let snapshot: Value = until("the snapshot is stored", 60, async || {
+    let snapshot: Value = wait::for_some("the snapshot is stored", 60, async || {
         let snapshots = console.get("/snapshots").await;
         let newest = snapshots["items"][0].clone();
         (newest["copies"][0]["state"] == "stored").then_some(newest)
@@ -117,7 +117,7 @@ async fn scheduled_etcd_snapshot_is_restored_from_object_storage() {
         format!("--advertise-client-urls={client}"),
         "--listen-peer-urls=http://127.0.0.1:0".to_owned(),
     ]);
-    until("the restored member has the data", 30, async || {
+    wait::for_some("the restored member has the data", 30, async || {
         let mut get = Command::new(tools::path("etcdctl"));
         get.args(["--endpoints", &client]);
         let output = get.args(["get", "city", "--print-value-only"]).output();
@@ -155,7 +155,7 @@ async fn scheduled_openbao_snapshot_is_restored_from_object_storage() {
         .arg(&file);
     restore.env("BAO_ADDR", &cluster.nodes[0].api);
     run(restore.env("BAO_TOKEN", &cluster.root));
-    until("the restored cluster has the data", 30, async || {
+    wait::for_some("the restored cluster has the data", 30, async || {
         let (_, found) = cluster.get(&id, POLICY).await;
         found.to_string().contains("city/utrecht").then_some(())
     })

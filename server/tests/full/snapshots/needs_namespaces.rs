@@ -10,11 +10,11 @@ use std::{
 };
 
 use axum::{Router, http::StatusCode, routing::put};
-use quorate_test_console::{console::watching::until, program::Program};
+use quorate_test_console::program::Program;
 use quorate_test_support::{
     etcd,
     openbao::{Cluster, Seal, Shape},
-    tools,
+    tools, wait,
 };
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, process::Command};
@@ -109,7 +109,7 @@ async fn due_lease(cluster: &Cluster) -> Arc<AtomicUsize> {
 
 async fn wait_for_more(deletions: &AtomicUsize, before: usize) {
     let has_more = async || (deletions.load(Ordering::SeqCst) > before).then_some(());
-    until("the cluster revokes the lease", 60, has_more).await;
+    wait::for_some("the cluster revokes the lease", 60, has_more).await;
 }
 
 async fn test_sealed_snapshot(kind: &str, program: &str, seal: Seal) {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_domain::audit::Entry;
-use quorate_test_console::console::{self, Form as _, watching::until};
+use quorate_test_console::console::{self, Form as _};
 use quorate_test_support::wait;
 use reqwest::RequestBuilder;
 use serde_json::{Value, json};
@@ -67,7 +67,7 @@ impl Api {
     /// Follows a one-time link, and returns the session cookie.
     pub async fn sign_in(&self, secret: &str) -> String {
         let url = format!("{}/sign-in/link/{secret}", self.address);
-        let response = until("an instance takes the link", TIMEOUT, async || {
+        let response = wait::for_some("an instance takes the link", TIMEOUT, async || {
             let request = self.http.post(&url).header("sec-fetch-site", "same-origin");
             let response = request.form(&[]).send().await.ok()?;
             (response.status() != 503).then_some(response)

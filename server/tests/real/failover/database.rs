@@ -7,7 +7,6 @@ use std::{
 };
 
 use axum::{Json, Router};
-use quorate_test_console::console::watching::until;
 use quorate_test_support::{postgres::output, wait};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -47,7 +46,7 @@ impl Receiver {
 
     async fn wait_for(&self, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
         let find = async || self.issues().into_iter().find(&holds);
-        until(what, TIMEOUT, find).await
+        wait::for_some(what, TIMEOUT, find).await
     }
 }
 
@@ -168,7 +167,7 @@ async fn notice_restore(witness: usize) {
         "{printed}"
     );
     let has_ended = async || (!has_audit_issue(&api).await).then_some(());
-    until("the issue ends", TIMEOUT, has_ended).await;
+    wait::for_some("the issue ends", TIMEOUT, has_ended).await;
     assert_eq!(api.open_page(&session).await, 303);
 
     // The other instance still remembers a checkpoint that the database lacks.

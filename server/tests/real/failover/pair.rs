@@ -2,7 +2,6 @@
 
 use std::{fs, os::unix::fs::DirBuilderExt as _, path::Path};
 
-use quorate_test_console::console::watching::until;
 use quorate_test_support::{
     ports,
     postgres::{PostgresServer, TestDatabase},
@@ -84,12 +83,12 @@ url_file = "{url_file}"
 
     pub async fn wait_for_log(&self, text: &str) {
         let is_logged = async || self.process.log().contains(text).then_some(());
-        until(text, TIMEOUT, is_logged).await;
+        wait::for_some(text, TIMEOUT, is_logged).await;
     }
 
     /// Waits until it remembers a checkpoint that covers this entry.
     pub async fn wait_for_checkpoint(&self, seq: u64) {
-        until("a checkpoint is remembered", TIMEOUT, async || {
+        wait::for_some("a checkpoint is remembered", TIMEOUT, async || {
             let file = fs::read(self.path("data/audit-checkpoint.json")).ok()?;
             let checkpoint: Value = serde_json::from_slice(&file).ok()?;
             (checkpoint["size"].as_u64()? >= seq).then_some(())
@@ -202,7 +201,7 @@ impl Pair {
     /// Waits until an instance is ready, and returns which.
     pub async fn active(&self) -> usize {
         let (first, second) = (self.api(0), self.api(1));
-        until("an instance is ready", TIMEOUT, async || {
+        wait::for_some("an instance is ready", TIMEOUT, async || {
             let are_ready = [first.is_ready().await, second.is_ready().await];
             are_ready.iter().position(|it| *it)
         })

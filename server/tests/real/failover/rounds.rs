@@ -4,8 +4,7 @@
 use std::time::{Duration, Instant};
 
 use quorate_domain::audit::{Entry, EntryKind};
-use quorate_test_console::console::watching::until;
-use quorate_test_support::{postgres::PostgresServer, process::Process};
+use quorate_test_support::{postgres::PostgresServer, process::Process, wait};
 use serde_json::json;
 use tokio::{sync::oneshot, task::JoinSet};
 
@@ -102,7 +101,7 @@ impl Installation {
             "ALTER SYSTEM SET synchronous_standby_names = '*'",
         );
         primary.sql("postgres", "SELECT pg_reload_conf()");
-        until("the replica is synchronous", TIMEOUT, async || {
+        wait::for_some("the replica is synchronous", TIMEOUT, async || {
             let state = primary.sql("postgres", "SELECT sync_state FROM pg_stat_replication");
             (state == "sync").then_some(())
         })
@@ -113,7 +112,7 @@ impl Installation {
 /// The requests overlap like those of several people, because some wait for a frozen instance.
 async fn wait_until_served(api: &Api, session: &str) {
     let mut requests = JoinSet::new();
-    until("nginx serves a page", TIMEOUT, async || {
+    wait::for_some("nginx serves a page", TIMEOUT, async || {
         let (api, session) = (api.clone(), session.to_owned());
         requests.spawn(async move { api.open_page(&session).await });
         let status = requests.try_join_next()?.unwrap();
@@ -207,7 +206,7 @@ impl Rounds {
         let watching = forbid_two_ready_instances(pair.api(0), pair.api(1));
         let writer = &mut self.writer;
         let is_written = async || writer.write(api).await.then_some(());
-        until("an entry is acknowledged", TIMEOUT, is_written).await;
+        wait::for_some("an entry is acknowledged", TIMEOUT, is_written).await;
         let (trigger, delay) = oneshot::channel();
         let failing = Box::pin(async {
             sleep_ms(delay.await.unwrap()).await;
@@ -228,7 +227,7 @@ impl Rounds {
 
     async fn check(&mut self) {
         let (pair, api) = (&self.installation.pair, &self.api);
-        until(
+        wait::for_some(
             "no change, maintenance or plan is open",
             TIMEOUT,
             async || {
@@ -238,7 +237,7 @@ impl Rounds {
             },
         )
         .await;
-        let entries = until("every intent has an outcome", TIMEOUT, async || {
+        let entries = wait::for_some("every intent has an outcome", TIMEOUT, async || {
             let entries = api.audit_entries().await;
             let has_outcome = |seq: u64| entries.iter().any(|it| it.intent_seq == Some(seq));
             let mut intents = entries.iter().filter(|it| it.kind == EntryKind::Intent);

@@ -2,7 +2,8 @@
 
 use std::{fs, time::Duration};
 
-use quorate_test_console::{console::watching::until, program::Program};
+use quorate_test_console::program::Program;
+use quorate_test_support::wait;
 use serde_json::json;
 
 use super::{
@@ -54,7 +55,7 @@ async fn freeze_during_promotion(pair: &Pair, at: usize, learner: &str) {
         let change = json!({ "action": "promote", "member": learner });
         let key = format!("promote-{learner}");
         let submit = async || api.submit(&key, change.clone()).await;
-        until("the promotion is accepted", TIMEOUT, submit).await;
+        wait::for_some("the promotion is accepted", TIMEOUT, submit).await;
         tokio::time::sleep(Duration::from_secs(TIMEOUT)).await;
     };
     let sending = async {
@@ -92,7 +93,7 @@ async fn standby_takes_over_only_with_the_signing_key() {
 
     let other_installation = Program::start(SIMULATED, &[]).await;
     let copy = async || fs::copy(other_installation.path(KEY), standby.path(KEY)).ok();
-    until("the other installation has a key", TIMEOUT, copy).await;
+    wait::for_some("the other installation has a key", TIMEOUT, copy).await;
     refuses("signed with another key").await;
     assert!(!standby.relay.has_written());
 

@@ -1,7 +1,6 @@
 //! What people and programs do with a real etcd cluster while an instance or the database fails.
 
 use quorate_domain::audit::{Entry, EntryKind};
-use quorate_test_console::console::watching::until;
 use quorate_test_support::{
     etcd::{
         self, Cluster, Shape,
@@ -93,7 +92,7 @@ impl Workload {
     async fn transfer(&mut self, api: &Api, trigger: Trigger) {
         trigger.send(self.random.random_range(0..400)).unwrap();
         let (cluster, reason) = (&self.cluster, self.reason());
-        let id = until("the transfer is accepted", TIMEOUT, async || {
+        let id = wait::for_some("the transfer is accepted", TIMEOUT, async || {
             let member = cluster.id(&cluster.follower().await);
             let change = json!({ "action": "transfer", "member": member });
             api.submit(&reason, change).await
@@ -114,7 +113,7 @@ impl Workload {
         let follower = names.find(|name| *name != leader).unwrap();
         trigger.send(self.random.random_range(0..1_500)).unwrap();
         tokio::join!(request_stop(api, &leader), request_stop(api, &follower));
-        let granted = until("one stop is granted", TIMEOUT, async || {
+        let granted = wait::for_some("one stop is granted", TIMEOUT, async || {
             let open = api.items(OPEN_MAINTENANCE).await;
             open.into_iter().find(is_granted)
         });
@@ -180,7 +179,7 @@ impl Workload {
         allowed.values_mut().for_each(|count| *count += 1);
         let (mut trigger, mut carried_out, mut is_resumed) = (Some(trigger), None, false);
         let mut counted_at = None;
-        until("the plan succeeds", 3 * TIMEOUT, async || {
+        wait::for_some("the plan succeeds", 3 * TIMEOUT, async || {
             let plan = api.get(&path).await;
             let steps = plan["steps"].as_array().unwrap();
             let at = steps.iter().position(|step| step["state"] != "done");
@@ -277,7 +276,7 @@ async fn request_stop(api: &Api, member: &str) {
     let request = json!({
         "cluster": "real", "members": [member], "holder": member, "reason": "patch night", "wait": true,
     });
-    until("the stop is requested", TIMEOUT, async || {
+    wait::for_some("the stop is requested", TIMEOUT, async || {
         let (status, response) = api.post("/maintenance", &request).await;
         assert!(!(400..500).contains(&status), "{response}");
         let open = api.items(OPEN_MAINTENANCE).await;

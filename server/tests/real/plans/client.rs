@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_console::console::watching::until;
+use quorate_test_support::wait;
 use reqwest::RequestBuilder;
 use tokio::{sync::watch, task::JoinSet};
 
@@ -52,7 +52,7 @@ impl Client {
         let limit = self.count() + keys;
         self.limit.send_replace(limit);
         let has_written = async || (self.count() >= limit).then(|| self.count());
-        until("the cluster accepts writes", 90, has_written).await
+        wait::for_some("the cluster accepts writes", 90, has_written).await
     }
 
     /// The number of writes from `start` until now, and the longest time without one.

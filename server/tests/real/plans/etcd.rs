@@ -1,7 +1,6 @@
 //! The other goals, and plans that do not reach theirs.
 
-use quorate_test_console::console::watching::until;
-use quorate_test_support::etcd::Version;
+use quorate_test_support::{etcd::Version, wait};
 use serde_json::{Value, json};
 
 use super::{
@@ -45,7 +44,7 @@ async fn defragmentation_shrinks_every_store() {
     let compacted = cluster.call(&state.leader, "kv/compaction", compact).await;
     assert_eq!(compacted.0, 200);
     for name in &state.voters {
-        until("the store has unused space", 30, async || {
+        wait::for_some("the store has unused space", 30, async || {
             let size = status_number(&site, name, "dbSize").await;
             let used = status_number(&site, name, "dbSizeInUse").await;
             (size > used + FILLED).then_some(())
@@ -107,7 +106,7 @@ async fn next_steps_of_unfinished_plans_lead_back_and_on() {
     let change = site.post("/clusters/real/changes", &change, 202).await;
     let path = format!("/changes/{}", change["id"].as_str().unwrap());
     let has_succeeded = async || (site.get(&path).await["state"] == "succeeded").then_some(());
-    until("the change succeeds", 60, has_succeeded).await;
+    wait::for_some("the change succeeds", 60, has_succeeded).await;
     assert!(learners(&site).await.is_empty());
     site.wait_until_healthy().await;
 

@@ -8,10 +8,8 @@ use std::{
 };
 
 use axum::{Json, Router};
-use quorate_test_console::{
-    console::{self, watching::until},
-    program::Program,
-};
+use quorate_test_console::{console, program::Program};
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -142,7 +140,7 @@ impl<M: Machines> Site<M> {
             first_plan: None,
         };
         let has_written = async || (site.client.count() > 0).then_some(());
-        until("the first write", 60, has_written).await;
+        wait::for_some("the first write", 60, has_written).await;
         site.wait_until_healthy().await;
         site
     }
@@ -173,7 +171,7 @@ impl<M: Machines> Site<M> {
         let id = found.map_or(name, |it| it["id"].as_str().unwrap());
         self.hooks.machines.kill(name);
         self.dead = Some(id.to_owned());
-        until("the notification of the dead member", 90, async || {
+        wait::for_some("the notification of the dead member", 90, async || {
             // Without a reader, the next poll could be 15 s away.
             self.get("/clusters/real").await;
             let notified = self.notified.lock().unwrap();

@@ -10,7 +10,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_console::console::watching::until;
 use quorate_test_support::{etcd::Shape as EtcdShape, openbao::Shape as OpenbaoShape, tools, wait};
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -135,18 +134,19 @@ impl<M: Machines> Site<M> {
 
     /// Waits for a leader and voters that meet the condition. Asks Quorate only to explain a timeout.
     async fn wait_for_roles(&self, what: &str, holds: impl Fn(&str, &[String]) -> bool) {
-        let start = Instant::now();
-        loop {
+        let limit = wait::seconds(TIMEOUT_SECONDS).every(POLL_PAUSE);
+        let result = wait::try_for_ok(what, limit, async || {
             let (leader, voters) = self.leader_and_voters().await;
             if holds(&leader, &voters) {
-                return;
+                return Ok(());
             }
-            if start.elapsed().as_secs() > TIMEOUT_SECONDS {
-                let policy = self.get("/clusters/real/policy").await;
-                let plans = self.get("/plans").await;
-                panic!("timed out: {what}\n{leader} leads {voters:?}\n{policy:#}\n{plans:#}");
-            }
-            sleep(POLL_PAUSE).await;
+            Err(format!("{leader} leads {voters:?}"))
+        })
+        .await;
+        if let Err(roles) = result {
+            let policy = self.get("/clusters/real/policy").await;
+            let plans = self.get("/plans").await;
+            panic!("timed out: {what}\n{roles}\n{policy:#}\n{plans:#}");
         }
     }
 
@@ -163,7 +163,7 @@ impl<M: Machines> Site<M> {
     async fn wait_for_more_writes(&self) {
         let wanted = self.client.count() + 10;
         let has_written = async || (self.client.count() >= wanted).then_some(());
-        until("the cluster accepts writes", 90, has_written).await;
+        wait::for_some("the cluster accepts writes", 90, has_written).await;
     }
 
     /// Keeps the cluster on a screen, and checks each view.

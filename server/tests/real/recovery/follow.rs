@@ -6,7 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_console::{console::watching::until, object_storage::new_identity};
+use quorate_test_console::object_storage::new_identity;
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -125,7 +126,7 @@ impl<M: Machines> Administrator<M> {
     /// Runs the schedule, and returns the snapshot when it is in the storage.
     pub async fn store_snapshot(&self) -> Value {
         self.ctl(&["schedule", "run", "nightly"]).await;
-        until("the snapshot is stored", 60, async || {
+        wait::for_some("the snapshot is stored", 60, async || {
             let newest = self.site.get("/snapshots").await["items"][0].clone();
             (newest["copies"][0]["state"] == "stored").then_some(newest)
         })

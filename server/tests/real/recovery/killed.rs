@@ -1,7 +1,6 @@
 //! Quorate gets SIGKILL at each step of a recovery, and continues at that step.
 
-use quorate_test_console::console::watching::until;
-use quorate_test_support::openbao::Seal;
+use quorate_test_support::{openbao::Seal, wait};
 use serde_json::{Value, json};
 
 use super::{
@@ -39,7 +38,7 @@ async fn kill_at_each_step(admin: &mut Administrator<Openbao>) -> Vec<String> {
         let (before, name) = (admin.plan.clone(), name_of(admin.step()).to_owned());
         if name == "restore" {
             let has_arrived = async || (!admin.restores().is_empty()).then_some(());
-            until("the leader has the request", 60, has_arrived).await;
+            wait::for_some("the leader has the request", 60, has_arrived).await;
         }
         admin.kill_console().await;
         admin.read().await;

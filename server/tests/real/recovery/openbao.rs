@@ -7,8 +7,10 @@ mod survivor;
 
 use std::time::Duration;
 
-use quorate_test_console::console::watching::until;
-use quorate_test_support::openbao::{Cluster, Seal};
+use quorate_test_support::{
+    openbao::{Cluster, Seal},
+    wait,
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -43,7 +45,7 @@ impl Administrator<Openbao> {
 
 /// Makes another node than this one lead.
 async fn step_down(cluster: &Cluster, node: &str) {
-    until("another node leads", 90, async || {
+    wait::for_some("another node leads", 90, async || {
         if cluster.leader().await? != node {
             return Some(());
         }

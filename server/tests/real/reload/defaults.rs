@@ -1,7 +1,10 @@
 use std::fs;
 
-use quorate_test_console::{console::watching::until, program::Program};
-use quorate_test_support::hashicorp_raft::{Nodes, TOKEN};
+use quorate_test_console::program::Program;
+use quorate_test_support::{
+    hashicorp_raft::{Nodes, TOKEN},
+    wait,
+};
 use serde_json::Value;
 
 const KEPT: &str = "the previous configuration stays in use";
@@ -151,7 +154,7 @@ async fn missing_credential_is_the_issue_of_its_cluster() {
     program.write(&agents("gone"));
     assert_eq!(program.reload().await.0, 0);
     let issue = async || advice(&program, "credential-unreadable").await;
-    until("the missing file is an issue", 30, issue).await;
+    wait::for_some("the missing file is an issue", 30, issue).await;
     program.wait_for_view("a", "a leader", is_led).await;
 }
 
@@ -172,6 +175,6 @@ async fn server_with_earlier_data_dir_gets_sighup() {
         .unwrap();
     assert!(output.status.success(), "{output:?}");
     let issue = async || advice(&program, "restart-needed").await;
-    let found = until("the server has reloaded", 30, issue).await;
+    let found = wait::for_some("the server has reloaded", 30, issue).await;
     assert!(found.contains("server.data_dir"), "{found}");
 }

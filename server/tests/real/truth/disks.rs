@@ -5,10 +5,9 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
 };
 
+use quorate_test_support::wait;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
@@ -64,19 +63,13 @@ impl Disks {
     /// Leaves no free space, by reducing the size to what is used.
     pub fn fill(&self, name: &str) {
         let path = self.dir.path().join(name);
-        let start = Instant::now();
-        loop {
+        let what = format!("{name} is full");
+        wait::blocking_until(&what, wait::seconds(5).every_ms(0), || {
             let status = rustix::fs::statvfs(&path).unwrap();
             let used = (status.f_blocks - status.f_bfree) * status.f_frsize;
             // Size 0 would mean no limit. Fails if the member has written in between.
-            if resize(&path, &format!("size={}", used.max(4_096))) {
-                return;
-            }
-            assert!(
-                start.elapsed() < Duration::from_secs(5),
-                "{name} is not full"
-            );
-        }
+            resize(&path, &format!("size={}", used.max(4_096)))
+        });
     }
 
     pub fn free(&self, name: &str) {
@@ -92,15 +85,11 @@ impl Disks {
             .stderr(Stdio::null())
             .spawn();
         self.delaying = Some(tracer.unwrap());
-        let start = Instant::now();
         let is_traced = || {
             let status = fs::read_to_string(format!("/proc/{process}/status"));
             status.is_ok_and(|text| !text.contains("TracerPid:\t0\n"))
         };
-        while !is_traced() {
-            assert!(start.elapsed() < Duration::from_secs(5), "not traced");
-            thread::sleep(Duration::from_millis(10));
-        }
+        wait::blocking_until("it is traced", wait::seconds(5).every_ms(10), is_traced);
     }
 
     pub fn speed_up(&mut self) {

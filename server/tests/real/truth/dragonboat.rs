@@ -1,17 +1,11 @@
 //! The example of the Dragonboat agent with one process per host. Truth rounds have one group.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::PathBuf,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc, time::Duration};
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::Driver;
 use quorate_test_console::console::{self, watching};
-use quorate_test_support::{etcd::free_host, process::Process, tools};
+use quorate_test_support::{etcd::free_host, process::Process, tools, wait};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -119,28 +113,27 @@ impl Dragonboat {
     }
 
     pub async fn wait_until_it_responds(&self, member: &str) {
-        let start = Instant::now();
-        while self.last_index(member).await.is_none() {
-            assert!(start.elapsed().as_secs() < 30, "{}", self.logs());
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        let poll = async || self.last_index(member).await.ok_or_else(|| self.logs());
+        wait::for_ok("the host responds", wait::seconds(30).every_ms(100), poll).await;
     }
 
     /// Waits until a host without data has got the log again, has crashed, or has refused to start the replica.
     async fn catches_up(&mut self, name: &str) -> bool {
-        let start = Instant::now();
-        while self.process(name).runs() {
+        let limit = wait::seconds(30).every_ms(100);
+        wait::for_ok("it catches up", limit, async || {
+            if !self.process(name).runs() {
+                return Ok(false);
+            }
             let state = self.switch(name, "truth?shard=1").await.unwrap_or_default();
             if state["Readable"] == "" && !state["Membership"].is_null() {
-                return true;
+                return Ok(true);
             }
             if state.is_object() && state["Info"].is_null() {
-                return false;
+                return Ok(false);
             }
-            assert!(start.elapsed().as_secs() < 30, "{state}\n{}", self.logs());
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-        false
+            Err(format!("{state}\n{}", self.logs()))
+        })
+        .await
     }
 
     /// Calls a test hook, which bypasses the agent. `None` if it fails.

@@ -1,9 +1,6 @@
 //! etcd with the settings of docs/settings.md.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use quorate_domain::cluster::Kind;
@@ -14,6 +11,7 @@ use quorate_test_support::{
     etcd::{self, Cluster, Restore, Shape, Version, hex},
     link::Cut,
     load_balancer::LoadBalancer,
+    wait,
 };
 use serde_json::{Value, json};
 
@@ -92,19 +90,22 @@ impl Etcd {
 
     /// Waits until a member without data has got the log again, or has crashed.
     async fn catches_up(&mut self, member: &str) -> bool {
-        let (name, start) = (self.name(member), Instant::now());
-        while self.cluster.runs(&name) {
+        let name = self.name(member);
+        let limit = wait::seconds(60).every_ms(100);
+        wait::for_ok("it catches up", limit, async || {
+            if !self.cluster.runs(&name) {
+                return Ok(false);
+            }
             let mut newest = None;
             for voter in self.voters() {
                 newest = newest.max(self.last_index(&voter).await);
             }
             if newest.is_some() && self.last_index(member).await >= newest {
-                return true;
+                return Ok(true);
             }
-            assert!(start.elapsed().as_secs() < 60, "{}", self.logs());
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-        false
+            Err(self.logs())
+        })
+        .await
     }
 
     fn restart(&mut self, name: &str) {

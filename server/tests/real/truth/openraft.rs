@@ -9,11 +9,8 @@ use std::{
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::Driver;
-use quorate_test_console::console::{
-    self,
-    watching::{self, until},
-};
-use quorate_test_support::process::Process;
+use quorate_test_console::console::{self, watching};
+use quorate_test_support::{process::Process, wait};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -105,7 +102,7 @@ impl Openraft {
 
     /// The address in the node's identity file, once the node responds there.
     async fn listens_at(&self, member: &str) -> String {
-        until("a node answers", 30, async || {
+        wait::for_some("a node answers", 30, async || {
             let record: Value =
                 serde_json::from_slice(&fs::read(self.identity(member)).ok()?).ok()?;
             let address = record["address"].as_str()?.to_owned();

@@ -6,8 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_console::console::watching::{Console, act, until};
-use quorate_test_support::{load_balancer::LoadBalancer, seed};
+use quorate_test_console::console::watching::{Console, act};
+use quorate_test_support::{load_balancer::LoadBalancer, seed, wait};
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 
@@ -328,7 +328,7 @@ async fn remaining_voters<S: Subject>(subject: &S, absent: &str, target: &str) -
     let asked: Vec<&str> = iter::once(target)
         .chain(others.map(String::as_str))
         .collect();
-    until("a member lists the voters", 60, async || {
+    wait::for_some("a member lists the voters", 60, async || {
         for member in &asked {
             let members = subject.configured(member).await;
             if !members.is_empty() {
@@ -342,15 +342,16 @@ async fn remaining_voters<S: Subject>(subject: &S, absent: &str, target: &str) -
 
 /// Waits until Quorate reports a healthy cluster again, and compares its claims meanwhile.
 async fn wait_until_healthy<S: Subject>(subject: &S, console: &Console, longest: Duration) {
-    let start = Instant::now();
-    while start.elapsed() < longest {
+    let limit = wait::within(longest).every(SAMPLE_EVERY);
+    let result = wait::try_for_ok("the recovery", limit, async || {
         let view = console.view().await;
         if view["quorum"]["tolerates"] == 1 && view["leader"]["status"] == "agreed" {
-            return;
+            return Ok(());
         }
-        tokio::time::sleep(SAMPLE_EVERY).await;
-    }
-    let view = console.view().await;
+        Err(view)
+    })
+    .await;
+    let Err(view) = result else { return };
     let (sentence, findings) = (&view["sentence"], &view["findings"]);
     panic!("no recovery: {sentence} {findings:#}\n{}", subject.logs());
 }

@@ -24,7 +24,7 @@ async fn command_replaces_contradicting_log_under_a_running_server() {
     let administration = &command.audit_administration;
     let acknowledged = administration.acknowledge(&operator, quorate_control::Doubt::Log, "a test");
     assert_eq!(acknowledged.await.unwrap().seq, 1);
-    until("the server is ready", || async {
+    wait::for_some("the server is ready", WAIT_LIMIT, async || {
         fixture.control.ready().await.ok()
     })
     .await;

@@ -20,7 +20,7 @@ async fn command_replaces_contradicting_log_only_without_server() {
     let hint = refused.problem().hint;
     assert!(hint.contains("Stop Quorate"), "{hint}");
     let (directory, cluster) = fixture.stop().await;
-    until("the server has released its lock", || async {
+    wait::for_some("the server has released its lock", WAIT_LIMIT, async || {
         acknowledge(directory.path()).await.ok()
     })
     .await;

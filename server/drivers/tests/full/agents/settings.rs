@@ -13,7 +13,7 @@ use quorate_domain::{
 };
 use quorate_drivers::{Connection, Driver, connect};
 use quorate_test_support::{
-    dragonboat::Hosts, load_balancer::LoadBalancer, openraft::Cluster, raftadmin,
+    dragonboat::Hosts, load_balancer::LoadBalancer, openraft::Cluster, raftadmin, wait,
 };
 
 use super::{add_voter, driver, hashicorp_raft};
@@ -62,15 +62,15 @@ async fn assert_sound_card(driver: Arc<dyn Driver>) {
         let sound = groups.is_some_and(|it| it.classes[&Class::Ok] == 60 && it.hosts.len() == 3);
         sound && view.verdict == Verdict::Ok && view.findings.is_empty()
     };
-    let start = Instant::now();
-    loop {
+    let limit = wait::seconds(90).every_ms(100);
+    wait::for_ok("a healthy card", limit, async || {
         let view = card(&mut watched, &driver).await;
         if is_sound(&view) {
-            break;
+            return Ok(());
         }
-        assert!(start.elapsed().as_secs() < 90, "{view:#?}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+        Err(format!("{view:#?}"))
+    })
+    .await;
     let end = Instant::now() + watching_time();
     while Instant::now() < end {
         let view = card(&mut watched, &driver).await;
@@ -93,15 +93,16 @@ async fn setting_many_groups_behind_a_load_balancer() {
     let driver = driver(vec![balancer.address.clone()]);
     assert_sound_card(Arc::clone(&driver)).await;
     // The next connection through the load balancer would lead to another host.
-    let (mut watched, start) = (WatchedCluster::new(Arc::clone(&driver)), Instant::now());
-    loop {
+    let mut watched = WatchedCluster::new(Arc::clone(&driver));
+    let limit = wait::seconds(15).every_ms(400);
+    wait::for_ok("direct addresses", limit, async || {
         let hosts = card(&mut watched, &driver).await.groups.unwrap().hosts;
         if hosts.iter().all(|host| host.address != balancer.address) {
-            break;
+            return Ok(());
         }
-        assert!(start.elapsed().as_secs() < 15, "{hosts:#?}");
-        tokio::time::sleep(Duration::from_millis(400)).await;
-    }
+        Err(format!("{hosts:#?}"))
+    })
+    .await;
 }
 
 fn raftadmin_driver(seeds: Vec<String>) -> Arc<dyn Driver> {

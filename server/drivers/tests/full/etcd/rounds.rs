@@ -14,6 +14,7 @@ use quorate_test_support::{
         console_view::refusals,
     },
     etcd::{self, Cluster, Shape, Version, driving::driver},
+    wait,
 };
 
 #[derive(Clone, Copy, Debug)]
@@ -50,8 +51,8 @@ async fn apply_until_done(
     dir: &Path,
     done: impl Fn(&[(String, bool)]) -> bool,
 ) {
-    let start = std::time::Instant::now();
-    loop {
+    let limit = wait::seconds(120).every_ms(200);
+    wait::for_ok("the change is done", limit, async || {
         let before = member_roles(cluster).await;
         let outcome = apply(driver, action.clone(), dir).await;
         match &outcome {
@@ -63,12 +64,12 @@ async fn apply_until_done(
             }
         }
         if done(&member_roles(cluster).await) {
-            return;
+            return Ok(());
         }
-        assert!(start.elapsed().as_secs() < 120, "{action:?}: {outcome:?}");
         driver.observe(DEADLINE).await;
-        tokio::time::sleep(std::time::Duration::from_millis(200)).await;
-    }
+        Err(format!("{action:?}: {outcome:?}"))
+    })
+    .await;
 }
 
 async fn run_verbs_with_failing_voter(version: Version, fault: Fault) {

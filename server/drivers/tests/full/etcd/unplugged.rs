@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
     process::Command,
     sync::Arc,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use quorate_domain::observation::Observation;
@@ -16,6 +16,7 @@ use quorate_test_support::{
     contract::checks::{DEADLINE, claims, observe_until},
     etcd::{driving::connection, hex},
     process::Process,
+    wait,
 };
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -178,8 +179,8 @@ impl IsolatedCluster {
     /// Retries until the driver reports the same leaders as the members, with no change during the
     /// poll.
     async fn assert_report_matches(&self) -> Observation {
-        let start = Instant::now();
-        loop {
+        let limit = wait::seconds(TIMEOUT_SECONDS).every_ms(100);
+        wait::for_ok("the reports match", limit, async || {
             let raft_status = async || {
                 [
                     self.raft_status(1).await,
@@ -204,14 +205,11 @@ impl IsolatedCluster {
                     .flatten()
                     .all(|it| is_reported(it) == Some(true))
             {
-                return observation;
+                return Ok(observation);
             }
-            assert!(
-                start.elapsed().as_secs() < TIMEOUT_SECONDS,
-                "{before:?}: {observation:#?}"
-            );
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+            Err(format!("{before:?}: {observation:#?}"))
+        })
+        .await
     }
 
     async fn settled(&self) -> Observation {

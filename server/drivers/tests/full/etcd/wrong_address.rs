@@ -5,6 +5,7 @@ use quorate_test_support::{
     contract::{checks::DEADLINE, console_view::view_of},
     etcd::{Version, driving::connection, free_host},
     process::Process,
+    wait,
 };
 
 use super::access::{Signed, assert_only, signed};
@@ -69,18 +70,12 @@ async fn assert_cause(connection: Connection, code: &str, cause: &str) {
 }
 
 async fn until_ready(connection: &Connection) {
-    let start = std::time::Instant::now();
-    while !connect(connection.clone())
-        .unwrap()
-        .observe(DEADLINE)
-        .await
-        .nodes
-        .iter()
-        .any(|node| node.answered())
-    {
-        assert!(start.elapsed().as_secs() < 60, "the member never answered");
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    wait::until("the member responds", 60, async || {
+        let driver = connect(connection.clone()).unwrap();
+        let observation = driver.observe(DEADLINE).await;
+        observation.nodes.iter().any(|node| node.answered())
+    })
+    .await;
 }
 
 async fn assert_causes_on_http_member(version: Version) {

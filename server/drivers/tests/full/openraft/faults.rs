@@ -12,9 +12,10 @@ use quorate_drivers::{Applied, Secret, SnapshotTarget, connect};
 use quorate_test_support::{
     contract::checks::{self, DEADLINE, apply_until_accepted, claims, observe_until, report, role},
     openraft::{
-        self, Cluster,
+        Cluster,
         driving::{address, connection, driver, id, settled},
     },
+    wait,
 };
 
 fn accepted(applied: Applied) -> quorate_drivers::Receipt {
@@ -57,7 +58,7 @@ async fn accident_33_zombie_leader_is_faulty() {
     cluster.write("before", "the accident").await;
     cluster.stop(wiped).await;
     std::fs::remove_dir_all(cluster.node_dir(wiped)).unwrap();
-    let empty = openraft::eventually("its old address is free", || async {
+    let empty = wait::for_some("its old address is free", wait::DEFAULT, async || {
         quorate_demo::node::Node::start(&options).await.ok()
     })
     .await;

@@ -1,6 +1,6 @@
 //! Changes while a node is partitioned, frozen or killed.
 
-use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use quorate_domain::action::Action;
 use quorate_drivers::Driver;
@@ -12,6 +12,7 @@ use quorate_test_support::{
             TIMEOUT_SECONDS, assert_report_matches, id, leader, number, settled, start_three_voters,
         },
     },
+    wait,
 };
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -120,9 +121,9 @@ impl TestCluster for FaultyCluster {
         let last_index = async |it: &Self| it.raft_status(leader).await.unwrap().last_index;
         let until = last_index(self).await + entries;
         self.switch(1000).await;
-        while last_index(self).await < until {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        let is_written = async || last_index(self).await >= until;
+        let limit = wait::seconds(120).every_ms(20);
+        wait::until("the entries are written", limit, is_written).await;
         self.switch(0).await;
     }
 

@@ -1,11 +1,6 @@
 //! A stand-in cluster with a driver, and the views and rules that Quorate derives from it.
 
-use std::{
-    collections::BTreeMap,
-    path::Path,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 
 use quorate_domain::{
     action::Action,
@@ -18,7 +13,10 @@ use quorate_domain::{
     view::{ClusterView, render},
 };
 use quorate_drivers::{Applied, Connection, Driver, SnapshotTarget, connect};
-use quorate_test_support::openziti::{Shape, StandIn};
+use quorate_test_support::{
+    openziti::{Shape, StandIn},
+    wait,
+};
 
 pub const DEADLINE: Duration = Duration::from_millis(1_500);
 
@@ -53,18 +51,7 @@ impl Fixture {
         what: &str,
         holds: impl Fn(&Observation) -> bool,
     ) -> Observation {
-        let start = Instant::now();
-        loop {
-            let observation = self.poll().await;
-            if holds(&observation) {
-                return observation;
-            }
-            assert!(
-                start.elapsed() < Duration::from_secs(20),
-                "timed out: {what}: {observation:#?}"
-            );
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        wait::for_value(what, wait::seconds(20).every_ms(20), || self.poll(), holds).await
     }
 
     /// The view after a new poll.

@@ -1,13 +1,14 @@
 //! Sessions of the OpenZiti driver: sign-in with a password or certificate, through OIDC or the older API,
 //! renewal, and rejected credentials.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_domain::observation::Answer;
 use quorate_drivers::{Secret, connect};
 use quorate_test_support::{
     contract::checks::report,
     openziti::{self, NOBODY, Shape, StandIn, login},
+    wait,
 };
 
 use super::fixture::{DEADLINE, Fixture, add};
@@ -41,12 +42,11 @@ async fn renews_token_before_it_expires() {
     .await;
     let token_requests = |fixture: &Fixture| fixture.cluster.calls("n1", "/oidc/oauth/token");
     assert_eq!(token_requests(&fixture), 1);
-    let start = Instant::now();
-    while token_requests(&fixture) == 1 {
-        assert!(start.elapsed() < Duration::from_secs(20), "never renewed");
+    wait::until("a renewal", wait::seconds(20).every_ms(100), async || {
         fixture.poll().await;
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+        token_requests(&fixture) != 1
+    })
+    .await;
     fixture
         .observe_until("nobody is denied", |observation| {
             observation.nodes.iter().all(|node| node.answered())

@@ -2,7 +2,8 @@
 
 use std::{fs, path::PathBuf};
 
-use quorate_test_console::{console::until, object_storage::new_identity};
+use quorate_test_console::object_storage::new_identity;
+use quorate_test_support::wait;
 
 use super::{CLUSTER, Machine, PLAIN_TEXT, SnapshotServer, fetch, scheduled_storage};
 
@@ -53,7 +54,7 @@ async fn encrypted_cluster_has_no_plain_snapshot_anywhere() {
     let server = machine.start(&text).await;
     let schedules = &server.console.running.control.schedules;
     schedules.make_due_for_tests().await;
-    until("both schedules have run", async || {
+    wait::until("both schedules have run", wait::DEFAULT, async || {
         server.states().await == ["stored", "stored"]
     })
     .await;
@@ -85,7 +86,7 @@ async fn earlier_plain_files_are_encrypted_at_next_start() {
     fs::create_dir(machine.path("backups")).unwrap();
     let text = scheduled_storage("backups", &encrypt_to(&machine));
     let server = machine.start(&text).await;
-    until("the copy is stored", async || {
+    wait::until("the copy is stored", wait::DEFAULT, async || {
         server.states().await == ["stored"]
     })
     .await;
@@ -105,7 +106,10 @@ async fn plain_files_without_a_row_are_encrypted_too() {
 
     let text = scheduled_storage("backups", &encrypt_to(&machine));
     let server = machine.start(&text).await;
-    until("the file is replaced", async || !plain.exists()).await;
+    wait::until("the file is replaced", wait::DEFAULT, async || {
+        !plain.exists()
+    })
+    .await;
     assert!(plain.with_extension("snap.age").is_file());
     assert_eq!(plain_files(&machine), Vec::<PathBuf>::new());
     server.stop().await;

@@ -2,6 +2,7 @@
 
 use std::{fs, os::unix::fs::DirBuilderExt as _};
 
+use quorate_test_support::wait;
 use serde_json::Value;
 
 use super::{CLUSTER, Machine, SnapshotServer, run, scheduled_storage};
@@ -197,7 +198,7 @@ async fn found_snapshot_is_read_before_it_displaces_another() {
     let server = start_with_old_key(&machine).await;
     assert_eq!(server.snapshots().await[1]["copies"][0]["unread"], true);
     server.take().await;
-    quorate_test_console::console::until("the damage is noticed", async || {
+    wait::until("the damage is noticed", wait::DEFAULT, async || {
         server.states().await == ["stored", "damaged", "stored"]
     })
     .await;

@@ -17,7 +17,8 @@ use quorate::configuration::Configuration;
 use quorate_control::{ClusterSetup, PollIntervals};
 use quorate_domain::permission::{AccessRole, Grant};
 use quorate_simulated::Cluster;
-use quorate_test_console::console::{Running, json as body_of, until, watching::Console};
+use quorate_test_console::console::{Running, json as body_of, watching::Console};
+use quorate_test_support::wait;
 use reqwest::Response;
 use serde_json::{Value, json};
 
@@ -177,7 +178,7 @@ impl SnapshotServer {
     async fn stop(self) {
         self.console.running.stop().await;
         let lock = fs::File::open(self.lock).unwrap();
-        until("the data directory is free", async || {
+        wait::until("the data directory is free", wait::DEFAULT, async || {
             lock.try_lock().is_ok()
         })
         .await;
@@ -196,7 +197,7 @@ impl SnapshotServer {
     /// Requests a snapshot. Without `storage`, it goes to the storages of the cluster's schedules.
     async fn request(&self, token: &str, cluster: &str, storage: Option<&str>) -> Response {
         let path = format!("/clusters/{cluster}");
-        until("the cluster has a leader", async || {
+        wait::until("the cluster has a leader", wait::DEFAULT, async || {
             self.console.get(&path).await["leader"]["status"] == "agreed"
         })
         .await;
@@ -226,7 +227,7 @@ impl SnapshotServer {
     async fn take_scheduled(&self) -> String {
         let before = self.snapshots().await.len();
         // The end of the previous run may still mark the schedule as done.
-        until("the schedule runs", async || {
+        wait::until("the schedule runs", wait::DEFAULT, async || {
             let has_run = self.snapshots().await.len() > before;
             if !has_run {
                 let schedules = &self.console.running.control.schedules;
@@ -247,7 +248,7 @@ impl SnapshotServer {
     async fn wait_for_retention(&self, id: &str) {
         let change = self.console.end(id).await;
         assert_eq!(change["state"], "succeeded", "{change}");
-        until("the storages are listed", async || {
+        wait::until("the storages are listed", wait::DEFAULT, async || {
             let snapshot = self.console.get(&format!("/snapshots/{id}")).await;
             let mut copies = snapshot["copies"].as_array().unwrap().iter();
             copies.all(|copy| copy["state"] != "stored" || copy["fingerprint"].is_string())

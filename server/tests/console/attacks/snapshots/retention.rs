@@ -3,8 +3,11 @@
 use std::time::Duration;
 
 use quorate_domain::permission::{AccessRole, Grant};
-use quorate_test_console::console::{client, json as body_of, until};
-use quorate_test_support::fake_clock::{DAY_SECONDS, FakeClock};
+use quorate_test_console::console::{client, json as body_of};
+use quorate_test_support::{
+    fake_clock::{DAY_SECONDS, FakeClock},
+    wait,
+};
 use serde_json::json;
 
 use super::{CLUSTER, Machine, create_token, run, scheduled_storage};
@@ -56,7 +59,7 @@ async fn start_years_ahead_deletes_no_snapshot_until_confirmed() {
     let token = run_ahead(&["token", "create", "ahead", "--role", "admin"]);
     let token = token.lines().last().unwrap();
     let program = machine.site.start(&clock.export_command()).await;
-    until("the missed run is stored", async || {
+    wait::until("the missed run is stored", wait::DEFAULT, async || {
         let stored = machine.stored();
         let mut new = stored.iter().filter(|id| !earlier.contains(id));
         new.any(|id| machine.object(id, "json").exists())
@@ -75,11 +78,11 @@ async fn start_years_ahead_deletes_no_snapshot_until_confirmed() {
         "the clock is right",
     ]);
     let (http, snapshot) = (client(), json!({ "action": "snapshot" }));
-    until("another snapshot starts", async || {
+    wait::until("another snapshot starts", wait::DEFAULT, async || {
         program.change(&http, token, &snapshot).await.status() == 202
     })
     .await;
-    until("retention continues", async || {
+    wait::until("retention continues", wait::DEFAULT, async || {
         !machine.stored().contains(&earlier[0]) && !machine.local().contains(&earlier[0])
     })
     .await;

@@ -5,9 +5,10 @@ mod etcd;
 mod hashicorp_raft;
 mod openbao;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_test_console::console::watching::Console;
+use quorate_test_support::wait;
 use serde_json::Value;
 
 /// Longer than every detection time in docs/detection.md while somebody views the cluster.
@@ -48,12 +49,17 @@ impl Expected<'_> {
 
 /// Waits for the expected finding and returns it. Prints the last view in any case.
 async fn explanation(console: &Console, expected: Expected<'_>) -> Value {
-    let start = Instant::now();
-    let mut view = console.view().await;
-    while expected.find(&view).is_err() && start.elapsed() < DETECTION_TIMEOUT {
-        tokio::time::sleep(Duration::from_millis(250)).await;
-        view = console.view().await;
-    }
+    let limit = wait::within(DETECTION_TIMEOUT).every_ms(250);
+    let result = wait::try_for_ok("the finding", limit, async || {
+        let view = console.view().await;
+        if expected.find(&view).is_ok() {
+            Ok(view)
+        } else {
+            Err(view)
+        }
+    })
+    .await;
+    let (Ok(view) | Err(view)) = result;
     eprintln!("{}: {}", view["verdict"], view["sentence"]);
     for finding in list(&view["findings"]) {
         let (severity, code) = (&finding["severity"], &finding["code"]);

@@ -6,7 +6,7 @@ use quorate_test_console::console;
 use quorate_test_support::{
     hashicorp_raft::{Nodes, TOKEN},
     openraft::processes::Processes,
-    ports,
+    ports, wait,
 };
 use serde_json::Value;
 
@@ -241,7 +241,7 @@ impl Machines for Dragonboat {
         let mut lost = 0;
         for shard in 1..=self.1 {
             let read = async || self.group(leader, shard).await?["Count"].as_u64();
-            let stored = console::watching::until("a read", 30, read).await;
+            let stored = wait::for_some("a read", 30, read).await;
             let written = (shard - 1..count).step_by(self.1).count();
             lost += written.saturating_sub(usize::try_from(stored).unwrap());
         }

@@ -11,7 +11,7 @@ use std::{
 };
 
 use axum::Router;
-use quorate_test_console::console::watching::until;
+use quorate_test_support::wait;
 use tempfile::TempDir;
 use tokio::{
     net::TcpListener,
@@ -127,7 +127,7 @@ impl<M: Machines> Hooks<M> {
     }
 
     pub async fn state(&self) -> State {
-        until("a leader", 60, async || self.machines.state().await).await
+        wait::for_some("a leader", 60, async || self.machines.state().await).await
     }
 
     async fn call(&mut self, arguments: &str) {

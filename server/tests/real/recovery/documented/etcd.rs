@@ -3,10 +3,9 @@
 use std::{collections::BTreeSet, fs};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use quorate_test_console::console::watching::until;
 use quorate_test_support::{
     etcd::{self, Cluster, Restore, Shape},
-    tools,
+    tools, wait,
 };
 use serde_json::{Value, json};
 
@@ -42,7 +41,7 @@ async fn write(cluster: &Cluster, name: &str, key: &str) {
 
 /// The response of a member to a linearizable read of all keys.
 async fn read_all(cluster: &Cluster, name: &str) -> Value {
-    until("a member serves reads", 30, async || {
+    wait::for_some("a member serves reads", 30, async || {
         let all = json!({ "key": "AA==", "range_end": "AA==" });
         let (status, response) = cluster.call(name, "kv/range", all).await;
         (status == 200).then_some(response)

@@ -2,10 +2,9 @@
 
 use std::{fs, process::Output};
 
-use quorate_test_console::console::watching::until;
 use quorate_test_support::{
     openbao::{Cluster, Seal, Shape},
-    tools,
+    tools, wait,
 };
 use serde_json::{Value, json};
 
@@ -54,7 +53,7 @@ async fn start_with_snapshot(shape: Shape) -> (Cluster, Shell) {
 }
 
 async fn leader(cluster: &Cluster) -> String {
-    until("there is a leader", 60, async || cluster.leader().await).await
+    wait::for_some("there is a leader", 60, async || cluster.leader().await).await
 }
 
 async fn write(cluster: &Cluster, value: &str) {

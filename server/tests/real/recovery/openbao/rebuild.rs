@@ -2,8 +2,7 @@
 
 use std::fs;
 
-use quorate_test_console::console::watching::until;
-use quorate_test_support::openbao::Seal;
+use quorate_test_support::{openbao::Seal, wait};
 use serde_json::{Value, json};
 
 use super::{assert_mentions, start, warnings};
@@ -28,7 +27,7 @@ async fn r08_r09_rebuilt_node_needs_a_restart_and_the_original_keys() {
     let node = admin.step()["member"].as_str().unwrap().to_owned();
     let cluster = admin.cluster();
     let is_sealed = async || (cluster.health(&node).await == Some(503)).then_some(());
-    until("the node seals itself", 60, is_sealed).await;
+    wait::for_some("the node seals itself", 60, is_sealed).await;
     for key in cluster.unseal_keys() {
         cluster
             .put(&node, "sys/unseal", json!({ "key": key }))

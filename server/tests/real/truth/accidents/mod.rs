@@ -11,7 +11,8 @@ mod score;
 
 use std::time::{Duration, Instant};
 
-use quorate_test_console::console::watching::{Console, act, until};
+use quorate_test_console::console::watching::{Console, act};
+use quorate_test_support::wait;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -65,7 +66,7 @@ pub async fn run<S: AccidentSubject>(
 async fn one_accident<S: AccidentSubject>(mut subject: S, accident: Accident, score: &mut Score) {
     let console = Console::start(subject.kind(), subject.driver(subject.seeds())).await;
     let probe = Probe::start(subject.writers());
-    until("all three members store writes", 60, async || {
+    wait::for_some("all three members store writes", 60, async || {
         let reality = Reality::measure(&subject, &probe).await;
         (reality.working.len() == 3).then_some(())
     })
@@ -222,14 +223,14 @@ impl<S: AccidentSubject> Day<'_, S> {
             409 | 422 => return json!({ "state": "refused", "problem": answer }),
             _ => panic!("{change}: {status}: {answer}"),
         }
-        let end = Instant::now() + CHANGE_TIMEOUT;
-        loop {
+        let limit = wait::within(CHANGE_TIMEOUT).every(SAMPLE_EVERY);
+        let result = wait::try_for_ok("the change ends", limit, async || {
             let change = console.change(answer["id"].as_str().unwrap()).await;
             let is_open = matches!(change["state"].as_str(), Some("queued" | "running"));
-            if !is_open || Instant::now() >= end {
-                return change;
-            }
-            sleep(SAMPLE_EVERY).await;
-        }
+            if is_open { Err(change) } else { Ok(change) }
+        })
+        .await;
+        let (Ok(change) | Err(change)) = result;
+        change
     }
 }

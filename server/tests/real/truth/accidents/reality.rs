@@ -1,8 +1,9 @@
 //! The state of a cluster as its members show it to a client, and what makes one state worse than another.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
+use quorate_test_support::wait;
 use tokio::time::{sleep, timeout};
 
 use super::{AccidentSubject, probe::Probe};
@@ -32,14 +33,9 @@ impl Reality {
 
     /// How the cluster is worse than in this state, if it does not recover by itself.
     pub async fn harm<S: AccidentSubject>(&self, subject: &S, probe: &Probe) -> Option<String> {
-        let end = Instant::now() + subject.times().recovery;
-        loop {
-            let harm = self.harm_now(subject, probe).await;
-            if harm.is_none() || Instant::now() >= end {
-                return harm;
-            }
-            sleep(Duration::from_millis(500)).await;
-        }
+        let limit = wait::within(subject.times().recovery).every_ms(500);
+        let check = async || self.harm_now(subject, probe).await.map_or(Ok(()), Err);
+        wait::try_for_ok("the recovery", limit, check).await.err()
     }
 
     async fn harm_now<S: AccidentSubject>(&self, subject: &S, probe: &Probe) -> Option<String> {

@@ -1,7 +1,5 @@
 //! Unplugs a follower, then the leader. `ip netns` needs root.
 
-use std::time::{Duration, Instant};
-
 use quorate_domain::{
     action::Action,
     observation::Observation,
@@ -15,7 +13,7 @@ use quorate_test_support::{
         checks::{DEADLINE, apply, claims, observe_until, report, role},
         console_view::{refusals, view_of},
     },
-    tools,
+    tools, wait,
 };
 
 use super::{IsolatedCluster, Networks, TIMEOUT_SECONDS, reported_leader};
@@ -59,13 +57,15 @@ async fn assert_reports_unplugged_members(members: &IsolatedCluster) {
         "{refused:?}"
     );
     members.assert_report_matches().await;
-    let start = Instant::now();
-    while claims(&members.driver.observe(DEADLINE).await) != [other.as_str()] {
+    let limit = wait::seconds(TIMEOUT_SECONDS).every_ms(500);
+    wait::for_ok("the target leads", limit, async || {
+        if claims(&members.driver.observe(DEADLINE).await) == [other.as_str()] {
+            return Ok(());
+        }
         let moved = apply(&members.driver, transfer(&other), members.dir.path()).await;
-        let timed_out = start.elapsed().as_secs() >= TIMEOUT_SECONDS;
-        assert!(!timed_out, "it never leads: {moved:?}");
-        tokio::time::sleep(Duration::from_millis(500)).await;
-    }
+        Err(format!("{moved:?}"))
+    })
+    .await;
     let taken = apply(&members.driver, Action::Snapshot, members.dir.path()).await;
     assert!(matches!(taken, Applied::Accepted(_)), "{taken:?}");
     members.networks.set_link(number, "up");
@@ -96,20 +96,19 @@ async fn assert_reports_unplugged_members(members: &IsolatedCluster) {
     };
     assert!(state(&observation).is_some_and(|it| it.state != MemberState::Unreachable));
     members.assert_report_matches().await;
-    let start = Instant::now();
-    loop {
+    let limit = wait::seconds(TIMEOUT_SECONDS).every_ms(500);
+    wait::for_ok("the removal", limit, async || {
         let outcome = apply(&members.driver, remove(&old), members.dir.path()).await;
         let observation = members.driver.observe(DEADLINE).await;
         if observation.membership.is_some()
             && claims(&observation).len() == 1
             && role(&observation, &old).is_none()
         {
-            break;
+            return Ok(());
         }
-        let timed_out = start.elapsed().as_secs() >= TIMEOUT_SECONDS;
-        assert!(!timed_out, "it is never gone: {outcome:?}");
-        tokio::time::sleep(Duration::from_millis(500)).await;
-    }
+        Err(format!("it is never gone: {outcome:?}"))
+    })
+    .await;
     members.networks.set_link(number, "up");
     observe_until(
         &members.driver,
