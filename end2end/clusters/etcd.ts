@@ -42,6 +42,7 @@ export class Etcd {
       const all = [...etcd.addresses].map(([name, { peer }]) => `${name}=${peer}`).join(",");
       for (const [name, address] of etcd.addresses) etcd.run(name, [tool(PROGRAM), ...initialArguments(name, address, all), ...options]);
       await etcd.leader();
+      await etcd.untilAllList("all names", (members) => members.every(({ name }) => name !== ""));
       return etcd;
     } catch (error) {
       await etcd.stop();
@@ -75,6 +76,8 @@ join_allowed = [${JSON.stringify(this.spare.peer)}]`;
   async addLearner(): Promise<void> {
     // etcd refuses new members in its first seconds.
     await until("a new learner", () => call(this.seed, "cluster/member/add", { peerURLs: [this.spare.peer], isLearner: true }), { timeout: 60_000 });
+    // A new member gets the member list from any peer, and exits if it is not in that list yet.
+    await this.untilAllList("the learner", (members) => members.some(({ learner }) => learner));
     const peers = [...this.addresses].map(([name, { peer }]) => `${name}=${peer}`);
     const learner = `${this.prefix}4`;
     const all = [...peers, `${learner}=${this.spare.peer}`].join(",");
@@ -153,6 +156,13 @@ join_allowed = [${JSON.stringify(this.spare.peer)}]`;
 
   async stop(): Promise<void> {
     await Promise.all([...this.running.values()].map((program) => program.stop()));
+  }
+
+  /** Waits until the own list of each initial member meets the condition. All of them must run. */
+  private async untilAllList(what: string, holds: (members: EtcdMember[]) => boolean): Promise<void> {
+    for (const [name, { client }] of this.addresses) {
+      await until(`${what} in the list of ${name}`, async () => (holds(await this.members(client)) ? true : undefined), { timeout: 90_000 });
+    }
   }
 
   private run(name: string, [command, ...args]: string[]) {

@@ -142,6 +142,10 @@ impl Cluster {
             })
             .await;
         for at in 0..cluster.nodes.len() {
+            // A majority can elect a leader before the last member listens.
+            let responds =
+                async |cluster: &Self| cluster.status(&cluster.nodes[at].name).await.is_some();
+            cluster.until("the member responds", 30, responds).await;
             cluster.read_id(at).await;
         }
         cluster.accepts_changes().await;
@@ -259,7 +263,10 @@ impl Cluster {
         let body = json!({ "peerURLs": [node], "isLearner": true });
         let (status, response) = self.call(&leader, "cluster/member/add", body).await;
         assert_eq!(status, 200, "{response}");
-        self.start_new_member(name).await
+        let id = self.start_new_member(name).await;
+        // The others learn its name and client address from the log.
+        self.wait_until_applied(name).await;
+        id
     }
 
     /// Creates a node that is neither a member nor running. Returns its peer address.
@@ -282,6 +289,7 @@ impl Cluster {
 
     /// Starts a node that was added to the cluster and returns its id when it responds.
     pub async fn start_new_member(&mut self, name: &str) -> String {
+        self.wait_until_listed(&self.node(name).peer).await;
         let (all, at) = (self.peers(), self.at(name));
         let arguments = self.arguments(&self.nodes[at], &all, "existing");
         self.nodes[at].process.start(&arguments);
@@ -291,6 +299,26 @@ impl Cluster {
         .await;
         self.read_id(at).await;
         self.nodes[at].id.clone()
+    }
+
+    /// A new member gets the member list from any peer, and exits if it is not in that list yet.
+    async fn wait_until_listed(&self, peer: &str) {
+        for node in self.nodes.iter().filter(|node| node.process.can_respond()) {
+            let is_ready = async |cluster: &Self| {
+                let status = cluster.status(&node.name).await.unwrap_or_default();
+                // A member that is removed or cut off never gets the change.
+                if !status["leader"].is_string() {
+                    return true;
+                }
+                let (_, list) = cluster
+                    .call(&node.name, "cluster/member/list", json!({}))
+                    .await;
+                // Learners do not serve the list.
+                let rows = list["members"].as_array();
+                rows.is_none_or(|rows| rows.iter().any(|row| row["peerURLs"][0] == peer))
+            };
+            self.until("all list the new member", 60, is_ready).await;
+        }
     }
 
     /// Starts a new member with a shell command, as an operator would. Adds the options that the command

@@ -157,6 +157,19 @@ impl Nodes {
         self.running.values().map(Node::origin).collect()
     }
 
+    /// Waits until every running node has the same member list. A change commits with only a majority.
+    pub async fn wait_for_same_members(&self) {
+        let read = || async {
+            let mut lists = Vec::new();
+            for id in self.running.keys() {
+                lists.push(self.raft_status(id).await["servers"].clone());
+            }
+            lists.dedup();
+            lists
+        };
+        wait::for_value("one member list", 60, read, |lists| lists.len() == 1).await;
+    }
+
     /// The state that Raft itself reports, without the agent.
     pub async fn raft_status(&self, id: &str) -> Value {
         let url = format!("{}/raft", self.running[id].origin());

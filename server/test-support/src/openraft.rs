@@ -55,6 +55,13 @@ impl Cluster {
             cluster.first_start(id).await.unwrap();
             cluster.join(id).await;
         }
+        // A majority can commit the membership before the other nodes have it.
+        for id in cluster.nodes.keys() {
+            wait::until("one membership", wait::DEFAULT, async || {
+                cluster.view(*id).await.membership.revision == cluster.revision().await
+            })
+            .await;
+        }
         cluster
     }
 

@@ -114,6 +114,14 @@ impl Process {
         wait::blocking_until(&what, limit, || self.is_stopped());
     }
 
+    /// Whether the process is started, has not exited and is not frozen.
+    pub(crate) fn can_respond(&self) -> bool {
+        let Some(pid) = self.pid() else { return false };
+        let text = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+        text.rsplit_once(") ")
+            .is_some_and(|(_, state)| !state.starts_with(['T', 'Z']))
+    }
+
     fn is_stopped(&self) -> bool {
         let Some(pid) = self.pid() else { return true };
         let threads = fs::read_dir(format!("/proc/{pid}/task"));

@@ -15,7 +15,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::{ports, process, tools};
+use crate::{ports, process, tools, wait};
 
 pub struct Node {
     child: Child,
@@ -145,6 +145,19 @@ impl Nodes {
     pub fn seeds(&self) -> Vec<String> {
         let admins = self.running.values().map(|node| &node.admin);
         admins.map(|admin| format!("http://{admin}")).collect()
+    }
+
+    /// Waits until every running node has the same member list. A change commits with only a majority.
+    pub async fn wait_for_same_members(&self) {
+        let read = || async {
+            let mut lists = Vec::new();
+            for id in self.running.keys() {
+                lists.push(self.raft_status(id).await["servers"].clone());
+            }
+            lists.dedup();
+            lists
+        };
+        wait::for_value("one member list", 60, read, |lists| lists.len() == 1).await;
     }
 
     /// The state that Raft itself reports, without raftadmin.

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::Cluster;
-use crate::ports;
+use crate::{ports, wait};
 
 impl Cluster {
     /// The leader, if all responding voters name it.
@@ -119,7 +119,27 @@ impl Cluster {
         rows.iter().map(row).collect()
     }
 
-    /// Writes `count` values of `size` bytes.
+    /// Waits until every member has applied what `source` has committed. Skips dead and frozen members.
+    /// All others must reach the leader.
+    pub async fn wait_until_applied(&self, source: &str) {
+        let read = async || self.index(source, "raftIndex").await;
+        let committed = wait::for_some("the commit index", 60, read).await;
+        for node in &self.nodes {
+            let what = format!("{} applies entry {committed}", node.name);
+            let has_applied = async |cluster: &Self| {
+                !node.process.can_respond()
+                    || cluster.index(&node.name, "raftAppliedIndex").await >= Some(committed)
+            };
+            self.until(&what, 60, has_applied).await;
+        }
+    }
+
+    async fn index(&self, name: &str, field: &str) -> Option<u64> {
+        let status = self.status(name).await?;
+        status[field].as_str()?.parse().ok()
+    }
+
+    /// Writes `count` values of `size` bytes, and waits until the members have applied them.
     pub async fn fill(&self, count: usize, size: usize) {
         for number in 0..count {
             self.until("a value is stored", 60, async |it| {
@@ -130,6 +150,8 @@ impl Cluster {
             })
             .await;
         }
+        let leader = wait::for_some("a leader", 60, async || self.leader().await).await;
+        self.wait_until_applied(&leader).await;
     }
 
     pub async fn put(&self, name: &str, key: &str, size: usize) -> (u16, Value) {
@@ -174,12 +196,9 @@ impl Cluster {
             password: root.to_owned(),
             token: Arc::default(),
         });
-        // A member accepts the password only after it has applied these steps. Until then, it reports
-        // that authentication is off.
-        for node in self.nodes.iter().rev() {
-            let is_signed_in = self.sign_in(&node.name).await;
-            assert!(is_signed_in || node.name != "n1");
-        }
+        assert!(self.sign_in("n1").await);
+        // Until a member has applied these steps, it reports that authentication is off.
+        self.wait_until_applied("n1").await;
     }
 
     /// Gets a new token of `root` from a member. Returns whether there is one.

@@ -60,6 +60,7 @@ pub async fn start_three_voters() -> (Nodes, Arc<dyn Driver>) {
         let promote = Action::Promote { member: id(member) };
         apply_until_accepted(&driver, promote, nodes.dir.path()).await;
     }
+    nodes.wait_for_same_members().await;
     settled(&driver).await;
     (nodes, driver)
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::Cluster;
+use crate::wait;
 
 impl Cluster {
     /// Creates a token with these policies and the default one.
@@ -22,10 +23,35 @@ impl Cluster {
         let leader = self.leader().await.unwrap();
         let (status, response) = self.put(&leader, "auth/token/create", body).await;
         assert_eq!(status, 200, "{response}");
+        // A standby that serves reads rejects a token that it has not applied yet.
+        self.wait_until_applied(&leader).await;
         response["auth"]["client_token"]
             .as_str()
             .unwrap()
             .to_owned()
+    }
+
+    /// Waits until every running member has applied what the leader has. They must be unsealed and reach it.
+    pub async fn wait_until_applied(&self, leader: &str) {
+        let (index, members) = wait::for_some("the leader's index", 60, async || {
+            let index = self.applied_index(leader).await?;
+            let members = self.members(leader).await;
+            (!members.is_empty()).then_some((index, members))
+        })
+        .await;
+        for node in &self.nodes {
+            if node.runs() && members.iter().any(|(id, _)| *id == node.id) {
+                let what = format!("{} applies entry {index}", node.id);
+                let has_applied = async || self.applied_index(&node.id).await >= Some(index);
+                wait::until(&what, 90, has_applied).await;
+            }
+        }
+    }
+
+    /// A standby does not forward this call.
+    async fn applied_index(&self, id: &str) -> Option<u64> {
+        let (_, status) = self.get(id, "sys/leader").await;
+        status["raft_applied_index"].as_u64()
     }
 
     /// The node that claims leadership and is in its own member list.

@@ -56,6 +56,19 @@ impl Processes {
             .map(|(id, node)| (*id, &node.address))
             .collect();
         all.post(1, "demo/init", json!(addresses)).await;
+        // Only the first node has the membership so far.
+        for id in 1..=voters {
+            wait::until("the node has joined", 60, async || {
+                all.metrics(id).await.is_some_and(|metrics| {
+                    let is_voter = metrics
+                        .membership_config
+                        .voter_ids()
+                        .any(|voter| voter == id);
+                    is_voter && metrics.current_leader.is_some()
+                })
+            })
+            .await;
+        }
         all
     }
 

@@ -131,6 +131,7 @@ pub async fn start_three_voters() -> (Nodes, Arc<dyn Driver>) {
         add(&driver, &mut nodes, member).await;
         promote(&driver, &nodes, member).await;
     }
+    nodes.wait_for_same_members().await;
     settled(&driver).await;
     (nodes, driver)
 }

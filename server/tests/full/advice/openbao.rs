@@ -119,6 +119,7 @@ async fn openbao_credential_and_policy_can_be_repaired() {
         let path = "sys/policies/acl/quorate";
         let body = json!({ "policy": text });
         assert_eq!(cluster.put("n1", path, body).await.0, 204);
+        cluster.wait_until_applied("n1").await;
     };
     let short = json!({ "policies": ["quorate"], "ttl": "1h", "renewable": false });
     let (_, made) = cluster.put("n1", "auth/token/create", short).await;

@@ -42,7 +42,8 @@ pub async fn full_cluster(has_learner: bool) -> Cluster {
         let leader = leader(&cluster).await;
         let is_full = async |it: &Cluster| it.put(&leader, "same", 30_000).await.0 != 200;
         cluster.until("a store is full", 30, is_full).await;
-        // A member may apply the last writes later than the others.
+        cluster.wait_until_applied(&leader).await;
+        // The size of a store changes only when it saves its batch of writes.
         let are_all_full = async || {
             let mut smallest = u64::MAX;
             for node in &cluster.nodes {

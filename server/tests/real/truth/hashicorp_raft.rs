@@ -46,6 +46,7 @@ pub async fn three_voters(disks: Option<PathBuf>) -> Nodes {
         console.done(&add).await;
         console.done(&act("promote", member)).await;
     }
+    nodes.wait_for_same_members().await;
     console.running.stop().await;
     nodes
 }

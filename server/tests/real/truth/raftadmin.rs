@@ -39,6 +39,7 @@ pub async fn start(options: &Options) -> Raftadmin {
         console.done(&add).await;
         console.done(&act("promote", member)).await;
     }
+    nodes.wait_for_same_members().await;
     console.running.stop().await;
     let running = nodes.running.iter();
     Raftadmin {

@@ -23,6 +23,7 @@ async fn start() -> (Cluster, Shell) {
     };
     let cluster = etcd::start(shape).await;
     write(&cluster, "n1", "earlier").await;
+    cluster.wait_until_applied("n1").await;
     let shell = Shell::with_programs(&[
         ("etcdctl", tools::path("etcdctl").as_path()),
         ("etcdutl", tools::path("etcdutl").as_path()),
