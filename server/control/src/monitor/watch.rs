@@ -316,9 +316,13 @@ impl ClusterMonitor {
 
     /// Whether a user views or a client follows the cluster, or a change or snapshot runs on it.
     pub(crate) fn is_in_use(&self) -> bool {
+        self.is_viewed() || self.is_followed_or_changed()
+    }
+
+    fn is_followed_or_changed(&self) -> bool {
         let snapshot = self.running_snapshot.lock().is_some();
         let followed = self.tick.receiver_count() > 0;
-        snapshot || followed || self.is_viewed() || self.running_change().is_some()
+        snapshot || followed || self.running_change().is_some()
     }
 
     /// Whether this is a multi-group program with a reachable host: then the membership is not
@@ -332,8 +336,7 @@ impl ClusterMonitor {
 
     /// When a user last viewed it; `None` while it is in use.
     pub(crate) fn idle_since(&self) -> Option<Instant> {
-        let snapshot = self.running_snapshot.lock().is_some();
-        if snapshot || self.tick.receiver_count() > 0 || self.running_change().is_some() {
+        if self.is_followed_or_changed() {
             return None;
         }
         *self.last_viewed.lock()

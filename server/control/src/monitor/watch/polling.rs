@@ -27,6 +27,10 @@ const POLL_GRACE: Duration = Duration::from_millis(300);
 pub(crate) const DISCOVERY: Duration = Duration::from_secs(3);
 /// Minimum time between polls, however often a backend pushes.
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Minimum time between unrequested polls of a group that nobody follows or changes. A plan or policy reads
+/// many groups in passing, and frequent polls of all of them would delay the one that it works on. A leader's claim
+/// holds longer than this.
+const BACKGROUND_GROUP_INTERVAL: Duration = Duration::from_millis(1_500);
 
 /// Polls until Quorate stops, or the cluster is removed.
 pub(crate) async fn run(service: Monitor, monitor: Arc<ClusterMonitor>) {
@@ -120,11 +124,14 @@ async fn pushed(pushes: &mut Option<watch::Receiver<u64>>) {
 
 /// The time from the start of a poll to the next, with some jitter so that many clusters are not
 /// polled at the same moment.
-fn pause(monitor: &ClusterMonitor) -> Duration {
-    let interval = monitor
+pub(super) fn pause(monitor: &ClusterMonitor) -> Duration {
+    let mut interval = monitor
         .schedule
         .lock()
         .interval(monitor.demand(), Instant::now());
+    if monitor.group.is_some() && !monitor.is_followed_or_changed() {
+        interval = interval.max(BACKGROUND_GROUP_INTERVAL);
+    }
     interval.mul_f64(rand::random_range(0.9..1.0))
 }
 

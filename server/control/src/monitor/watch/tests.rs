@@ -55,6 +55,22 @@ async fn closest_attention_decides_how_often_cluster_is_polled() {
 }
 
 #[tokio::test]
+async fn only_followed_or_changed_group_is_polled_often() {
+    let mut monitor = monitor(Cluster::healthy(3, 0).driver());
+    let is_frequent =
+        |monitor: &ClusterMonitor| polling::pause(monitor) <= PollIntervals::default().active;
+    monitor.mark_viewed();
+    assert!(is_frequent(&monitor));
+    monitor.group = Some("orders".to_owned());
+    assert!(!is_frequent(&monitor));
+    let stream = monitor.tick.subscribe();
+    assert!(is_frequent(&monitor));
+    drop(stream);
+    monitor.set_running(&Action::Compact, Some(ChangeId("c-1".to_owned())));
+    assert!(is_frequent(&monitor));
+}
+
+#[tokio::test]
 async fn overview_shows_last_poll_until_the_next_is_overdue() {
     let driver = Cluster::healthy(3, 0).driver();
     let observation = driver.observe(POLL_TIMEOUT).await;

@@ -106,7 +106,13 @@ impl Policies {
         {
             monitor.refresh(POLL_WAIT).await;
         }
-        let (mut view, mut views) = self.read(monitor, WATCHED_GROUPS).await;
+        // No group can change the decision during a repair. One keeps the observed durations of its members.
+        // Those of other members begin again afterwards, which can only delay the next repair.
+        let is_repairing = self.plans.all_open().iter().any(|plan| {
+            plan.cluster == *cluster && plan.state.is_active() && policy::is_repairing(plan)
+        });
+        let watched = if is_repairing { 1 } else { WATCHED_GROUPS };
+        let (mut view, mut views) = self.read(monitor, watched).await;
         memory.watch.observe(&views, core.now());
         memory.new_nodes.update(monitor, &view).await;
         let mut decision = self.judge(monitor, (&view, &views), memory);
@@ -118,7 +124,7 @@ impl Policies {
             && is_retry_due
             && !core.stopping.is_cancelled()
         {
-            if views.len() == WATCHED_GROUPS {
+            if views.len() == watched {
                 (view, views) = self.read(monitor, MAX_GROUPS).await;
             }
             let _acting = self.acting.lock().await;
