@@ -281,6 +281,8 @@ pub struct Connection {
     pub cluster_id: Option<String>,
     /// How to resolve host names and sources among the seeds.
     pub lookups: Lookups,
+    /// Polls write nothing, even where a write would give them better evidence.
+    pub read_only: bool,
     /// Timeout for a status call.
     pub status_timeout: Duration,
     /// Timeout for a change.
@@ -304,6 +306,7 @@ impl Connection {
             remembered: Vec::new(),
             cluster_id: None,
             lookups: Lookups::default(),
+            read_only: false,
             status_timeout: Duration::from_secs(1),
             change_timeout: Duration::from_secs(30),
         }

@@ -69,6 +69,7 @@ pub struct Openbao {
     client: Client,
     token: TokenSource,
     ca_pem: Option<Vec<u8>>,
+    read_only: bool,
     cluster: Cluster<Memory>,
 }
 
@@ -89,7 +90,7 @@ pub(crate) struct Memory {
     logins: u64,
     forwarding: Forwarding,
     last_report: LastReport,
-    heartbeat: Option<Heartbeat>,
+    heartbeat: Heartbeat,
 }
 
 impl Memory {
@@ -106,7 +107,7 @@ impl Memory {
             logins: 0,
             forwarding: Forwarding::default(),
             last_report: LastReport::default(),
-            heartbeat: None,
+            heartbeat: Heartbeat::default(),
         }
     }
 }
@@ -123,6 +124,7 @@ impl Openbao {
             kind: connection.kind,
             name: connection.name,
             ca_pem: connection.ca_pem,
+            read_only: connection.read_only,
         })
     }
 

@@ -127,7 +127,7 @@ impl Connect {
         url: &Url,
         installation: Option<&Installation>,
     ) -> Result<Block<'a>, Stop> {
-        let configuration = block.parse(installation.and_then(|it| it.configuration.resolver))?;
+        let configuration = block.parse(installation.map(|it| &it.configuration))?;
         let setups = serve::setups(&configuration)?;
         output::print_error("Testing the connection. This takes about 10 seconds.");
         let data_dir = installation.map_or(Path::new(NO_DATA_DIR), Installation::data_dir);

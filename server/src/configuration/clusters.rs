@@ -62,6 +62,8 @@ pub struct Cluster {
     token_login: Option<TokenLogin>,
     /// The DNS server of `server.resolver`.
     pub resolver: Option<SocketAddr>,
+    /// The top-level `read_only`.
+    pub is_server_read_only: bool,
 }
 
 impl Cluster {
@@ -99,6 +101,7 @@ impl Cluster {
                 consul_token: self
                     .secret("consul_token_file", access.consul_token_file.as_deref())?,
             },
+            read_only: self.registration.read_only || self.is_server_read_only,
             status_timeout: STATUS_TIMEOUT,
             change_timeout: CHANGE_TIMEOUT,
         })
@@ -262,6 +265,7 @@ impl ClusterSection {
             access: self,
             token_login,
             resolver,
+            is_server_read_only: false,
         })
     }
 

@@ -277,7 +277,10 @@ impl Configuration {
         let certificates = server.certificates(&mut problems);
         let resolver = server.resolver(&mut problems);
         let polling = polling.intervals("polling", PollIntervals::default(), &mut problems);
-        let clusters = clusters::read(clusters, resolver, polling, &mut problems);
+        let mut clusters = clusters::read(clusters, resolver, polling, &mut problems);
+        for cluster in &mut clusters {
+            cluster.is_server_read_only = read_only;
+        }
         let mode = identity.mode(&clusters, &mut problems);
         if let Some(listen) = &listen {
             server::check_listener(&mode, listen, certificates.as_ref(), &mut problems);

@@ -65,9 +65,10 @@ impl Reloader {
 
     fn read(&self) -> Result<Configuration, String> {
         let mut new = Configuration::read(&self.file).map_err(|error| error.to_string())?;
-        // Like all keys of `server`, it changes only with a restart.
+        // These change only with a restart.
         for cluster in &mut new.clusters {
             cluster.resolver = self.started.resolver;
+            cluster.is_server_read_only = self.started.read_only;
         }
         Ok(new)
     }

@@ -66,12 +66,12 @@ pub(super) fn notes(poll: &Poll<'_, Openbao>, observation: &Observation) -> Vec<
 }
 
 /// Members behind a load balancer show that they replicate only while somebody writes.
-pub(super) fn denied_heartbeat(poll: &Poll<'_, Openbao>) -> Option<Note> {
+pub(super) fn of_heartbeat(poll: &Poll<'_, Openbao>) -> Option<Note> {
     let is_needed = !poll.state.address_book.shared().is_empty();
-    let heartbeat = poll.state.memory.heartbeat.as_ref()?;
-    (is_needed && heartbeat.is_denied).then(|| Note::EvidenceMissing {
+    let obstacle = poll.state.memory.heartbeat.obstacle?;
+    is_needed.then(|| Note::EvidenceMissing {
         what: "whether the members replicate while no client writes".to_owned(),
-        why: "they share one address, and its token may not write to the cubbyhole".to_owned(),
+        why: format!("they share one address, and {obstacle}"),
     })
 }
 

@@ -37,6 +37,8 @@ const REPORTED_AFTER: Duration = Duration::from_secs(10);
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(2);
 /// The same for a token that may not write them.
 const DENIED_HEARTBEAT_EVERY: Duration = Duration::from_secs(60);
+/// Until then, each poll tries again: the load balancer may have chosen a member that is cut off.
+const HEARTBEAT_FAILS_AFTER: Duration = Duration::from_secs(20);
 /// A load balancer may lead to a member that does not answer. The next call leads to another one.
 pub(super) const ATTEMPTS: usize = 3;
 
@@ -69,11 +71,39 @@ pub(super) struct LastReport {
     at: Option<Instant>,
 }
 
-/// The last heartbeat that was written or denied.
-#[derive(Debug)]
+/// How the heartbeats have fared.
+#[derive(Debug, Default)]
 pub(super) struct Heartbeat {
-    next_at: Instant,
-    pub(super) is_denied: bool,
+    next_at: Option<Instant>,
+    failing_since: Option<Instant>,
+    /// Why there are none, as a clause.
+    pub(super) obstacle: Option<&'static str>,
+}
+
+impl Heartbeat {
+    fn is_due(&self, now: Instant) -> bool {
+        self.next_at.is_none_or(|next_at| now >= next_at)
+    }
+
+    fn record(&mut self, result: &WriteResult, now: Instant) {
+        let failing_since = self.failing_since.take().unwrap_or(now);
+        let (obstacle, pause) = match result {
+            WriteResult::Written => (None, HEARTBEAT_EVERY),
+            WriteResult::Denied => (
+                Some("its token may not write to the cubbyhole"),
+                DENIED_HEARTBEAT_EVERY,
+            ),
+            WriteResult::Failed => {
+                self.failing_since = Some(failing_since);
+                if now.saturating_duration_since(failing_since) < HEARTBEAT_FAILS_AFTER {
+                    return;
+                }
+                (Some("its writes to the cubbyhole fail"), HEARTBEAT_EVERY)
+            }
+        };
+        self.obstacle = obstacle;
+        self.next_at = Some(now + pause);
+    }
 }
 
 /// The leader's last index at recent polls, oldest first.
@@ -138,13 +168,18 @@ impl Openbao {
             return Vec::new();
         }
         let path = "sys/storage/raft/autopilot/state";
-        let (autopilot, ()) = tokio::join!(
+        let began = Instant::now();
+        let (autopilot, heartbeat) = tokio::join!(
             self.read_any::<Autopilot>(url, path, wait),
             self.write_heartbeat(url, wait)
         );
         let error = autopilot.as_ref().err().cloned();
         let error = error.filter(|why| why.is_rate_limit() || is_unexpected(why));
         let mut state = self.cluster.state();
+        // Without a leader, no write succeeds, and another issue says why.
+        if let Some(result) = heartbeat.filter(|_| autopilot.is_ok()) {
+            state.memory.heartbeat.record(&result, began);
+        }
         let expected = state
             .memory
             .last_report
@@ -165,31 +200,22 @@ impl Openbao {
         responses.collect()
     }
 
-    /// Gives the members a new entry to replicate. After a failure, the next poll tries again.
-    async fn write_heartbeat(&self, url: &Url, wait: Duration) {
-        let now = Instant::now();
-        let next_at = self
-            .cluster
-            .state()
-            .memory
-            .heartbeat
-            .as_ref()
-            .map(|last| last.next_at);
-        if next_at.is_some_and(|next_at| now < next_at) {
-            return;
+    /// Gives the members a new entry to replicate, if one is due and allowed.
+    async fn write_heartbeat(&self, url: &Url, wait: Duration) -> Option<WriteResult> {
+        if self.read_only {
+            self.cluster.state().memory.heartbeat.obstacle =
+                Some("it writes no heartbeat with `read_only`");
+            return None;
+        }
+        if !self.cluster.state().memory.heartbeat.is_due(Instant::now()) {
+            return None;
         }
         let body = json!({ "purpose": "show that members behind a load balancer replicate" });
         // It is harmless to repeat, so it can use the connections of the poll.
         let call = self
             .node(url, wait)
             .read_post("cubbyhole/quorate-heartbeat", &body);
-        let (is_denied, pause) = match WriteResult::of(call).await {
-            WriteResult::Written => (false, HEARTBEAT_EVERY),
-            WriteResult::Denied => (true, DENIED_HEARTBEAT_EVERY),
-            WriteResult::Failed => return,
-        };
-        let next_at = now + pause;
-        self.cluster.state().memory.heartbeat = Some(Heartbeat { next_at, is_denied });
+        Some(WriteResult::of(call).await)
     }
 
     fn has_shared_address(&self) -> bool {
@@ -308,6 +334,27 @@ mod tests {
         ] {
             let found = indexes.update(index, at(seconds));
             assert_eq!(found, expected, "after {seconds} s");
+        }
+    }
+
+    #[test]
+    fn only_lasting_failure_of_heartbeats_is_an_obstacle() {
+        use WriteResult::{Denied, Failed, Written};
+        let (mut heartbeat, start) = (Heartbeat::default(), Instant::now());
+        for (seconds, result, has_obstacle, is_due) in [
+            (0, Failed, false, true),
+            (19, Written, false, false),
+            (21, Failed, false, true),
+            (40, Failed, false, true),
+            (41, Failed, true, false),
+            (43, Written, false, false),
+            (45, Denied, true, false),
+            (105, Failed, true, true),
+        ] {
+            let now = start + Duration::from_secs(seconds);
+            heartbeat.record(&result, now);
+            let found = (heartbeat.obstacle.is_some(), heartbeat.is_due(now));
+            assert_eq!(found, (has_obstacle, is_due), "after {seconds} s");
         }
     }
 

@@ -168,7 +168,7 @@ pub(super) fn complete(
     observation.notes.extend(missing);
     observation
         .notes
-        .extend(missing_evidence::denied_heartbeat(poll));
+        .extend(missing_evidence::of_heartbeat(poll));
     observation.notes.extend(unexpected::notes(poll));
     observation.notes.extend(unhealthy(poll));
     let rejected = rejection::note(poll, permissions, token);

@@ -1,7 +1,5 @@
 //! The `[[clusters]]` block: its text, its default name and its seeds. No I/O.
 
-use std::net::SocketAddr;
-
 use quorate_domain::{
     cluster::{Kind, Role},
     observation::Observation,
@@ -58,10 +56,15 @@ impl Block<'_> {
         text
     }
 
-    /// A configuration with only this cluster, read from the same text that the user gets.
-    pub fn parse(&self, resolver: Option<SocketAddr>) -> Result<Configuration, Stop> {
-        let server = resolver.map(|it| format!("[server]\nresolver = \"{it}\"\n"));
-        parse(&format!("{}{}", server.unwrap_or_default(), self.to_toml()))
+    /// A configuration with only this cluster, read from the same text that the user gets. It takes
+    /// from `installed` what applies to all clusters.
+    pub fn parse(&self, installed: Option<&Configuration>) -> Result<Configuration, Stop> {
+        let read_only = installed.is_some_and(|it| it.read_only);
+        let mut text = format!("read_only = {read_only}\n");
+        if let Some(resolver) = installed.and_then(|it| it.resolver) {
+            text += &format!("[server]\nresolver = \"{resolver}\"\n");
+        }
+        parse(&(text + &self.to_toml()))
     }
 }
 

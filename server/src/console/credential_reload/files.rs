@@ -46,13 +46,13 @@ impl Files {
         Ok(None)
     }
 
-    /// A new driver, if the files have another content that can be used.
+    /// A new driver, if the files have another content that can be used, or `read_only` has changed.
     pub fn connect_again(&mut self, cluster_id: Option<String>) -> Option<Arc<dyn Driver>> {
         let connected = (self.read)().and_then(|now| {
             if self
                 .in_use
                 .as_ref()
-                .is_some_and(|it| has_same_secrets(it, &now))
+                .is_some_and(|it| has_same_secrets(it, &now) && it.read_only == now.read_only)
             {
                 self.problem = None;
                 return Ok(None);

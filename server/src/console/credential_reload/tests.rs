@@ -180,3 +180,26 @@ async fn group_waits_for_first_readable_token() {
     driver.read_files();
     uses(&*group, "first in 7").await;
 }
+
+#[test]
+fn driver_follows_read_only_of_cluster_and_server() {
+    let read = |server: bool, cluster: bool| {
+        let text = format!(
+            "read_only = {server}\n[[clusters]]\nname = \"blue\"\nkind = \"etcd\"\n\
+             seeds = [\"http://127.0.0.1:1\"]\nread_only = {cluster}"
+        );
+        let configuration = crate::configuration::Configuration::parse(&text, []).unwrap();
+        reader(&configuration.clusters[0])
+    };
+    let mut files = Files::new(read(false, false), |_| test_driver(connection("token")));
+    files.connect_first().unwrap();
+    for (server, cluster, is_replaced) in [
+        (false, true, true),
+        (true, false, false),
+        (false, false, true),
+    ] {
+        files.read = read(server, cluster);
+        assert_eq!((files.read)().unwrap().read_only, server || cluster);
+        assert_eq!(files.connect_again(None).is_some(), is_replaced);
+    }
+}

@@ -186,6 +186,38 @@ async fn shared_address_without_cubbyhole_lacks_evidence() {
 }
 
 #[tokio::test]
+async fn read_only_polls_of_shared_address_write_nothing() {
+    let mut cluster = Cluster::start(three_voters()).await;
+    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
+    cluster.advertise(&balancer.address).await;
+    let leader = cluster.leader().await.unwrap();
+    let url = format!(
+        "{}/v1/cubbyhole/quorate-heartbeat",
+        cluster.node(&leader).api
+    );
+    let client = quorate_test_support::http_client().build().unwrap();
+    let read_heartbeat = async || {
+        let request = client.get(&url).header("X-Vault-Token", &cluster.operator);
+        request.send().await.unwrap().status()
+    };
+    let read_only = Connection {
+        seeds: vec![balancer.address.clone()],
+        read_only: true,
+        ..connection(&cluster)
+    };
+    let mut watched = WatchedCluster::new(connect(read_only).unwrap());
+    let found = watched
+        .until_first_finding(FindingCode::EvidenceMissing, 60)
+        .await;
+    assert!(found.text.contains("read_only"), "{found:?}");
+    assert_eq!(read_heartbeat().await, 404);
+
+    let mut watched = WatchedCluster::new(driver_at(&cluster, &balancer.address));
+    watched.assert_no_findings().await;
+    assert_eq!(read_heartbeat().await, 200);
+}
+
+#[tokio::test]
 async fn setting_openbao_namespaces() {
     let cluster = Cluster::start(three_voters()).await;
     let leader = cluster.leader().await.unwrap();
