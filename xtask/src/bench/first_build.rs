@@ -29,8 +29,8 @@ pub fn measure(workspace: &Workspace, results: &Results) -> anyhow::Result<()> {
             .args(["xtask", "demo", "--help"]),
     )?;
     let processor = (step::processor_seconds() - before) / 60;
-    let elapsed = start.elapsed().as_secs() / 60;
+    let elapsed = start.elapsed().as_secs_f64() / 60.0;
     fs::remove_dir_all(&checkout)?;
-    let result = format!("{processor} minutes of processor time, {elapsed} minutes");
+    let result = format!("{processor} minutes of processor time, {elapsed:.1} minutes");
     results.add("first build of `cargo xtask demo`", &result)
 }
