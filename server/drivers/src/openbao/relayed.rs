@@ -7,7 +7,7 @@
 //! that an idle cluster shows whether they also receive, the driver writes a heartbeat to its token's cubbyhole.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     time::{Duration, Instant},
 };
 
@@ -21,7 +21,7 @@ use url::Url;
 
 use super::{
     Openbao,
-    answers::{Autopilot, HaNode, HaStatus, go_duration_ms, raft_address},
+    answers::{Autopilot, AutopilotServer, HaNode, HaStatus, go_duration_ms, raft_address},
     probe::{NodeResponse, ServerStatus},
     replication::WriteResult,
     unexpected::is_unexpected,
@@ -67,6 +67,8 @@ impl RelayedStatus {
 #[derive(Debug, Default)]
 pub(super) struct LastReport {
     leader_indexes: LeaderIndexes,
+    /// The members that do not follow, each with the index that it has to report before it counts again.
+    behind: BTreeMap<String, u64>,
     autopilot: Autopilot,
     at: Option<Instant>,
 }
@@ -180,7 +182,7 @@ impl Openbao {
         if let Some(result) = heartbeat.filter(|_| autopilot.is_ok()) {
             state.memory.heartbeat.record(&result, began);
         }
-        let expected = state
+        state
             .memory
             .last_report
             .update(autopilot.ok(), Instant::now());
@@ -191,7 +193,7 @@ impl Openbao {
         let members = membership.members.iter();
         let members = members.filter(|member| state.address_book.url_of(member).is_none());
         let responses = members.map(|member| {
-            let mut response = last.response(url, membership, member, expected);
+            let mut response = last.response(url, membership, member);
             if let Some(why) = &error {
                 response.fail(why.clone());
             }
@@ -239,27 +241,37 @@ impl Openbao {
 }
 
 impl LastReport {
-    /// Returns the index that all members must have by now. Without a new report, there is no
-    /// leader.
-    fn update(&mut self, autopilot: Option<Autopilot>, now: Instant) -> u64 {
+    /// Without a new report, there is no leader.
+    fn update(&mut self, autopilot: Option<Autopilot>, now: Instant) {
         let Some(autopilot) = autopilot else {
             self.autopilot.leader.clear();
-            return 0;
+            return;
         };
         let leader = autopilot.servers.get(&autopilot.leader);
         let index = leader.map_or(0, |leader| leader.last_index);
+        let expected = self.leader_indexes.update(index, now);
+        let behind = autopilot.servers.iter().filter_map(|(id, server)| {
+            let required = if is_silent(server) {
+                // Its old entries can still pass for recent when it returns, but the leader pauses for up to
+                // 10 s between its attempts to reach it.
+                index
+            } else if let Some(missing) = self.behind.get(id) {
+                // The leader's index falls if its last entries are lost in an election.
+                expected.max(index.min(*missing))
+            } else if server.last_index == 0 {
+                // It has not answered the present leader yet.
+                0
+            } else {
+                expected
+            };
+            (server.last_index < required).then(|| (id.clone(), required))
+        });
+        self.behind = behind.collect();
         self.autopilot = autopilot;
         self.at = Some(now);
-        self.leader_indexes.update(index, now)
     }
 
-    fn response(
-        &self,
-        url: &Url,
-        membership: &Membership,
-        member: &Member,
-        expected: u64,
-    ) -> NodeResponse {
+    fn response(&self, url: &Url, membership: &Membership, member: &Member) -> NodeResponse {
         let server = self.autopilot.servers.get(member.id.as_str());
         let contact = server.and_then(|server| go_duration_ms(&server.last_contact));
         let silent = contact.map(Duration::from_millis).unwrap_or_default();
@@ -276,9 +288,6 @@ impl LastReport {
         };
         let mut response = NodeResponse::new(url.clone(), Some(member.id.clone()), answer);
         response.response.status = Some(ResponseStatus::OtherNode);
-        // 0 until the member has answered the present leader.
-        let last_index = server.map(|server| server.last_index);
-        let last_index = last_index.filter(|index| *index > 0);
         let leader = MemberId::from(self.autopilot.leader.as_str());
         let leader = membership.member(&leader);
         response.reported = ServerStatus {
@@ -286,12 +295,17 @@ impl LastReport {
                 leader: leader.map(|leader| leader.id.clone()),
                 leader_address: leader.map(|leader| leader.address.clone()),
                 leads: leader.is_some_and(|leader| leader.id == member.id),
-                follows: last_index.is_none_or(|index| index >= expected),
+                follows: !self.behind.contains_key(member.id.as_str()),
             }),
             ..ServerStatus::default()
         };
         response
     }
+}
+
+fn is_silent(server: &AutopilotServer) -> bool {
+    go_duration_ms(&server.last_contact)
+        .is_some_and(|ms| Duration::from_millis(ms) > REPORTED_AFTER)
 }
 
 /// What the leader's report proves about a member.
@@ -334,6 +348,38 @@ mod tests {
         ] {
             let found = indexes.update(index, at(seconds));
             assert_eq!(found, expected, "after {seconds} s");
+        }
+    }
+
+    #[test]
+    fn member_that_was_silent_or_behind_needs_a_new_entry() {
+        let (mut report, start) = (LastReport::default(), Instant::now());
+        let server = |last_index, last_contact: &str| AutopilotServer {
+            last_index,
+            last_contact: last_contact.to_owned(),
+            ..AutopilotServer::default()
+        };
+        for (what, seconds, leader_index, index, contact, follows) in [
+            ("has not answered yet", 0, 100, 0, "0s", true),
+            ("stops", 4, 102, 100, "4s", true),
+            ("is silent", 11, 105, 100, "11s", false),
+            ("returns with old entries", 12, 106, 102, "0s", false),
+            ("catches up", 17, 109, 108, "0s", true),
+            ("can only send", 27, 114, 108, "1s", false),
+            ("has a new leader", 30, 116, 0, "0s", false),
+            ("receives again", 35, 118, 118, "0s", true),
+            ("is silent in an idle cluster", 50, 118, 118, "15s", true),
+        ] {
+            let autopilot = Autopilot {
+                healthy: true,
+                leader: "a".to_owned(),
+                servers: BTreeMap::from([
+                    ("a".to_owned(), server(leader_index, "0s")),
+                    ("b".to_owned(), server(index, contact)),
+                ]),
+            };
+            report.update(Some(autopilot), start + Duration::from_secs(seconds));
+            assert_eq!(!report.behind.contains_key("b"), follows, "{what}");
         }
     }
 
