@@ -8,6 +8,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    mem,
     time::{Duration, Instant},
 };
 
@@ -69,6 +70,8 @@ pub(super) struct LastReport {
     leader_indexes: LeaderIndexes,
     /// The members that do not follow, each with the index that it has to report before it counts again.
     behind: BTreeMap<String, u64>,
+    /// A member has index 0 until it has answered the present leader.
+    without_index_since: BTreeMap<String, Instant>,
     autopilot: Autopilot,
     at: Option<Instant>,
 }
@@ -115,6 +118,10 @@ struct LeaderIndexes(VecDeque<(Instant, u64)>);
 impl LeaderIndexes {
     /// Adds the present index and returns the one that all members must have by now.
     fn update(&mut self, index: u64, now: Instant) -> u64 {
+        // The index falls if the last entries of a leader are lost in an election.
+        for (_, earlier) in &mut self.0 {
+            *earlier = index.min(*earlier);
+        }
         self.0.push_back((now, index));
         let is_old = |entry: Option<&(Instant, u64)>| {
             entry.is_some_and(|(at, _)| now.saturating_duration_since(*at) >= REPORTED_AFTER)
@@ -249,26 +256,41 @@ impl LastReport {
         };
         let leader = autopilot.servers.get(&autopilot.leader);
         let index = leader.map_or(0, |leader| leader.last_index);
-        let expected = self.leader_indexes.update(index, now);
-        let behind = autopilot.servers.iter().filter_map(|(id, server)| {
+        if autopilot.leader != self.autopilot.leader {
+            self.without_index_since.clear();
+        }
+        self.autopilot = autopilot;
+        self.at = Some(now);
+        if index > 0 {
+            self.find_members_behind(index, now);
+        }
+    }
+
+    fn find_members_behind(&mut self, leader_index: u64, now: Instant) {
+        let expected = self.leader_indexes.update(leader_index, now);
+        let were_behind = mem::take(&mut self.behind);
+        let were_without_index = mem::take(&mut self.without_index_since);
+        for (id, server) in &self.autopilot.servers {
             let required = if is_silent(server) {
                 // Its old entries can still pass for recent when it returns, but the leader pauses for up to
                 // 10 s between its attempts to reach it.
-                index
-            } else if let Some(missing) = self.behind.get(id) {
-                // The leader's index falls if its last entries are lost in an election.
-                expected.max(index.min(*missing))
+                leader_index
+            } else if let Some(missing) = were_behind.get(id) {
+                expected.max(leader_index.min(*missing))
             } else if server.last_index == 0 {
-                // It has not answered the present leader yet.
-                0
+                let since = were_without_index.get(id).copied().unwrap_or(now);
+                if now.saturating_duration_since(since) < REPORTED_AFTER {
+                    self.without_index_since.insert(id.clone(), since);
+                    continue;
+                }
+                expected
             } else {
                 expected
             };
-            (server.last_index < required).then(|| (id.clone(), required))
-        });
-        self.behind = behind.collect();
-        self.autopilot = autopilot;
-        self.at = Some(now);
+            if server.last_index < required {
+                self.behind.insert(id.clone(), required);
+            }
+        }
     }
 
     fn response(&self, url: &Url, membership: &Membership, member: &Member) -> NodeResponse {
@@ -369,6 +391,12 @@ mod tests {
             ("has a new leader", 30, 116, 0, "0s", false),
             ("receives again", 35, 118, 118, "0s", true),
             ("is silent in an idle cluster", 50, 118, 118, "15s", true),
+            ("has all that an election left", 52, 115, 115, "0s", true),
+            ("is about to get a new entry", 53, 116, 115, "1s", true),
+            ("loses its data", 60, 120, 0, "0s", true),
+            ("stays empty", 70, 125, 0, "1s", false),
+            ("has a leader without an index", 72, 0, 0, "0s", false),
+            ("is still empty", 74, 127, 0, "0s", false),
         ] {
             let autopilot = Autopilot {
                 healthy: true,
