@@ -11,11 +11,12 @@ pub mod summary;
 mod truth_table;
 
 use std::{
+    env,
     process::{Command, ExitCode},
     thread,
 };
 
-use anyhow::{anyhow, bail};
+use anyhow::{anyhow, ensure};
 
 use crate::{
     bundle::BuildProfile, check, compile, golang, package, site, step, tools, workspace::Workspace,
@@ -75,6 +76,15 @@ pub struct Selection<'a> {
     seed: Option<u64>,
 }
 
+fn usage() -> String {
+    let names: Vec<&str> = PARTS.iter().map(|part| part.name).collect();
+    format!(
+        "usage: cargo xtask test [--quick | --full | --soak] [FILTER], or --full PART…, or --status\n\
+         The parts are: {}",
+        names.join(" ")
+    )
+}
+
 /// Also returns the parts that the arguments name.
 fn parse<'a>(arguments: &[&'a str]) -> anyhow::Result<(Selection<'a>, Vec<&'static Part>)> {
     let (mut tier, mut filter, mut parts) = (None, None, Vec::new());
@@ -91,14 +101,11 @@ fn parse<'a>(arguments: &[&'a str]) -> anyhow::Result<(Selection<'a>, Vec<&'stat
             "--soak" => tier.replace(Tier::Soak).is_some(),
             text => filter.replace(text).is_some() || text.starts_with('-'),
         };
-        if is_invalid {
-            let names: Vec<&str> = PARTS.iter().map(|part| part.name).collect();
-            bail!(
-                "usage: cargo xtask test [--quick | --full [PART…] | --soak] [FILTER], or --status\n\
-                 The parts are: {}",
-                names.join(" ")
-            );
-        }
+        ensure!(!is_invalid, "{}", usage());
+    }
+    // Otherwise a misspelt part would reduce the others to a few tests, and the run would pass.
+    if let Some(text) = filter {
+        ensure!(parts.is_empty(), "`{text}` is not a part.\n{}", usage());
     }
     let tier = tier.unwrap_or(Tier::Default);
     let seed = seeds::chosen()?.or_else(|| (tier == Tier::Soak).then(seeds::random));
@@ -111,7 +118,16 @@ pub fn run(workspace: &Workspace, arguments: &[&str]) -> anyhow::Result<ExitCode
     if arguments == ["--status"] {
         return status::print(workspace);
     }
+    if arguments == ["--help"] {
+        eprintln!("{}", usage());
+        return Ok(ExitCode::SUCCESS);
+    }
     let (selection, mut parts) = parse(arguments)?;
+    if let Some(filter) = selection.filter {
+        step::log(&format!(
+            "`{filter}` is a filter: only tests with this text in their name run, and no whole part"
+        ));
+    }
     let checkout = Checkout::read(workspace);
     let mut summary = Summary::default();
     let is_built = summary
@@ -123,7 +139,6 @@ pub fn run(workspace: &Workspace, arguments: &[&str]) -> anyhow::Result<ExitCode
     if !is_built {
         return Ok(summary.finish());
     }
-    truth_table::clear(workspace);
     match selection.tier {
         Tier::Quick => run_suite(workspace, selection, ALL_RUST_TESTS, &mut summary),
         Tier::Default => run_default(workspace, selection, &mut summary),
@@ -155,6 +170,7 @@ fn run_default(workspace: &Workspace, selection: Selection, summary: &mut Summar
 }
 
 fn run_soak(workspace: &Workspace, selection: Selection, summary: &mut Summary) {
+    truth_table::clear(workspace);
     for suite in [ALL_RUST_TESTS, Suite::Go] {
         run_suite(workspace, selection, suite, summary);
     }
@@ -168,7 +184,8 @@ fn run_soak(workspace: &Workspace, selection: Selection, summary: &mut Summary) 
     }
 }
 
-/// Saves the result, unless a filter or a seed makes it that of other tests. `built`: the checkout before the build.
+/// Saves the result, unless a filter, a seed or a chosen fault makes it that of other tests.
+/// `built`: the checkout before the build.
 fn run_part(
     workspace: &Workspace,
     selection: Selection,
@@ -176,7 +193,9 @@ fn run_part(
     built: &Checkout,
 ) -> anyhow::Result<Summary> {
     step::log(&format!("==== part {}", part.name));
-    let is_recorded = selection.filter.is_none() && selection.seed.is_none();
+    let is_recorded = selection.filter.is_none()
+        && selection.seed.is_none()
+        && env::var_os("QUORATE_TRUTH_FAULT").is_none();
     if is_recorded {
         PartResult::delete(workspace, part)?;
     }
@@ -352,12 +371,10 @@ mod tests {
 
     #[test]
     fn only_the_full_tier_has_parts() -> anyhow::Result<()> {
-        let (selection, parts) = parse(&["--full", "plans", "etcd", "truth"])?;
+        assert!(parse(&["--full", "core", "driver"]).is_err());
+        let (selection, parts) = parse(&["--full", "plans", "truth"])?;
         let names: Vec<&str> = parts.iter().map(|part| part.name).collect();
-        assert_eq!(
-            (selection.filter, names),
-            (Some("etcd"), vec!["plans", "truth"])
-        );
+        assert_eq!((selection.filter, names), (None, vec!["plans", "truth"]));
         let (selection, parts) = parse(&["--soak", "truth"])?;
         assert_eq!((selection.filter, parts.len()), (Some("truth"), 0));
         assert!(selection.seed.is_some());
