@@ -59,7 +59,7 @@ Ctrl+C ends the demo.
             {
                 all.push(self.stop_voter(voter));
             }
-            all.push("Choose \"Rolling restart\", and paste each command of the plan.".to_owned());
+            all.push("Choose \"Rolling restart\" in the cluster's menu, and paste each command of the plan.".to_owned());
         }
         if let Some(spare) = nodes.iter().find(|node| node.spare) {
             all.push(format!(
