@@ -16,7 +16,7 @@ use crate::{compile, step, workspace::Workspace};
 /// If the build fails or the program cannot be started.
 pub fn run(workspace: &Workspace, arguments: &[String]) -> anyhow::Result<ExitCode> {
     if !workspace.target().join("debug/quorate").is_file() {
-        step::log("the first build takes about ten minutes on two cores, later ones take seconds");
+        step::log("the first build takes about 12 minutes on two cores, later ones take seconds");
     }
     let program = compile::debug(workspace)?;
     step::log("starting the demo");
