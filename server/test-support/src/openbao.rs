@@ -44,6 +44,11 @@ pub struct Shape {
     pub seal: Seal,
     /// How many keys unseal a node with a Shamir seal.
     pub threshold: usize,
+    /// Each node lists the voters under `retry_join`, as the deployment guides do. If false, an empty
+    /// node waits for a request to join.
+    pub retry_join: bool,
+    /// No `node_id` is set, so a node generates a UUID whenever it starts without data.
+    pub random_ids: bool,
     /// If false, elections and autopilot are several times faster than by default.
     pub default_timing: bool,
     /// Members send their id in every response. OpenBao disables this by default.
@@ -74,6 +79,8 @@ impl Default for Shape {
             learners: 1,
             seal: Seal::Static,
             threshold: 1,
+            retry_join: true,
+            random_ids: false,
             default_timing: false,
             node_id_header: false,
             options: String::new(),
@@ -146,23 +153,24 @@ impl Cluster {
     }
 
     async fn form(&mut self, program: &Path) {
-        let shape = self.shape.clone();
-        let Shape {
-            voters,
-            learners,
-            seal,
-            ..
-        } = shape;
-        for number in 1..=voters + learners {
-            let id = format!("n{number}");
-            let first = self.nodes.first().map(|node| node.api.clone());
-            let join = first.filter(|_| seal == Seal::Static);
-            let learner = number > voters;
-            let node = Node::new(program, &self.dir, &id, &shape).joins(join, learner);
+        let voters = self.shape.voters;
+        for number in 1..=voters + self.shape.learners {
+            let mut node = Node::new(program, &self.dir, &format!("n{number}"), &self.shape);
+            node.joins_as_learner = number > voters;
             let node = self.with_partition_proxy(node).await;
             self.nodes.push(node);
         }
+        let mut addresses = self.join_addresses();
+        addresses.truncate(voters);
+        for node in &mut self.nodes {
+            node.retry_join.clone_from(&addresses);
+        }
         self.initialize().await;
+    }
+
+    fn join_addresses(&self) -> Vec<String> {
+        let nodes = self.nodes.iter().filter(|_| self.shape.retry_join);
+        nodes.map(|node| node.api.clone()).collect()
     }
 
     /// Replaces the cluster by a new one at the same addresses.
@@ -221,9 +229,7 @@ impl Cluster {
             it.health("n1").await == Some(200)
         })
         .await;
-        if seal == Seal::Shamir {
-            self.join_manually(voters).await;
-        }
+        self.join_others().await;
         if !default_timing {
             let quick = json!({ "server_stabilization_time": "1s" });
             let (status, text) = self
@@ -251,14 +257,19 @@ impl Cluster {
         }
     }
 
-    async fn join_manually(&self, voters: usize) {
-        let leader = self.node("n1").api.clone();
-        for (at, node) in self.nodes.iter().enumerate().skip(1) {
-            self.join(&node.id, &leader, at >= voters).await;
+    async fn join_others(&self) {
+        let leader = &self.node("n1").api;
+        for node in self.nodes.iter().skip(1) {
+            self.wait_for_response(&node.id).await;
+            if node.retry_join.is_empty() {
+                self.join(&node.id, leader, node.joins_as_learner).await;
+            } else if self.shape.seal == Seal::Shamir {
+                self.unseal(&node.id).await;
+            }
         }
     }
 
-    /// Joins a node with a Shamir seal to the cluster and unseals it.
+    /// Joins a node without `retry_join` to the cluster, and unseals it.
     pub async fn join(&self, id: &str, leader: &str, learner: bool) {
         let mut join = json!({ "leader_api_addr": leader, "retry": true, "non_voter": learner });
         if let Some(files) = &self.shape.certificate {
@@ -266,7 +277,9 @@ impl Cluster {
         }
         let (status, text) = self.put(id, "sys/storage/raft/join", join).await;
         assert_eq!(status, 200, "{text}");
-        self.unseal(id).await;
+        if self.shape.seal == Seal::Shamir {
+            self.unseal(id).await;
+        }
     }
 
     async fn make_operator(&mut self) {
@@ -304,40 +317,59 @@ impl Cluster {
         .await;
     }
 
-    /// Starts a node that belongs to no cluster and returns its API address.
+    /// Installs an empty node like the others, and does not start it.
+    pub async fn spare(&mut self, id: &str) -> &mut Node {
+        let node = Node::new(&self.nodes[0].program, &self.dir, id, &self.shape);
+        self.install(node).await
+    }
+
+    /// Starts an empty node and returns its API address. With `retry_join`, it joins once it is unsealed.
     pub async fn fresh(&mut self, id: &str) -> String {
-        let seal = self.shape.seal;
-        self.fresh_with(id, seal).await
+        self.spare(id).await;
+        self.start_spare(id).await
+    }
+
+    /// Like `fresh`, but the node waits for a request to join.
+    pub async fn fresh_without_retry_join(&mut self, id: &str) -> String {
+        self.spare(id).await.retry_join.clear();
+        self.start_spare(id).await
     }
 
     /// Like `fresh`, with another seal.
     pub async fn fresh_with(&mut self, id: &str, seal: Seal) -> String {
-        let program = self.nodes[0].program.clone();
         let shape = Shape {
             seal,
             ..self.shape.clone()
         };
-        self.start_fresh(Node::new(&program, &self.dir, id, &shape))
-            .await
+        let node = Node::new(&self.nodes[0].program, &self.dir, id, &shape);
+        self.install(node).await;
+        self.start_spare(id).await
     }
 
     /// Like `fresh`, with the `node_id` of the node `original`, as on a cloned machine.
     pub async fn fresh_clone(&mut self, id: &str, original: &str) -> String {
         let node = Node::new(&self.nodes[0].program, &self.dir, id, &self.shape);
-        self.start_fresh(node.with_node_id(original)).await
+        self.install(node.with_node_id(original)).await;
+        self.start_spare(id).await
     }
 
-    async fn start_fresh(&mut self, node: Node) -> String {
-        let id = &node.id.clone();
-        let mut node = self.with_partition_proxy(node).await;
-        node.start();
-        let api = node.api.clone();
+    async fn install(&mut self, mut node: Node) -> &mut Node {
+        node.retry_join = self.join_addresses();
+        let node = self.with_partition_proxy(node).await;
         self.nodes.push(node);
-        self.until("the fresh node answers", 60, async |it| {
-            it.health(id).await == Some(501)
-        })
-        .await;
-        api
+        self.nodes.last_mut().unwrap()
+    }
+
+    /// Returns its API address once it responds.
+    pub async fn start_spare(&mut self, id: &str) -> String {
+        self.node_mut(id).start();
+        self.wait_for_response(id).await;
+        self.node(id).api.clone()
+    }
+
+    pub async fn wait_for_response(&self, id: &str) {
+        let responds = async |cluster: &Self| cluster.health(id).await.is_some();
+        self.until("the node responds", 60, responds).await;
     }
 
     #[must_use]

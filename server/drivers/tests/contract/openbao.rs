@@ -40,7 +40,7 @@ async fn check_real_cluster(shape: Shape) {
         observation.nodes.iter().all(|node| node.answered()) && claims(observation).len() == 1
     })
     .await;
-    let new_member = cluster.fresh("n5").await;
+    let new_member = cluster.fresh_without_retry_join("n5").await;
     checks::runs_all_verbs(&driver, &new_member, dir.path()).await;
     let lines = driver.diagnose().await;
     assert!(

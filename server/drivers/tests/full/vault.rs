@@ -68,12 +68,10 @@ async fn assert_check_passes(driver: &Arc<dyn Driver>) {
     }
 }
 
-/// A node that joins manually first has no vote; then autopilot promotes it.
+/// A node that joins first has no vote; then autopilot promotes it.
 async fn autopilot_promotes_new_member(cluster: &mut Cluster, driver: &Arc<dyn Driver>) {
     cluster.fresh("n4").await;
-    let leader = cluster.leader().await.unwrap();
-    let api = cluster.node(&leader).api.clone();
-    cluster.join("n4", &api, false).await;
+    cluster.unseal("n4").await;
     observe_until(driver, "the new member votes", 60, |observation| {
         role(observation, "n4") == Some(Role::Voter) && report(observation, "n4").answered()
     })

@@ -71,7 +71,7 @@ impl Cluster {
         None
     }
 
-    /// (id, votes) as the node reports them.
+    /// (id, votes) as the node reports them. The name in the test stands for a node's present UUID.
     pub async fn members(&self, id: &str) -> Vec<(String, bool)> {
         let (_, body) = self.get(id, "sys/storage/raft/configuration").await;
         let servers = body["data"]["config"]["servers"]
@@ -81,8 +81,10 @@ impl Cluster {
         servers
             .iter()
             .map(|server| {
+                let id = server["node_id"].as_str().unwrap();
+                let node = self.nodes.iter().find(|node| node.raft_id() == id);
                 (
-                    server["node_id"].as_str().unwrap().to_owned(),
+                    node.map_or(id, |node| &node.id).to_owned(),
                     server["voter"] == true,
                 )
             })

@@ -39,6 +39,11 @@ pub struct Node {
     pub options: String,
     /// Like `options`, within the block `storage`.
     pub storage: String,
+    /// The API addresses at which it tries to join while it has no data.
+    pub retry_join: Vec<String>,
+    pub joins_as_learner: bool,
+    /// The IDs in Raft that it had in earlier runs.
+    former_ids: Vec<String>,
     network: Option<NetworkPartition>,
     certificate: Option<Certificate>,
 }
@@ -86,7 +91,10 @@ impl Node {
                 "seal \"static\" {{\n  current_key_id = \"t1\"\n  current_key = \"{key}\"\n}}\n"
             );
         }
-        let mut storage = format!("  path = \"{}\"\n  node_id = \"{id}\"\n", data.display());
+        let mut storage = format!("  path = \"{}\"\n", data.display());
+        if !shape.random_ids {
+            storage += &format!("  node_id = \"{id}\"\n");
+        }
         if !shape.default_timing {
             storage += "  performance_multiplier = 1\n  autopilot_update_interval = \"100ms\"\n  \
                         autopilot_reconcile_interval = \"300ms\"\n";
@@ -104,25 +112,44 @@ impl Node {
             advertised: None,
             options,
             storage,
+            retry_join: Vec::new(),
+            joins_as_learner: false,
+            former_ids: Vec::new(),
             network: None,
             certificate: shape.certificate.clone(),
         }
     }
 
-    /// Makes the node join the cluster of `leader` when it starts.
-    pub fn joins(mut self, leader: Option<String>, learner: bool) -> Self {
-        if let Some(leader) = leader {
-            let authority = self.certificate.iter().map(|it| it.authority.display());
-            let authority: String = authority
-                .map(|path| format!("    leader_ca_cert_file = \"{path}\"\n"))
-                .collect();
-            self.storage +=
-                &format!("  retry_join {{\n    leader_api_addr = \"{leader}\"\n{authority}  }}\n");
-            if learner {
-                self.storage += "  retry_join_as_non_voter = true\n";
+    /// The UUID that it has generated, or else its name in the test.
+    #[must_use]
+    pub fn raft_id(&self) -> String {
+        fs::read_to_string(self.dir.join("node-id")).unwrap_or_else(|_| self.id.clone())
+    }
+
+    /// Whether this is its name in the test, one of its addresses, or an ID that it has or had.
+    #[must_use]
+    pub fn is_known_as(&self, name: &str) -> bool {
+        let names = [&self.id, &self.api, &self.cluster];
+        let mut names = names.into_iter().chain(&self.former_ids);
+        names.any(|known| known == name) || self.raft_id() == name
+    }
+
+    fn join_settings(&self) -> String {
+        let mut lines = String::new();
+        for address in &self.retry_join {
+            lines += &format!("  retry_join {{\n    leader_api_addr = \"{address}\"\n");
+            if let Some(files) = &self.certificate {
+                lines += &format!(
+                    "    leader_ca_cert_file = \"{}\"\n",
+                    files.authority.display()
+                );
             }
+            lines += "  }\n";
         }
-        self
+        if self.joins_as_learner && !lines.is_empty() {
+            lines += "  retry_join_as_non_voter = true\n";
+        }
+        lines
     }
 
     /// Gives the node another ID in Raft than its name in the test.
@@ -216,8 +243,11 @@ impl Node {
             "listener \"tcp\" {{\n  address = \"127.0.0.1:{api}\"\n  \
              cluster_address = \"127.0.0.1:{cluster}\"\n  {tls}\n}}\n\
              api_addr = \"{advertised}\"\ncluster_addr = \"https://{}\"\n\
-             {}storage \"raft\" {{\n{}}}\n",
-            self.cluster, self.options, self.storage
+             {}storage \"raft\" {{\n{}{}}}\n",
+            self.cluster,
+            self.options,
+            self.storage,
+            self.join_settings()
         );
         configuration.replace("{id}", &self.id)
     }
@@ -297,11 +327,13 @@ impl Node {
     }
 
     pub fn kill(&mut self) {
+        self.former_ids.push(self.raft_id());
         self.process.kill();
     }
 
     /// Sends SIGTERM, and SIGKILL after 10 s.
     pub async fn stop(&mut self) {
+        self.former_ids.push(self.raft_id());
         self.process.stop().await;
     }
 

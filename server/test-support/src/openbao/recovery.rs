@@ -13,7 +13,7 @@ impl Cluster {
     pub async fn recover_alone(&mut self, id: &str) {
         let node = self.node_mut(id);
         node.stop().await;
-        let peers = json!([{ "id": id, "address": node.cluster, "non_voter": false }]);
+        let peers = json!([{ "id": node.raft_id(), "address": node.cluster, "non_voter": false }]);
         fs::write(node.data_dir().join("raft/peers.json"), peers.to_string()).unwrap();
         self.start_unsealed(id).await;
         let leads = async |it: &Self| it.health(id).await == Some(200);

@@ -60,6 +60,8 @@ async fn sealed_and_empty_openbao_members_recover() {
 
     cluster.node_mut(&id).stop().await;
     cluster.node_mut(&id).delete_data();
+    // With `retry_join`, it would only be sealed again.
+    cluster.node_mut(&id).retry_join.clear();
     cluster.node_mut(&id).start();
     let words = "If the data is lost, remove the member";
     let steps = next_steps(&console, "member-not-started", Some(&id), words).await;

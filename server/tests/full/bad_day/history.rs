@@ -151,6 +151,8 @@ async fn restart_does_not_follow_an_empty_seed() {
     let seed = cluster.node_mut("n1");
     seed.stop().await;
     seed.delete_data();
+    // A node that has reached its cluster refuses to be initialized.
+    seed.retry_join.clear();
     seed.start();
     let is_empty = async |it: &Cluster| it.health("n1").await == Some(501);
     cluster.until("n1 is empty", 60, is_empty).await;
@@ -216,6 +218,8 @@ async fn former_voter_is_critical_while_still_sealed() {
     let former = cluster.node_mut("n2");
     former.stop().await;
     former.delete_data();
+    // `sealed_nodes` has the same with `retry_join`.
+    former.retry_join.clear();
     former.start();
     console
         .wait_for_view("n2 is empty", 30, first_is("tolerance-none"))

@@ -76,6 +76,6 @@ async fn clone_that_reports_its_id_is_refused() {
     let change = console.end(&console.accepted(&add).await).await;
     assert_eq!(change["state"], "failed");
     assert!(text(&change["outcome"]).contains("node_id n2"), "{change}");
-    assert_eq!(cluster.health("n4").await, Some(501));
+    assert_eq!(cluster.get("n4", "sys/seal-status").await.1["sealed"], true);
     console.running.stop().await;
 }

@@ -3,7 +3,7 @@
 use quorate_domain::cluster::Kind;
 use quorate_test_console::{console::watching::member, program::Program};
 use quorate_test_support::openbao::Cluster;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{codes, first_is, is_ok, text, usual_shape};
 use crate::advice::openbao::configured;
@@ -66,18 +66,13 @@ fn is_alone(view: &Value) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn emptied_former_voter_joins_and_is_unsealed() {
     let (mut cluster, mut program) = recovered().await;
-    // As with `retry_join`, no poll finds the node empty.
+    // With `retry_join`, the node reports only for a moment that it is empty.
     program.stop().await;
     let former = cluster.node_mut("n2");
     former.delete_data();
     former.start();
-    let is_empty = async |it: &Cluster| it.health("n2").await == Some(501);
-    cluster.until("n2 is empty", 60, is_empty).await;
-    let join = json!({ "leader_api_addr": cluster.node("n1").api });
-    assert_eq!(
-        cluster.put("n2", "sys/storage/raft/join", join).await.0,
-        200
-    );
+    let is_sealed = async |cluster: &Cluster| cluster.health("n2").await == Some(503);
+    cluster.until("n2 waits for its keys", 60, is_sealed).await;
     program.configure(&configured(&cluster)).await;
 
     let view = program.wait_for_view("bao", "n2 runs", first_is("former-voter-running"));

@@ -45,8 +45,7 @@ async fn restarted_node_joins_with_printed_command() {
 
     cluster.node_mut("n2").kill();
     cluster.node_mut("n2").start();
-    let is_fresh = async |it: &Cluster| it.health("n2").await == Some(501);
-    cluster.until("n2 responds", 60, is_fresh).await;
+    cluster.wait_for_response("n2").await;
     let addition = json!({ "action": "add_learner", "address": address });
     let id = console.accepted(&addition).await;
     until_waiting_for(&console, &id, "Unseal it now").await;

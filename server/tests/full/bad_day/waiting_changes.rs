@@ -26,7 +26,8 @@ pub(super) async fn with_fresh_node() -> (Cluster, String) {
         ..Shape::default()
     };
     let mut cluster = Cluster::start(shape).await;
-    let address = cluster.fresh("n2").await;
+    cluster.spare("n2").await.joins_as_learner = true;
+    let address = cluster.start_spare("n2").await;
     (cluster, address)
 }
 
@@ -164,8 +165,7 @@ async fn join_with_closed_raft_port_names_address() {
     node.stop().await;
     node.cluster.clone_from(&closed);
     node.start();
-    let is_up = async |it: &Cluster| it.health("n2").await == Some(501);
-    cluster.until("n2 responds", 60, is_up).await;
+    cluster.wait_for_response("n2").await;
     let (console, id) = add(&cluster, &address).await;
     let has_joined = async |it: &Cluster| {
         let key = json!({ "key": it.unseal_key });

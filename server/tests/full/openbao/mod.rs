@@ -267,7 +267,7 @@ async fn accident_18_and_20_removes_only_members_and_joins_only_new_nodes() {
     assert_eq!(votes(&cluster, "n4").await, None);
 
     // A new node joins, and is reported as such.
-    let fresh = cluster.fresh("n5").await;
+    let fresh = cluster.fresh_without_retry_join("n5").await;
     assert_eq!(console.done(&join(&fresh)).await, "n5 is now a learner.");
     assert_eq!(votes(&cluster, "n5").await, Some(false));
     console.running.stop().await;

@@ -116,8 +116,7 @@ impl MovedVoterSetup {
 
 /// Whether a node without data joins by its own configuration; otherwise it waits to be added.
 async fn joins_by_itself(cluster: &Cluster, id: &str) -> bool {
-    // The first node has no `retry_join`.
-    let joins = id != "n1";
+    let joins = !cluster.node(id).retry_join.is_empty();
     cluster
         .until("it has started without data", 60, async |it| match joins {
             true => {
@@ -149,7 +148,14 @@ async fn report_a1_moved_voter_does_not_count() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn report_a2_moved_voter_without_node_id_header() {
-    let mut setup = MovedVoterSetup::start(Shape::default(), "n1").await;
+    let mut setup = MovedVoterSetup::start(
+        Shape {
+            retry_join: false,
+            ..Shape::default()
+        },
+        "n1",
+    )
+    .await;
     setup.move_voter().await;
     // Nothing is written, so the moved voter's log is as long as the leader's.
     let view = setup.assert_moved_voter_excluded().await;

@@ -167,7 +167,8 @@ impl<M: Machines> Site<M> {
         let view = self.get("/clusters/real").await;
         let mut members = view["members"].as_array().into_iter().flatten();
         // The hosts of a program with many groups are not among the members, and their ID is their name.
-        let found = members.find(|it| it["name"] == name);
+        let own = self.hooks.machines.member_on(name);
+        let found = members.find(|member| member["name"] == own || member["id"] == own);
         let id = found.map_or(name, |it| it["id"].as_str().unwrap());
         self.hooks.machines.kill(name);
         self.dead = Some(id.to_owned());

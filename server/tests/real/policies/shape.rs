@@ -67,7 +67,7 @@ async fn eight_hashicorp_raft_machines() -> HashicorpRaft {
 async fn eight_openbao_machines() -> Openbao {
     let mut machines = fast_openbao().await;
     for name in ["n6", "n7", "n8"] {
-        machines.cluster.fresh(name).await;
+        machines.cluster.spare(name).await;
     }
     machines
 }
@@ -200,7 +200,12 @@ async fn only_allowed_hashicorp_raft_nodes_join_from_dns() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_allowed_openbao_nodes_join_from_dns() {
-    join_from_dns(eight_openbao_machines().await).await;
+    // The policy is for nodes that do not join by themselves.
+    let mut machines = eight_openbao_machines().await;
+    for spare in &mut machines.cluster.nodes[3..] {
+        spare.retry_join.clear();
+    }
+    join_from_dns(machines).await;
 }
 
 async fn remove_dead_learner(machines: impl ListsMembers) {

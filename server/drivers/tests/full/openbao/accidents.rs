@@ -254,7 +254,7 @@ async fn accident_19_sealed_new_member_stays_nonvoter() {
     };
     let mut cluster = Cluster::start(shape).await;
     let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
-    let address = cluster.fresh("n4").await;
+    let address = cluster.fresh_without_retry_join("n4").await;
     let outcome = apply(
         &driver,
         Action::AddLearner {

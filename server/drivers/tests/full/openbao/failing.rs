@@ -89,7 +89,7 @@ impl TestCluster for FaultyCluster {
 
     async fn new_member(&mut self) -> Action {
         Action::AddLearner {
-            address: self.cluster.fresh("n4").await,
+            address: self.cluster.fresh_without_retry_join("n4").await,
             member: None,
         }
     }

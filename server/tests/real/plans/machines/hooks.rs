@@ -132,14 +132,18 @@ impl<M: Machines> Hooks<M> {
 
     async fn call(&mut self, arguments: &str) {
         match arguments.split_once(' ').unwrap_or((arguments, "")) {
-            ("stop", name) => {
-                if self.expects_leader && self.state().await.leader == name {
+            ("stop", member) => {
+                let name = &self.machines.machine_of(member);
+                if self.expects_leader && self.state().await.leader == *name {
                     self.stopped_leaders.push(name.to_owned());
                 }
                 self.stopped.push(name.to_owned());
                 self.machines.stop(name).await;
             }
-            ("start", name) => self.machines.start(name).await,
+            ("start", member) => {
+                let name = self.machines.machine_of(member);
+                self.machines.start(&name).await;
+            }
             ("join", options) => {
                 let name = self.joining.pop_front().expect("the plan has a spare");
                 self.machines.join(&name, options).await;

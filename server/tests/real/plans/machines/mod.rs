@@ -73,6 +73,20 @@ pub trait Machines {
     /// How many of the first `count` writes the leader lacks.
     async fn lost_writes(&self, leader: &str, count: usize) -> usize;
 
+    /// The machine of a member. Their names differ if members generate their IDs.
+    fn machine_of(&self, member: &str) -> String {
+        member.to_owned()
+    }
+
+    fn member_on(&self, machine: &str) -> String {
+        machine.to_owned()
+    }
+
+    /// Returns whether the spare will join as a learner by itself.
+    fn configure_as_learner(&mut self, _name: &str) -> bool {
+        false
+    }
+
     /// Does nothing if the process does not run.
     fn kill(&mut self, name: &str);
 

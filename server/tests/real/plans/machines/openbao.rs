@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_test_console::console;
 use quorate_test_support::{
-    openbao::{Cluster, Node, Seal, Shape},
+    openbao::{Cluster, Seal, Shape},
     tools,
 };
 use serde_json::json;
@@ -61,14 +61,13 @@ impl Openbao {
         let store = json!({ "type": "kv" });
         let (status, text) = cluster.put(&leader, "sys/mounts/plans", store).await;
         assert_eq!(status, 204, "{text}");
-        // A node that starts empty joins only when a plan makes it.
-        for node in &mut cluster.nodes {
-            let end = node.storage.find("  retry_join");
-            node.storage.truncate(end.unwrap_or(node.storage.len()));
+        // On real machines the path is the same everywhere. Here it contains the member's name.
+        for node in cluster.nodes.iter().filter(|_| cluster.shape.random_ids) {
+            let by_id = folder(&cluster).join(node.raft_id());
+            std::os::unix::fs::symlink(node.data_dir(), by_id).unwrap();
         }
         for id in ["n4", "n5"] {
-            let spare = Node::new(&program, folder(&cluster), id, &cluster.shape);
-            cluster.nodes.push(spare);
+            cluster.spare(id).await;
         }
         Self {
             cluster,
@@ -141,6 +140,25 @@ impl Machines for Openbao {
         .await
     }
 
+    fn machine_of(&self, member: &str) -> String {
+        let node = self
+            .cluster
+            .nodes
+            .iter()
+            .find(|node| node.is_known_as(member));
+        node.map_or(member, |node| &node.id).to_owned()
+    }
+
+    fn member_on(&self, machine: &str) -> String {
+        self.cluster.node(machine).raft_id()
+    }
+
+    fn configure_as_learner(&mut self, name: &str) -> bool {
+        let node = self.cluster.node_mut(name);
+        node.joins_as_learner = true;
+        !node.retry_join.is_empty()
+    }
+
     fn kill(&mut self, name: &str) {
         self.cluster.node_mut(name).kill();
     }
@@ -155,7 +173,6 @@ impl Machines for Openbao {
             node.set_program(&self.installed);
             node.start();
         }
-        let responds = async |it: &Cluster| it.health(name).await.is_some();
-        self.cluster.until("it responds", 60, responds).await;
+        self.cluster.wait_for_response(name).await;
     }
 }

@@ -155,8 +155,7 @@ async fn recover(cluster: &mut Cluster, shell: &Shell, survivor: &str) {
     for id in IDS.into_iter().filter(|id| *id != survivor) {
         cluster.node(id).lose_disk();
         cluster.node_mut(id).start();
-        let is_empty = async |it: &Cluster| it.health(id).await == Some(501);
-        cluster.until("the empty node responds", 60, is_empty).await;
+        cluster.wait_for_response(id).await;
         join(cluster, shell, id, survivor).await;
     }
 }
