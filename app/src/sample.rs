@@ -83,6 +83,7 @@ pub fn member(id: &str, role: Role, state: MemberState, lag: u64) -> MemberView 
         age_ms: Some(if answering { 412 } else { 41_000 }),
         answering,
         is_lost: !answering,
+        cannot_reach: None,
         requests_per_second: None,
         reads_per_second: None,
         store_full: false,

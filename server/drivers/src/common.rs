@@ -10,6 +10,7 @@
 //! - `observation`: merges the responses into an observation
 //! - `cluster`, `address_book`: what is remembered between polls
 //! - `adaptive_timeout`, `silent_nodes`: how long and how often members that do not answer are polled
+//! - `background`: readings that are too slow for a poll
 //! - `peer_ports`: when the certificates at the Raft addresses end
 //! - `events`: follows the event streams of members
 //! - `outcome`: results of changes
@@ -25,6 +26,7 @@
 pub(crate) mod adaptive_timeout;
 pub(crate) mod address_book;
 pub(crate) mod backend;
+pub(crate) mod background;
 pub(crate) mod check;
 pub(crate) mod cluster;
 pub(crate) mod events;

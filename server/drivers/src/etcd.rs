@@ -27,6 +27,7 @@ mod shared_address;
 mod sign_in;
 mod silence;
 mod snapshot;
+mod survey;
 mod traffic;
 mod wrong_address;
 
@@ -50,6 +51,7 @@ use crate::{
     common::{
         address_book::Preference,
         backend::{Backend, State},
+        background::Background,
         cluster::Cluster,
         metrics_page,
         observation::Poll,
@@ -66,6 +68,7 @@ use session::Session;
 pub struct Etcd {
     api: Arc<Api>,
     pages: Pages,
+    survey: Background<survey::Survey>,
     session: Arc<Session>,
     cluster: Cluster<Memory>,
 }
@@ -78,6 +81,7 @@ impl Etcd {
         Ok(Self {
             api: Arc::new(Api::new(http2)),
             pages: Pages::new(client),
+            survey: Background::default(),
             cluster: Cluster::new(&connection, Preference::Confirmed, Memory::default())?,
             session: Arc::new(Session::new(&connection)),
         })
@@ -214,6 +218,7 @@ impl Backend for Etcd {
 
     fn complete(&self, poll: &Poll<'_, Self>, observation: &mut Observation) {
         report::complete(poll, observation);
+        survey::report(&self.survey.value(), observation);
         shared_address::mark_shared(poll, observation);
         observation.capabilities = self.session.capabilities();
         let note = self.session.notes();
@@ -227,6 +232,17 @@ impl Backend for Etcd {
 
     async fn confirm_replication(&self, members: &[MemberId], deadline: Duration) -> Vec<MemberId> {
         self.confirm_replicated(members, deadline).await
+    }
+
+    fn start_slow_readings(&self) {
+        self.renew_survey(survey::READ_EVERY);
+    }
+
+    async fn test_restart(&self, max_age: Duration) -> bool {
+        self.survey.finish().await;
+        self.renew_survey(max_age.min(Duration::from_secs(1)));
+        self.survey.finish().await;
+        true
     }
 
     async fn process_start(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<String> {

@@ -83,6 +83,13 @@ pub trait Driver: Send + Sync {
         deadline: Duration,
     ) -> Option<Vec<MemberId>>;
 
+    /// Tests what the restart of a member depends on and polls do not show, unless the last test began
+    /// within `max_age`. Returns whether the next poll may have news because of it. The test goes on if the
+    /// caller stops waiting.
+    async fn test_restart(&self, _max_age: Duration) -> bool {
+        false
+    }
+
     /// Identifies the running process of `member`, as that member itself reports it now. `None` if it
     /// does not respond, or reports nothing of the kind. Polls do not call this.
     async fn instance(&self, _member: &MemberId, _deadline: Duration) -> Option<String> {

@@ -26,6 +26,7 @@ mod replication;
 mod replies;
 mod report;
 mod restore;
+mod seal;
 mod traffic;
 mod unexpected;
 
@@ -36,7 +37,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
     health::TrafficReport,
-    observation::{Answer, Observation, SelfReport},
+    observation::{Answer, Note, Observation, SelfReport},
     recovery::NodeProbe,
     timestamp::Timestamp,
 };
@@ -47,6 +48,7 @@ use crate::{
     common::{
         address_book::Preference,
         backend::{Backend, State},
+        background::Background,
         cluster::Cluster,
         observation::Poll,
     },
@@ -70,6 +72,7 @@ pub struct Openbao {
     token: TokenSource,
     ca_pem: Option<Vec<u8>>,
     read_only: bool,
+    seal_test: Background<seal::UnusableSeal>,
     cluster: Cluster<Memory>,
 }
 
@@ -125,6 +128,7 @@ impl Openbao {
             name: connection.name,
             ca_pem: connection.ca_pem,
             read_only: connection.read_only,
+            seal_test: Background::default(),
         })
     }
 
@@ -284,6 +288,10 @@ impl Backend for Openbao {
 
     fn complete(&self, poll: &Poll<'_, Self>, observation: &mut Observation) {
         report::complete(poll, observation, &self.token);
+        let unusable = self.seal_test.value();
+        observation
+            .notes
+            .extend(unusable.map(|seal| Note::SealUnusable { seal }));
     }
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
@@ -292,6 +300,20 @@ impl Backend for Openbao {
 
     async fn confirm_replication(&self, members: &[MemberId], deadline: Duration) -> Vec<MemberId> {
         self.confirm_replicated(members, deadline).await
+    }
+
+    fn start_slow_readings(&self) {
+        if self.seal_test.value().is_some() {
+            self.renew_seal_test(seal::RETRY_EVERY);
+        }
+    }
+
+    async fn test_restart(&self, max_age: Duration) -> bool {
+        let had_failed = self.seal_test.value().is_some();
+        self.seal_test.finish().await;
+        self.renew_seal_test(max_age);
+        self.seal_test.finish().await;
+        had_failed || self.seal_test.value().is_some()
     }
 
     async fn process_start(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<String> {

@@ -2,7 +2,7 @@
 //! it receives, or both.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex},
 };
 
@@ -25,8 +25,28 @@ pub enum Cut {
     Received,
 }
 
-/// The partitioned members, by id.
-pub type Cuts = BTreeMap<String, Cut>;
+/// The faults of the network. Members are named by their ids.
+#[derive(Default)]
+pub struct Cuts {
+    /// Members that are partitioned from all others.
+    pub members: BTreeMap<String, Cut>,
+    /// Nothing that the first member sends reaches the second.
+    pub links: BTreeSet<(String, String)>,
+}
+
+impl Cuts {
+    pub fn clear(&mut self) {
+        *self = Self::default();
+    }
+
+    fn drops(&self, from: Option<&String>, to: Option<&String>) -> bool {
+        let cut = |id: Option<&String>| self.members.get(id?);
+        let link = from.cloned().zip(to.cloned());
+        matches!(cut(from), Some(Cut::Everything | Cut::Sent))
+            || matches!(cut(to), Some(Cut::Everything | Cut::Received))
+            || link.is_some_and(|link| self.links.contains(&link))
+    }
+}
 
 /// A connection between two members.
 pub struct Link {
@@ -52,14 +72,10 @@ impl Blocked {
 
 impl Link {
     fn blocked(&self, cuts: &Cuts) -> Blocked {
-        let cut = |id: Option<&String>| id.and_then(|id| cuts.get(id)).copied();
-        let owner = cut(self.owner.lock().unwrap().as_ref());
-        let dialer = cut(self.dialer.as_ref());
-        let is_sent_dropped = |cut| matches!(cut, Some(Cut::Everything | Cut::Sent));
-        let is_received_dropped = |cut| matches!(cut, Some(Cut::Everything | Cut::Received));
+        let owner = self.owner.lock().unwrap();
         Blocked {
-            to_owner: is_sent_dropped(dialer) || is_received_dropped(owner),
-            to_dialer: is_sent_dropped(owner) || is_received_dropped(dialer),
+            to_owner: cuts.drops(self.dialer.as_ref(), owner.as_ref()),
+            to_dialer: cuts.drops(owner.as_ref(), self.dialer.as_ref()),
         }
     }
 

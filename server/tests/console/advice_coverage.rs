@@ -64,6 +64,7 @@ fn findings() -> Vec<String> {
         MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, RegisteredTwice, SourceFailed,
         MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused,
         PolicyActs, PolicyWaits, PolicyConflict,
+        CannotRestart, ProductsDiffer, RaftAddressUnreachable, LinkDown,
         SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, AuditRefuses,
         AuditCopyBehind, AuditCopyFails, AuditReportFails, BackupFails, DiskFull, NotificationFails,
         CredentialUnreadable, ConfigurationRejected, RestartNeeded,
@@ -77,7 +78,7 @@ fn findings() -> Vec<String> {
 fn driver_notes() -> Vec<String> {
     let all = all!(names of Note:
         PlainHttp, NoAuthentication, RemovedStillRunning, ViewsDiffer, BackendUnhealthy,
-        UnhealthyMembers,
+        UnhealthyMembers, SealUnusable, ForcesNewCluster,
         MissingPermission, CredentialExpires, CredentialEnded, LoginFailed, ClientCertificateExpires,
         RemovalScheduled, TwoClusters, ClusterReplaced, Alarm, SourceFailed, InvalidResponse, MaybeNoMember,
         LeftOutside, SeveralLeaders, FormerVoter, BackendError, EvidenceMissing, RemovesSilentMembers,

@@ -29,6 +29,12 @@ pub fn print(workspace: &Workspace) -> anyhow::Result<()> {
     let (bad_days, reports): (Vec<Value>, Vec<Value>) = reports
         .into_iter()
         .partition(|report| report["setting"] == "bad-day");
+    let (stops, reports): (Vec<Value>, Vec<Value>) = reports
+        .into_iter()
+        .partition(|report| report["grants"].is_number());
+    if !stops.is_empty() {
+        eprintln!("\n{}", stops_table(&stops));
+    }
     if !reports.is_empty() {
         eprintln!("\n{}", table(&reports));
     }
@@ -95,6 +101,27 @@ fn bad_day_table(reports: &[Value]) -> String {
             report["fatal_tries"],
             report["harmful_steps"],
             report["followed_steps"],
+        );
+    }
+    table
+}
+
+/// A Markdown table with one row for each round that carries out stops.
+fn stops_table(reports: &[Value]) -> String {
+    let mut table = "| round | refusals | grants | for the leader | falsely safe | outages under invisible faults |\n\
+                     | --- | --- | --- | --- | --- | --- |\n"
+        .to_owned();
+    for report in reports {
+        table += &format!(
+            "| {}, {} | {} | {} | {} | {} | {} of {} |\n",
+            report["backend"].as_str().unwrap_or_default(),
+            report["setting"].as_str().unwrap_or_default(),
+            report["refusals"],
+            report["grants"],
+            report["grants_for_leader"],
+            report["false_safe"],
+            report["blind_outages"],
+            report["blind_grants"],
         );
     }
     table

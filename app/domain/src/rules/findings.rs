@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::rules::observe::status::{ClusterStatus, MemberStatus};
-use crate::rules::observe::{leader, quorum};
+use crate::rules::observe::{leader, links};
 use crate::text;
 use crate::types::{
     Answer, Finding, FindingCode, Hazard, LeaderStatus, MemberId, NodeReport, Note, Quorum,
@@ -16,6 +16,7 @@ mod access;
 mod advice;
 mod complaint;
 mod history;
+mod latent;
 mod member;
 mod note;
 pub(crate) mod policy;
@@ -42,6 +43,7 @@ pub(crate) fn findings(status: &ClusterStatus<'_>) -> Vec<Finding> {
     complaint::complaint_findings(status, &mut found);
     access::access_findings(status, &mut found);
     warning::warnings(status, &mut found);
+    latent::latent_findings(status, &mut found);
     snapshot::snapshot_findings(status, &mut found);
     restore_test::restore_test_findings(status, &mut found);
     remove_symptoms_of_lost_quorum(&mut found);
@@ -108,7 +110,7 @@ fn remove_symptoms_of_lost_quorum(found: &mut Vec<Finding>) {
 }
 
 /// The quorum, with a tolerance that relies neither on members that findings declare unsafe nor on
-/// those in maintenance.
+/// those in maintenance, and that also holds if the leader is among those that fail.
 pub(crate) fn safe_quorum(status: &ClusterStatus<'_>, found: &[Finding]) -> Quorum {
     let is_unsafe = |id: &MemberId| found.iter().any(|it| it.makes_unsafe(id));
     let counts = |id: &MemberId| {
@@ -117,12 +119,17 @@ pub(crate) fn safe_quorum(status: &ClusterStatus<'_>, found: &[Finding]) -> Quor
             .is_some_and(|it| it.participation.counts && it.maintenance.is_none())
     };
     let mut quorum = status.quorum.clone();
-    let safe = quorum::of_configs(&quorum.configs, |id| counts(id) && !is_unsafe(id));
+    let mut broken = links::of_status(status);
+    broken.retain(|link| !status.leader.member.iter().any(|id| link.touches(id)));
+    let safe = links::connected_quorum(&quorum.configs, &broken, |id| counts(id) && !is_unsafe(id));
     // An unsafe leader spreads its problem, and a doubt about all members leaves none that is safe.
     let mut restrictions = found.iter().flat_map(|it| &it.restriction);
     let concerns_all = restrictions.any(|it| it.hazard.makes_unsafe() && it.members.is_empty())
         || status.leader.member.as_ref().is_some_and(is_unsafe);
-    let most = if concerns_all {
+    let is_election_unsafe = found
+        .iter()
+        .any(|finding| finding.code == FindingCode::ProductsDiffer);
+    let most = if concerns_all || is_election_unsafe {
         Some(0)
     } else {
         safe.tolerates.map(|it| it.max(0))

@@ -5,6 +5,7 @@ pub(crate) mod history;
 pub mod identity;
 pub mod lag;
 pub mod leader;
+pub(crate) mod links;
 pub mod outside_change;
 pub mod participation;
 pub mod quorum;

@@ -5,6 +5,7 @@ use crate::rules::{
     findings,
     observe::{
         leader::{self, CLAIM_HOLDS_MS},
+        links,
         readiness::{self, Evidence},
         status::{ClusterStatus, MemberStatus},
         traffic::zone_round_trips,
@@ -306,6 +307,7 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding])
             && !agreed
             && !row.participation.counts
             && progress.is_some_and(|it| it.is_lost),
+        cannot_reach: links::unreached(status, row).map(|ids| ids.into_iter().cloned().collect()),
         store_full: says
             .and_then(|says| says.store)
             .is_some_and(|store| store.is_full()),

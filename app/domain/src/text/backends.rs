@@ -1,7 +1,7 @@
 //! Sentences and printed commands that differ by backend: one module for each.
 
 use super::{RecoveryFacts, Script};
-use crate::types::{Action, ClusterView, Kind, Member, NextStep, RecoveryStep};
+use crate::types::{Action, ClusterView, Kind, Member, MemberId, NextStep, RecoveryStep};
 
 mod agent;
 mod etcd;
@@ -76,6 +76,11 @@ pub trait BackendTexts {
 
     /// Makes a node join the cluster: the one at this API address, or that of the machine.
     fn join_command(&self, _leader: Endpoint<'_>, _node: Option<&str>) -> Option<String> {
+        None
+    }
+
+    /// Changes the Raft address of a member to `NEW_PEER_URL`, which the user fills in.
+    fn raft_address_command(&self, _leader: Endpoint<'_>, _member: &MemberId) -> Option<String> {
         None
     }
 

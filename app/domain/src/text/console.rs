@@ -121,6 +121,9 @@ pub fn notification_fails(receiver: &str) -> String {
     format!("Cannot deliver notifications to {receiver}. Quorate retries automatically.")
 }
 
+/// In place of the name of a receiver, which may belong to a cluster that the reader cannot see.
+pub const SOME_RECEIVER: &str = "a receiver";
+
 pub const BACKUP_FAILS: &str = "Cannot back up Quorate's data. Quorate retries automatically.";
 
 /// `why` is an error.

@@ -129,7 +129,11 @@ pub(crate) fn no_member_to_stop() -> String {
     "The cluster does not list these members now.".to_owned()
 }
 
-pub(crate) fn stop_loses_quorum(missing: &[&MemberView], names: &[&str]) -> String {
+pub(crate) fn stop_loses_quorum(
+    view: &ClusterView,
+    missing: &[&MemberView],
+    names: &[&str],
+) -> String {
     let cause = |it: &&MemberView| match (it.state, it.lag) {
         _ if it.maintenance.is_some() => format!("{} is in maintenance.", it.name),
         (MemberState::CatchingUp, Some(lag)) => {
@@ -137,9 +141,17 @@ pub(crate) fn stop_loses_quorum(missing: &[&MemberView], names: &[&str]) -> Stri
         }
         (MemberState::Sealed, _) => format!("{} is sealed.", it.name),
         (MemberState::Unreachable, _) => format!("{} is unreachable.", it.name),
-        _ => format!("There is no proof that {} replicates.", it.name),
+        _ => match view
+            .findings
+            .iter()
+            .find(|finding| finding.makes_unsafe(&it.id))
+        {
+            Some(finding) => finding.text.clone(),
+            None => format!("There is no proof that {} replicates.", it.name),
+        },
     };
-    let causes: Vec<String> = missing.iter().map(cause).collect();
+    let mut causes: Vec<String> = missing.iter().map(cause).collect();
+    causes.dedup();
     let text = format!(
         "{} Stopping {} would lose the quorum.",
         causes.join(" "),
@@ -178,12 +190,30 @@ pub fn stop_during_change() -> String {
 #[must_use]
 pub fn leadership_did_not_move(why: &str) -> String {
     format!(
-        "Leadership did not move away. {why} If it never does, an administrator can stop the leader with --force."
+        "Leadership did not move away. {why} The others may be unable to elect a leader, so keep it running, and check their logs and the connections between them."
     )
 }
 
 pub(crate) fn leadership_cannot_move(why: &str) -> String {
     format!("Leadership cannot move away yet. {why}")
+}
+
+/// No backend shows what its next start will find on the disk.
+pub(crate) fn not_checked(are_links_known: bool) -> String {
+    let links = if are_links_known {
+        ""
+    } else {
+        "whether the followers reach each other, and "
+    };
+    format!(
+        "Quorate cannot see {links}whether the files and settings for the next start are intact."
+    )
+}
+
+#[must_use]
+pub fn still_testing() -> String {
+    "Quorate is still testing whether the members could start again. Try again in a moment."
+        .to_owned()
 }
 
 pub(crate) fn leader_stays(name: &str) -> String {

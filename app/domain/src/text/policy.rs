@@ -127,6 +127,10 @@ pub(crate) fn policy_hold(hold: &Hold) -> String {
     format!("The policy does nothing {during}.")
 }
 
+pub(crate) fn policy_held_by_overdue_maintenance() -> String {
+    "The policy repairs nothing until somebody ends the overdue maintenance.".to_owned()
+}
+
 fn end_of_wait(at: Timestamp) -> String {
     format!("until {}", at.in_words())
 }

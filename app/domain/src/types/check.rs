@@ -67,6 +67,8 @@ pub enum ReasonCode {
     TooFewVoters,
     /// An earlier request for maintenance is next.
     EarlierRequest,
+    /// The test of what a restart needs has not ended yet.
+    StillTesting,
     /// The goal of a plan does not fit the cluster.
     InvalidGoal,
     /// The cluster is already as the goal describes it.
@@ -76,6 +78,9 @@ pub enum ReasonCode {
     // Refusals or warnings, for the open finding of the same name.
     DataDiffers,
     LocalRaftAddress,
+    LinkDown,
+    CannotRestart,
+    ProductsDiffer,
     ClusterSplit,
     FormerVoterRunning,
     DataWentBack,
@@ -123,6 +128,8 @@ pub enum ReasonCode {
     NoOtherChange,
     Level,
     MajorityHolds,
+    /// What a safe stop needs, and the backend does not show.
+    NotChecked,
     /// The cluster would survive the loss of a zone that it does not survive now.
     SurvivesZoneLoss,
 }
@@ -145,6 +152,12 @@ impl Check {
             axis: code.axis(),
             text,
         }
+    }
+
+    /// It refuses nothing, but people should read it before they go on.
+    #[must_use]
+    pub fn is_remark(&self) -> bool {
+        self.level == Level::Warn || self.code == ReasonCode::NotChecked
     }
 
     pub(crate) const fn is_about_history(&self) -> bool {

@@ -183,6 +183,10 @@ pub struct SelfReport {
     /// A number that is equal on all members with the same applied index, unless their data differs
     /// (etcd: the revision).
     pub data_revision: Option<u64>,
+    /// The running members to which it cannot open a connection; `None` if it does not report that.
+    pub cannot_reach: Option<Vec<MemberId>>,
+    /// Its product, where one API has several.
+    pub product: Option<Kind>,
     /// The program and its arguments for offline recovery on its machine; empty if it publishes none.
     #[serde(default)]
     pub recovery_command: Vec<String>,
@@ -287,6 +291,10 @@ pub enum Note {
     RemovalScheduled { member: MemberId, at: Timestamp },
     /// The backend may remove a member by itself that stays away this long, in milliseconds.
     RemovesSilentMembers { after_ms: u64 },
+    /// The leader cannot use the key service of its seal, which has this type.
+    SealUnusable { seal: String },
+    /// The member was started with an option that removes all other members at each start.
+    ForcesNewCluster { member: MemberId },
     /// The seeds belong to different clusters.
     TwoClusters { addresses: Vec<String> },
     /// Different nodes claim to lead, in this cluster or another.

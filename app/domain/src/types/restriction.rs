@@ -27,6 +27,12 @@ pub enum Hazard {
     DamagedData,
     /// The other members cannot use the member's Raft address.
     UnusableAddress,
+    /// The member replicates, but a connection between it and another member fails.
+    BrokenLink,
+    /// The member works, but would not come back after a stop.
+    CannotRestart,
+    /// The member runs another product, whose entries can crash the others once it leads.
+    OtherProduct,
     /// The member can lead, but would do so badly.
     PoorLeader,
     /// The backend reports itself as unhealthy, and may delay changes.
@@ -63,7 +69,10 @@ impl Hazard {
     /// The cluster cannot rely on the affected members, even while they replicate.
     #[must_use]
     pub const fn makes_unsafe(self) -> bool {
-        matches!(self, Self::DamagedData | Self::UnusableAddress)
+        matches!(
+            self,
+            Self::DamagedData | Self::UnusableAddress | Self::OtherProduct
+        )
     }
 }
 
@@ -93,6 +102,9 @@ impl FindingCode {
             Self::ViewsDiffer => Hazard::OtherMembership,
             Self::DataDiffers => Hazard::DamagedData,
             Self::LocalRaftAddress => Hazard::UnusableAddress,
+            Self::RaftAddressUnreachable | Self::LinkDown => Hazard::BrokenLink,
+            Self::CannotRestart => Hazard::CannotRestart,
+            Self::ProductsDiffer => Hazard::OtherProduct,
             Self::ClockSkew => Hazard::PoorLeader,
             Self::BackendUnhealthy => Hazard::Unhealthy,
             // Alarms that Quorate knows declare their own hazard.

@@ -47,6 +47,8 @@ pub struct MemberView {
     pub answering: bool,
     /// The agreed leader itself reports that it has lost contact with this member.
     pub is_lost: bool,
+    /// The replicating members to which it cannot open a connection; `None` if that is unknown.
+    pub cannot_reach: Option<Vec<MemberId>>,
     /// Its store has reached its quota, or the next requests exceed it.
     pub store_full: bool,
     pub store: Option<StoreSize>,
@@ -223,6 +225,12 @@ impl ClusterView {
     #[must_use]
     pub fn finding(&self, code: FindingCode) -> Option<&Finding> {
         self.findings.iter().find(|finding| finding.code == code)
+    }
+
+    #[must_use]
+    pub fn finding_about(&self, code: FindingCode, member: &MemberId) -> Option<&Finding> {
+        let mut findings = self.findings.iter();
+        findings.find(|finding| finding.code == code && finding.member.as_ref() == Some(member))
     }
 
     #[must_use]

@@ -290,7 +290,7 @@ fn row(verdict: &StopVerdict) -> AnyView {
         (false, false) => (Tone::Bad, words::NOT_NOW),
         (false, true) => (Tone::Bad, words::NEVER),
     };
-    let warnings = verdict.checks_of(Level::Warn);
+    let warnings = verdict.checks.iter().filter(|check| check.is_remark());
     let warnings: Vec<AnyView> = warnings
         .filter(|check| !verdict.text.contains(&check.text))
         .map(|check| view! { <p class="under">{check.text.clone()}</p> }.into_any())

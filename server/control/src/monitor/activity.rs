@@ -12,7 +12,12 @@ use quorate_domain::{
 };
 use quorate_limits::{ACTIVITY_EVENTS, ACTIVITY_STATES};
 
-use super::{groups::split_group, problems::is_same_issue, states::STATES, watch::POLL_TIMEOUT};
+use super::{
+    groups::split_group,
+    problems::{is_same_issue, text_for_everybody},
+    states::STATES,
+    watch::POLL_TIMEOUT,
+};
 use crate::{ControlError, Monitor, Operator, Page, Result};
 
 /// How often new states are written, all in one transaction.
@@ -220,7 +225,7 @@ impl Monitor {
             member: None,
             severity: it.severity,
             is_planned: false,
-            text: it.text.clone(),
+            text: text_for_everybody(it.code, &it.text),
             lasted_ms: now.since(*since),
         });
         let started = after.iter().filter(|(_, it)| lacks(before, it));
@@ -229,7 +234,7 @@ impl Monitor {
             member: None,
             severity: it.severity,
             is_planned: false,
-            text: it.text.clone(),
+            text: text_for_everybody(it.code, &it.text),
         });
         self.events
             .add(&ClusterName::default(), now, ended.chain(started).collect());

@@ -103,6 +103,11 @@ impl ClusterClient {
         }
     }
 
+    /// See [`Driver::test_restart`].
+    pub(crate) async fn test_restart(&self, max_age: Duration) -> bool {
+        self.driver.test_restart(max_age).await
+    }
+
     pub(crate) async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
         let reading = self.driver.instance(member, deadline);
         tokio::time::timeout(deadline + CONFIRM_GRACE, reading)

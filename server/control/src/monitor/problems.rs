@@ -48,6 +48,15 @@ pub(super) fn is_same_issue(one: &LogFinding, other: &LogFinding) -> bool {
     one.code == other.code && one.text == other.text
 }
 
+/// The text of an issue for readers who may see only some clusters.
+pub(super) fn text_for_everybody(code: FindingCode, full: &str) -> String {
+    if code == FindingCode::NotificationFails {
+        text::notification_fails(text::SOME_RECEIVER)
+    } else {
+        full.to_owned()
+    }
+}
+
 /// Why receivers cannot be reached, by their names.
 #[derive(Default)]
 pub(crate) struct FailingReceivers(pub(crate) Mutex<BTreeMap<String, String>>);
@@ -120,7 +129,14 @@ impl Monitor {
     /// notifications. Everyone sees the problem; only users who may read the audit log see the cause.
     #[must_use]
     pub fn console_findings(&self, operator: &Operator) -> Vec<Finding> {
-        self.own_findings(allows(&operator.grants, Permission::ReadAudit, None))
+        let mut findings = self.own_findings(allows(&operator.grants, Permission::ReadAudit, None));
+        if !allows(&operator.grants, Permission::View, None) {
+            for finding in &mut findings {
+                finding.text = text_for_everybody(finding.code, &finding.text);
+            }
+            findings.dedup_by(|one, other| one.text == other.text);
+        }
+        findings
     }
 
     /// `reads`: with the causes.

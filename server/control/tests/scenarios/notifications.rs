@@ -9,15 +9,16 @@ use futures::future::BoxFuture;
 use quorate_control::{Notification, NotificationReceiver, ReceiverSettings};
 use quorate_domain::{
     action::Action,
+    activity::ActivityQuery,
     cluster::MemberId,
     health::{Finding, FindingCode, Severity},
-    permission::AccessRole,
+    permission::{AccessRole, Grant},
     selector::ClusterSelector,
 };
 use quorate_test_support::wait;
 
 use crate::{
-    fixture::{Fixture, WAIT_LIMIT, person},
+    fixture::{CLUSTER, Fixture, WAIT_LIMIT, granted, person},
     snapshots,
 };
 
@@ -144,6 +145,29 @@ async fn unreachable_receiver_gets_one_summary() {
         shown.iter().all(|finding| finding.hint.is_none()),
         "{shown:?}"
     );
+    let selector = ClusterSelector::new(&[CLUSTER], &[]);
+    let limited = granted(
+        "bob",
+        vec![Grant {
+            role: AccessRole::Viewer,
+            selector,
+        }],
+    );
+    let monitor = &fixture.control.monitor;
+    let query = ActivityQuery {
+        limit: 100,
+        ..ActivityQuery::default()
+    };
+    let seen = wait::for_some("the failure is an event", WAIT_LIMIT, async || {
+        let events = format!(
+            "{:?}",
+            monitor.activity(&limited, &query).await.unwrap().items
+        );
+        events.contains("Cannot deliver").then_some(events)
+    })
+    .await;
+    let seen = format!("{seen} {:?}", monitor.console_findings(&limited));
+    assert!(!seen.contains("on-call"), "{seen}");
 
     fixture.cluster.revive("n2");
     fixture

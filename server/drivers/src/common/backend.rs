@@ -126,6 +126,14 @@ pub(crate) trait Backend: Sized + Send + Sync {
     /// The results of `quorate check`, as [`Driver::diagnose`].
     async fn check(&self) -> Vec<Diagnosis>;
 
+    /// Starts what is due and too slow for a poll. Called after each poll that is more than a pulse.
+    fn start_slow_readings(&self) {}
+
+    /// As [`Driver::test_restart`].
+    async fn test_restart(&self, _max_age: Duration) -> bool {
+        false
+    }
+
     /// When the process of `member` at `url` began, from its metrics. For [`Driver::instance`].
     async fn process_start(
         &self,
@@ -267,6 +275,9 @@ impl<B: Backend> Driver for PolledDriver<B> {
             self.pulse.poll(&self.backend, depth, deadline),
             listening_former_voters(connections, &foreign, CONNECTS_WITHIN.min(deadline))
         );
+        if depth > Depth::Pulse {
+            self.backend.start_slow_readings();
+        }
         for address in listening {
             let is_it =
                 |it: &Note| matches!(it, Note::FormerVoter { address: at, .. } if *at == address);
@@ -307,6 +318,10 @@ impl<B: Backend> Driver for PolledDriver<B> {
         deadline: Duration,
     ) -> Option<Vec<MemberId>> {
         Some(self.backend.confirm_replication(members, deadline).await)
+    }
+
+    async fn test_restart(&self, max_age: Duration) -> bool {
+        self.backend.test_restart(max_age).await
     }
 
     async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {

@@ -17,6 +17,8 @@ use crate::http::{self, Connections, ends_soon};
 const READ_EVERY: Duration = Duration::from_secs(3_600);
 /// The same for a certificate that ends soon, so that its issue ends soon after a renewal.
 const READ_ENDING_EVERY: Duration = Duration::from_secs(300);
+/// The same for one that has ended, which refuses every stop.
+const READ_ENDED_EVERY: Duration = Duration::from_secs(10);
 
 /// The peer ports of one cluster, by Raft address.
 #[derive(Debug, Default)]
@@ -33,9 +35,10 @@ struct PeerPort {
 
 impl PeerPort {
     fn is_due(&self) -> bool {
-        let period = match self.expires.is_some_and(ends_soon) {
-            true => READ_ENDING_EVERY,
-            false => READ_EVERY,
+        let period = match self.expires {
+            Some(at) if at <= crate::clock::now() => READ_ENDED_EVERY,
+            Some(at) if ends_soon(at) => READ_ENDING_EVERY,
+            _ => READ_EVERY,
         };
         self.read_at.is_none_or(|at| at.elapsed() >= period)
     }

@@ -58,7 +58,10 @@ fn round_trips(page: &str) -> BTreeMap<MemberId, u64> {
 
 /// The labels and the value of each series. Go writes large counts like `1.2e+06`, and `Duration` is the
 /// checked way from such a float to an integer.
-fn series<'a>(page: &'a str, metric: &'static str) -> impl Iterator<Item = (&'a str, Duration)> {
+pub(super) fn series<'a>(
+    page: &'a str,
+    metric: &'static str,
+) -> impl Iterator<Item = (&'a str, Duration)> {
     page.lines().filter_map(move |line| {
         let rest = line.strip_prefix(metric)?.strip_prefix('{')?;
         let (labels, value) = rest.rsplit_once("} ")?;
@@ -67,7 +70,7 @@ fn series<'a>(page: &'a str, metric: &'static str) -> impl Iterator<Item = (&'a 
     })
 }
 
-fn label<'a>(labels: &'a str, name: &str) -> Option<&'a str> {
+pub(super) fn label<'a>(labels: &'a str, name: &str) -> Option<&'a str> {
     let mut labels = labels.split(',');
     labels.find_map(|it| {
         it.strip_prefix(name)?

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_domain::{
-    cluster::{Member, MemberId, Membership, Role},
+    cluster::{Kind, Member, MemberId, Membership, Role},
     observation::{Unseal, UnsealProgress},
     timestamp::Timestamp,
 };
@@ -59,6 +59,14 @@ pub(super) struct Health {
     pub cluster_id: Option<String>,
     /// Only Vault reports this.
     pub enterprise: Option<bool>,
+}
+
+impl Health {
+    /// OpenBao began with version 2. Vault had the field `enterprise` before its own version 2.
+    pub fn product(&self) -> Option<Kind> {
+        let is_vault = self.enterprise.is_some() || self.version.as_ref()?.starts_with("1.");
+        Some(if is_vault { Kind::Vault } else { Kind::Openbao })
+    }
 }
 
 /// `sys/seal-status`

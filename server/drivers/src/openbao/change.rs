@@ -125,6 +125,7 @@ impl Openbao {
                     && let Ok((_, seal)) = self.seal_status(node).await
                     && seal.is_automatic()
                 {
+                    self.renew_seal_test(Duration::ZERO);
                     text += ". The leader cuts snapshots off if it cannot use its seal. Check its log before you restart any node, which would then stay sealed";
                 }
                 failed_snapshot(sent, code, &text)

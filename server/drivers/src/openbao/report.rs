@@ -101,6 +101,11 @@ pub(super) fn self_report(
             .own_servers()
             .map(|servers| membership(servers).revision),
         version: version.or_else(|| server_of(poll, id)?.version.clone()),
+        product: node
+            .reported
+            .health
+            .as_ref()
+            .and_then(|health| health.product()),
         raft_address: running.map(str::to_owned),
         ..SelfReport::default()
     })

@@ -274,6 +274,14 @@ fn print_preview(preview: &Value) {
                 output::status("warning")
             ));
         }
+        let checks = list(verdict, "/checks").iter();
+        for check in checks.filter(|check| check["code"] == "not-checked") {
+            output::print(format!(
+                "{}: {}",
+                text(verdict, "/cluster"),
+                text(check, "/text")
+            ));
+        }
     }
 }
 

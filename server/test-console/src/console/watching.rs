@@ -193,6 +193,62 @@ impl Console {
         answer["id"].as_str().unwrap().to_owned()
     }
 
+    /// Requests a maintenance of one member, with these further fields. Returns it, or the refusal.
+    pub async fn request_stop(&self, member: &str, mut body: Value) -> Result<Value, Value> {
+        body["cluster"] = json!(CLUSTER);
+        body["members"] = json!([member]);
+        body["reason"] = json!("a stop is staged");
+        let request = self
+            .running
+            .call("POST", "/api/v1/maintenance")
+            .bearer_auth(&self.admin);
+        let response = request
+            .timeout(Duration::from_secs(180))
+            .json(&body)
+            .send()
+            .await
+            .unwrap();
+        let (status, body) = (response.status(), super::json(response).await);
+        assert!(
+            status.is_success() || body["code"] == "maintenance-blocked",
+            "{body}"
+        );
+        if status.is_success() {
+            Ok(body)
+        } else {
+            Err(body)
+        }
+    }
+
+    /// Confirms the restart. Returns the path of the maintenance.
+    pub async fn release(&self, maintenance: &Value) -> String {
+        let path = format!("/maintenance/{}", maintenance["id"].as_str().unwrap());
+        let request = self
+            .running
+            .call("POST", &format!("/api/v1{path}/end"))
+            .bearer_auth(&self.admin);
+        let response = request
+            .json(&json!({ "confirm": true }))
+            .send()
+            .await
+            .unwrap();
+        assert_eq!(response.status(), 200);
+        path
+    }
+
+    /// Confirms the restart, and waits until the members count as back.
+    pub async fn end_maintenance(&self, maintenance: &Value) {
+        let path = self.release(maintenance).await;
+        let limit = wait::seconds(120).every_ms(250);
+        wait::for_value(
+            "the maintenance ends",
+            limit,
+            || self.get(&path),
+            |now| now["state"] == "ended",
+        )
+        .await;
+    }
+
     pub async fn change(&self, id: &str) -> Value {
         self.get(&format!("/changes/{id}")).await
     }

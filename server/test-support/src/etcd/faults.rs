@@ -19,6 +19,11 @@ impl Cluster {
         self.restart(name);
     }
 
+    /// The peer address on which a member listens now.
+    pub fn listening_peer_url(&self, name: &str) -> &str {
+        &self.node(name).listens
+    }
+
     pub fn move_back(&mut self, name: &str) {
         let node = self.node_mut(name);
         node.process.kill();

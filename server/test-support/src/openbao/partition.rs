@@ -32,7 +32,14 @@ impl NetworkPartition {
     /// Drops this traffic of the node.
     pub fn cut_traffic(&self, id: &str, cut: Cut) {
         self.cuts.send_modify(|cuts| {
-            cuts.insert(id.to_owned(), cut);
+            cuts.members.insert(id.to_owned(), cut);
+        });
+    }
+
+    /// Drops what one member sends to another.
+    pub fn cut_link(&self, from: &str, to: &str) {
+        self.cuts.send_modify(|cuts| {
+            cuts.links.insert((from.to_owned(), to.to_owned()));
         });
     }
 

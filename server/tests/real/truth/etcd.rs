@@ -19,6 +19,7 @@ use super::{
     accidents::{Accident, AccidentSubject, Roles, Writer},
     disks::Disks,
     options::Options,
+    stops::StopSubject,
     subject::{Effect, Fault, Subject, tail},
 };
 
@@ -279,6 +280,20 @@ impl Subject for Etcd {
         let members = list["members"].as_array().cloned().unwrap_or_default();
         let voters = members.iter().filter(|member| member["isLearner"] != true);
         voters.map(|member| hex(&member["ID"])).collect()
+    }
+}
+
+impl StopSubject for Etcd {
+    fn cut_link(&self, from: &str, to: &str) {
+        self.cluster.network.cut_link(from, to);
+    }
+
+    async fn writes_at(&self, member: &str) -> bool {
+        let name = self.name(member);
+        // A write that was passed on to the dead leader would wait for seven seconds.
+        let write =
+            tokio::time::timeout(Duration::from_secs(2), self.cluster.put(&name, "truth", 1));
+        write.await.is_ok_and(|(status, _)| status == 200)
     }
 }
 

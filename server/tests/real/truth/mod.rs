@@ -15,6 +15,7 @@ mod openraft;
 mod options;
 mod raftadmin;
 mod round;
+mod stops;
 pub mod subject;
 
 /// The tests `NAME`, a short round, and `NAME::soak_round`, a long one.

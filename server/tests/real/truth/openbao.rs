@@ -18,6 +18,7 @@ use super::{
     accidents::{Accident, AccidentSubject, Roles, Writer},
     disks::Disks,
     options::Options,
+    stops::StopSubject,
     subject::{Effect, Fault, Subject, Times, tail},
 };
 
@@ -270,6 +271,17 @@ impl Subject for Openbao {
             .filter(|(_, votes)| *votes)
             .map(|(id, _)| id)
             .collect()
+    }
+}
+
+impl StopSubject for Openbao {
+    fn cut_link(&self, from: &str, to: &str) {
+        self.cluster.network.as_ref().unwrap().cut_link(from, to);
+    }
+
+    async fn writes_at(&self, member: &str) -> bool {
+        let body = json!({ "value": "x" });
+        self.cluster.put(member, "truth/value", body).await.0 == 204
     }
 }
 

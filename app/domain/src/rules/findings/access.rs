@@ -7,11 +7,13 @@
 use std::collections::BTreeMap;
 
 use super::{advice::endpoint, finding, warning::expiry_severity};
-use crate::rules::observe::status::ClusterStatus;
-use crate::text;
-use crate::types::{
-    Answer, Finding, FindingCode, NodeReport, Note, ResponseDetails, ResponseStatus, Severity,
-    Statement, Timestamp,
+use crate::{
+    rules::observe::status::ClusterStatus,
+    text,
+    types::{
+        Answer, Finding, FindingCode, Hazard, NodeReport, Note, ResponseDetails, ResponseStatus,
+        Severity, Statement, Timestamp,
+    },
 };
 
 /// Why Quorate gets no status from a node, if the reason has a finding of its own.
@@ -64,6 +66,16 @@ pub(super) fn access_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findin
             .filter(|at| Some(*at) != api(it))
     };
     found.extend(certificates(status, peer, text::peer_certificate_expires));
+    // Open connections outlive a certificate, but whichever member restarts needs new ones.
+    let mut peer_ends = nodes(status).filter_map(|node| node.response.peer_certificate_expires);
+    let is_expiry = |finding: &&mut Finding| finding.code == FindingCode::CertificateExpires;
+    if peer_ends.any(|at| at <= status.now)
+        && let Some(expired) = found.iter_mut().rfind(is_expiry)
+    {
+        *expired = expired
+            .clone()
+            .with_hazard(Some(Hazard::CannotRestart), Vec::new());
+    }
     found.extend(rate_limit(status));
     denied(status, found);
     invalid_responses(status, found);

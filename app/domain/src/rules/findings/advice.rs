@@ -102,7 +102,7 @@ pub(super) fn endpoint<'a>(
     })
 }
 
-fn leader_endpoint<'a>(status: &ClusterStatus<'a>) -> Option<text::Endpoint<'a>> {
+pub(super) fn leader_endpoint<'a>(status: &ClusterStatus<'a>) -> Option<text::Endpoint<'a>> {
     let leader = status.member(status.leader.member.as_ref()?)?;
     endpoint(status, leader.report?)
 }

@@ -143,6 +143,24 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
                 text::removal_scheduled(name, at.since(status.now)),
             )
         }
+        Note::SealUnusable { seal } => cluster_finding(
+            FindingCode::CannotRestart,
+            Severity::Critical,
+            text::seal_unusable(seal),
+        ),
+        Note::ForcesNewCluster { member } => {
+            let Some(member) = status.member(member).filter(|_| status.members.len() > 1) else {
+                return;
+            };
+            let statement = text::forces_new_cluster(&member.member.name);
+            finding(
+                status,
+                FindingCode::CannotRestart,
+                Some(member),
+                Severity::Warning,
+                statement,
+            )
+        }
         Note::TwoClusters { addresses } => cluster_finding(
             FindingCode::TwoClusters,
             Severity::Critical,

@@ -151,7 +151,13 @@ fn mute(work: &OpenWork, found: &mut [Finding], now: Timestamp) {
         let is_explained = match (&finding.member, finding.code) {
             (_, code) if plan.is_some_and(|it| it.is_recovery) && comes_with_recovery(code) => true,
             // It takes a person to prevent these, or they are no result of a stop.
-            (_, FindingCode::RemovalScheduled | FindingCode::RemovedAutomatically) => false,
+            (
+                _,
+                FindingCode::RemovalScheduled
+                | FindingCode::RemovedAutomatically
+                | FindingCode::CannotRestart
+                | FindingCode::RaftAddressUnreachable,
+            ) => false,
             (Some(_), _) if concerns_data(finding) => false,
             (Some(id), FindingCode::RemovedStillRunning) => {
                 plan.is_some_and(|plan| plan.leaving.contains(id))

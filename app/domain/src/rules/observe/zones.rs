@@ -1,7 +1,7 @@
 //! Whether a cluster survives the loss of a zone. It reads only members, findings and voter sets, so
 //! it also works on the projected view of a plan.
 
-use super::quorum::of_configs;
+use super::links;
 use crate::types::{ClusterView, MemberId, MemberState, MemberView, Zone};
 
 /// The zones of all members, by name.
@@ -49,7 +49,7 @@ fn survives(view: &ClusterView, configs: &[Vec<MemberId>], zone: &str) -> bool {
         let member = view.member(id);
         member.is_some_and(|it| it.participation.counts && !is_in(it, zone))
     };
-    of_configs(configs, stays).holds()
+    links::connected_quorum(configs, &links::between_followers(view), stays).holds()
 }
 
 fn survives_after_promotions(view: &ClusterView, zone: &str) -> bool {

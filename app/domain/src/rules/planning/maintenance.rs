@@ -2,7 +2,7 @@
 //! a member has restarted and is back.
 
 use crate::rules::{
-    observe::{groups::Fleet, quorum::of_configs},
+    observe::{groups::Fleet, links, quorum::of_configs},
     preflight::{self, projected_quorum},
 };
 use crate::text;
@@ -25,6 +25,9 @@ mod target;
 pub use progress::{Stability, is_back, observe, state_at};
 pub use queue::{Queued, is_overtaken, is_queueing, must_yield};
 pub use target::{host_of, is_at_host, members_of};
+
+/// etcd closes a peer connection after 5 s without data (`--raft-read-timeout`).
+const LINK_TIMEOUT_MS: u64 = 5_500;
 
 /// A stop of members of one cluster.
 #[derive(Clone, Copy, Debug, Default)]
@@ -59,6 +62,7 @@ pub fn check(view: &ClusterView, fleet: Option<&Fleet>, stop: &Stop<'_>) -> Stop
         None => judgement.check_members(),
     };
     judgement.check_other_work();
+    judgement.name_unchecked_parts();
     judgement.verdict(during)
 }
 
@@ -92,12 +96,31 @@ pub fn required_voters(view: &ClusterView, members: &[MemberId]) -> Vec<MemberId
 /// backend cannot do it.
 #[must_use]
 pub fn transfer(view: &ClusterView, members: &[MemberId]) -> Option<Action> {
-    let leads = members.iter().any(|id| view.is_led_by(id));
-    let action = leads.then(|| preflight::transfer_away_from(view, members))?;
+    let action =
+        stops_leader(view, members).then(|| preflight::transfer_away_from(view, members))?;
     let is_impossible =
         |it: &Check| matches!(it.code, ReasonCode::NotSupported | ReasonCode::ReadOnly);
     let checks = preflight::check(view, &action);
     (!checks.iter().any(is_impossible)).then_some(action)
+}
+
+/// How long to wait before the links are read for a grant, in milliseconds. If the leader stops without a
+/// transfer, nothing else proves them, and members notice lost packets only after a timeout.
+#[must_use]
+pub fn links_settle_ms(view: &ClusterView, members: &[MemberId]) -> u64 {
+    let has_links = view
+        .members
+        .iter()
+        .any(|member| member.cannot_reach.is_some());
+    if has_links && stops_leader(view, members) {
+        LINK_TIMEOUT_MS
+    } else {
+        0
+    }
+}
+
+fn stops_leader(view: &ClusterView, members: &[MemberId]) -> bool {
+    members.iter().any(|id| view.is_led_by(id))
 }
 
 fn is_reliable(view: &ClusterView, member: &MemberView) -> bool {
@@ -173,9 +196,12 @@ impl Judgement<'_> {
                 let missing: Vec<&MemberView> = others
                     .filter(|it| !self.stops(&it.id) && !remains(&it.id))
                     .collect();
-                let text = text::stop_loses_quorum(&missing, &names);
+                let text = text::stop_loses_quorum(view, &missing, &names);
                 self.blocking.extend(missing.iter().map(|it| it.id.clone()));
                 self.refuse(ReasonCode::QuorumWouldBeLost, text);
+            }
+            if !voters.is_empty() {
+                self.check_election(remains);
             }
             self.check_leadership();
         }
@@ -212,6 +238,51 @@ impl Judgement<'_> {
             self.blocking.push(other.member.clone());
             self.refuse(ReasonCode::InMaintenance, text);
         }
+    }
+
+    /// The voters that remain must be able to elect a leader among themselves.
+    fn check_election(&mut self, remains: impl Fn(&MemberId) -> bool) {
+        let view = self.view;
+        let mut broken = links::between_followers(view);
+        broken.retain(|link| remains(link.from) && remains(link.to));
+        let connected = links::connected_quorum(&view.quorum.configs, &broken, &remains);
+        if let Some(link) = broken.first().filter(|_| !connected.holds()) {
+            self.blocking.extend([link.from.clone(), link.to.clone()]);
+            let text = text::no_election([view.name_of(link.from), view.name_of(link.to)]);
+            self.refuse(ReasonCode::LinkDown, text);
+        }
+    }
+
+    /// What a backend cannot show is no reason to refuse, but people must know it.
+    fn name_unchecked_parts(&mut self) {
+        if preflight::worst(&self.checks) == Level::Refuse {
+            return;
+        }
+        let view = self.view;
+        let mut remaining = view
+            .members
+            .iter()
+            .filter(|member| is_reliable(view, member));
+        let are_links_known =
+            view.groups.is_none() && remaining.all(|member| member.cannot_reach.is_some());
+        self.add(
+            Level::Allow,
+            ReasonCode::NotChecked,
+            text::not_checked(are_links_known),
+        );
+    }
+
+    /// Whether one of the `affected` members stops while it works. An empty list stands for all. A member
+    /// that is down already has nothing to lose, and its restart may be the repair.
+    fn stops_working(&self, affected: &[MemberId]) -> bool {
+        let mut stopping = self
+            .stop
+            .members
+            .iter()
+            .filter_map(|id| self.view.member(id));
+        stopping.any(|member| {
+            member.participation.counts && (affected.is_empty() || affected.contains(&member.id))
+        })
     }
 
     fn check_leadership(&mut self) {
@@ -260,7 +331,24 @@ impl Judgement<'_> {
         }
         for finding in &view.findings {
             let hazard = finding.restriction.as_ref().map(|it| it.hazard);
+            let affected = finding
+                .restriction
+                .as_ref()
+                .map_or(&[][..], |it| &it.members);
             let level = match hazard {
+                Some(Hazard::CannotRestart) if self.stops_working(affected) => {
+                    self.refuse(ReasonCode::CannotRestart, finding.text.clone());
+                    continue;
+                }
+                Some(Hazard::OtherProduct) if stops_leader(view, self.stop.members) => {
+                    let check = Check::new(
+                        Level::Refuse,
+                        ReasonCode::ProductsDiffer,
+                        finding.text.clone(),
+                    );
+                    self.checks.insert(0, check);
+                    continue;
+                }
                 // The count of voters may be that of another cluster, or be decided on twice.
                 Some(Hazard::OtherHistory | Hazard::SeveralHistories | Hazard::SeveralNames) => {
                     Level::Refuse
@@ -275,6 +363,9 @@ impl Judgement<'_> {
                     | Hazard::OtherMembership
                     | Hazard::DamagedData
                     | Hazard::UnusableAddress
+                    | Hazard::BrokenLink
+                    | Hazard::CannotRestart
+                    | Hazard::OtherProduct
                     | Hazard::PoorLeader
                     | Hazard::Unhealthy
                     | Hazard::OldVoter,

@@ -178,8 +178,11 @@ fn assemble(goal: &Goal, view: &ClusterView, drafts: Vec<Draft<'_>>) -> Result<P
             }
         }
     }
+    let mut notes = text::plan_notes(goal, view, &steps);
+    let unchecked = checks.extract_if(.., |check: &mut Check| check.code == ReasonCode::NotChecked);
+    notes.extend(unchecked.map(|check| check.text).max_by_key(String::len));
     Ok(Plan {
-        notes: text::plan_notes(goal, view, &steps),
+        notes,
         digest: digest(view, goal, &steps, &(&membership, lowest_tolerance)),
         checks,
         before,

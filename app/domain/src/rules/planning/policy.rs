@@ -74,6 +74,7 @@ pub enum Order {
 pub fn decide(situation: &Situation<'_>, now: Timestamp) -> Decision {
     let Some((plan, shape)) = situation.own_plan.and_then(|it| Some((it, shape_of(it)?))) else {
         return match hold(situation) {
+            Some(Hold::Maintenance) => held_by_maintenance(situation, now),
             Some(hold) => held(&hold),
             None => choose(situation, now),
         };
@@ -203,6 +204,23 @@ fn held(hold: &Hold) -> Decision {
     decision.status.can_resume = matches!(hold, Hold::Paused(it) if !it.is_for_all);
     decision.is_routine = matches!(hold, Hold::UnknownState | Hold::ChangeRunning);
     decision
+}
+
+/// Nobody may be there to end an overdue maintenance, so people must learn that it keeps the policy off.
+fn held_by_maintenance(situation: &Situation<'_>, now: Timestamp) -> Decision {
+    let mut ends = situation
+        .cluster
+        .maintenance
+        .iter()
+        .filter_map(|reservation| reservation.until);
+    if ends.any(|until| until <= now) {
+        Decision::new(
+            PolicyState::Blocked,
+            text::policy_held_by_overdue_maintenance(),
+        )
+    } else {
+        held(&Hold::Maintenance)
+    }
 }
 
 /// The first need that can be met now; otherwise, why the most urgent one cannot.

@@ -35,6 +35,7 @@ pub(super) fn project(view: &mut ClusterView, edit: &Edit<'_>) {
                 role: Role::Learner,
                 wanted_role: None,
                 maintenance: None,
+                cannot_reach: None,
                 requests_per_second: None,
                 reads_per_second: None,
                 ..leader

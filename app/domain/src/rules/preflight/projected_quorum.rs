@@ -1,6 +1,6 @@
 //! The voter sets and the quorum after an action, by simple bookkeeping.
 
-use crate::rules::observe::quorum;
+use crate::rules::observe::{links, quorum};
 use crate::types::{Action, ClusterView, MemberId, MemberView, Quorum};
 
 /// The quorum after `action`, if exactly the voters take part that do now.
@@ -57,7 +57,9 @@ fn count(
     };
     let takes_part = |id: &MemberId| is(id, MemberView::is_available);
     let mut quorum = quorum::count(configs, |id| is(id, |member| member.answering), takes_part);
-    let safe = quorum::of_configs(configs, |id| takes_part(id) && !view.is_unsafe(id));
+    let broken = links::between_followers(view);
+    let safe =
+        links::connected_quorum(configs, &broken, |id| takes_part(id) && !view.is_unsafe(id));
     quorum.tolerates = quorum.tolerates.min(safe.tolerates.map(|it| it.max(0)));
     quorum
 }

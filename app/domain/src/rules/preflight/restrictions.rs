@@ -45,6 +45,9 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             | Hazard::OtherMembership
             | Hazard::DamagedData
             | Hazard::UnusableAddress
+            | Hazard::BrokenLink
+            | Hazard::CannotRestart
+            | Hazard::OtherProduct
             | Hazard::PoorLeader
             | Hazard::OldVoter
             | Hazard::Unhealthy
@@ -63,6 +66,9 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             | Hazard::OtherMembership
             | Hazard::DamagedData
             | Hazard::UnusableAddress
+            | Hazard::BrokenLink
+            | Hazard::CannotRestart
+            | Hazard::OtherProduct
             | Hazard::PoorLeader
             | Hazard::Unhealthy
             | Hazard::Unexplained
@@ -118,6 +124,20 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             | Disarm,
         ) => ALWAYS,
 
+        // The checks of a transfer and of the majority judge the links themselves.
+        (Hazard::BrokenLink, Promote) => [Refuse, Allow, Allow, Allow],
+        // A new member needs the same for its first start.
+        (Hazard::CannotRestart, AddLearner) => [Allow, Allow, Warn, Allow],
+        (Hazard::OtherProduct, Transfer) => NEVER,
+        (Hazard::OtherProduct, Promote) => [Refuse, Allow, Allow, Allow],
+        (Hazard::BrokenLink | Hazard::OtherProduct, AddLearner) => WARNED,
+        (Hazard::BrokenLink, Transfer)
+        | (Hazard::CannotRestart, Transfer | Promote)
+        | (
+            Hazard::BrokenLink | Hazard::CannotRestart | Hazard::OtherProduct,
+            Demote | Remove | Snapshot | Defragment | CheckIntegrity | Compact | Disarm,
+        ) => ALWAYS,
+
         (Hazard::PoorLeader, Transfer) => [Warn, Warn, Allow, Allow],
         (
             Hazard::PoorLeader,
@@ -154,6 +174,9 @@ const fn reason(hazard: Hazard) -> ReasonCode {
         Hazard::OtherMembership => ReasonCode::ViewsDiffer,
         Hazard::DamagedData => ReasonCode::DataDiffers,
         Hazard::UnusableAddress => ReasonCode::LocalRaftAddress,
+        Hazard::BrokenLink => ReasonCode::LinkDown,
+        Hazard::CannotRestart => ReasonCode::CannotRestart,
+        Hazard::OtherProduct => ReasonCode::ProductsDiffer,
         Hazard::Unhealthy => ReasonCode::BackendUnhealthy,
         Hazard::PoorLeader | Hazard::Unexplained | Hazard::SeveralNames => ReasonCode::OpenIssue,
         Hazard::MissingEvidence => ReasonCode::EvidenceMissing,

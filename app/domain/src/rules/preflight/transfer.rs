@@ -2,7 +2,7 @@
 //! writes, so the target must be able to take over at once.
 
 use super::{Checks, ReasonCode, can_choose_leader, why_not_replicating};
-use crate::rules::preflight::projected_quorum;
+use crate::rules::{observe::links, preflight::projected_quorum};
 use crate::text;
 use crate::types::{MemberId, MemberView, Release, Role};
 
@@ -56,6 +56,23 @@ impl Checks<'_> {
             return;
         }
         self.check_target_in_sync(member);
+        self.check_target_links(id);
+    }
+
+    /// A new leader would lose each voter that it is not connected to.
+    fn check_target_links(&mut self, id: &MemberId) {
+        let view = self.view;
+        let votes = |id| view.member(id).is_some_and(MemberView::votes);
+        let mut broken = links::between_followers(view).into_iter();
+        if let Some(link) =
+            broken.find(|link| link.touches(id) && votes(link.from) && votes(link.to))
+        {
+            let link = [view.name_of(link.from), view.name_of(link.to)];
+            self.refuse(
+                ReasonCode::LinkDown,
+                text::target_not_connected(link, view.name_of(id)),
+            );
+        }
     }
 
     fn check_target_in_sync(&mut self, member: &MemberView) {

@@ -58,6 +58,21 @@ impl super::BackendTexts for Etcd {
         recovery::new_machines(with, former)
     }
 
+    fn raft_address_command(
+        &self,
+        leader: super::Endpoint<'_>,
+        member: &MemberId,
+    ) -> Option<String> {
+        let id = u64::from_str_radix(member.as_str(), 16).ok()?;
+        let authority = leader
+            .ca_file
+            .map(|path| format!(" --cacert={}", quoted(path)));
+        let (endpoint, authority) = (quoted(leader.address), authority.unwrap_or_default());
+        Some(format!(
+            "etcdctl --endpoints={endpoint}{authority} member update {id:x} --peer-urls=NEW_PEER_URL"
+        ))
+    }
+
     fn can_bump_revision(&self, version: Option<&str>) -> bool {
         recovery::can_bump_revision(version)
     }

@@ -264,6 +264,13 @@ pub fn remove(name: &str) -> String {
 }
 
 #[must_use]
+pub fn update_raft_address(name: &str) -> String {
+    format!(
+        "If {name} has a new address, run this command with it in place of NEW_PEER_URL, and with your usual credentials."
+    )
+}
+
+#[must_use]
 pub fn set_raft_address(name: &str) -> String {
     format!(
         "Stop {name}, move its data aside, and set its cluster address to one that the other members can reach."

@@ -15,7 +15,14 @@ pub fn certificate_expires(names: &[&str], left_ms: u64) -> Statement {
 /// The same for the certificates that members show to each other.
 #[must_use]
 pub fn peer_certificate_expires(names: &[&str], left_ms: u64) -> Statement {
-    certificates_expire("on the peer port of", names, left_ms)
+    let statement = certificates_expire("on the peer port of", names, left_ms);
+    if left_ms > 0 {
+        return statement;
+    }
+    say(
+        statement.text,
+        "Install a new certificate before you restart any member. etcd reads it without a restart.",
+    )
 }
 
 fn certificates_expire(port: &str, names: &[&str], left_ms: u64) -> Statement {

@@ -147,7 +147,7 @@ async fn own_issues_with_one_code_end_separately() {
     let (_directory, control, permit) = console().await;
     let failing = ["chat", "pager"].map(|name| {
         let finding = LogFinding {
-            code: FindingCode::NotificationFails,
+            code: FindingCode::AuditCopyFails,
             severity: Severity::Warning,
             text: name.to_owned(),
             why: String::new(),

@@ -28,6 +28,10 @@ use crate::{
 
 pub(super) const INSTANCE_WITHIN: Duration = Duration::from_secs(2);
 
+const TEST_WITHIN: Duration = Duration::from_secs(10);
+/// Any viewer can ask for previews, and a test may download a snapshot.
+pub(super) const PREVIEW_TEST_HOLDS: Duration = Duration::from_secs(10);
+
 /// The voters of each cluster to which its leader has just replicated.
 type Proofs = BTreeMap<ClusterName, Vec<MemberId>>;
 
@@ -70,6 +74,11 @@ impl Maintenances {
                 preview: Box::new(preview),
             }),
         };
+        // Before leadership moves, which a broken link makes harmful.
+        if !force {
+            require(self.judge_in_turn(&it, operator))?;
+            require(self.test_and_judge(&it, operator, Duration::ZERO).await)?;
+        }
         {
             let mut locks = Vec::new();
             for monitor in &monitors {
@@ -186,16 +195,43 @@ impl Maintenances {
         monitor: &ClusterMonitor,
         it: &Maintenance,
     ) -> Option<(ClusterName, Vec<MemberId>)> {
-        let voters =
-            maintenance::required_voters(&monitor.view(self.core.now()), &members_in(it, monitor));
+        let (view, members) = (monitor.view(self.core.now()), members_in(it, monitor));
+        let voters = maintenance::required_voters(&view, &members);
         if voters.is_empty() || it.request.force {
             return None;
+        }
+        if let settle_ms @ 1.. = maintenance::links_settle_ms(&view, &members) {
+            tokio::time::sleep(Duration::from_millis(settle_ms)).await;
+            if !test_restart(monitor, Duration::ZERO).await {
+                return Some((monitor.name().clone(), Vec::new()));
+            }
         }
         let proven = monitor
             .client
             .confirm_replication(&voters, CONFIRM_WITHIN)
             .await?;
         Some((monitor.name().clone(), proven))
+    }
+
+    /// The answer after the tests of the drivers, whose results may be `max_age` old.
+    pub(super) async fn test_and_judge(
+        &self,
+        request: &Maintenance,
+        operator: &Operator,
+        max_age: Duration,
+    ) -> StopPreview {
+        let monitors = self.monitors_of(request);
+        let tests = monitors
+            .iter()
+            .map(|monitor| test_restart(monitor, max_age));
+        let have_ended = join_all(tests).await;
+        let mut verdicts = self.judge_in_turn(request, operator).clusters;
+        for (verdict, has_ended) in verdicts.iter_mut().zip(have_ended) {
+            if verdict.ready && !has_ended {
+                block(verdict, ReasonCode::StillTesting, text::still_testing());
+            }
+        }
+        self.preview_of(request, verdicts)
     }
 
     /// The answer by the last polls, with regard to older requests.
@@ -301,6 +337,14 @@ impl Maintenances {
             .iter()
             .filter_map(|it| self.monitor.clusters.get(it))
             .collect()
+    }
+}
+
+/// Returns whether the test has ended, and the cluster's view has its result.
+async fn test_restart(monitor: &ClusterMonitor, max_age: Duration) -> bool {
+    match tokio::time::timeout(TEST_WITHIN, monitor.client.test_restart(max_age)).await {
+        Ok(has_news) => !has_news || monitor.poll(TEST_WITHIN).await,
+        Err(_late) => false,
     }
 }
 

@@ -56,7 +56,9 @@ impl Maintenances {
         }
         let monitors = self.monitors_of(&it);
         futures::future::join_all(monitors.iter().map(|it| self.monitor.view_for_change(it))).await;
-        Ok(self.judge_in_turn(&it, operator))
+        Ok(self
+            .test_and_judge(&it, operator, super::grant::PREVIEW_TEST_HOLDS)
+            .await)
     }
 
     /// Grants a maintenance. With `wait_ms`, one that cannot be granted at once is queued.

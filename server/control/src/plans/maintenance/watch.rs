@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use quorate_domain::{
+    health::FindingCode,
     maintenance::{self, Maintenance, MaintenanceState, RestartProof, Stability, StopPreview},
     text,
     view::MemberState,
@@ -143,6 +144,8 @@ impl Maintenances {
                 let is_sealed = view
                     .member(&member.id)
                     .is_some_and(|it| it.state == MemberState::Sealed);
+                let moved = view.finding_about(FindingCode::RaftAddressUnreachable, &member.id);
+                absent = absent.or(moved.map(|finding| finding.text.clone()));
                 absent = absent.or_else(|| Some(text::waits_for_return(&member.name, is_sealed)));
             }
         }

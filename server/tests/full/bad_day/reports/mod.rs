@@ -4,6 +4,7 @@
 mod etcd;
 mod hashicorp_raft;
 mod openbao;
+mod stops;
 
 use std::time::Duration;
 

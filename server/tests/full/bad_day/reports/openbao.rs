@@ -20,7 +20,7 @@ seal "static" {
 }
 "#;
 
-fn shape(voters: usize, seal: Seal) -> Shape {
+pub(super) fn shape(voters: usize, seal: Seal) -> Shape {
     Shape {
         voters,
         learners: 0,
@@ -31,14 +31,14 @@ fn shape(voters: usize, seal: Seal) -> Shape {
 }
 
 /// Starts a cluster, and Quorate with all nodes as seeds.
-async fn start(kind: Kind, shape: Shape) -> (Cluster, Console) {
+pub(super) async fn start(kind: Kind, shape: Shape) -> (Cluster, Console) {
     let cluster = Cluster::start(shape).await;
     let seeds = cluster.nodes.iter().map(|node| node.api.clone());
     let console = Console::start(kind, driver(kind, seeds.collect(), &cluster.operator)).await;
     (cluster, console)
 }
 
-async fn write(cluster: &Cluster, id: &str, path: &str, body: Value) {
+pub(super) async fn write(cluster: &Cluster, id: &str, path: &str, body: Value) {
     let (status, response) = cluster.put(id, path, body).await;
     assert!(matches!(status, 200 | 204), "{path}: {response}");
 }
@@ -52,7 +52,7 @@ async fn restart_with(cluster: &mut Cluster, id: &str, options: &str) -> String 
     former
 }
 
-async fn wait_for_log(cluster: &Cluster, words: &str) {
+pub(super) async fn wait_for_log(cluster: &Cluster, words: &str) {
     let is_logged = async |it: &Cluster| it.nodes.iter().any(|node| node.log().contains(words));
     cluster.until(words, 60, is_logged).await;
 }
@@ -125,7 +125,7 @@ async fn pending_seal_migration_gets_working_command() {
 }
 
 /// A node with a transit key, a token that may use this key, and the `seal` block for both.
-async fn start_key_service() -> (Cluster, String, String) {
+pub(super) async fn start_key_service() -> (Cluster, String, String) {
     let service = Cluster::start(shape(1, Seal::Static)).await;
     let policy = r#"path "transit/*" { capabilities = ["read", "update"] }"#;
     for (path, body) in [

@@ -6,8 +6,9 @@ use crate::rules::observe::{
     status::ANSWER_HOLDS_MS,
 };
 use crate::types::{
-    ClusterView, HostState, LeaderStatus, MaintainedMember, Maintenance, MaintenanceState,
-    MemberId, MemberState, MemberView, Presence, ResponseStatus, RestartProof, Timestamp,
+    ClusterView, FindingCode, HostState, LeaderStatus, MaintainedMember, Maintenance,
+    MaintenanceState, MemberId, MemberState, MemberView, Presence, ResponseStatus, RestartProof,
+    Timestamp,
 };
 
 #[must_use]
@@ -94,7 +95,7 @@ fn is_removed(id: &MemberId, view: &ClusterView, fleet: Option<&Fleet>) -> bool 
     }
 }
 
-/// Whether the leader replicates to the member now, and it has caught up.
+/// Whether the leader replicates to the member now, it has caught up, and the others can connect to it.
 #[must_use]
 pub fn is_back(id: &MemberId, view: &ClusterView, fleet: Option<&Fleet>) -> bool {
     let is_recent = view.age_ms.is_some_and(|age| age <= CLAIM_HOLDS_MS);
@@ -106,6 +107,9 @@ pub fn is_back(id: &MemberId, view: &ClusterView, fleet: Option<&Fleet>) -> bool
                     |it: &MemberView| it.takes_part() && it.state == MemberState::InStep;
                 view.leader.status == LeaderStatus::Agreed
                     && view.member(id).is_some_and(is_in_sync)
+                    && view
+                        .finding_about(FindingCode::RaftAddressUnreachable, id)
+                        .is_none()
             }
         }
 }

@@ -108,7 +108,7 @@ impl<'a> Draft<'a> {
                     | ReasonCode::TargetChosenByBackend
             )
         };
-        checks.retain(|it| it.level == Level::Warn && !is_passing(it.code));
+        checks.retain(|it| it.is_remark() && !is_passing(it.code));
         self.warnings.append(&mut checks);
         self.lowest = self.lowest.min(quorum.tolerates.unwrap_or(i64::MAX));
         Ok(())

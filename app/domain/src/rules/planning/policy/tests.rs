@@ -310,6 +310,12 @@ fn nothing_starts_while_anything_holds_it() {
         (due().with(|it| it.other_repairs = MAX_REPAIRS), "Blocked"),
         (due().staged(|it| it.in_maintenance("n4")), "Waiting"),
         (
+            due()
+                .staged(|it| it.in_maintenance("n4"))
+                .after(11 * MINUTE),
+            "Blocked",
+        ),
+        (
             due().staged(|it| it.with_pending_role("n4", Role::Voter)),
             "Waiting",
         ),

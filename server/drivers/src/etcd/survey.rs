@@ -1,0 +1,231 @@
+//! What only each member's own pages show: which peers it reaches, and the options of its process.
+//!
+//! Members keep a connection to every peer, also between elections. So their metrics show each link as
+//! they would use it, and Quorate needs no access to the peer ports.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use futures::future::join_all;
+use quorate_domain::{
+    cluster::MemberId,
+    observation::{Note, Observation},
+};
+use serde::Deserialize;
+use url::Url;
+
+use super::{
+    Etcd,
+    pages::page,
+    traffic::{label, series},
+};
+use crate::{common::metrics_page, http::Client};
+
+/// A page of metrics has about 170 kB.
+pub(super) const READ_EVERY: Duration = Duration::from_secs(5);
+/// Members connect to a peer that has just started within this time.
+const CONNECTS_WITHIN: Duration = Duration::from_secs(2);
+
+/// The last reading of each member that responds to polls.
+pub(super) type Survey = BTreeMap<MemberId, Reading>;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reading {
+    cannot_reach: BTreeSet<MemberId>,
+    /// The start of the process whose options were read.
+    options_of: Option<String>,
+    forces_new_cluster: bool,
+}
+
+#[derive(Debug)]
+struct Metrics {
+    active_peers: BTreeSet<MemberId>,
+    process_start: Option<String>,
+}
+
+type AllMetrics = BTreeMap<MemberId, Metrics>;
+
+/// `GET /debug/vars`
+#[derive(Deserialize)]
+struct CommandLine {
+    cmdline: Vec<String>,
+}
+
+struct Surveyor {
+    client: Client,
+    members: Vec<(MemberId, Url)>,
+    wait: Duration,
+}
+
+impl Etcd {
+    pub(super) fn renew_survey(&self, max_age: Duration) {
+        let wait = self.cluster.status_timeout * 2;
+        let mut members = self.cluster.state().answering_members();
+        members.retain(|(_, url)| self.pages.get(url, "metrics", wait).is_ok());
+        let client = self.pages.client.clone();
+        let surveyor = Surveyor {
+            client,
+            members,
+            wait,
+        };
+        self.survey.renew(max_age, |last| surveyor.read(last));
+    }
+}
+
+impl Surveyor {
+    async fn read(self, mut survey: Survey) -> Survey {
+        survey.retain(|id, _| self.members.iter().any(|(member, _)| member == id));
+        let mut metrics = self.read_metrics().await;
+        let mut suspected = missing_links(&metrics);
+        suspected.retain(|(from, to)| {
+            survey
+                .get(from)
+                .is_none_or(|known| !known.cannot_reach.contains(to))
+        });
+        if !suspected.is_empty() {
+            tokio::time::sleep(CONNECTS_WITHIN).await;
+            metrics = self.read_metrics().await;
+        }
+        update_links(&mut survey, &metrics, &suspected);
+        for (id, url) in &self.members {
+            if let (Some(reading), Some(metrics)) = (survey.get_mut(id), metrics.get(id))
+                && reading.options_of != metrics.process_start
+            {
+                let call = self.client.get(&page(url, "debug/vars")).within(self.wait);
+                if let Ok(CommandLine { cmdline }) = call.json().await {
+                    reading.forces_new_cluster =
+                        cmdline.iter().any(|option| is_force_option(option));
+                    reading.options_of.clone_from(&metrics.process_start);
+                }
+            }
+        }
+        survey
+    }
+
+    async fn read_metrics(&self) -> AllMetrics {
+        let pages = self.members.iter().map(|(id, url)| async move {
+            let call = self.client.get(&page(url, "metrics")).within(self.wait);
+            let reply = call.send().await.ok()?.success().ok()?;
+            Some((
+                id.clone(),
+                parse(std::str::from_utf8(&reply.body).ok()?, id)?,
+            ))
+        });
+        join_all(pages).await.into_iter().flatten().collect()
+    }
+}
+
+/// `None` if the page is another member's, or says nothing about peers.
+fn parse(page: &str, member: &MemberId) -> Option<Metrics> {
+    let own = series(page, "etcd_network_active_peers");
+    let mut own = own
+        .filter(|(labels, _)| label(labels, "Local") == Some(member.as_str()))
+        .peekable();
+    own.peek()?;
+    // A peer that it has never reached has no series.
+    let active = own.filter(|(_, value)| !value.is_zero());
+    Some(Metrics {
+        active_peers: active
+            .filter_map(|(labels, _)| label(labels, "Remote"))
+            .map(MemberId::from)
+            .collect(),
+        process_start: metrics_page::process_start(page),
+    })
+}
+
+/// Pairs of running members of which the first does not reach the second.
+fn missing_links(metrics: &AllMetrics) -> BTreeSet<(MemberId, MemberId)> {
+    let mut missing = BTreeSet::new();
+    for (from, own) in metrics {
+        let unreached = metrics
+            .keys()
+            .filter(|to| *to != from && !own.active_peers.contains(*to));
+        missing.extend(unreached.map(|to| (from.clone(), to.clone())));
+    }
+    missing
+}
+
+/// A link breaks if it is missing twice. It stays broken until its member reports it as active: a page
+/// that cannot be read repairs nothing.
+fn update_links(
+    survey: &mut Survey,
+    metrics: &AllMetrics,
+    suspected: &BTreeSet<(MemberId, MemberId)>,
+) {
+    for (id, own) in metrics {
+        let reading = survey.entry(id.clone()).or_default();
+        reading
+            .cannot_reach
+            .retain(|peer| !own.active_peers.contains(peer));
+    }
+    for (from, to) in missing_links(metrics).intersection(suspected) {
+        survey
+            .entry(from.clone())
+            .or_default()
+            .cannot_reach
+            .insert(to.clone());
+    }
+}
+
+/// Go accepts one dash or two, and these values for true.
+fn is_force_option(option: &str) -> bool {
+    let (name, value) = option.split_once('=').unwrap_or((option, "true"));
+    matches!(name, "--force-new-cluster" | "-force-new-cluster")
+        && matches!(value, "1" | "t" | "T" | "true" | "True" | "TRUE")
+}
+
+pub(super) fn report(survey: &Survey, observation: &mut Observation) {
+    for node in &mut observation.nodes {
+        let (Some(reading), Some(says)) = (survey.get(&node.id), &mut node.says) else {
+            continue;
+        };
+        says.cannot_reach = Some(reading.cannot_reach.iter().cloned().collect());
+        if reading.forces_new_cluster {
+            let member = node.id.clone();
+            observation.notes.push(Note::ForcesNewCluster { member });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `a` reports this value for its link to `b`, which reaches it.
+    fn metrics(value: u8) -> AllMetrics {
+        let page = format!(
+            "etcd_network_active_peers{{Local=\"a\",Remote=\"b\"}} {value}\n\
+             etcd_network_active_peers{{Local=\"b\",Remote=\"a\"}} 1\n"
+        );
+        let members = ["a", "b", "c"].map(MemberId::from).into_iter();
+        members
+            .filter_map(|id| Some((id.clone(), parse(&page, &id)?)))
+            .collect()
+    }
+
+    #[test]
+    fn link_is_broken_from_second_reading_until_active() {
+        let (mut survey, none) = (Survey::new(), BTreeSet::new());
+        let mut broken_after = |metrics: AllMetrics, suspected| {
+            update_links(&mut survey, &metrics, suspected);
+            survey
+                .values()
+                .flat_map(|reading| &reading.cannot_reach)
+                .count()
+        };
+        let suspected = missing_links(&metrics(0));
+        assert_eq!(broken_after(metrics(0), &none), 0);
+        assert_eq!(broken_after(metrics(1), &suspected), 0);
+        assert_eq!(broken_after(metrics(0), &suspected), 1);
+        assert_eq!(broken_after(AllMetrics::new(), &none), 1);
+        assert_eq!(broken_after(metrics(1), &none), 0);
+    }
+
+    #[test]
+    fn disabled_force_option_is_harmless() {
+        assert!(is_force_option("--force-new-cluster") && is_force_option("-force-new-cluster=1"));
+        assert!(!is_force_option("--force-new-cluster=false"));
+    }
+}

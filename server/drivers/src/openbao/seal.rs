@@ -1,0 +1,104 @@
+//! Tests whether a seal still reaches its key service. A running node does not need it, and no status shows
+//! that it is gone. But the last file of a snapshot is encrypted by the seal, so the leader cuts the archive
+//! off if it cannot use it. A trial snapshot is not stored.
+
+use std::{
+    io::{self, Write as _},
+    time::Duration,
+};
+
+use flate2::write::GzDecoder;
+use quorate_limits::{SNAPSHOT_BYTES, SNAPSHOT_UNPACKED};
+
+use super::{
+    Openbao,
+    answers::{SealStatus, SysLeader},
+};
+use crate::{
+    common::wire_text::one_line,
+    http::{Call, HttpError},
+    snapshot::next_chunk,
+};
+
+/// How often a seal that has failed is tested again.
+pub(super) const RETRY_EVERY: Duration = Duration::from_secs(10);
+/// The snapshot of a large store loads the leader, so its result holds this many times as long as it took.
+const HOLDS_TIMES: u32 = 5;
+/// A trial that ends sooner is repeated whenever it is needed.
+const CHEAP: Duration = Duration::from_secs(2);
+const MOST_TYPE_CHARACTERS: usize = 32;
+
+/// The type of the seal, if its last conclusive test has failed.
+pub(super) type UnusableSeal = Option<String>;
+
+impl Openbao {
+    pub(super) fn renew_seal_test(&self, max_age: Duration) {
+        let Some(leader) = self.cluster.state().leader_url() else {
+            return;
+        };
+        let max_age = match self.seal_test.duration() {
+            took if took < CHEAP => max_age,
+            took => max_age.max(took * HOLDS_TIMES),
+        };
+        let node = self.node(&leader, self.cluster.change_timeout);
+        let status = node.get_without_token("sys/seal-status");
+        let role = node.get_without_token("sys/leader");
+        let snapshot = self.snapshot_call(&leader, self.cluster.change_timeout);
+        self.seal_test.renew(max_age, |last| async move {
+            test(status, snapshot, role).await.unwrap_or(last)
+        });
+    }
+}
+
+/// An error shows nothing about the seal.
+async fn test(status: Call, snapshot: Call, role: Call) -> Result<UnusableSeal, HttpError> {
+    let status: SealStatus = status.json().await?;
+    // A static seal has its key in memory.
+    if !status.is_automatic() || status.seal == "static" {
+        return Ok(None);
+    }
+    match is_complete(snapshot).await {
+        Ok(true) => return Ok(None),
+        // A key service that drops requests makes the leader wait.
+        Ok(false) | Err(HttpError::TimedOut(_)) => {}
+        Err(other) => return Err(other),
+    }
+    // A leader that steps down or stops also cuts a snapshot off.
+    let role: SysLeader = role.json().await?;
+    if !role.is_self {
+        return Err(HttpError::Broken);
+    }
+    Ok(Some(one_line(&status.seal, MOST_TYPE_CHARACTERS)))
+}
+
+/// Whether the gzip stream ends with its checksum, which the leader writes last.
+async fn is_complete(snapshot: Call) -> Result<bool, HttpError> {
+    let mut stream = snapshot.stream().await?;
+    let mut archive = GzDecoder::new(Discard(SNAPSHOT_UNPACKED.most_usize()));
+    let mut left = SNAPSHOT_BYTES.most_usize();
+    while let Some(chunk) = next_chunk(&mut stream).await? {
+        let too_large = HttpError::TooLarge(SNAPSHOT_BYTES.most_usize());
+        left = left.checked_sub(chunk.len()).ok_or(too_large)?;
+        if archive.write_all(&chunk).is_err() {
+            return Ok(false);
+        }
+    }
+    Ok(archive.try_finish().is_ok())
+}
+
+/// Takes this many bytes, and keeps none.
+struct Discard(usize);
+
+impl io::Write for Discard {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0 = self
+            .0
+            .checked_sub(bytes.len())
+            .ok_or(io::ErrorKind::FileTooLarge)?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
