@@ -138,7 +138,7 @@ pub fn change(state: ChangeState) -> Change {
     let step = match state {
         ChangeState::Queued
         | ChangeState::Cancelled
-        | ChangeState::WaitingApproval
+        | ChangeState::AwaitingApproval
         | ChangeState::Denied
         | ChangeState::Expired => StepState::Pending,
         ChangeState::Running => StepState::Running,

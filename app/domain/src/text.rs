@@ -2,6 +2,7 @@
 //! follow: no other module may contain text for people. Depends on `types`, not on `rules`.
 
 mod activity;
+mod approvals;
 mod backends;
 mod changes;
 mod clusters;
@@ -23,6 +24,7 @@ mod store;
 mod zones;
 
 pub use activity::*;
+pub use approvals::*;
 pub use backends::*;
 pub use changes::*;
 pub use clusters::*;

@@ -16,7 +16,7 @@ use crate::{
 #[must_use]
 pub fn plan_effect(plan: &Plan) -> AnyView {
     let after = match plan.state {
-        PlanState::Stopped | PlanState::Cancelled => words::PLANNED,
+        PlanState::Stopped | PlanState::Cancelled | PlanState::Denied => words::PLANNED,
         _ => changes::AFTER,
     };
     // A restart, for example, changes no member.
@@ -34,7 +34,7 @@ pub fn plan_steps(shown: &ShownPlan, mut form: Option<AnyView>) -> AnyView {
     let current = shown.current().map(|(at, _)| at);
     let waits = shown.plan.state == PlanState::Waiting;
     let mut items = Vec::with_capacity(shown.plan.steps.len());
-    let is_cancelled = shown.plan.state == PlanState::Cancelled;
+    let is_cancelled = matches!(shown.plan.state, PlanState::Cancelled | PlanState::Denied);
     let is_recovery = shown.plan.recovery.is_some();
     let mut explained: Vec<&str> = Vec::new();
     for (at, step) in (shown.first_step..).zip(&shown.plan.steps) {

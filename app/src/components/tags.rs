@@ -63,7 +63,10 @@ impl Tone {
     #[must_use]
     pub const fn of_plan(state: PlanState) -> Self {
         match state {
-            PlanState::Proposed | PlanState::AwaitingApproval | PlanState::Cancelled => Self::Plain,
+            PlanState::Proposed
+            | PlanState::AwaitingApproval
+            | PlanState::Cancelled
+            | PlanState::Denied => Self::Plain,
             PlanState::Running | PlanState::Waiting | PlanState::Paused => Self::Warn,
             PlanState::Succeeded => Self::Ok,
             PlanState::Stopped => Self::Bad,
@@ -124,7 +127,7 @@ impl Tone {
         match state {
             ChangeState::Queued
             | ChangeState::Cancelled
-            | ChangeState::WaitingApproval
+            | ChangeState::AwaitingApproval
             | ChangeState::Expired => Self::Plain,
             ChangeState::Running | ChangeState::Unknown => Self::Warn,
             ChangeState::Succeeded => Self::Ok,

@@ -230,9 +230,10 @@ mod tests {
 
     #[test]
     fn waiting_change_links_its_request_only() {
-        let mut waits = change(ChangeState::WaitingApproval);
+        let mut waits = change(ChangeState::AwaitingApproval);
         (waits.intent_seq, waits.ticket) = (None, None);
         waits.approvals = Some(Approvals {
+            requested_at: waits.created_at,
             needed: 1,
             until: crate::rendered::at(3_600),
             digest: "ab12".to_owned(),

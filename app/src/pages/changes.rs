@@ -59,11 +59,11 @@ pub fn ChangesPage() -> impl IntoView {
 
 fn running(changes: &[Change]) -> impl Iterator<Item = &Change> {
     let open = changes.iter().filter(|change| !change.state.is_final());
-    open.filter(|change| change.state != ChangeState::WaitingApproval)
+    open.filter(|change| change.state != ChangeState::AwaitingApproval)
 }
 
 fn waiting(changes: &[Change]) -> impl Iterator<Item = &Change> {
-    let waits = |change: &&Change| change.state == ChangeState::WaitingApproval;
+    let waits = |change: &&Change| change.state == ChangeState::AwaitingApproval;
     changes.iter().filter(waits)
 }
 
@@ -116,7 +116,7 @@ fn row(change: &Change) -> [AnyView; 7] {
         <p class="under">{change.reason.clone()}</p>
     };
     let result = match (change.state, &change.waiting_for) {
-        (ChangeState::WaitingApproval, Some(what)) => words::approvals(what).to_owned(),
+        (ChangeState::AwaitingApproval, Some(what)) => words::approvals(what).to_owned(),
         _ => sentence(change),
     };
     let state = view! {

@@ -53,6 +53,7 @@ fn asked(question: &Question<'_>) -> AnyView {
     view! {
         {problem.map(|(title, hint)| warning(title, hint))}
         <p class="sign-in-sentence">{words::ABOUT} " " <strong>{action.summary()}</strong> "."</p>
+        {steps(action)}
         {request_details(action)}
         {none.then(|| match question.asked.later {
             Some(from) => warning(words::NOT_YET, &words::not_yet(&from.in_words())),
@@ -63,6 +64,14 @@ fn asked(question: &Question<'_>) -> AnyView {
         <p><a href=cancel_path(action)>{words::CANCEL}</a></p>
     }
     .into_any()
+}
+
+fn steps(action: &ProtectedAction) -> Option<AnyView> {
+    let steps = action.steps().iter();
+    let steps: Vec<_> = steps
+        .map(|step| view! { <li>{step.clone()}</li> })
+        .collect();
+    (!steps.is_empty()).then(|| view! { <ol class="sign-in-steps">{steps}</ol> }.into_any())
 }
 
 /// What the user entered with the request; the verification covers it as well.
@@ -86,9 +95,10 @@ fn request_details(action: &ProtectedAction) -> AnyView {
             (words::REASON, Some(&request.reason)),
             (words::TICKET, request.ticket.as_ref()),
         ],
-        ProtectedAction::Approve { .. }
-        | ProtectedAction::ApprovePlan { .. }
-        | ProtectedAction::Download { .. }
+        ProtectedAction::Approve { reason, .. }
+        | ProtectedAction::ApprovePlan { reason, .. }
+        | ProtectedAction::ResumePlan { reason, .. } => vec![(words::REASON, reason.as_ref())],
+        ProtectedAction::Download { .. }
         | ProtectedAction::Passkey { .. }
         | ProtectedAction::Link { .. } => return ().into_any(),
     };
@@ -165,7 +175,9 @@ fn cancel_path(action: &ProtectedAction) -> String {
         },
         ProtectedAction::Approve { change, .. } => change_path(&change.0),
         ProtectedAction::Plan { cluster, .. } => cluster_path(cluster.as_str()),
-        ProtectedAction::ApprovePlan { plan, .. } => plan_path(plan),
+        ProtectedAction::ApprovePlan { plan, .. } | ProtectedAction::ResumePlan { plan, .. } => {
+            plan_path(plan)
+        }
         ProtectedAction::Passkey { .. } => path("/access/passkeys"),
         ProtectedAction::Link { .. } => path("/access"),
         ProtectedAction::Erase { .. } => path("/access/erase"),

@@ -57,6 +57,7 @@ pub fn restart(state: PlanState, done: usize, steps: usize) -> Plan {
         membership: BTreeMap::new(),
         command: String::new(),
         requested_by: Some(person("admin")),
+        resumed_by: None,
         reason: "Kernel update".to_owned(),
         ticket: None,
         created_at: Some(at(0)),

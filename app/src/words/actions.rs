@@ -180,7 +180,7 @@ pub fn outcome_entry(seq: u64) -> String {
 #[must_use]
 pub fn waits(state: ChangeState, what: &str) -> String {
     match state {
-        ChangeState::WaitingApproval => format!("Waiting for {what}"),
+        ChangeState::AwaitingApproval => format!("Waiting for {what}"),
         _ => format!("Waiting: {what}"),
     }
 }
@@ -230,7 +230,7 @@ pub const fn outcome(state: ChangeState) -> &'static str {
         ChangeState::Failed => "Not done.",
         ChangeState::Unknown => "It is unknown whether this change was made.",
         ChangeState::Cancelled => "Cancelled before anything was changed.",
-        ChangeState::WaitingApproval => "Waiting for approval.",
+        ChangeState::AwaitingApproval => "Waiting for approval.",
         ChangeState::Denied => "Denied. Nothing was changed.",
         ChangeState::Expired => "Not approved in time. Nothing was changed.",
     }

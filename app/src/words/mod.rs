@@ -158,7 +158,7 @@ pub const fn change_state(state: ChangeState) -> &'static str {
         ChangeState::Failed => "Failed",
         ChangeState::Unknown => "Result unknown",
         ChangeState::Cancelled => "Cancelled",
-        ChangeState::WaitingApproval => "Waiting for approval",
+        ChangeState::AwaitingApproval => "Waiting for approval",
         ChangeState::Denied => "Denied",
         ChangeState::Expired => "Expired",
     }

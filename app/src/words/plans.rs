@@ -37,6 +37,7 @@ pub const fn state(state: PlanState) -> &'static str {
         PlanState::Succeeded => "Succeeded",
         PlanState::Stopped => "Stopped",
         PlanState::Cancelled => "Cancelled",
+        PlanState::Denied => "Denied",
     }
 }
 

@@ -157,9 +157,9 @@ impl Draft {
     }
 
     /// Whether the entry is recorded even on a full disk: sign-ins, revocations, outcomes of
-    /// running changes, and everything that frees space.
+    /// running changes, everything that frees space, and stopping what would go on once there is space.
     pub(super) fn is_essential(&self) -> bool {
-        const ACTIONS: [&str; 15] = [
+        const ACTIONS: &[&str] = &[
             "sign_in",
             "sign_out",
             "session_ended",
@@ -175,10 +175,17 @@ impl Draft {
             "passkey_removed",
             "audit_acknowledged",
             "audit_key_renewed",
+            "change_cancelled",
+            "change_wait_cancelled",
+            "plan_cancelled",
+            "plan_paused",
+            "plan_withdrawn",
+            "policy_paused",
         ];
         let by_console = self.kind != EntryKind::Intent && self.actor.means == AuthMethod::Console;
         self.kind == EntryKind::Outcome
             || self.intent_seq.is_some()
+            || matches!(self.action.as_str(), "denied" | "plan_denied")
             || (!self.is_refusal() && (by_console || ACTIONS.contains(&self.action.as_str())))
     }
 

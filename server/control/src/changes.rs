@@ -1,4 +1,4 @@
-//! Changes of clusters, from preview to outcome: `actions` previews and submits them, `approvals`
+//! Changes of clusters, from preview to outcome: `actions` previews and submits them, `pending`
 //! waits for other people, `jobs` runs them. Each of the three imports only those after it.
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
@@ -9,15 +9,15 @@ use quorate_drivers::{Exchange, SnapshotReceipt, SnapshotTarget};
 use tokio_util::task::TaskTracker;
 
 use crate::{
-    Access, ApprovalPolicy, Core, Current, Monitor, Result, StepUp, auth::Scope,
+    Access, Core, Monitor, Result, StepUp, approvals::ApprovalService, auth::Scope,
     monitor::ClusterMonitor,
 };
 
 pub(crate) mod actions;
-pub(crate) mod approvals;
 pub(crate) mod cache;
 pub(crate) mod jobs;
 mod list;
+pub(crate) mod pending;
 pub(crate) mod store;
 
 use cache::ChangeCache;
@@ -62,8 +62,7 @@ pub struct Changes {
     pub(crate) snapshots: Arc<dyn SnapshotKeeper>,
     pub(crate) change_table: ChangeTable,
     pub(crate) cache: Arc<ChangeCache>,
-    /// Which changes need approval.
-    pub(crate) policy: Arc<Current<ApprovalPolicy>>,
+    pub(crate) approvals: ApprovalService,
     /// Running changes; stopping waits for their outcomes to be recorded.
     pub(crate) jobs: TaskTracker,
     /// Running changes whose wait a user has cancelled.

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::{DeletionPermit, Draft};
 
-use crate::{Control, Core};
+use crate::{Control, Core, approvals::idempotency};
 
 const EVERY: Duration = Duration::from_secs(10 * 60);
 /// How often the whole audit log is read and compared with its hashes.
@@ -38,7 +38,7 @@ async fn delete_expired(control: &Control, permit: &DeletionPermit) {
         tracing::warn!(%error, "cannot remove old one-time links");
     }
     let before = permit.now().minus_ms(KEYS_KEPT_MS);
-    if let Err(error) = control.changes.change_table.delete_old_keys(before).await {
+    if let Err(error) = idempotency::delete_old(&control.database, before).await {
         tracing::warn!(%error, "cannot remove old Idempotency-Keys");
     }
     if let Err(error) = control.monitor.delete_old_activity(permit).await {

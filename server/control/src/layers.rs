@@ -9,18 +9,26 @@ const FOLDERS: &[(&str, &[&str])] = &[
     ("base", &[]),
     ("auth", &["base"]),
     ("monitor", &["base", "auth"]),
+    ("approvals", &["base", "auth", "monitor"]),
     ("audit", &["base", "auth", "monitor"]),
     ("backups", &["base", "auth", "monitor"]),
-    ("notify", &["base", "auth", "monitor"]),
-    ("changes", &["base", "auth", "monitor"]),
+    ("notify", &["base", "auth", "monitor", "approvals"]),
+    ("changes", &["base", "auth", "monitor", "approvals"]),
     (
         "plans",
-        &["base", "auth", "monitor", "changes", "snapshots"],
+        &[
+            "base",
+            "auth",
+            "monitor",
+            "approvals",
+            "changes",
+            "snapshots",
+        ],
     ),
     ("snapshots", &["base", "auth", "monitor", "changes"]),
 ];
 /// Each of these imports none of those before it.
-const CHANGES: &[&str] = &["changes::actions", "changes::approvals", "changes::jobs"];
+const CHANGES: &[&str] = &["changes::actions", "changes::pending", "changes::jobs"];
 
 /// The paths of the path or `use` tree at the start of `text`, and the text after it.
 fn paths(text: &str) -> (Vec<String>, &str) {

@@ -1,8 +1,9 @@
 //! The use cases: watch, preview, submit, record. Independent of HTTP and Leptos.
 //!
 //! [`Services`] has one service per subject, and each holds only the services that it needs. The
-//! folders import in one direction, which `layers.rs` tests: `plans → snapshots → changes → monitor → auth →
-//! base`. `audit`, `backups` and `notify` use `monitor`. Only the files next to this one use all of them.
+//! folders import in one direction, which `layers.rs` tests: `plans → snapshots → changes → approvals →
+//! monitor → auth → base`. `audit` and `backups` use `monitor`, and `notify` also `approvals`.
+//! Only the files next to this one use all of them.
 //!
 //! Authorization and audit happen here: the browser, the REST API and the command line call the
 //! same functions, whose first parameter is always the caller.
@@ -11,6 +12,7 @@ use std::sync::Arc;
 
 use quorate_domain::timestamp::Timestamp;
 
+mod approvals;
 mod audit;
 mod auth;
 mod backups;
@@ -34,6 +36,7 @@ mod snapshots;
 mod test_hooks;
 mod unreadable;
 
+pub use approvals::{ApprovalPolicy, Decision};
 pub use audit::{
     AuditLog,
     administration::{AuditAdministration, Doubt},
@@ -66,10 +69,7 @@ pub use base::{
     database::is_running,
     error::{ControlError, Result},
 };
-pub use changes::{
-    Changes,
-    approvals::{ApprovalPolicy, Decision},
-};
+pub use changes::Changes;
 pub use database_move::{move_to_postgres, preview_move};
 pub use instances::{
     ServerLock, Standby, check_database_choice, check_signing_key, select_database,

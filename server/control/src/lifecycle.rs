@@ -8,8 +8,9 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     Access, Accounts, AuditAdministration, AuditLog, AuditSink, Backups, Changes, Control,
-    ControlError, Core, Current, Database, Monitor, Notifications, Plans, Policies, Result,
-    Schedules, ServerLock, Services, Sessions, Settings, SignIn, Snapshots, StepUp,
+    ControlError, Core, Database, Monitor, Notifications, Plans, Policies, Result, Schedules,
+    ServerLock, Services, Sessions, Settings, SignIn, Snapshots, StepUp,
+    approvals::ApprovalService,
     auth::{
         passwords::Passwords,
         store::{
@@ -22,7 +23,7 @@ use crate::{
         data_files::DataFiles,
         refusals,
     },
-    changes::{approvals, cache::ChangeCache, jobs, store::ChangeTable},
+    changes::{cache::ChangeCache, jobs, store::ChangeTable},
     housekeeping,
     monitor::{
         clusters,
@@ -97,7 +98,7 @@ impl Control {
         control.policies.load().await?;
         control.start_loops(events);
         for waiting in awaiting_approval {
-            approvals::restore(&control.changes, waiting).await?;
+            control.changes.load_pending(waiting).await?;
         }
         let (now, generation) = (control.now(), core.next_generation().await);
         let this = (control.version.as_str(), configuration.as_deref());
@@ -207,7 +208,7 @@ impl Control {
             snapshots: Arc::new(snapshots.clone()),
             change_table,
             cache: Arc::new(ChangeCache::load(newest)),
-            policy: Arc::new(Current::new(settings.approvals)),
+            approvals: ApprovalService::new(&monitor, &step_up, settings.approvals),
             jobs: TaskTracker::new(),
             cancelled_waits: Arc::default(),
             #[cfg(feature = "test-hooks")]
@@ -236,7 +237,11 @@ impl Control {
                 running: Arc::default(),
             },
             backups: Backups::new(&monitor, &database),
-            notifications: Notifications::new(&monitor, NotificationTable(database.clone())),
+            notifications: Notifications::new(
+                &monitor,
+                &changes.approvals,
+                NotificationTable(database.clone()),
+            ),
             access,
             accounts,
             changes,
@@ -276,7 +281,7 @@ impl Control {
     /// Starts the loops that begin changes and delete snapshots.
     fn start_acting(&self) {
         let loops = &self.core.loops;
-        loops.spawn(approvals::run(self.changes.clone()));
+        loops.spawn(self.changes.clone().advance_pending());
         self.maintenance.continue_loaded();
         self.plans.continue_loaded();
         self.policies.start();

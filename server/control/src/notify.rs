@@ -18,7 +18,7 @@ use quorate_domain::{
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::Instant};
 
-use crate::{Core, Monitor, Result};
+use crate::{Core, Monitor, Result, approvals::ApprovalService};
 
 mod activity;
 mod receiver_state;
@@ -99,6 +99,7 @@ type ReceiverSlot = watch::Sender<Arc<dyn NotificationReceiver>>;
 pub struct Notifications {
     core: Arc<Core>,
     monitor: Monitor,
+    approvals: ApprovalService,
     table: NotificationTable,
     /// By name. Removing one ends its loop.
     receivers: Arc<Mutex<BTreeMap<String, ReceiverSlot>>>,
@@ -111,17 +112,23 @@ pub struct Notifications {
 #[derive(Default)]
 struct CurrentFindings {
     of_clusters: Vec<Arc<ClusterSummary>>,
-    /// The clusters with an open recovery.
+    requests_for_approval: Vec<(ClusterName, Finding)>,
+    /// The clusters whose recovery has started.
     recovering: Vec<ClusterName>,
     of_quorate: Vec<Finding>,
     is_complete: bool,
 }
 
 impl Notifications {
-    pub(crate) fn new(monitor: &Monitor, table: NotificationTable) -> Self {
+    pub(crate) fn new(
+        monitor: &Monitor,
+        approvals: &ApprovalService,
+        table: NotificationTable,
+    ) -> Self {
         Self {
             core: Arc::clone(&monitor.core),
             monitor: monitor.clone(),
+            approvals: approvals.clone(),
             table,
             receivers: Arc::default(),
             findings: watch::Sender::default(),
@@ -184,8 +191,10 @@ impl Notifications {
             let now = self.core.now();
             let clusters = self.monitor.clusters.values();
             let recovering = self.monitor.clusters.values();
-            let recovering = recovering.filter(|it| it.is_being_recovered());
+            let recovering = recovering
+                .filter(|cluster| cluster.recoveries().iter().any(|plan| plan.has_started));
             let current = CurrentFindings {
+                requests_for_approval: self.approvals.notifications(),
                 recovering: recovering.map(|it| it.name().clone()).collect(),
                 of_clusters: clusters.map(|cluster| cluster.row(now)).collect(),
                 of_quorate: self.monitor.own_findings(false),
@@ -282,7 +291,13 @@ impl Delivery {
             let findings =
                 relevant::findings(&cluster.findings, cluster.verdict, is_recovering, &known);
             let findings = findings.into_iter();
-            findings.map(|finding| (Some(cluster.name.clone()), finding))
+            let requests = current
+                .requests_for_approval
+                .iter()
+                .filter(|(name, _)| *name == cluster.name);
+            findings
+                .map(|finding| (Some(cluster.name.clone()), finding))
+                .chain(requests.map(|(name, finding)| (Some(name.clone()), finding.clone())))
         });
         let of_quorate = current.of_quorate.iter().cloned();
         let of_quorate = of_quorate.filter(|finding| finding.text != own_failure);

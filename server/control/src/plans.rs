@@ -16,17 +16,19 @@ use quorate_domain::{
     policy::Restraint,
 };
 use serde_json::json;
+use store::WorkTable;
 
 use crate::{
     Changes, ControlError, Core, Current, Database, DefragmentSchedule, Maintenances, Monitor,
     Operator, Page, Result, Snapshots,
+    approvals::{ApprovalService, Requester, Subject},
 };
 
 mod activity;
-mod approvals;
 mod commands;
 pub(crate) mod defragmentation;
 pub(crate) mod maintenance;
+mod pending;
 pub(crate) mod policies;
 mod preview;
 pub(crate) mod recovery;
@@ -35,13 +37,12 @@ mod start;
 pub(crate) mod store;
 mod submit;
 
-use store::{Requester, WorkTable};
-
 /// Plans: preview, submit, approve, run, pause.
 #[derive(Clone)]
 pub struct Plans {
     core: Arc<Core>,
     monitor: Monitor,
+    approvals: ApprovalService,
     changes: Changes,
     snapshots: Snapshots,
     pub(crate) maintenance: Maintenances,
@@ -50,7 +51,7 @@ pub struct Plans {
     open: Arc<Mutex<BTreeMap<String, Arc<PlanRun>>>>,
     /// Of each cluster with a policy.
     restraints: Arc<Mutex<BTreeMap<ClusterName, Restraint>>>,
-    /// Held from the check that no plan is open until the new one is.
+    /// Held from the check that no other plan has started until the new one has.
     submitting: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -72,6 +73,7 @@ impl Plans {
         Self {
             core: Arc::clone(&changes.core),
             monitor: changes.monitor.clone(),
+            approvals: changes.approvals.clone(),
             changes: changes.clone(),
             snapshots: snapshots.clone(),
             maintenance: Maintenances::new(changes, WorkTable::of_maintenance(database.clone())),
@@ -131,7 +133,8 @@ impl Plans {
 
     /// Reads the open plans. Their clusters show them from now on.
     pub(crate) async fn load(&self) -> Result<()> {
-        for (plan, requester) in self.table.open::<Plan>().await? {
+        for (mut plan, requester) in self.table.open::<Plan>().await? {
+            self.apply_recorded_end(&mut plan, &requester).await?;
             self.add(plan, requester);
         }
         Ok(())
@@ -167,7 +170,12 @@ impl Plans {
         let (table, is_open) = (&self.table, !plan.state.is_final());
         let row = (plan.id.as_str(), &plan.cluster, is_open);
         table
-            .record_and_save(&self.core, draft, row, (&plan, requester))
+            .record_and_save(
+                &self.core,
+                draft,
+                row,
+                (&store::document_of(&plan), requester),
+            )
             .await?;
         self.show(run, plan);
         Ok(())
@@ -177,21 +185,31 @@ impl Plans {
         // Before the plan disappears, so that no policy acts in between.
         self.restrain_policy(&plan);
         activity::record_plan(&self.monitor, Some(run.plan().state), &plan);
-        // The cluster may show the plan of a person while a proposal ends.
-        let was_shown = plan::summary(&run.plan()).is_some()
-            || !plan.state.is_final() && plan.state != PlanState::Proposed;
-        if let Some(program) = self
-            .monitor
-            .clusters
-            .get(&plan.cluster)
-            .filter(|_| was_shown)
-        {
-            program.set_plan(plan.group.as_deref(), plan::summary(&plan));
+        self.approvals.track(Subject::Plan(&plan));
+        let (cluster, group, has_ended) = (
+            plan.cluster.clone(),
+            plan.group.clone(),
+            plan.state.is_final(),
+        );
+        let program = self.monitor.clusters.get(&cluster);
+        // Under this lock, so that two plans of a cluster cannot publish an old state of each other.
+        let mut open = self.open.lock();
+        if has_ended {
+            open.remove(&plan.id);
         }
-        let ended = plan.state.is_final().then(|| plan.id.clone());
         *run.plan.lock() = plan;
-        if let Some(id) = ended {
-            self.open.lock().remove(&id);
+        if let Some(program) = program {
+            let summaries = open.values().filter_map(|run| {
+                let plan = run.plan.lock();
+                if plan.cluster != cluster || plan.group != group {
+                    return None;
+                }
+                plan::summary(&plan)
+            });
+            program.set_plans(group.as_deref(), summaries);
+        }
+        drop(open);
+        if has_ended {
             self.remove_staged();
         }
         self.core.tick();

@@ -81,7 +81,7 @@ impl Control {
         self.core.log.append(entry).await?;
 
         // The rules first: no new cluster may be changed without its approvals, or saved without its keys.
-        self.changes.policy.set(reload.approvals);
+        self.changes.approvals.policy.set(reload.approvals);
         self.snapshots.set_limits(reload.snapshots);
         self.snapshots.set_plan(reload.storage, reload.schedules);
         self.plans.defragmentation.set(reload.defragmentation);

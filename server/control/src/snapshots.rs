@@ -234,7 +234,7 @@ impl Snapshots {
         // The snapshots that a recovery saves must not displace the one that it restores.
         let permit = || async {
             let permit = self.core.log.deletion_permit().await;
-            permit.filter(|_| !monitor.is_being_recovered() && self.still_apply(&rules, monitor))
+            permit.filter(|_| monitor.recoveries().is_empty() && self.still_apply(&rules, monitor))
         };
         for settings in rules.plan.storages_for(rules.scope.get()) {
             if !self.still_apply(&rules, monitor) {

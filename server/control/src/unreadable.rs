@@ -20,11 +20,12 @@ use sqlx::AssertSqlSafe;
 
 use crate::{
     ControlError, Database, Result, Snapshot,
+    approvals::Requester,
     base::data_files::UNREADABLE_FILE,
-    changes::{approvals::ApprovalRequest, jobs::StepResponse},
+    changes::{jobs::StepResponse, pending::ApprovalRequest},
     monitor::watch::{PollSummary, SavedAddresses},
     notify::ReceiverState,
-    plans::{policies::SavedPolicy, store::Requester},
+    plans::{policies::SavedPolicy, store::is_intact_plan},
     snapshots::ScheduleState,
 };
 
@@ -56,7 +57,10 @@ const COLUMNS: &[Column] = &[
     column::<SavedAddresses>("clusters", "addresses", UNKNOWN),
     column::<Maintenance>("maintenance", "document", DELETE_ROW),
     column::<Requester>("maintenance", "requester", DELETE_ROW),
-    column::<Plan>("plans", "document", DELETE_ROW),
+    Column {
+        is_readable: is_intact_plan,
+        ..column::<Plan>("plans", "document", DELETE_ROW)
+    },
     column::<Requester>("plans", "requester", DELETE_ROW),
     column::<ReceiverState>("notification_receivers", "state", DELETE_ROW),
     column::<Snapshot>("snapshots", "document", DELETE_ROW),

@@ -191,9 +191,9 @@ pub static REQUEST_BODY: Limit = Limit::new(
 pub static WAITING_APPROVALS: Limit = Limit::new(
     "waiting-approvals",
     50,
-    "changes of a cluster that wait for approval",
+    "changes and plans of a cluster that wait for approval",
     per(Holder::Person, 10),
-    "The change is rejected until another one is approved, denied or cancelled.",
+    "The request is rejected until another one is approved, denied or cancelled.",
 );
 
 /// Requests for maintenance that wait or are granted; each is checked twice a second.
@@ -311,7 +311,7 @@ pub static DISK_RESERVE: Limit = Limit::new(
     16 * 1024 * 1024,
     "bytes",
     None,
-    "Only sign-ins, emergency access and deletions can use this reserve. Changes are rejected until there is free space.",
+    "Only sign-ins, emergency access, deletions, and stopping plans or policies can use this reserve. Changes are rejected until there is free space.",
 );
 
 /// Every limit, in the order of the docs.

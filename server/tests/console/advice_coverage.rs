@@ -62,7 +62,7 @@ fn findings() -> Vec<String> {
         StoreNearlyFull, ClockSkew, ClockUnconfirmed, DataDiffers, VersionsDiffer, LeadershipUnstable,
         RemovalScheduled, RemovedAutomatically, LocalRaftAddress, CredentialEnded, LoginFailed,
         MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, RegisteredTwice, SourceFailed,
-        MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused,
+        MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused, ApprovalNeeded,
         PolicyActs, PolicyWaits, PolicyConflict,
         CannotRestart, ProductsDiffer, RaftAddressUnreachable, LinkDown,
         SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, AuditRefuses,

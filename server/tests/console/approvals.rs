@@ -48,7 +48,7 @@ async fn request_promotion(console: &Running, token: &str) -> String {
     });
     let (status, accepted) = post(console, token, "/clusters/sim/changes", &body).await;
     assert_eq!(status, 202, "{accepted}");
-    assert_eq!(accepted["state"], "waiting_approval");
+    assert_eq!(accepted["state"], "awaiting_approval");
     accepted["id"].as_str().unwrap().to_owned()
 }
 
@@ -69,7 +69,7 @@ async fn pending_change_runs_after_approval_by_another_token() {
     let id = request_promotion(&console, &operator).await;
     let listed = get(&console, &operator, "/changes").await;
     assert_eq!(listed["items"][0]["id"], json!(id));
-    assert_eq!(listed["items"][0]["state"], "waiting_approval");
+    assert_eq!(listed["items"][0]["state"], "awaiting_approval");
     let digest = listed["items"][0]["approvals"]["digest"].clone();
     let path = |word: &str| format!("/changes/{id}/{word}");
 

@@ -118,7 +118,7 @@ async fn plan_starts_only_after_approval() {
     });
     let (console, ctl) = with_admin(console.await).await;
     let approver = Ctl::new(&console, AccessRole::Approver).await;
-    for (verb, state) in [("deny", "cancelled"), ("approve", "waiting")] {
+    for (verb, state) in [("deny", "denied"), ("approve", "waiting")] {
         ctl.expect(8, &format!("{REPLACE} --reason x --yes")).await;
         let id = until_state(&ctl, "awaiting_approval").await;
         let decide = format!("plan {verb} {id} --reason x");

@@ -46,6 +46,7 @@ fn staged(world: &World, work: &Work) -> (ClusterView, Option<Action>) {
         changes_voters: true,
         is_recovery,
         moves_leadership: false,
+        has_started: true,
     });
     if work.has_change {
         cluster = cluster.running();

@@ -230,7 +230,7 @@ fn issue_ended(
 
 fn change(state: ChangeState, title: &str, outcome: Option<&str>, cause: &EventCause) -> Words {
     let (tone, what) = match state {
-        ChangeState::WaitingApproval => (Tone::Neutral, "waits for approval"),
+        ChangeState::AwaitingApproval => (Tone::Neutral, "waits for approval"),
         ChangeState::Queued => (Tone::Neutral, "is about to start"),
         ChangeState::Running => (Tone::Neutral, "started"),
         ChangeState::Succeeded => (Tone::Ok, "succeeded"),
@@ -280,6 +280,7 @@ fn plan_state(state: PlanState, was_paused: bool, lasted_ms: u64) -> (Tone, Stri
         PlanState::Running | PlanState::Waiting => (Tone::Planned, "started"),
         PlanState::Paused => (Tone::Warning, "was paused"),
         PlanState::Stopped => (Tone::Critical, "stopped"),
+        PlanState::Denied => (Tone::Neutral, "was denied"),
         PlanState::Cancelled => (Tone::Neutral, "was cancelled"),
         PlanState::Succeeded => {
             return (

@@ -195,6 +195,13 @@ pub fn cancels_plan(title: &str) -> String {
     format!("The recovery cancels the plan \"{title}\".")
 }
 
+#[must_use]
+pub fn ends_maintenance(title: &str, id: &str) -> String {
+    format!(
+        "The recovery ends the maintenance of {title} ({id}). Its members no longer count as stopped."
+    )
+}
+
 pub(crate) fn better_source(chosen: &RecoverySource, better: &RecoverySource) -> String {
     let more = chosen
         .loses_entries

@@ -1,4 +1,4 @@
-//! Approvals of a change by other people.
+//! Approvals of a change or a plan by other people.
 
 use serde::{Deserialize, Serialize};
 
@@ -33,10 +33,11 @@ pub struct Needed {
     pub expires_after_ms: u64,
 }
 
-/// The approval status of a change.
+/// The approval status of a change or a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Approvals {
     pub needed: u32,
+    pub requested_at: Timestamp,
     /// While waiting: when the request expires. Once approved: the deadline for the start.
     pub until: Timestamp,
     /// SHA-256 of what is approved, in hex: the request and the state it was decided on.
@@ -47,6 +48,31 @@ pub struct Approvals {
     /// The denial, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub denied: Option<Approval>,
+}
+
+impl Approvals {
+    #[must_use]
+    pub fn requested(requirement: ApprovalRequirement, digest: String, now: Timestamp) -> Self {
+        Self {
+            needed: requirement.approvals,
+            requested_at: now,
+            until: now.plus_ms(requirement.expires_after_ms),
+            digest,
+            seq: None,
+            given: Vec::new(),
+            denied: None,
+        }
+    }
+
+    #[must_use]
+    pub fn count(&self) -> u32 {
+        u32::try_from(self.given.len()).unwrap_or(u32::MAX)
+    }
+
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.count() >= self.needed
+    }
 }
 
 /// One person's approval or denial of a change.

@@ -104,6 +104,8 @@ pub enum FindingCode {
     InMaintenance,
     MaintenanceOverdue,
     PlanPaused,
+    /// Only in notifications.
+    ApprovalNeeded,
     PolicyActs,
     PolicyWaits,
     PolicyConflict,
@@ -194,6 +196,7 @@ impl FindingCode {
             Self::InMaintenance => "in-maintenance",
             Self::MaintenanceOverdue => "maintenance-overdue",
             Self::PlanPaused => "plan-paused",
+            Self::ApprovalNeeded => "approval-needed",
             Self::PolicyActs => "policy-acts",
             Self::PolicyWaits => "policy-waits",
             Self::PolicyConflict => "policy-conflict",
@@ -249,6 +252,7 @@ impl FindingCode {
                 | Self::EvenVoters
                 | Self::InMaintenance
                 | Self::PlanPaused
+                | Self::ApprovalNeeded
                 | Self::PolicyActs
                 | Self::PolicyWaits
                 | Self::PolicyConflict

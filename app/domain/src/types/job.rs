@@ -21,7 +21,7 @@ impl std::fmt::Display for ChangeId {
 #[serde(rename_all = "snake_case")]
 pub enum ChangeState {
     /// Other people must approve it first. Meanwhile it does not occupy the cluster's slot.
-    WaitingApproval,
+    AwaitingApproval,
     Queued,
     Running,
     Succeeded,

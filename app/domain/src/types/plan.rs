@@ -80,12 +80,17 @@ pub enum PlanState {
     /// It met something unexpected. `outcome` and `next_steps` explain it.
     Stopped,
     Cancelled,
+    /// An approver denied it.
+    Denied,
 }
 
 impl PlanState {
     #[must_use]
     pub const fn is_final(self) -> bool {
-        matches!(self, Self::Succeeded | Self::Stopped | Self::Cancelled)
+        matches!(
+            self,
+            Self::Succeeded | Self::Stopped | Self::Cancelled | Self::Denied
+        )
     }
 
     /// It holds the cluster's slot, also between its steps.
@@ -130,6 +135,8 @@ pub struct Plan {
     pub command: String,
     /// `None` in a preview, like `created_at`.
     pub requested_by: Option<Actor>,
+    /// Who has resumed it last.
+    pub resumed_by: Option<Actor>,
     pub reason: String,
     pub ticket: Option<String>,
     pub created_at: Option<Timestamp>,
@@ -271,6 +278,8 @@ pub struct OpenPlan {
     /// Its purpose is another leader, whichever member leads now.
     #[serde(skip)]
     pub moves_leadership: bool,
+    /// See [`Plan::has_started`]. Until then, it holds nothing back.
+    pub has_started: bool,
 }
 
 /// The plan or the maintenance that a change belongs to. It has the approvals and the step-up.
@@ -296,6 +305,24 @@ impl Goal {
 }
 
 impl Plan {
+    /// On whose behalf its steps run.
+    #[must_use]
+    pub fn actor(&self) -> Option<&Actor> {
+        self.resumed_by.as_ref().or(self.requested_by.as_ref())
+    }
+
+    /// Whether this open plan is more than a proposal or a request. It may await approval again later.
+    #[must_use]
+    pub fn has_started(&self) -> bool {
+        !matches!(
+            self.state,
+            PlanState::Proposed | PlanState::AwaitingApproval
+        ) || self
+            .steps
+            .iter()
+            .any(|step| step.state != PlanStepState::Pending)
+    }
+
     /// The first step that is not done, with its position from 0.
     #[must_use]
     pub fn current(&self) -> Option<(usize, &PlanStep)> {

@@ -142,6 +142,7 @@ impl FindingCode {
             | Self::CertificateExpires
             | Self::SourceFailed
             | Self::PlanPaused
+            | Self::ApprovalNeeded
             | Self::PolicyActs
             | Self::PolicyWaits
             | Self::PolicyConflict

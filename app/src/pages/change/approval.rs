@@ -23,7 +23,7 @@ pub fn panel(change: &Change, problem: Option<&str>) -> AnyView {
     let Some(approvals) = &change.approvals else {
         return ().into_any();
     };
-    let facts = facts(approvals, change.state == ChangeState::WaitingApproval);
+    let facts = facts(approvals, change.state == ChangeState::AwaitingApproval);
     let problem = problem.map(rejection);
     let forms = use_session().map(|session| forms(change, approvals, &session));
     view! {
@@ -101,7 +101,7 @@ fn approval_line(given: &Approval) -> AnyView {
 }
 
 fn forms(change: &Change, approvals: &Approvals, session: &UserSession) -> AnyView {
-    let waits = change.state == ChangeState::WaitingApproval;
+    let waits = change.state == ChangeState::AwaitingApproval;
     if !waits && change.state != ChangeState::Queued {
         return ().into_any();
     }
@@ -217,10 +217,11 @@ mod tests {
     use crate::rendered::{at, change, html, person};
 
     fn waiting() -> Change {
-        let mut waiting = change(ChangeState::WaitingApproval);
+        let mut waiting = change(ChangeState::AwaitingApproval);
         let mut dana = person("dana");
         dana.subject = "a-2".to_owned();
         waiting.approvals = Some(Approvals {
+            requested_at: waiting.created_at,
             needed: 2,
             until: at(3_600),
             digest: "ab12".to_owned(),

@@ -247,6 +247,7 @@ fn replacement() -> OpenPlan {
         changes_voters: true,
         is_recovery: false,
         moves_leadership: false,
+        has_started: true,
     }
 }
 

@@ -23,7 +23,7 @@ pub fn controls(shown: &ShownPlan) -> Option<AnyView> {
         PlanState::Paused => Some(button("resume", words::RESUME)),
         PlanState::AwaitingApproval => None,
         PlanState::Proposed => Some(start_button()),
-        PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled => {
+        PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled | PlanState::Denied => {
             let href = cluster_path(shown.plan.cluster.as_str());
             return Some(view! { <a class="button" href=href>{fleet::OPEN}</a> }.into_any());
         }
@@ -81,7 +81,7 @@ pub fn approval(shown: &ShownPlan) -> Option<AnyView> {
     let approvals = plan.approvals.as_ref()?;
     let is_waiting = plan.state == PlanState::AwaitingApproval;
     let decide = use_session().filter(|_| is_waiting).map(|session| {
-        let by = plan.requested_by.as_ref();
+        let by = plan.actor();
         let is_own = by.is_some_and(|by| by.subject == session.subject);
         let fields = decision(approvals, &plan.cluster, is_own, &session);
         fields.map_or_else(|why| why, |it| form(shown, "stacked-form panel-body", it))

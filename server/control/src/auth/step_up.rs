@@ -35,6 +35,7 @@ pub use evidence::FreshSignIn;
 pub(crate) use evidence::{Evidence, add_evidence};
 pub use passkeys::{Passkey, PasskeyChallenge, PasskeyCreationOptions};
 pub use protected_action::ProtectedAction;
+pub(crate) use protected_action::steps_of;
 pub use rules::{LINK_WAIT_LONGEST, Method, StepUpRules};
 pub use webauthn::{Assertion, Attestation, RelyingParty};
 
@@ -270,7 +271,9 @@ fn verb_of(protected_action: &ProtectedAction) -> &'static str {
     match protected_action {
         ProtectedAction::Change { action, .. } => action.verb().as_str(),
         ProtectedAction::Approve { .. } => "approve",
-        ProtectedAction::Plan { .. } | ProtectedAction::ApprovePlan { .. } => "plan",
+        ProtectedAction::Plan { .. }
+        | ProtectedAction::ApprovePlan { .. }
+        | ProtectedAction::ResumePlan { .. } => "plan",
         ProtectedAction::Passkey { .. } => "passkey_added",
         ProtectedAction::Link { .. } => "link_created",
         ProtectedAction::Erase { .. } => "audit_person_erased",
@@ -288,9 +291,9 @@ fn about(draft: &mut Draft, protected_action: &ProtectedAction) {
             request,
         } => request.add_to(draft, cluster, action),
         ProtectedAction::Approve { change, .. } => draft.change = Some(change.clone()),
-        ProtectedAction::Download { cluster, .. } | ProtectedAction::Plan { cluster, .. } => {
-            draft.cluster = Some(cluster.clone())
-        }
+        ProtectedAction::Download { cluster, .. }
+        | ProtectedAction::Plan { cluster, .. }
+        | ProtectedAction::ResumePlan { cluster, .. } => draft.cluster = Some(cluster.clone()),
         ProtectedAction::Passkey { .. }
         | ProtectedAction::Link { .. }
         | ProtectedAction::ApprovePlan { .. } => {}

@@ -53,9 +53,9 @@ pub enum ControlError {
     AddressNotAllowed { address: String, hint: String },
     #[error("this change is not waiting for approval: it is {}", crate::wording::change_state(*state))]
     NotWaiting { state: ChangeState },
-    #[error("you requested this change, so another user must approve it")]
+    #[error("you made this request, so another user must approve it")]
     OwnRequest,
-    #[error("you have already approved this change")]
+    #[error("you have already approved this request")]
     AlreadyApproved,
     /// The caller is the same person as somebody who must be a different one.
     #[error("{what}")]
@@ -261,7 +261,7 @@ impl ControlError {
             Self::KeyReused => (
                 422,
                 "idempotency-key-reused",
-                "Use a new Idempotency-Key for every change.".to_owned(),
+                "Use a new Idempotency-Key for every change and plan.".to_owned(),
             ),
             Self::AuditUnavailable { source } => (
                 503,

@@ -79,10 +79,12 @@ const TABLES: &str = "
          actor TEXT NOT NULL,
          key TEXT NOT NULL,
          digest TEXT NOT NULL,
-         change TEXT NOT NULL REFERENCES changes (id) ON DELETE CASCADE,
+         id TEXT NOT NULL,
+         change TEXT REFERENCES changes (id) ON DELETE CASCADE,
          PRIMARY KEY (actor, key)
      ) STRICT;
      CREATE INDEX idempotency_by_change ON idempotency (change);
+     CREATE INDEX idempotency_by_id ON idempotency (id);
 
      CREATE TABLE events (
          id INTEGER PRIMARY KEY,

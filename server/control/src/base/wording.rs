@@ -49,7 +49,7 @@ pub(crate) fn grants(grants: &[Grant]) -> String {
 /// The state of a change, as the end of a sentence.
 pub(crate) const fn change_state(state: ChangeState) -> &'static str {
     match state {
-        ChangeState::WaitingApproval => "waiting",
+        ChangeState::AwaitingApproval => "waiting",
         ChangeState::Queued => "approved and about to start",
         ChangeState::Running => "running",
         ChangeState::Succeeded => "done",

@@ -17,6 +17,7 @@ use quorate_domain::{
 use super::jobs::snapshot_running;
 use crate::{
     ChangeParameters, Changes, ControlError, Operator, Result,
+    approvals::idempotency,
     auth::step_up::{ProofId, ProtectedAction},
     monitor::member_names,
 };
@@ -28,9 +29,6 @@ pub(crate) mod request;
 
 use change_request::ChangeRequest;
 use request::{trimmed, validate_action};
-
-/// The owner of the idempotency keys of plans. That of a caller has a colon.
-const STEP_KEYS: &str = "plans";
 
 /// The plan or the maintenance that requests a change. The change needs no approval and no step-up of
 /// its own, and may use the slot that its plan holds.
@@ -55,7 +53,9 @@ impl Changes {
 
     /// The change that a plan has requested with this idempotency key.
     pub(crate) async fn by_step_key(&self, key: &str) -> Result<Option<ChangeId>> {
-        self.change_table.change_of_key(STEP_KEYS, key).await
+        Ok(idempotency::change_of_step(&self.change_table.0, key)
+            .await?
+            .map(ChangeId))
     }
 
     /// Shows the state before and after, with checks and steps, based on a fresh poll. Changes
@@ -104,8 +104,13 @@ impl Changes {
         if self.step_up.is_needed(operator, &protected_action) {
             preview.notes.push(proof_note(operator).to_owned());
         }
-        self.add_approval_requirement(operator, &monitor, &mut preview)
-            .await?;
+        if let Some(needed) = self
+            .approvals
+            .preview(operator, monitor.name(), &[action.verb()])
+            .await?
+        {
+            approval::add_to_preview(&mut preview, needed);
+        }
         Ok(preview)
     }
 

@@ -6,8 +6,8 @@ use quorate_domain::{
     job::{Change, ChangeId},
 };
 
-use super::{approvals, store::ENDED};
-use crate::{Changes, ControlError, Json, Operator, Page, Result, base::list};
+use super::store::ENDED;
+use crate::{Changes, ControlError, Json, Operator, Page, Result, approvals::Subject, base::list};
 
 impl Changes {
     /// # Errors
@@ -43,7 +43,7 @@ impl Changes {
             None => self.cache.open(is_visible),
             Some(_) => Vec::new(),
         };
-        items.sort_by_key(approvals::is_waiting_for_approval);
+        items.sort_by_key(|change| Subject::Change(change).is_pending());
         let open = u32::try_from(items.len()).unwrap_or(u32::MAX);
         let room = limit.clamp(1, MAX_PAGE_SIZE).saturating_sub(open);
         let cached = match after {
@@ -84,7 +84,7 @@ impl Changes {
     pub fn running(&self, operator: &Operator) -> u32 {
         let open = self.cache.open(|name| self.monitor.sees(operator, name));
         let mine = open.iter().filter(|change| {
-            !approvals::is_waiting_for_approval(change) || self.can_approve(operator, change)
+            !Subject::Change(change).is_pending() || self.can_approve(operator, change)
         });
         u32::try_from(mine.count()).unwrap_or(u32::MAX)
     }

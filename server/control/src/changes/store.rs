@@ -1,15 +1,18 @@
 //! Rows of changes, the slots of each cluster, and Idempotency-Keys.
 
-use quorate_database::{Executor, Query, query, query_as, signed};
+use quorate_database::{Query, query, query_as, signed};
 use quorate_domain::{
     cluster::ClusterName,
     job::{Change, ChangeId, ChangeState},
-    timestamp::Timestamp,
 };
 use sha2::{Digest as _, Sha256};
 
-use super::{approvals::ApprovalRequest, jobs::StepResponse};
-use crate::{ControlError, Database, Json, Result, base::list::List};
+use super::{jobs::StepResponse, pending::ApprovalRequest};
+use crate::{
+    ControlError, Database, Json, Result,
+    approvals::{Subject, idempotency::IdempotencyKey},
+    base::list::List,
+};
 
 pub(crate) const ENDED: List = List {
     table: "changes",
@@ -18,21 +21,10 @@ pub(crate) const ENDED: List = List {
     doing: "listing changes",
 };
 
-/// The digest of the request distinguishes a repeat from another request with the same key.
-pub(crate) struct IdempotencyKey {
-    pub(crate) actor: String,
-    pub(crate) key: String,
-    pub(crate) digest: String,
-}
-
 /// Result of an attempt to take a slot for a change.
 pub(crate) enum SlotResult {
     Done,
-    /// The key was used before, for the same request.
-    Repeat(ChangeId),
-    /// The key was used before, for another request.
-    KeyReused,
-    /// Another open change has the cluster's slot.
+    /// Another open change has the cluster's slot, or another request has just used the key.
     Busy,
 }
 
@@ -79,11 +71,6 @@ impl ChangeTable {
         key: Option<&IdempotencyKey>,
     ) -> sqlx::Result<SlotResult> {
         let mut transaction = self.0.begin().await?;
-        if let Some(key) = key
-            && let Some(used) = find_key(&mut *transaction, key).await?
-        {
-            return Ok(used);
-        }
         let insert = query(
             "INSERT INTO changes (document, state, intent_seq, id, cluster, final, slot)
              VALUES (?, ?, ?, ?, ?, 0, ?)",
@@ -92,17 +79,13 @@ impl ChangeTable {
             .bind(&change.id.0)
             .bind(change.cluster.as_str())
             .bind(match change.state {
-                ChangeState::WaitingApproval => waiting_slot(&change.id),
+                ChangeState::AwaitingApproval => waiting_slot(&change.id),
                 _ => slot(change),
             })
             .execute(&mut *transaction)
             .await?;
         if let Some(key) = key {
-            query("INSERT INTO idempotency (actor, key, digest, change) VALUES (?, ?, ?, ?)")
-                .bind(&key.actor)
-                .bind(&key.key)
-                .bind(&key.digest)
-                .bind(&change.id.0)
+            key.insert(Subject::Change(change))
                 .execute(&mut *transaction)
                 .await?;
         }
@@ -133,36 +116,6 @@ impl ChangeTable {
             .bind(&change.id.0);
         let doing = "releasing the slot of a change";
         self.0.execute(doing, update).await
-    }
-
-    /// Looks up a key that was used before.
-    pub(crate) async fn by_key(&self, key: &IdempotencyKey) -> Result<Option<SlotResult>> {
-        find_key(&self.0.read, key)
-            .await
-            .map_err(ControlError::store("reading an Idempotency-Key"))
-    }
-
-    pub(crate) async fn change_of_key(&self, actor: &str, key: &str) -> Result<Option<ChangeId>> {
-        let change = query_as("SELECT change FROM idempotency WHERE actor = ? AND key = ?");
-        let found = self
-            .0
-            .row("reading an Idempotency-Key", change.bind(actor).bind(key))
-            .await?;
-        Ok(found.map(|(id,)| ChangeId(id)))
-    }
-
-    /// Deletes the keys of finished changes that were requested before `moment`; from then on a
-    /// repeated request is a new one. The ID of a change starts with its time.
-    pub(crate) async fn delete_old_keys(&self, moment: Timestamp) -> Result<()> {
-        let hex = format!("{:012x}", moment.unix_ms().max(0));
-        let (high, low) = hex.split_at(8);
-        let delete = query(
-            "DELETE FROM idempotency WHERE change < ?
-             AND (SELECT final FROM changes WHERE id = change) = 1",
-        )
-        .bind(format!("{high}-{low}"));
-        let doing = "deleting old Idempotency-Keys";
-        self.0.execute(doing, delete).await
     }
 
     /// Deletes a change whose intent could not be recorded: it never started.
@@ -282,66 +235,5 @@ fn busy(error: sqlx::Error) -> Result<SlotResult> {
         sqlx::Error::Database(error) if error.is_unique_violation() => Ok(SlotResult::Busy),
         // The row is the first part of the record: without it nothing is sent.
         source => Err(ControlError::AuditUnavailable { source }),
-    }
-}
-
-async fn find_key(
-    read: impl Executor<'_>,
-    key: &IdempotencyKey,
-) -> sqlx::Result<Option<SlotResult>> {
-    let known: Option<(String, String)> =
-        query_as("SELECT digest, change FROM idempotency WHERE actor = ? AND key = ?")
-            .bind(&key.actor)
-            .bind(&key.key)
-            .fetch_optional(read)
-            .await?;
-    Ok(known.map(|(digest, id)| match digest == key.digest {
-        true => SlotResult::Repeat(ChangeId(id)),
-        false => SlotResult::KeyReused,
-    }))
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod tests {
-    use quorate_database::{query, query_as};
-    use quorate_domain::timestamp::Timestamp;
-    use uuid::{NoContext, Uuid};
-
-    use crate::base::database::Database;
-
-    #[tokio::test]
-    async fn deletes_only_keys_of_old_finished_changes() {
-        let directory = quorate_test_support::stored::data_directory();
-        let table = super::ChangeTable(Database::open(directory.path(), None).await.unwrap());
-        let moment = 1_800_000_000_u64;
-        for (key, seconds, ended) in [
-            ("old and ended", moment - 60, true),
-            ("old and open", moment - 60, false),
-            ("newer", moment + 1, true),
-        ] {
-            let at = uuid::Timestamp::from_unix(NoContext, seconds, 0);
-            let id = Uuid::new_v7(at).to_string();
-            query("INSERT INTO changes (id, cluster, final, slot, document) VALUES (?, 'blue', ?, 1, '{}')")
-                .bind(&id)
-                .bind(ended)
-                .execute(&table.0.write)
-                .await
-                .unwrap();
-            query("INSERT INTO idempotency (actor, key, digest, change) VALUES ('ada', ?, 'd', ?)")
-                .bind(key)
-                .bind(&id)
-                .execute(&table.0.write)
-                .await
-                .unwrap();
-        }
-        let moment = Timestamp::from_unix_ms(i64::try_from(moment * 1_000).unwrap());
-        table.delete_old_keys(moment).await.unwrap();
-        let left: Vec<(String,)> = query_as("SELECT key FROM idempotency ORDER BY key")
-            .fetch_all(&table.0.read)
-            .await
-            .unwrap();
-        let left: Vec<_> = left.iter().map(|(key,)| key.as_str()).collect();
-        assert_eq!(left, ["newer", "old and open"]);
     }
 }

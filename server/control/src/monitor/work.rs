@@ -7,7 +7,7 @@ use quorate_domain::{
     groups::Fleet,
     health::OpenWork,
     maintenance::Reservation,
-    plan::{OpenPlan, PlanState},
+    plan::OpenPlan,
     policy::{PolicyAction, PolicyStatus},
     view::ClusterView,
 };
@@ -20,8 +20,8 @@ impl ClusterMonitor {
         self.share_work();
     }
 
-    pub(crate) fn set_plan(&self, group: Option<&str>, plan: Option<OpenPlan>) {
-        match (group, plan) {
+    pub(crate) fn set_plans(&self, group: Option<&str>, open: impl Iterator<Item = OpenPlan>) {
+        match (group, foremost(open)) {
             (None, plan) => self.state.write().work.plan = plan,
             (Some(group), Some(plan)) => {
                 drop(self.groups.plans.lock().insert(group.to_owned(), plan))
@@ -52,23 +52,18 @@ impl ClusterMonitor {
         actions.truncate(KEPT);
     }
 
-    /// Whether a recovery of it, or of one of its groups, is open.
-    pub(crate) fn is_being_recovered(&self) -> bool {
-        let own = self
-            .state
-            .read()
-            .work
-            .plan
-            .as_ref()
-            .is_some_and(|it| it.is_recovery);
-        own || self.groups.plans.lock().values().any(|it| it.is_recovery)
+    /// Its open recoveries, and those of its groups.
+    pub(crate) fn recoveries(&self) -> Vec<OpenPlan> {
+        let mut plans = Vec::from_iter(self.state.read().work.plan.clone());
+        plans.extend(self.groups.plans.lock().values().cloned());
+        plans.retain(|plan| plan.is_recovery);
+        plans
     }
 
     /// The title of its recovery, once that has started.
     pub(super) fn started_recovery(&self) -> Option<String> {
         let plan = self.state.read().work.plan.clone()?;
-        let has_started = plan.state.is_active() || plan.state == PlanState::Paused;
-        (plan.is_recovery && has_started).then_some(plan.title)
+        (plan.is_recovery && plan.has_started).then_some(plan.title)
     }
 
     /// Under the lock of the monitors, so that a new one misses nothing.
@@ -82,9 +77,8 @@ impl ClusterMonitor {
 
     pub(super) fn work_of(&self, group: &str) -> OpenWork {
         let mut work = self.state.read().work.clone();
-        work.plan = work
-            .plan
-            .or_else(|| self.groups.plans.lock().get(group).cloned());
+        let of_group = self.groups.plans.lock().get(group).cloned();
+        work.plan = foremost(of_group.into_iter().chain(work.plan));
         work
     }
 
@@ -98,12 +92,7 @@ impl ClusterMonitor {
             .find_map(|it| it.running_change());
         view.running_change = view.running_change.or(running);
         let plans = self.groups.plans.lock();
-        view.plan = view.plan.or_else(|| {
-            plans
-                .values()
-                .max_by_key(|it| it.state.is_active())
-                .cloned()
-        });
+        view.plan = foremost(plans.values().cloned().chain(view.plan));
         view
     }
 
@@ -114,4 +103,9 @@ impl ClusterMonitor {
             None => read(None),
         }
     }
+}
+
+/// The one plan that the rules get to see. A request must not hide a plan that has started.
+fn foremost(plans: impl Iterator<Item = OpenPlan>) -> Option<OpenPlan> {
+    plans.max_by_key(|plan| (plan.state.is_active(), plan.has_started, plan.is_recovery))
 }

@@ -130,7 +130,12 @@ impl ReceiverState {
         }
         for tracked in missing {
             // Every outage of the database ends with a start, which needs no time to know that.
-            let has_ended = is_complete || tracked.issue.finding.code == FindingCode::DatabaseDown;
+            // Requests are loaded at the start.
+            let has_ended = is_complete
+                || matches!(
+                    tracked.issue.finding.code,
+                    FindingCode::DatabaseDown | FindingCode::ApprovalNeeded
+                );
             match has_ended && !tracked.is_over() {
                 true => self.end(tracked, now),
                 false => self.issues.push(tracked),
@@ -251,10 +256,13 @@ fn take_issue_of(
     issues.remove(index)
 }
 
-/// Each decision of a policy is an issue of its own, not the return of the last one.
+/// Each decision of a policy and each request is an issue of its own, not the return of the last one.
 fn is_same_decision(one: &Finding, other: &Finding) -> bool {
     match one.code {
         FindingCode::PolicyActs => one.since == other.since,
+        FindingCode::ApprovalNeeded => {
+            one.since == other.since && one.next_steps == other.next_steps
+        }
         FindingCode::PolicyWaits => {
             text::policy_gist(&one.text) == text::policy_gist(&other.text)
                 && one.next_steps == other.next_steps

@@ -22,7 +22,7 @@ pub(super) fn record_plan(monitor: &Monitor, before: Option<PlanState>, plan: &P
     let began = plan.steps.iter().find_map(|it| it.started_at);
     let why_paused = plan.waiting_for.clone();
     let why_paused = why_paused.filter(|_| plan.state == PlanState::Paused);
-    let actor = plan.requested_by.as_ref().map(|it| it.name.clone());
+    let actor = plan.actor().map(|actor| actor.name.clone());
     let what = EventKind::Plan {
         title: plan.title.clone(),
         state: plan.state,

@@ -10,12 +10,16 @@ use quorate_domain::{
 };
 
 use super::{PlanRun, Plans, draft};
-use crate::{ControlError, Decision, Operator, Result, base::detached, changes::actions::request};
+use crate::{
+    ControlError, Decision, Operator, Result,
+    approvals::{Requester, Subject},
+    auth::step_up::{ProofId, ProtectedAction, add_evidence, steps_of},
+    base::detached,
+};
 
-#[derive(Clone, Copy)]
 pub(super) enum Command {
     Pause,
-    Resume,
+    Resume(Option<ProofId>),
     Cancel,
     /// With the number of the step, from 1.
     Confirm(Option<usize>),
@@ -31,12 +35,29 @@ impl Plans {
         self.command(Command::Pause, operator, id, decision).await
     }
 
-    /// Continues a paused plan. A change whose result is still unknown is requested again.
+    /// Continues a paused plan on behalf of `operator`, with the step-up and the approvals that its remaining
+    /// steps need now. A change whose result is still unknown is requested again.
     ///
     /// # Errors
-    /// As [`Plans::pause`].
+    /// As [`Plans::pause`]; `StepUpNeeded`.
     pub async fn resume(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
-        self.command(Command::Resume, operator, id, decision).await
+        self.command(Command::Resume(None), operator, id, decision)
+            .await
+    }
+
+    /// Like [`Plans::resume`], with a step-up proof for exactly this request, which it consumes.
+    ///
+    /// # Errors
+    /// Those of [`Plans::resume`].
+    pub async fn resume_with_proof(
+        &self,
+        operator: &Operator,
+        proof: ProofId,
+        protected_action: &ProtectedAction,
+    ) -> Result<Plan> {
+        let (id, decision) = Decision::of_proof(protected_action)?;
+        self.command(Command::Resume(Some(proof)), operator, id, &decision)
+            .await
     }
 
     /// Ends the plan. Nothing is rolled back.
@@ -92,9 +113,13 @@ impl Plans {
     ) -> Result<Plan> {
         let plan = self.get(operator, id).await?;
         self.require_permissions(operator, &plan).await?;
-        let reason = request::optional_reason(&decision.reason)?;
+        decision.validate(Subject::Plan(&plan))?;
+        let reason = decision.audited_reason();
         if plan.state == PlanState::Proposed
-            && matches!(command, Command::Confirm(None | Some(1)) | Command::Resume)
+            && matches!(
+                command,
+                Command::Confirm(None | Some(1)) | Command::Resume(_)
+            )
         {
             let request = PlanRequest {
                 goal: plan.goal,
@@ -127,7 +152,7 @@ impl Plans {
         reason: Option<String>,
     ) -> Result<Plan> {
         let run = self.running(seen)?;
-        let requester = run.requester.lock().await;
+        let mut requester = run.requester.lock().await;
         let mut plan = run.plan();
         let entry = |action: &str, what: &str| Draft {
             reason: reason.clone(),
@@ -154,14 +179,13 @@ impl Plans {
                 });
                 entry("plan_paused", "paused.")
             }
-            (Command::Resume, PlanState::Paused) => {
-                let facts = self.read_facts(&mut plan).await?;
-                let change = facts.and_then(|it| it.change);
-                plan::resume(
-                    &mut plan,
-                    change.is_some_and(|it| it.state == ChangeState::Unknown),
-                );
-                entry("plan_resumed", "resumed.")
+            (Command::Resume(proof), PlanState::Paused) => {
+                let entry = entry("plan_resumed", "resumed.");
+                *requester = self
+                    .take_over(&mut plan, operator, proof.as_ref(), entry)
+                    .await?;
+                self.show(&run, plan.clone());
+                return Ok(plan);
             }
             (Command::Confirm(step), PlanState::Running | PlanState::Waiting) => {
                 let step = step.unwrap_or(position(seen) + 1);
@@ -190,6 +214,41 @@ impl Plans {
         self.update(&run, plan.clone(), &requester, Some(entry))
             .await?;
         Ok(plan)
+    }
+
+    /// Resuming is a request for the remaining steps. Saves the plan, and returns its new requester.
+    async fn take_over(
+        &self,
+        plan: &mut Plan,
+        operator: &Operator,
+        proof: Option<&ProofId>,
+        mut entry: Draft,
+    ) -> Result<Requester> {
+        let protected_action = ProtectedAction::ResumePlan {
+            cluster: plan.cluster.clone(),
+            plan: plan.id.clone(),
+            basis: plan.digest.clone(),
+            reason: entry.reason.clone(),
+            title: plan.title.clone(),
+            verbs: plan::remaining_verbs(plan),
+            steps: steps_of(plan),
+        };
+        let proved = self
+            .changes
+            .step_up
+            .require(operator, &protected_action, proof)
+            .await?;
+        add_evidence(&mut entry, proved.as_ref());
+        let requester = Requester::of(&self.changes.access, operator).await?;
+        let change = self.read_facts(plan).await?.and_then(|facts| facts.change);
+        plan::resume(
+            plan,
+            change.is_some_and(|change| change.state == ChangeState::Unknown),
+        );
+        plan.resumed_by = Some(operator.actor.clone());
+        self.authorize(plan, &requester).await?;
+        self.save_authorized(plan, &requester, entry, None).await?;
+        Ok(requester)
     }
 
     async fn confirm_step(&self, plan: &mut Plan, operator: &Operator) -> Result<()> {
@@ -254,7 +313,9 @@ pub(super) fn wrong_state(plan: &Plan) -> ControlError {
         PlanState::AwaitingApproval => "is waiting for approval",
         PlanState::Running | PlanState::Waiting => "is running",
         PlanState::Paused => "is paused",
-        PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled => "has ended",
+        PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled | PlanState::Denied => {
+            "has ended"
+        }
     };
     ControlError::WrongState {
         what: format!("this plan {state}"),

@@ -13,10 +13,10 @@ use quorate_domain::{
 };
 use serde_json::json;
 
-use super::store::{Requester, WorkTable};
+use super::store::WorkTable;
 use crate::{
-    Changes, ControlError, Core, Monitor, Operator, Page, Result, base::detached,
-    monitor::ClusterMonitor,
+    Changes, ControlError, Core, Monitor, Operator, Page, Result, approvals::Requester,
+    base::detached, monitor::ClusterMonitor,
 };
 
 mod grant;

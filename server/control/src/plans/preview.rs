@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use futures::{StreamExt as _, stream};
 use quorate_domain::{
-    approval::{ApprovalRequirement, Needed},
     plan::{self, Goal, Plan, Subject, Task},
     view::ClusterView,
 };
@@ -39,13 +38,10 @@ impl Plans {
         }
         let view = self.monitor.view_for_change(&monitor).await;
         let mut plan = self.propose(&monitor, view, goal).await?;
-        if let Some(demand) = self.approval_demand(&monitor, &plan) {
-            plan.needs_approval = Some(Needed {
-                needed: demand.approvals,
-                from: self.changes.approvers(operator, &monitor).await?,
-                expires_after_ms: demand.expires_after_ms,
-            });
-        }
+        plan.needs_approval = self
+            .approvals
+            .preview(operator, &plan.cluster, &plan::verbs(&plan))
+            .await?;
         Ok(plan)
     }
 
@@ -111,17 +107,6 @@ impl Plans {
         groups.ok_or(ControlError::Internal {
             doing: "reading the groups of a program",
         })
-    }
-
-    /// The strictest requirement of any step. It applies to Quorate's own schedules too.
-    pub(super) fn approval_demand(
-        &self,
-        monitor: &ClusterMonitor,
-        plan: &Plan,
-    ) -> Option<ApprovalRequirement> {
-        let verbs = plan::verbs(plan).into_iter();
-        let demands = verbs.filter_map(|verb| self.changes.approval_demand(monitor, verb));
-        demands.reduce(ApprovalRequirement::strictest)
     }
 }
 

@@ -6,10 +6,11 @@ use std::{io, path::Path, time::Duration};
 use futures::{Stream, future::join_all};
 use quorate_audit_log::Draft;
 use quorate_domain::{
-    maintenance::MaintenanceEnd,
+    maintenance::{Maintenance, MaintenanceEnd},
     plan::{Goal, Plan, PlanState, Task},
     preflight::{Check, Level, ReasonCode},
     recovery::{self, NodeProbe, RecoveryOptions, RecoveryStep, RestorableSnapshot, Situation},
+    text,
     timestamp::Timestamp,
     view::ClusterView,
 };
@@ -131,9 +132,14 @@ impl Plans {
         goal: &Goal,
     ) -> Result<Plan> {
         let planned = self.with_situation(monitor, view, |it| recovery::plan(goal, it));
-        let plan = planned
+        let mut plan = planned
             .await?
             .map_err(|checks| ControlError::Refused { checks })?;
+        for warning in self.endings(&plan) {
+            if !plan.checks.contains(&warning) {
+                plan.checks.push(warning);
+            }
+        }
         // Quorate sends its credential to these addresses.
         let is_known = |address: &str| view.members.iter().any(|it| it.is_at(address));
         for entry in goal.with() {
@@ -147,7 +153,56 @@ impl Plans {
         Ok(plan)
     }
 
-    /// Cancels the other plans of the cluster and ends its maintenance, which would wait for ever.
+    /// Warns of the work in progress that [`Plans::clear_for_recovery`] would end now.
+    fn endings(&self, recovery: &Plan) -> Vec<Check> {
+        let mut warnings = Vec::new();
+        for other in self.all_open() {
+            if other.has_started() && other.recovery.is_none() && super::overlaps(&other, recovery)
+            {
+                warnings.push(Check::new(
+                    Level::Warn,
+                    ReasonCode::PlanRunning,
+                    text::cancels_plan(&other.title),
+                ));
+            }
+        }
+        for maintenance in self.maintenance_ended_by(recovery) {
+            if maintenance.is_granted() {
+                warnings.push(Check::new(
+                    Level::Warn,
+                    ReasonCode::InMaintenance,
+                    text::ends_maintenance(&maintenance.title, &maintenance.id),
+                ));
+            }
+        }
+        warnings
+    }
+
+    /// The work that has begun since the recovery was requested. No approver has agreed to end it.
+    pub(super) fn unannounced_endings(&self, recovery: &Plan) -> Vec<String> {
+        self.endings(recovery)
+            .into_iter()
+            .filter(|warning| !recovery.checks.contains(warning))
+            .map(|warning| format!("New warning: {}", warning.text))
+            .collect()
+    }
+
+    /// That of a host also protects other clusters, and that of a program its other groups, so these stay.
+    fn maintenance_ended_by(&self, recovery: &Plan) -> Vec<Maintenance> {
+        let mut open = self.maintenance.all_open();
+        open.retain(|maintenance| {
+            let members = &maintenance.members;
+            recovery.group.is_none()
+                && !members.is_empty()
+                && members
+                    .iter()
+                    .all(|member| member.cluster == recovery.cluster)
+        });
+        open
+    }
+
+    /// Cancels the other plans of the cluster and ends its maintenance, which would wait for ever. Call it only
+    /// when the recovery starts, after all approvals.
     pub(super) async fn clear_for_recovery(
         &self,
         recovery: &Plan,
@@ -177,19 +232,9 @@ impl Plans {
             confirm: false,
             force: true,
         };
-        // That of a host also protects other clusters, and that of a program its other groups.
-        let open = self
-            .maintenance
-            .open(operator)
-            .into_iter()
-            .filter(|_| recovery.group.is_none());
-        for it in open.filter(|it| {
-            it.members
-                .iter()
-                .all(|member| member.cluster == recovery.cluster)
-        }) {
+        for maintenance in self.maintenance_ended_by(recovery) {
             self.maintenance
-                .release(Some(operator), &it.id, by_force)
+                .release(Some(operator), &maintenance.id, by_force)
                 .await?;
         }
         Ok(())

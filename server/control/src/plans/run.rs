@@ -25,9 +25,8 @@ use super::{
     maintenance::{MAX_FAILED_TRANSFERS, is_failed_transfer},
     permissions,
     start::{change_key, holder, reserving_step},
-    store::Requester,
 };
-use crate::{ControlError, Operator, Result, monitor::ClusterMonitor};
+use crate::{ControlError, Operator, Result, approvals::Requester, monitor::ClusterMonitor};
 
 const CHECK_EVERY: Duration = Duration::from_millis(300);
 /// The pause after an error, such as a refused change.
@@ -95,18 +94,12 @@ impl Plans {
     /// Returns how long to wait until the next decision.
     async fn step(&self, run: &PlanRun) -> Result<Duration> {
         let requester = run.requester.lock().await;
-        let (before, operator) = (run.plan(), requester.operator());
-        let is_expired = before
-            .approvals
-            .as_ref()
-            .is_some_and(|it| it.until <= self.core.now());
-        if before.state == PlanState::AwaitingApproval && is_expired {
-            let outcome = "It was not approved in time.".to_owned();
-            self.end(run, &requester, (PlanState::Cancelled, outcome), None)
-                .await?;
+        if self.core.stopping.is_cancelled() || !self.core.is_active() {
+            return Ok(CHECK_EVERY * 3);
         }
-        if !before.state.is_active() || self.core.stopping.is_cancelled() || !self.core.is_active()
-        {
+        self.apply_approval_rules(run, &requester).await?;
+        let (before, operator) = (run.plan(), requester.operator());
+        if !before.state.is_active() {
             return Ok(CHECK_EVERY * 3);
         }
         self.announce_if_automatic(&before);
@@ -245,9 +238,23 @@ impl Plans {
         plan.is_withdrawn = by
             .as_ref()
             .is_some_and(|it| it.action == super::policies::WITHDRAWN);
+        let entry = |plan: &Plan| by.or_else(|| Some(draft(None, "plan_ended", plan, &outcome)));
+        self.end_as(run, requester, plan, state, outcome.clone(), entry)
+            .await
+    }
+
+    /// `entry` gets the ended plan, and returns `None` if the audit log has the end already.
+    pub(super) async fn end_as(
+        &self,
+        run: &PlanRun,
+        requester: &Requester,
+        mut plan: Plan,
+        state: PlanState,
+        outcome: String,
+        entry: impl FnOnce(&Plan) -> Option<Draft>,
+    ) -> Result<Plan> {
         // A policy waits after its plan, even if no step has run.
-        let has_way_on =
-            plan.state != PlanState::AwaitingApproval || matches!(plan.goal, Goal::Reshape { .. });
+        let has_way_on = plan.has_started() || matches!(plan.goal, Goal::Reshape { .. });
         let facts = self.read_facts(&mut plan).await?;
         if let Some(id) = plan.current().and_then(|(_, step)| step.change.as_ref()) {
             let change = self.changes.find(id).await?;
@@ -263,9 +270,8 @@ impl Plans {
             }
         }
         let view = facts.as_ref().filter(|_| has_way_on).map(|it| &it.view);
-        plan::end(&mut plan, state, outcome.clone(), view, self.core.now());
-        let entry = by.unwrap_or_else(|| draft(None, "plan_ended", &plan, &outcome));
-        self.update(run, plan.clone(), requester, Some(entry))
+        plan::end(&mut plan, state, outcome, view, self.core.now());
+        self.update(run, plan.clone(), requester, entry(&plan))
             .await?;
         if let Some(own) = facts.and_then(|it| it.maintenance) {
             self.maintenance

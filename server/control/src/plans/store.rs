@@ -1,16 +1,18 @@
 //! The rows of plans and of maintenance. Both tables have the same columns.
 
 use quorate_audit_log::Draft;
-use quorate_database::{query, query_as};
-use quorate_domain::{
-    audit::{Actor, Source},
-    cluster::ClusterName,
-    permission::Grant,
-};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use quorate_database::{Query, query, query_as};
+use quorate_domain::{cluster::ClusterName, plan::Plan};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
 use sqlx::AssertSqlSafe;
 
-use crate::{Access, Core, Database, Json, Monitor, Operator, Page, Result, base::list::List};
+use crate::{
+    ControlError, Core, Database, Json, Monitor, Operator, Page, Result,
+    approvals::{Requester, Subject, idempotency::IdempotencyKey},
+    base::list::List,
+    secrets,
+};
 
 const PLANS: List = List {
     table: "plans",
@@ -24,45 +26,9 @@ const MAINTENANCE: List = List {
     ..PLANS
 };
 
-/// The caller on whose behalf the work goes on after the request.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Requester {
-    pub(super) actor: Actor,
-    grants: Vec<Grant>,
-    source: Source,
-    /// Only an emergency session ends the work. For all others, the account counts.
-    emergency: Option<String>,
-    /// See [`Access::person`].
-    pub(super) person: String,
-    /// The people who have approved.
-    pub(super) approved: Vec<String>,
-}
-
-impl Requester {
-    pub(super) async fn of(access: &Access, operator: &Operator) -> Result<Self> {
-        Ok(Self {
-            actor: operator.actor.clone(),
-            grants: operator.grants.clone(),
-            source: operator.source(),
-            emergency: operator.emergency(),
-            person: access.person(&operator.actor).await?,
-            approved: Vec::new(),
-        })
-    }
-
-    pub(super) fn operator(&self) -> Operator {
-        Operator {
-            actor: self.actor.clone(),
-            grants: self.grants.clone(),
-            source: self.source.clone(),
-            session: self.emergency.clone(),
-        }
-    }
-}
-
 #[derive(Clone)]
 pub(crate) struct WorkTable {
-    database: Database,
+    pub(super) database: Database,
     list: &'static List,
 }
 
@@ -93,17 +59,7 @@ impl WorkTable {
             Some(draft) => Some((core.log.append(draft.clone()).await?.seq, draft)),
             None => None,
         };
-        let sql = format!(
-            "INSERT INTO {} (id, cluster, open, document, requester) VALUES (?1, ?2, ?3, ?4, ?5)
-             ON CONFLICT (id) DO UPDATE SET cluster = ?2, open = ?3, document = ?4, requester = ?5",
-            self.list.table
-        );
-        let replace = query(AssertSqlSafe(sql))
-            .bind(id)
-            .bind(cluster.as_str())
-            .bind(is_open)
-            .bind(Json(document))
-            .bind(Json(requester));
+        let replace = self.replace(id, cluster, is_open, document, requester);
         let saved = self
             .database
             .execute("saving a plan or a maintenance", replace)
@@ -112,6 +68,54 @@ impl WorkTable {
             core.record_not_done(draft, seq, error).await;
         }
         saved
+    }
+
+    /// Saves the plan and its key in one transaction.
+    pub(super) async fn save_plan(
+        &self,
+        plan: &Plan,
+        requester: &Requester,
+        key: Option<&IdempotencyKey>,
+    ) -> Result<()> {
+        let replace = self.replace(
+            &plan.id,
+            &plan.cluster,
+            !plan.state.is_final(),
+            &document_of(plan),
+            requester,
+        );
+        let save = async {
+            let mut transaction = self.database.begin().await?;
+            replace.execute(&mut *transaction).await?;
+            if let Some(key) = key {
+                key.insert(Subject::Plan(plan))
+                    .execute(&mut *transaction)
+                    .await?;
+            }
+            transaction.commit().await
+        };
+        save.await.map_err(ControlError::store("saving a plan"))
+    }
+
+    fn replace(
+        &self,
+        id: &str,
+        cluster: &ClusterName,
+        is_open: bool,
+        document: &impl Serialize,
+        requester: &Requester,
+    ) -> Query {
+        let sql = format!(
+            "INSERT INTO {} (id, cluster, open, document, requester) VALUES (?1, ?2, ?3, ?4, ?5)
+             ON CONFLICT (id) DO UPDATE SET cluster = ?2, open = ?3, document = ?4, requester = ?5",
+            self.list.table
+        );
+        query(AssertSqlSafe(sql))
+            .bind(id)
+            .bind(cluster.as_str())
+            .bind(is_open)
+            .bind(Json(document))
+            .bind(Json(requester))
     }
 
     pub(super) async fn by_id<T: DeserializeOwned + Send + 'static>(
@@ -165,4 +169,42 @@ impl WorkTable {
         let page: Page<(Json<T>,)> = list.page(database, &clusters, after, limit).await?;
         Ok(page.map(|(Json(document),)| document))
     }
+}
+
+/// A plan as it is stored.
+pub(super) fn document_of(plan: &Plan) -> Value {
+    let mut document = json!(plan);
+    let checksum = checksum_of(&document);
+    if let Some(fields) = document.as_object_mut() {
+        fields.insert("checksum".to_owned(), checksum.into());
+    }
+    document
+}
+
+/// Whether a stored plan can be read and, unless it has ended, still does what it did when it was saved.
+pub(crate) fn is_intact_plan(text: &str) -> bool {
+    let has_checksum = |document: Value| {
+        document
+            .get("checksum")
+            .is_some_and(|saved| *saved == checksum_of(&document))
+    };
+    serde_json::from_str::<Plan>(text).is_ok_and(|plan| {
+        plan.state.is_final() || serde_json::from_str(text).is_ok_and(has_checksum)
+    })
+}
+
+/// Reveals damage and manual edits. It has no key, so it does not stop an attacker who can write to the store.
+fn checksum_of(document: &Value) -> String {
+    let fields = [
+        "id",
+        "cluster",
+        "group",
+        "goal",
+        "state",
+        "digest",
+        "steps",
+        "membership",
+        "recovery",
+    ];
+    secrets::digest(&json!(fields.map(|field| document.get(field))).to_string())
 }

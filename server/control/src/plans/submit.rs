@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use quorate_domain::{
     action::Verb,
-    approval::Approvals,
     audit::AuthMethod,
     cluster::ClusterName,
     control_chars::is_control_or_bidi,
@@ -17,20 +16,18 @@ use quorate_domain::{
 };
 use serde_json::json;
 
-use super::{
-    PlanRun, Plans, commands::wrong_state, draft, permissions, preview::validate_goal,
-    store::Requester,
-};
+use super::{PlanRun, Plans, commands::wrong_state, draft, permissions, preview::validate_goal};
 use crate::{
     ControlError, Operator, Result,
-    auth::step_up::{ProofId, ProtectedAction, add_evidence},
+    approvals::{Requester, idempotency::IdempotencyKey},
+    auth::step_up::{ProofId, ProtectedAction, add_evidence, steps_of},
     base::{detached, new_id},
-    changes::{actions::request, approvals::waiting_for, jobs::audited_state},
+    changes::{actions::request, jobs::audited_state},
     monitor::{ClusterMonitor, POLL_WAIT},
 };
 
 /// The action of audit entries about refused requests.
-pub(super) const REFUSAL: &str = "plan";
+const REFUSAL: &str = "plan";
 
 impl Plans {
     /// Plans again, compares with what the caller saw, records the plan and starts it, unless it needs
@@ -44,9 +41,29 @@ impl Plans {
         cluster: &str,
         request: &PlanRequest,
     ) -> Result<Plan> {
-        let submit = self
-            .clone()
-            .record(operator.clone(), cluster.into(), request.clone(), None);
+        self.submit_with_key(operator, cluster, request, None).await
+    }
+
+    /// Like [`Plans::submit`]. A repeated request with the same idempotency key returns the first plan.
+    ///
+    /// # Errors
+    /// Those of [`Plans::submit`]; `KeyReused`.
+    pub async fn submit_with_key(
+        &self,
+        operator: &Operator,
+        cluster: &str,
+        request: &PlanRequest,
+        key: Option<&str>,
+    ) -> Result<Plan> {
+        let content = json!([cluster, request]);
+        let key = key.map(|key| IdempotencyKey::new(Some(&operator.actor), key, &content));
+        let submit = self.clone().record(
+            operator.clone(),
+            cluster.into(),
+            request.clone(),
+            None,
+            key.transpose()?,
+        );
         detached("submitting a plan", submit).await
     }
 
@@ -72,6 +89,7 @@ impl Plans {
             cluster.clone(),
             (**request).clone(),
             Some(proof),
+            None,
         );
         detached(doing, submit).await
     }
@@ -82,6 +100,7 @@ impl Plans {
         cluster: ClusterName,
         mut request: PlanRequest,
         proof: Option<ProofId>,
+        key: Option<IdempotencyKey>,
     ) -> Result<Plan> {
         let lease = self.monitor.clusters.lease(&cluster);
         let monitor = self
@@ -103,6 +122,9 @@ impl Plans {
             self.require_recover(&operator, &cluster).await?;
         }
         let mut deciding = Some(monitor.decision_lock.lock().await);
+        if let Some(first) = self.repeated(&operator, key.as_ref()).await? {
+            return Ok(first);
+        }
         monitor.poll(POLL_WAIT).await;
         let view = monitor.view(self.core.now());
         let seen = audited_state(&view, &[]);
@@ -111,11 +133,14 @@ impl Plans {
             Err(error) => return Err(self.refused(&operator, &cluster, error).await),
         };
         self.require_permissions(&operator, &plan).await?;
+        // A proof is for the steps that its page has shown.
+        request.digest = Some(plan.digest.clone());
         let protected_action = ProtectedAction::Plan {
             cluster: cluster.clone(),
             request: Box::new(request.clone()),
             title: plan.title.clone(),
             verbs: plan::verbs(&plan),
+            steps: steps_of(&plan),
         };
         let proved = self
             .changes
@@ -123,22 +148,22 @@ impl Plans {
             .require(&operator, &protected_action, proof.as_ref())
             .await?;
         let requester = Requester::of(&self.changes.access, &operator).await?;
-        let _submitting = self.submitting.lock().await;
-        if is_recovery {
-            // A plan that it cancels may be waiting for this lock.
-            deciding.take();
-            self.clear_for_recovery(&plan, &operator).await?;
+        let submitting = self.submitting.try_lock();
+        // A recovery, this one or another, waits for work that may need the cluster's lock to end.
+        deciding.take_if(|_| is_recovery || submitting.is_err());
+        let _submitting = match submitting {
+            Ok(held) => held,
+            Err(_) => self.submitting.lock().await,
+        };
+        if let Some(first) = self.repeated(&operator, key.as_ref()).await? {
+            return Ok(first);
         }
-        if let Err(error) = self.require_no_other_plan(&plan) {
-            return Err(self.refused(&operator, &cluster, error).await);
-        }
-
+        self.begin(&mut plan, &requester, request).await?;
         // Its task must not withdraw it in the meantime.
         let mut proposer = match &proposal {
             Some(run) => Some(run.requester.lock().await),
             None => None,
         };
-        self.begin(&monitor, &mut plan, &operator, request);
         if let Some(proposed) = proposal.as_ref().map(|it| it.plan()) {
             if proposed.state != PlanState::Proposed {
                 return Err(wrong_state(&proposed));
@@ -151,19 +176,11 @@ impl Plans {
         };
         let mut draft = draft(Some(&operator), "plan_requested", &plan, &what);
         (draft.reason, draft.seen) = (Some(plan.reason.clone()), seen);
-        // An entry has a limited size, and each step gets entries of its own.
-        let steps: Vec<&str> = plan
-            .steps
-            .iter()
-            .take(50)
-            .map(|it| it.text.as_str())
-            .collect();
+        let steps = steps_of(&plan);
         draft.sent =
             json!({"plan": plan.id, "digest": plan.digest, "goal": plan.goal, "steps": steps});
         add_evidence(&mut draft, proved.as_ref());
-        let row = (plan.id.as_str(), &cluster, true);
-        self.table
-            .record_and_save(&self.core, Some(draft), row, (&plan, &requester))
+        self.save_authorized(&mut plan, &requester, draft, key.as_ref())
             .await?;
         match proposal.as_ref().zip(proposer.as_deref_mut()) {
             Some((run, proposer)) => {
@@ -206,30 +223,48 @@ impl Plans {
         }
     }
 
-    fn begin(
+    async fn repeated(
         &self,
-        monitor: &ClusterMonitor,
-        plan: &mut Plan,
         operator: &Operator,
+        key: Option<&IdempotencyKey>,
+    ) -> Result<Option<Plan>> {
+        let Some(key) = key else { return Ok(None) };
+        match key.earlier(&self.table.database).await? {
+            Some(id) => self.get(operator, &id).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// Turns a preview into a plan that runs or awaits approval. The caller holds `submitting`.
+    async fn begin(
+        &self,
+        plan: &mut Plan,
+        requester: &Requester,
         request: PlanRequest,
-    ) {
-        let now = self.core.now();
-        (plan.id, plan.created_at) = (new_id(), Some(now));
+    ) -> Result<()> {
+        let operator = requester.operator();
+        if let Some(other) = self.blocking_plan(plan) {
+            let checks = vec![Check::new(
+                Level::Refuse,
+                ReasonCode::PlanRunning,
+                text::plan_is_open(&other.title),
+            )];
+            return Err(self
+                .refused(&operator, &plan.cluster, ControlError::Refused { checks })
+                .await);
+        }
+        (plan.id, plan.created_at) = (new_id(), Some(self.core.now()));
         (plan.reason, plan.ticket) = (request.reason, request.ticket);
         plan.requested_by = Some(operator.actor.clone());
-        plan.approvals = self.approval_demand(monitor, plan).map(|demand| Approvals {
-            needed: demand.approvals,
-            until: now.plus_ms(demand.expires_after_ms),
-            digest: plan.digest.clone(),
-            seq: None,
-            given: Vec::new(),
-            denied: None,
-        });
-        plan.waiting_for = plan.approvals.as_ref().map(waiting_for);
-        plan.state = match plan.approvals {
-            Some(_) => PlanState::AwaitingApproval,
-            None => PlanState::Running,
-        };
+        self.authorize(plan, requester).await?;
+        if plan.state == PlanState::AwaitingApproval {
+            self.approvals
+                .require_room(&plan.cluster, requester)
+                .await?;
+        } else if plan.recovery.is_some() {
+            self.clear_for_recovery(plan, &operator).await?;
+        }
+        Ok(())
     }
 
     async fn check(
@@ -259,21 +294,15 @@ impl Plans {
         }
     }
 
-    fn require_no_other_plan(&self, plan: &Plan) -> Result<()> {
-        let mut open = self
-            .all_open()
-            .into_iter()
-            .filter(|it| it.state != PlanState::Proposed);
-        let Some(other) = open.find(|it| super::overlaps(it, plan)) else {
-            return Ok(());
-        };
-        let check = Check::new(
-            Level::Refuse,
-            ReasonCode::PlanRunning,
-            text::plan_is_open(&other.title),
-        );
-        Err(ControlError::Refused {
-            checks: vec![check],
+    /// The plan that must end before `plan` can start. A recovery cancels all plans but another recovery.
+    pub(super) fn blocking_plan(&self, plan: &Plan) -> Option<Plan> {
+        self.all_open().into_iter().find(|other| {
+            let blocks = if plan.recovery.is_some() {
+                other.recovery.is_some()
+            } else {
+                other.has_started()
+            };
+            blocks && other.id != plan.id && super::overlaps(other, plan)
         })
     }
 

@@ -96,7 +96,7 @@ async fn pending_change_keeps_approvals_after_restart() {
     let second = start(directory, cluster, rule(2)).await;
     let found = second.control.changes.get(&second.ada, &kept.id.0).await;
     let found = found.unwrap();
-    assert_eq!(found.state, ChangeState::WaitingApproval);
+    assert_eq!(found.state, ChangeState::AwaitingApproval);
     assert_eq!(found.approvals.as_ref().unwrap().given.len(), 1);
     let again = approve_as(&second, &approver("dana"), &kept).await;
     assert!(matches!(again, Err(ControlError::AlreadyApproved)));
@@ -138,7 +138,7 @@ async fn approval_of_disabled_account_no_longer_counts() {
     let one = approve_as(&fixture, &approver("erin"), &change)
         .await
         .unwrap();
-    assert_eq!(one.state, ChangeState::WaitingApproval);
+    assert_eq!(one.state, ChangeState::AwaitingApproval);
     let names: Vec<String> = one
         .approvals
         .unwrap()

@@ -73,7 +73,7 @@ pub fn because(reason: &str) -> Decision {
 /// A change requested by ada that waits for approval.
 pub async fn request_change(fixture: &Fixture) -> Change {
     let change = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap();
-    assert_eq!(change.state, ChangeState::WaitingApproval);
+    assert_eq!(change.state, ChangeState::AwaitingApproval);
     change
 }
 
@@ -121,7 +121,7 @@ async fn change_runs_once_when_enough_users_approve() {
     );
 
     let once = approve_as(&fixture, &dana, &change).await.unwrap();
-    assert_eq!(once.state, ChangeState::WaitingApproval);
+    assert_eq!(once.state, ChangeState::AwaitingApproval);
     assert!(once.waiting_for.unwrap().contains("1 of 2"));
     assert_eq!(fixture.control.changes.running(&dana), 0);
     assert!(fixture.cluster.sent().is_empty());

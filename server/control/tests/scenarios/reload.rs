@@ -147,7 +147,7 @@ async fn tags_and_approvals_apply_at_once() {
     assert!(monitor.view_now(&viewer, CLUSTER).is_err());
     assert_eq!(monitor.fleet(&fixture.ada)[0].tags, ["prod"]);
     let change = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap();
-    assert_eq!(change.state, ChangeState::WaitingApproval);
+    assert_eq!(change.state, ChangeState::AwaitingApproval);
 }
 
 #[tokio::test]

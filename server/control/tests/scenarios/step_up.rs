@@ -403,7 +403,7 @@ async fn approval_requires_step_up_as_well() {
         ..StepUpRules::default()
     });
     let change = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap();
-    assert_eq!(change.state, ChangeState::WaitingApproval);
+    assert_eq!(change.state, ChangeState::AwaitingApproval);
     let mut dana = person("dana", AccessRole::Approver);
     dana.actor.means = AuthMethod::Oidc;
     let dana = move_session(control, &dana, "s-1").await;

@@ -23,7 +23,7 @@ use crate::cli::{
 };
 
 /// The state of a change that needs approval by other people.
-const WAITING: &str = "waiting_approval";
+const WAITING: &str = "awaiting_approval";
 
 // For changes that ask nothing and end with their request, so that scripts can pass the same options
 // to every command.

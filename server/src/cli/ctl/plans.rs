@@ -166,8 +166,13 @@ async fn submit(
     body["ticket"] = json!(args.ticket);
     let cluster = text(preview, "/cluster");
     let path = ["clusters", cluster.as_str(), "plans"];
+    let key = format!("{:032x}", rand::random::<u128>());
     let submitted = args
-        .post(client, (path.as_slice(), &body), Repetition::Harmful)
+        .post(
+            client,
+            (path.as_slice(), &body),
+            Repetition::Recognized(&key),
+        )
         .await;
     let plan = submitted.map_err(|failure| failure.or_unknown("plans"))?;
     let id = text(&plan, "/id");
@@ -200,7 +205,7 @@ pub enum PlanCommand {
     },
     /// Start no further step
     Pause(PlanDecision),
-    /// Continue a paused plan, or start a proposed one
+    /// Continue a paused plan in your name, or start a proposed one
     Resume {
         #[command(flatten)]
         decision: PlanDecision,
@@ -285,6 +290,16 @@ impl PlanCommand {
         let waiter = decision.limit.waiter(client);
         if matches!(verb, "confirm" | "resume") {
             let plan = client.get(&["plans", id], &[]).await?;
+            if decision
+                .digest
+                .as_ref()
+                .is_some_and(|digest| plan["digest"] != *digest)
+            {
+                let text = format!(
+                    "the plan has another digest, so nothing was done. Read it again: quorate ctl plan show {id}"
+                );
+                return Err(Failure::Ended(Exit::Usage, text));
+            }
             if plan["state"] == "proposed" && body["step"].is_null() {
                 return proposal::start(client, &plan, &decision).await;
             }
@@ -301,7 +316,11 @@ impl PlanCommand {
             return progress::follow(waiter, id, exec.as_deref(), is_json).await;
         }
         print(&plan, is_json);
-        Ok(Exit::Done)
+        Ok(match (verb, plan["state"].as_str()) {
+            ("resume", Some("awaiting_approval")) => Exit::WaitsForApproval,
+            ("approve", Some("cancelled" | "paused")) => Exit::Failed,
+            _ => Exit::Done,
+        })
     }
 }
 

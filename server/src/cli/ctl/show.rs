@@ -377,7 +377,7 @@ pub fn change_state(change: &Value) -> String {
     let shown = output::status(words::change_state(state));
     match (outcome.as_str(), waiting_for.as_str()) {
         ("-", "-") => shown,
-        ("-", what) if state == ChangeState::WaitingApproval => words::actions::waits(state, what),
+        ("-", what) if state == ChangeState::AwaitingApproval => words::actions::waits(state, what),
         ("-", what) => format!("{shown}. {}", words::actions::waits(state, what)),
         (outcome, _) => format!("{shown}. {outcome}"),
     }

@@ -33,7 +33,6 @@ pub enum Repetition<'a> {
     Harmless,
     /// The server recognizes it by this idempotency key.
     Recognized(&'a str),
-    Harmful,
 }
 
 // For changes and plans, whose steps have time limits on the server.
@@ -69,8 +68,7 @@ impl WaitLimit {
                 Ok(response) => return Ok(response),
                 Err(failure) => failure,
             };
-            let is_safe = failure.is_unprocessed() || !matches!(repetition, Repetition::Harmful);
-            let Some(cause) = failure.outage().filter(|_| is_safe) else {
+            let Some(cause) = failure.outage() else {
                 // Other refusals come before the key is looked up, so an earlier attempt may have worked.
                 let is_final = matches!(repetition, Repetition::Harmless)
                     || matches!(&failure, Failure::Problem(it) if matches!(it.status, 409 | 422));
@@ -94,7 +92,7 @@ impl<'a> Repetition<'a> {
     pub const fn key(self) -> Option<&'a str> {
         match self {
             Self::Recognized(key) => Some(key),
-            Self::Harmless | Self::Harmful => None,
+            Self::Harmless => None,
         }
     }
 }

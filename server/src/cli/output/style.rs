@@ -65,7 +65,6 @@ pub fn of_status(word: &str) -> Style {
         | "unknown"
         | "result unknown"
         | "proposed"
-        | "waiting approval"
         | "waiting for approval"
         | "awaiting approval"
         | "not now" => WARNING,

@@ -5,7 +5,10 @@ use quorate_app::{
     words::{self, issues, notifications},
 };
 use quorate_control::{Notification, NotifiedIssue};
-use quorate_domain::{health::Severity, timestamp::Timestamp};
+use quorate_domain::{
+    health::{FindingCode, Severity},
+    timestamp::Timestamp,
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -24,6 +27,9 @@ impl Links {
     /// The page with the issue, and the text of a link to it.
     fn page_of(&self, issue: &NotifiedIssue) -> (String, String) {
         let (path, name) = match &issue.cluster {
+            _ if issue.finding.code == FindingCode::ApprovalNeeded => {
+                ("/changes".to_owned(), words::CHANGES)
+            }
             Some(name) => (
                 format!("/clusters/{}", segment(name.as_str())),
                 name.as_str(),
@@ -119,10 +125,12 @@ fn alert(issue: &NotifiedIssue, sent_at: Timestamp, links: &Links) -> Value {
         "job": "quorate",
         "severity": finding.severity.as_str(),
     });
-    match &issue.cluster {
-        Some(cluster) => labels["cluster"] = json!(cluster),
-        // Several destinations can fail with the same code.
-        None => labels["issue"] = json!(issue.id),
+    if let Some(cluster) = &issue.cluster {
+        labels["cluster"] = json!(cluster);
+    }
+    // Several destinations can fail, and several requests can wait, with the same labels.
+    if issue.cluster.is_none() || finding.code == FindingCode::ApprovalNeeded {
+        labels["issue"] = json!(issue.id);
     }
     if let Some(member) = &finding.member {
         labels["member"] = json!(member);

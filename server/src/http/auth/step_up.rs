@@ -246,6 +246,13 @@ async fn perform(
                 .await?;
             format!("/plans/{}", segment(&plan.id))
         }
+        ProtectedAction::ResumePlan { .. } => {
+            let plan = control
+                .plans
+                .resume_with_proof(operator, proof, action)
+                .await?;
+            format!("/plans/{}", segment(&plan.id))
+        }
         ProtectedAction::Approve { .. } => {
             let change = control
                 .changes

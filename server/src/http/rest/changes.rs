@@ -185,7 +185,7 @@ fn action(fields: &mut Fields) -> Result<Action, HttpError> {
     }
 }
 
-fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, HttpError> {
+pub(super) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, HttpError> {
     let Some(key) = headers.get("idempotency-key") else {
         return Ok(None);
     };

@@ -48,6 +48,7 @@ pub async fn submit(
     Path(name): Path<String>,
     request: Request,
 ) -> Result<Response, HttpError> {
+    let key = changes::idempotency_key(request.headers())?;
     let mut fields = Fields::of(request).await?;
     let request = PlanRequest {
         goal: goal(&mut fields)?,
@@ -68,7 +69,9 @@ pub async fn submit(
     }
     let submit = async move {
         let plans = &console.control.plans;
-        plans.submit(&operator, &name, &request).await
+        plans
+            .submit_with_key(&operator, &name, &request, key.as_deref())
+            .await
     };
     Ok((StatusCode::ACCEPTED, Json(uninterrupted(submit).await?)).into_response())
 }

@@ -97,7 +97,7 @@ async fn denied_users_lose_tokens_changes_and_approvals() {
             "reason": "capacity", "ticket": null, "key": person.0,
         } });
         let change = call(console, person, "submit", change_body).await;
-        assert_eq!(change["state"], "waiting_approval");
+        assert_eq!(change["state"], "awaiting_approval");
         change
     };
     let approve = async |console: &Running, (user, groups): (&str, &str), change: &Value| {

@@ -23,7 +23,7 @@ REFUSALS = {
     # Unsafe changes, addresses outside `join_allowed`, and texts with invisible characters.
     CHANGES: {"invalid", "refused", "address-not-allowed", "idempotency-key-reused"},
     "/clusters/{name}/preview": {"invalid", "address-not-allowed"},
-    PLANS: {"invalid", "refused", "address-not-allowed"},
+    PLANS: {"invalid", "refused", "address-not-allowed", "idempotency-key-reused"},
     # Unsafe stops, and durations and reasons, which a dry run does not need.
     MAINTENANCE: {"invalid", "maintenance-blocked"},
     # The digest must be that of the change or the plan.

@@ -194,7 +194,7 @@ async fn report_a1_voter_moves_before_the_approval() {
     let (status, change) = console.submit(&remove).await;
     assert_eq!(
         (status, &change["state"]),
-        (202, &json!("waiting_approval")),
+        (202, &json!("awaiting_approval")),
         "{change}"
     );
     let id = change["id"].as_str().unwrap().to_owned();

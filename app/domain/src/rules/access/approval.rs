@@ -8,7 +8,9 @@ use serde::Serialize;
 
 use crate::rules::planning::change::PreviewBasis;
 use crate::text;
-use crate::types::{Action, ChangeState, ClusterName, Timestamp, Verb, selector::ClusterSelector};
+use crate::types::{
+    Action, ChangeState, ClusterName, Plan, PlanState, Timestamp, Verb, selector::ClusterSelector,
+};
 
 pub use crate::types::{Approval, ApprovalRequirement, Approvals, Needed};
 
@@ -156,7 +158,7 @@ impl Stage {
     #[must_use]
     pub const fn of(state: ChangeState) -> Self {
         match state {
-            ChangeState::WaitingApproval => Self::Waiting,
+            ChangeState::AwaitingApproval => Self::Waiting,
             ChangeState::Queued => Self::Approved,
             ChangeState::Denied => Self::Denied,
             ChangeState::Expired => Self::Expired,
@@ -168,11 +170,30 @@ impl Stage {
         }
     }
 
+    /// A plan that does not wait for approval maps to [`Self::Begun`].
+    #[must_use]
+    pub fn of_plan(plan: &Plan) -> Self {
+        match (plan.state, &plan.approvals) {
+            (PlanState::AwaitingApproval, Some(approvals)) => Self::of_open(approvals),
+            _ => Self::Begun,
+        }
+    }
+
+    /// Of a request that has neither started nor ended.
+    #[must_use]
+    pub fn of_open(approvals: &Approvals) -> Self {
+        if approvals.is_complete() {
+            Self::Approved
+        } else {
+            Self::Waiting
+        }
+    }
+
     /// The change state that is displayed.
     #[must_use]
     pub const fn shown(self) -> ChangeState {
         match self {
-            Self::Waiting => ChangeState::WaitingApproval,
+            Self::Waiting => ChangeState::AwaitingApproval,
             Self::Approved => ChangeState::Queued,
             Self::Begun => ChangeState::Running,
             Self::Denied => ChangeState::Denied,
@@ -228,20 +249,16 @@ impl ApprovalContext<'_> {
     }
 }
 
-/// Audit actions that record the end of a change that never started.
-const END_ACTIONS: [(&str, ChangeState); 4] = [
-    ("denied", ChangeState::Denied),
-    ("approval_expired", ChangeState::Expired),
-    ("approval_void", ChangeState::Cancelled),
-    ("change_cancelled", ChangeState::Cancelled),
-];
-
-/// The state of a change that never started, after an audit entry with this action; `None` if the
-/// action does not end such a change.
+/// How an audit entry with this action ends a request; `None` if it does not.
 #[must_use]
-pub fn ended_by(action: &str) -> Option<ChangeState> {
-    let end = END_ACTIONS.iter().find(|(name, _)| *name == action);
-    end.map(|(_, state)| *state)
+pub fn ended_by(action: &str) -> Option<Stage> {
+    match action {
+        "denied" | "plan_denied" => Some(Stage::Denied),
+        "approval_expired" => Some(Stage::Expired),
+        "approval_void" => Some(Stage::Void),
+        "change_cancelled" | "plan_cancelled" => Some(Stage::Withdrawn),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

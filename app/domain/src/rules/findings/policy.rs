@@ -39,7 +39,8 @@ pub(super) fn policy_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findin
     if let Some(own) =
         own.filter(|it| matches!(it.state, PolicyState::Blocked | PolicyState::Proposed))
     {
-        let statement = text::policy_waits(own, &status.registration.name, work.plan.is_none());
+        let is_proposal = work.plan.as_ref().map(|plan| &plan.id) != own.plan.as_ref();
+        let statement = text::policy_waits(own, &status.registration.name, is_proposal);
         warn(FindingCode::PolicyWaits, statement);
     }
     let problems = conflicts(policy, status);

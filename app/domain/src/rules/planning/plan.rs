@@ -73,7 +73,7 @@ pub fn leaving_hosts(
 /// The refusals of the first step that would not be safe, or why the goal does not fit.
 pub fn plan(goal: &Goal, subject: &Subject<'_>) -> Result<Plan, Vec<Check>> {
     let view = subject.view;
-    if let Some(open) = &view.plan {
+    if let Some(open) = view.plan.as_ref().filter(|open| open.has_started) {
         return Err(refusal(
             ReasonCode::PlanRunning,
             text::plan_is_open(&open.title),
@@ -270,6 +270,7 @@ fn proposed(goal: &Goal, view: &ClusterView, steps: Vec<PlanStep>) -> Plan {
         membership: BTreeMap::new(),
         command: text::plan_command(goal, &view.name, view.group.as_deref()),
         requested_by: None,
+        resumed_by: None,
         reason: String::new(),
         ticket: None,
         created_at: None,
@@ -284,6 +285,20 @@ fn proposed(goal: &Goal, view: &ClusterView, steps: Vec<PlanStep>) -> Plan {
 /// The changes that a plan may make. It needs the permission, the approvals and the step-up of each.
 #[must_use]
 pub fn verbs(plan: &Plan) -> Vec<Verb> {
+    verbs_of(plan.steps.iter())
+}
+
+/// The [`verbs`] of the steps that are not done.
+#[must_use]
+pub fn remaining_verbs(plan: &Plan) -> Vec<Verb> {
+    verbs_of(
+        plan.steps
+            .iter()
+            .filter(|step| step.state != PlanStepState::Done),
+    )
+}
+
+fn verbs_of<'a>(steps: impl Iterator<Item = &'a PlanStep>) -> Vec<Verb> {
     let of_step = |step: &PlanStep| -> &'static [Verb] {
         match step.task {
             Task::Snapshot => &[Verb::Snapshot],
@@ -311,7 +326,7 @@ pub fn verbs(plan: &Plan) -> Vec<Verb> {
             | Task::AwaitReturn => &[],
         }
     };
-    let mut verbs: Vec<Verb> = plan.steps.iter().flat_map(of_step).copied().collect();
+    let mut verbs: Vec<Verb> = steps.flat_map(of_step).copied().collect();
     verbs.sort();
     verbs.dedup();
     verbs

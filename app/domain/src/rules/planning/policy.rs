@@ -182,7 +182,7 @@ fn hold(situation: &Situation<'_>) -> Option<Hold> {
         Some(Hold::Paused(pause.clone()))
     } else if cluster.read_only {
         Some(Hold::ReadOnly)
-    } else if let Some(plan) = &cluster.plan {
+    } else if let Some(plan) = cluster.plan.as_ref().filter(|plan| plan.has_started) {
         Some(Hold::OtherPlan(plan.title.clone()))
     } else if !cluster.maintenance.is_empty() {
         Some(Hold::Maintenance)

@@ -5,7 +5,7 @@ use quorate_domain::{
     action::{Action, Verb},
     cluster::ClusterName,
     job::ChangeId,
-    plan::PlanRequest,
+    plan::{Plan, PlanRequest, PlanStepState},
 };
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -30,6 +30,7 @@ pub enum ProtectedAction {
         basis: String,
         /// The approver's comment.
         reason: Option<String>,
+        steps: Vec<String>,
     },
     /// A whole plan. `title` and `verbs` are those of its steps.
     Plan {
@@ -37,12 +38,24 @@ pub enum ProtectedAction {
         request: Box<PlanRequest>,
         title: String,
         verbs: Vec<Verb>,
+        steps: Vec<String>,
     },
     /// Approval of another person's plan; `basis` is its digest.
     ApprovePlan {
         plan: String,
         basis: String,
         reason: Option<String>,
+        steps: Vec<String>,
+    },
+    /// The remaining steps of a paused plan; `basis` is its digest.
+    ResumePlan {
+        cluster: ClusterName,
+        plan: String,
+        basis: String,
+        reason: Option<String>,
+        title: String,
+        verbs: Vec<Verb>,
+        steps: Vec<String>,
     },
     /// A new passkey for the user.
     Passkey { name: String },
@@ -92,6 +105,7 @@ impl ProtectedAction {
                 change,
                 basis,
                 reason,
+                ..
             } => json!([LABEL, "approve", change, basis, reason]),
             Self::Plan {
                 cluster,
@@ -103,7 +117,15 @@ impl ProtectedAction {
                 plan,
                 basis,
                 reason,
+                ..
             } => json!([LABEL, "approve plan", plan, basis, reason]),
+            Self::ResumePlan {
+                plan,
+                basis,
+                reason,
+                verbs,
+                ..
+            } => json!([LABEL, "resume plan", plan, basis, reason, verbs]),
             Self::Passkey { name } => json!([LABEL, "passkey", name]),
             Self::Link { account } => json!([LABEL, "link", account]),
             Self::Erase {
@@ -116,6 +138,18 @@ impl ProtectedAction {
             Self::Download { cluster, snapshot } => json!([LABEL, "download", cluster, snapshot]),
         };
         Sha256::digest(text.to_string().as_bytes()).into()
+    }
+
+    /// What will happen, where the summary leaves that open.
+    #[must_use]
+    pub fn steps(&self) -> &[String] {
+        match self {
+            Self::Approve { steps, .. }
+            | Self::Plan { steps, .. }
+            | Self::ApprovePlan { steps, .. }
+            | Self::ResumePlan { steps, .. } => steps,
+            _ => &[],
+        }
     }
 
     /// A short summary: "remove n3 in vault-eu".
@@ -142,6 +176,9 @@ impl ProtectedAction {
             Self::Approve { change, .. } => format!("approve change {change}"),
             Self::Plan { cluster, title, .. } => format!("run the plan \"{title}\" in {cluster}"),
             Self::ApprovePlan { plan, .. } => format!("approve plan {plan}"),
+            Self::ResumePlan { cluster, title, .. } => {
+                format!("resume the plan \"{title}\" in {cluster}")
+            }
             Self::Passkey { name } => format!("add the passkey {name}"),
             Self::Link { account } => format!("create a sign-in link for {account}"),
             // Without the name: this text is recorded and would identify the person forever.
@@ -150,6 +187,23 @@ impl ProtectedAction {
             Self::Download { cluster, .. } => format!("download a snapshot of {cluster}"),
         }
     }
+}
+
+/// The remaining steps, for a challenge or an audit entry. Both have a limited size.
+pub(crate) fn steps_of(plan: &Plan) -> Vec<String> {
+    const LISTED: usize = 50;
+    let mut steps = plan
+        .steps
+        .iter()
+        .filter(|step| step.state != PlanStepState::Done);
+    let mut texts: Vec<String> = steps
+        .by_ref()
+        .take(LISTED)
+        .map(|step| step.text.clone())
+        .collect();
+    let more = steps.count();
+    texts.extend((more > 0).then(|| format!("And {more} more")));
+    texts
 }
 
 fn address(action: &Action) -> Option<&str> {

@@ -75,7 +75,9 @@ impl StepUpRules {
     pub(super) fn guard(&self, protected_action: &ProtectedAction) -> bool {
         match protected_action {
             ProtectedAction::Change { action, .. } => self.verbs.contains(&action.verb()),
-            ProtectedAction::Plan { verbs, .. } => verbs.iter().any(|it| self.verbs.contains(it)),
+            ProtectedAction::Plan { verbs, .. } | ProtectedAction::ResumePlan { verbs, .. } => {
+                verbs.iter().any(|it| self.verbs.contains(it))
+            }
             ProtectedAction::Approve { .. } | ProtectedAction::ApprovePlan { .. } => self.approvals,
             ProtectedAction::Download { .. } => self.downloads,
             ProtectedAction::Acknowledge { .. } => {

@@ -17,19 +17,19 @@ use quorate_domain::{
 use serde_json::{Value, json};
 
 use super::{
-    Mandate, STEP_KEYS, check_member,
+    Mandate, check_member,
     request::{bad_fingerprint, has_own_fingerprint, validate_action, validate_request},
 };
 use crate::{
     ChangeParameters, Changes, ControlError, Operator, Result,
+    approvals::idempotency::IdempotencyKey,
     auth::step_up::{Evidence, ProofId, ProtectedAction, add_evidence},
     base::{detached, new_id},
     changes::{
         jobs::{self, audited_state, snapshot_running},
-        store::{IdempotencyKey, SlotResult},
+        store::SlotResult,
     },
     monitor::{ClusterMonitor, POLL_WAIT, member_names},
-    secrets,
 };
 
 /// A change request while it is checked.
@@ -74,7 +74,7 @@ impl ChangeRequest {
         let monitor = self.check_access().await?;
         let _lease = lease?;
         // Computed before names are resolved: on a retry, the member's name may no longer resolve.
-        let key = self.key();
+        let key = self.key()?;
         if let Some(first) = self.repeated_change(key.as_ref()).await? {
             return Ok(first);
         }
@@ -150,43 +150,19 @@ impl ChangeRequest {
         Ok(monitor)
     }
 
-    fn key(&self) -> Option<IdempotencyKey> {
-        let key = self.request.idempotency_key.clone()?;
-        let content = json!([
-            self.cluster,
-            self.action,
-            self.request.revision,
-            self.request.fingerprint,
-            self.request.reason,
-            self.request.ticket
-        ]);
-        let content = match &self.request.group {
-            Some(group) => json!([content, group]),
-            None => content,
-        };
-        let content = match &self.request.storage {
-            Some(storage) => json!([content, storage]),
-            None => content,
-        };
-        Some(IdempotencyKey {
-            actor: match self.mandate {
-                Some(_) => STEP_KEYS.to_owned(),
-                None => format!(
-                    "{}:{}",
-                    self.operator.actor.issuer, self.operator.actor.subject
-                ),
-            },
-            key,
-            digest: secrets::digest(&content.to_string()),
-        })
+    fn key(&self) -> Result<Option<IdempotencyKey>> {
+        let content = json!([self.cluster, self.action, self.request]);
+        let actor = self.mandate.is_none().then_some(&self.operator.actor);
+        let key = self.request.idempotency_key.as_deref();
+        key.map(|key| IdempotencyKey::new(actor, key, &content))
+            .transpose()
     }
 
     async fn repeated_change(&self, key: Option<&IdempotencyKey>) -> Result<Option<Change>> {
         let Some(key) = key else { return Ok(None) };
-        match self.changes.change_table.by_key(key).await? {
-            Some(SlotResult::Repeat(id)) => self.changes.find(&id).await.map(Some),
-            Some(SlotResult::KeyReused) => Err(ControlError::KeyReused),
-            _ => Ok(None),
+        match key.earlier(&self.changes.change_table.0).await? {
+            Some(id) => self.changes.find(&ChangeId(id)).await.map(Some),
+            None => Ok(None),
         }
     }
 
@@ -257,17 +233,19 @@ impl ChangeRequest {
     ) -> Result<Change> {
         // The configuration approves the runs of its schedules.
         let is_scheduled = self.operator.actor.means == AuthMethod::Console;
-        let demand = self.changes.approval_demand(monitor, self.action.verb());
+        let demand = self
+            .changes
+            .approvals
+            .requirement(monitor.name(), &[self.action.verb()]);
         if let Some(demand) = demand.filter(|_| !is_scheduled && self.mandate.is_none()) {
-            let with = (demand, proved);
-            return self.await_approval(monitor, view, key, with).await;
+            return self.await_approval(view, key, demand, proved).await;
         }
         let mut change = self.change(view);
-        match self.changes.change_table.insert(&change, key).await? {
-            SlotResult::Done => {}
-            SlotResult::Repeat(id) => return self.changes.find(&id).await,
-            SlotResult::KeyReused => return Err(ControlError::KeyReused),
-            SlotResult::Busy => return Err(self.busy(view).await),
+        if let SlotResult::Busy = self.changes.change_table.insert(&change, key).await? {
+            return match self.repeated_change(key).await? {
+                Some(first) => Ok(first),
+                None => Err(self.busy(view).await),
+            };
         }
         let mut draft = self.draft(EntryKind::Intent, format!("{}.", change.title));
         draft.change = Some(change.id.clone());

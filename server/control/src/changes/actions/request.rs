@@ -8,7 +8,6 @@ use crate::{ChangeParameters, ControlError, Result};
 const REASON_LONGEST: usize = 500;
 const TICKET_LONGEST: usize = 64;
 const NAME_LONGEST: usize = 256;
-const KEY_LONGEST: usize = 255;
 
 pub(super) fn validate_action(action: &Action) -> Result<()> {
     action
@@ -88,15 +87,6 @@ pub(super) fn trimmed(request: &ChangeParameters) -> ChangeParameters {
 
 pub(super) fn validate_request(request: &ChangeParameters) -> Result<()> {
     validate_reason(&mut request.reason.clone(), &mut request.ticket.clone())?;
-    let graphic = |key: &str| {
-        (1..=KEY_LONGEST).contains(&key.len()) && key.bytes().all(|byte| byte.is_ascii_graphic())
-    };
-    if !request.idempotency_key.as_deref().is_none_or(graphic) {
-        return Err(ControlError::invalid(
-            "the Idempotency-Key is not valid",
-            "Use 1 to 255 printable characters without spaces, for example a UUID.",
-        ));
-    }
     if request.revision.is_none() && request.fingerprint.is_none() {
         return Err(ControlError::invalid(
             "revision and fingerprint are both missing",

@@ -40,7 +40,8 @@ pub(crate) async fn resume(changes: &Changes) -> Result<Vec<Change>> {
         change.intent_seq = reading::intent_of(&changes.core.log, &change.id).await?;
         if change.intent_seq.is_none() {
             let requested = change.approvals.as_ref().and_then(|it| it.seq);
-            match requested {
+            // The step of a plan has a copy of the plan's approvals.
+            match requested.filter(|_| change.part_of.is_none()) {
                 Some(_) => waiting.push(change),
                 None => changes.cancel_unsent(change).await,
             }

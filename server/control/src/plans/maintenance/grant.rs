@@ -20,10 +20,10 @@ use serde_json::json;
 use super::{Maintenances, clusters_of, draft};
 use crate::{
     ControlError, Operator, Result,
+    approvals::Requester,
     auth::step_up::ProtectedAction,
     changes::jobs::{CONFIRM_WITHIN, audited_state},
     monitor::{ClusterMonitor, POLL_WAIT},
-    plans::store::Requester,
 };
 
 pub(super) const INSTANCE_WITHIN: Duration = Duration::from_secs(2);
@@ -325,7 +325,8 @@ impl Maintenances {
         };
         let is_guarded = self
             .changes
-            .approval_demand(monitor, Verb::Transfer)
+            .approvals
+            .requirement(monitor.name(), &[Verb::Transfer])
             .is_some()
             || self.changes.step_up.is_needed(operator, &transfer);
         it.plan.is_some() || !is_guarded

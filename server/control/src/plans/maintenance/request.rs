@@ -16,10 +16,10 @@ use quorate_limits::OPEN_MAINTENANCE;
 use super::{Entry, LONGEST_MS, Maintenances, SHORTEST_MS, clusters_of, draft, hidden_cluster};
 use crate::{
     ControlError, Operator, Result,
+    approvals::Requester,
     base::{detached, new_id},
     changes::actions::request,
     monitor::{ClusterMonitor, member_names},
-    plans::store::Requester,
 };
 
 /// The action of audit entries about refused requests.

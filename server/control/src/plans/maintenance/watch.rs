@@ -13,7 +13,7 @@ use quorate_domain::{
 use super::{
     MAX_FAILED_TRANSFERS, Maintenances, draft, grant::INSTANCE_WITHIN, is_failed_transfer,
 };
-use crate::{ControlError, Result, monitor::watch::POLL_TIMEOUT, plans::store::Requester};
+use crate::{ControlError, Result, approvals::Requester, monitor::watch::POLL_TIMEOUT};
 
 /// Short enough to see a quick restart as an absence.
 const CHECK_EVERY: Duration = Duration::from_millis(300);

@@ -17,9 +17,10 @@ use tokio_util::sync::CancellationToken;
 use super::{ALL, Policies, WITHDRAWN, discovery::NewNodes, operator_of};
 use crate::{
     Result,
+    approvals::Requester,
     base::new_id,
     monitor::{ClusterMonitor, POLL_WAIT, watch::MAX_POLL_AGE_MS},
-    plans::{draft, preview::MAX_GROUPS, store::Requester},
+    plans::{draft, preview::MAX_GROUPS, store::document_of},
 };
 
 /// A policy decides at least this often, and polls for that if nobody else does.
@@ -255,7 +256,12 @@ impl Policies {
         let row = (plan.id.as_str(), &plan.cluster, true);
         plans
             .table
-            .record_and_save(&plans.core, Some(entry), row, (&plan, &requester))
+            .record_and_save(
+                &plans.core,
+                Some(entry),
+                row,
+                (&document_of(&plan), &requester),
+            )
             .await?;
         plans.spawn(plan, requester);
         Ok(())

@@ -282,6 +282,7 @@ fn approvals_survive_serialization() {
         seq: 8,
     };
     let approvals = Approvals {
+        requested_at: Timestamp::default(),
         needed: 2,
         until: Timestamp::from_unix_ms(1_795_270_973_000),
         digest: "ab".to_owned(),

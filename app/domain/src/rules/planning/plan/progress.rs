@@ -196,6 +196,7 @@ pub fn summary(plan: &Plan) -> Option<OpenPlan> {
             .collect(),
         adds_to: before.map(|it| it.keys().cloned().collect()),
         changes_voters: !matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment),
+        has_started: plan.has_started(),
         is_recovery: plan.recovery.is_some(),
         moves_leadership: plan
             .steps

@@ -1,45 +1,74 @@
-//! Decides whether two users may be the same person, and lists possible approvers.
+//! The requester, the possible approvers, and whether two users may be the same person.
 
 use std::collections::BTreeSet;
 
-use quorate_domain::permission::{Grant, Permission, allows};
+use quorate_domain::{
+    audit::{Actor, Source},
+    cluster::ClusterName,
+    permission::{Grant, Permission, allows},
+};
+use serde::{Deserialize, Serialize};
 
-use super::MAX_NAMES;
+use super::ApprovalService;
 use crate::{
-    Changes, ControlError, Operator, Result,
+    Access, Operator, Result,
     auth::{access::local_person, store::UsedLink},
-    monitor::ClusterMonitor,
 };
 
-impl Changes {
-    /// Two users count as one person for a while if one created the sign-in link that the other used, or
-    /// if a third created both links.
-    pub(crate) async fn require_another_person(
-        &self,
-        person: &str,
-        requester: &String,
-        approved: &[String],
-    ) -> Result<()> {
-        let links = self.step_up.recent_links().await?;
-        let own = with_link_creators(person, &links);
-        let mut others = std::iter::once(requester).chain(approved);
-        if others.all(|other| own.is_disjoint(&with_link_creators(other, &links))) {
-            return Ok(());
-        }
-        Err(ControlError::AnotherPersonNeeded {
-            what: "you count as the same person as the requester or an approver, because one of you recently used a sign-in link that the other created"
-                .to_owned(),
-            hint: "Nothing was done. Ask another user with the role approver on this cluster.",
+/// Maximum number of approvers whose names a preview lists.
+const MAX_NAMES: usize = 12;
+
+/// The caller on whose behalf the work goes on after the request.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Requester {
+    pub(crate) actor: Actor,
+    grants: Vec<Grant>,
+    source: Source,
+    /// Only an emergency session ends the work. For all others, the account counts.
+    emergency: Option<String>,
+    /// See [`Access::person`].
+    pub(crate) person: String,
+}
+
+impl Requester {
+    pub(crate) async fn of(access: &Access, operator: &Operator) -> Result<Self> {
+        Ok(Self {
+            actor: operator.actor.clone(),
+            grants: operator.grants.clone(),
+            source: operator.source(),
+            emergency: operator.emergency(),
+            person: access.person(&operator.actor).await?,
         })
     }
 
+    pub(crate) fn operator(&self) -> Operator {
+        Operator {
+            actor: self.actor.clone(),
+            grants: self.grants.clone(),
+            source: self.source.clone(),
+            session: self.emergency.clone(),
+        }
+    }
+}
+
+impl ApprovalService {
+    /// Two users count as one person for a while if one created the sign-in link that the other used, or
+    /// if a third created both links.
+    pub(super) async fn counts_as_one_of(&self, person: &str, others: &[String]) -> Result<bool> {
+        let links = self.step_up.recent_links().await?;
+        let own = with_link_creators(person, &links);
+        Ok(others
+            .iter()
+            .any(|other| !own.is_disjoint(&with_link_creators(other, &links))))
+    }
+
     /// Possible approvers other than `operator`, as text; only the first few.
-    pub(crate) async fn approvers(
+    pub(super) async fn approvers(
         &self,
         operator: &Operator,
-        monitor: &ClusterMonitor,
+        cluster: &ClusterName,
     ) -> Result<Vec<String>> {
-        let scope = monitor.scope();
+        let scope = self.monitor.scope(cluster);
         let place = || Some(scope.get());
         let may = |grants: &[Grant]| allows(grants, Permission::Approve, place());
         let (me, links) = (

@@ -1,0 +1,310 @@
+//! A plan that waits for approval: before its first step, or later if its approvals no longer meet the rules.
+//! They are bound to the list of steps, so an election does not void them; other members do.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use quorate_audit_log::Draft;
+use quorate_domain::{
+    approval::{Approvals, Stage},
+    plan::{self, Plan, PlanState, PlanStepState},
+};
+use serde_json::Value;
+
+use super::{PlanRun, Plans, draft};
+use crate::{
+    Decision, Operator, Result,
+    approvals::{
+        Pending, RequestEnd, Requester, Subject, Vote, idempotency::IdempotencyKey, waiting_for,
+    },
+    auth::step_up::{ProofId, ProtectedAction},
+    base::detached,
+    changes::jobs::audited_state,
+    monitor::POLL_WAIT,
+};
+
+/// A recovery that holds `submitting` may be waiting to cancel the plan that wants it.
+const SUBMITTING_WAIT: Duration = Duration::from_secs(2);
+
+/// The caller holds the lock of `requester`.
+struct PendingPlan<'a> {
+    plans: &'a Plans,
+    run: &'a PlanRun,
+    requester: &'a Requester,
+    plan: Plan,
+}
+
+impl Plans {
+    /// Approves another person's plan. The last required approval starts it.
+    ///
+    /// # Errors
+    /// `NotFound`, `NotAllowed`, `Invalid`, `WrongState`, `OwnRequest`, `AlreadyApproved`,
+    /// `AnotherPersonNeeded`, `Moved` (this cancels the plan), `StepUpNeeded`, `AuditUnavailable`, `Store`.
+    pub async fn approve(
+        &self,
+        operator: &Operator,
+        id: &str,
+        decision: &Decision,
+    ) -> Result<Plan> {
+        self.vote(id, Vote::approve(operator, decision, None)).await
+    }
+
+    /// Like [`Plans::approve`], with a step-up proof for exactly this approval, which it consumes.
+    ///
+    /// # Errors
+    /// Those of [`Plans::approve`].
+    pub async fn approve_with_proof(
+        &self,
+        operator: &Operator,
+        proof: ProofId,
+        protected_action: &ProtectedAction,
+    ) -> Result<Plan> {
+        let (id, decision) = Decision::of_proof(protected_action)?;
+        self.vote(id, Vote::approve(operator, &decision, Some(proof)))
+            .await
+    }
+
+    /// Denies another person's plan. This is final, and needs a reason.
+    ///
+    /// # Errors
+    /// As [`Plans::approve`].
+    pub async fn deny(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
+        self.vote(id, Vote::deny(operator, decision)).await
+    }
+
+    async fn vote(&self, id: &str, vote: Vote) -> Result<Plan> {
+        let (plans, plan) = (self.clone(), self.get(&vote.operator, id).await?);
+        detached("deciding on a plan", async move {
+            plans.approvals.admit(Subject::Plan(&plan), &vote).await?;
+            let run = plans.running(&plan)?;
+            let requester = run.requester.lock().await;
+            plans
+                .approvals
+                .vote(&mut plans.pending(&run, &requester), &vote)
+                .await?;
+            Ok(run.plan())
+        })
+        .await
+    }
+
+    fn pending<'a>(&'a self, run: &'a PlanRun, requester: &'a Requester) -> PendingPlan<'a> {
+        PendingPlan {
+            plans: self,
+            run,
+            requester,
+            plan: run.plan(),
+        }
+    }
+
+    /// Comes before each decision of the executor, because a reload may have changed the rules.
+    pub(super) async fn apply_approval_rules(
+        &self,
+        run: &PlanRun,
+        requester: &Requester,
+    ) -> Result<()> {
+        let mut pending = self.pending(run, requester);
+        self.approvals.advance(&mut pending).await?;
+        let mut plan = pending.plan;
+        if plan.state.is_active()
+            && self
+                .approvals
+                .unmet_requirement(Subject::Plan(&plan))
+                .is_some()
+        {
+            self.authorize(&mut plan, requester).await?;
+            let what = "the rules now require more approvals for its remaining steps.";
+            let entry = draft(None, "approval_requested", &plan, what);
+            self.save_authorized(&mut plan, requester, entry, None)
+                .await?;
+            self.show(run, plan);
+        }
+        Ok(())
+    }
+
+    /// Lets `plan` run on behalf of `requester` if it has the approvals that the present rules require.
+    /// Otherwise it awaits them. This applies to Quorate's own schedules and policies too.
+    pub(super) async fn authorize(&self, plan: &mut Plan, requester: &Requester) -> Result<()> {
+        plan.approvals = self
+            .approvals
+            .still_valid(Subject::Plan(plan), requester)
+            .await?;
+        (plan.state, plan.waiting_for) = (PlanState::Running, None);
+        if let Some(requirement) = self.approvals.unmet_requirement(Subject::Plan(plan)) {
+            let mut approvals =
+                Approvals::requested(requirement, plan.digest.clone(), self.core.now());
+            if let Some(earlier) = plan.approvals.take() {
+                approvals.given = earlier.given;
+            }
+            plan.state = PlanState::AwaitingApproval;
+            plan.waiting_for = Some(waiting_for(&approvals));
+            plan.approvals = Some(approvals);
+        }
+        Ok(())
+    }
+
+    /// Records and saves the result of [`Plans::authorize`].
+    pub(super) async fn save_authorized(
+        &self,
+        plan: &mut Plan,
+        requester: &Requester,
+        entry: Draft,
+        key: Option<&IdempotencyKey>,
+    ) -> Result<()> {
+        let seq = match (plan.state, &mut plan.approvals) {
+            (PlanState::AwaitingApproval, Some(approvals)) => {
+                self.approvals
+                    .record_request(approvals, entry.clone())
+                    .await?
+            }
+            _ => self.core.log.append(entry.clone()).await?.seq,
+        };
+        let saved = self.table.save_plan(plan, requester, key).await;
+        if let Err(error) = &saved {
+            self.core.record_not_done(entry, seq, error).await;
+        }
+        saved
+    }
+
+    /// Applies an end that only the audit log has, before the cluster is polled.
+    pub(super) async fn apply_recorded_end(
+        &self,
+        plan: &mut Plan,
+        requester: &Requester,
+    ) -> Result<()> {
+        let Some(end) = self.approvals.recorded_end(Subject::Plan(plan)).await? else {
+            return Ok(());
+        };
+        if let Some(state) = close_request(plan, &end) {
+            plan::end(plan, state, end.text, None, self.core.now());
+        }
+        self.table.save_plan(plan, requester, None).await
+    }
+}
+
+/// Returns the state in which the plan must end. One that is half done ends only by a person's decision, and
+/// is paused otherwise.
+fn close_request(plan: &mut Plan, end: &RequestEnd) -> Option<PlanState> {
+    if let Some(approvals) = &mut plan.approvals {
+        approvals.denied.clone_from(&end.denial);
+    }
+    match end.stage {
+        Stage::Denied => Some(PlanState::Denied),
+        Stage::Expired | Stage::Void if plan.has_started() => {
+            (plan.state, plan.waiting_for) = (PlanState::Paused, Some(end.text.clone()));
+            plan.approvals = None;
+            None
+        }
+        _ => Some(PlanState::Cancelled),
+    }
+}
+
+#[async_trait]
+impl Pending for PendingPlan<'_> {
+    fn subject(&self) -> Subject<'_> {
+        Subject::Plan(&self.plan)
+    }
+
+    fn requester(&self) -> Option<&Requester> {
+        Some(self.requester)
+    }
+
+    /// The executor checks each step too, also if the members are unknown now.
+    async fn differences(&self) -> Result<Vec<String>> {
+        let (plans, plan) = (self.plans, &self.plan);
+        if plan.has_started() {
+            return Ok(Vec::new());
+        }
+        if plan.recovery.is_some() {
+            return Ok(plans.unannounced_endings(plan));
+        }
+        let group = plan.current().and_then(|(_, step)| step.group.as_deref());
+        let Some(monitor) = plans.monitor.monitor_of(&plan.cluster, group) else {
+            return Ok(Vec::new());
+        };
+        monitor.poll(POLL_WAIT).await;
+        let view = monitor.view(plans.core.now());
+        if view.leader.member.is_some() && plan::has_other_members(plan, &view) {
+            return Ok(vec![
+                "The members have changed since the plan was requested.".to_owned(),
+            ]);
+        }
+        Ok(Vec::new())
+    }
+
+    fn cluster_state(&self) -> Value {
+        let (plans, plan) = (self.plans, &self.plan);
+        let monitor = plans
+            .monitor
+            .monitor_of(&plan.cluster, plan.group.as_deref());
+        monitor.map_or(Value::Null, |monitor| {
+            audited_state(&monitor.view(plans.core.now()), &[])
+        })
+    }
+
+    async fn save(&mut self, approvals: Approvals) -> Result<()> {
+        let plan = Plan {
+            waiting_for: Some(waiting_for(&approvals)),
+            approvals: Some(approvals),
+            ..self.plan.clone()
+        };
+        self.update(plan).await
+    }
+
+    async fn start(&mut self) -> Result<Vec<String>> {
+        let (plans, mut plan) = (self.plans, self.plan.clone());
+        let moved = self.differences().await?;
+        if !moved.is_empty() {
+            return Ok(moved);
+        }
+        let Ok(_submitting) = tokio::time::timeout(SUBMITTING_WAIT, plans.submitting.lock()).await
+        else {
+            return Ok(Vec::new());
+        };
+        if let Some(other) = plans.blocking_plan(&plan) {
+            plan.waiting_for = Some(format!(
+                "This plan is approved, and waits for the end of \"{}\".",
+                other.title
+            ));
+        } else {
+            if plan.recovery.is_some() && !plan.has_started() {
+                plans
+                    .clear_for_recovery(&plan, &self.requester.operator())
+                    .await?;
+            }
+            (plan.state, plan.waiting_for) = (PlanState::Running, None);
+            // The wait for approval does not count towards the time limit of a step.
+            for step in &mut plan.steps {
+                if step.state == PlanStepState::Current {
+                    (step.started_at, step.holds_since) = (None, None);
+                }
+            }
+        }
+        if plan != self.plan {
+            self.update(plan).await?;
+        }
+        Ok(Vec::new())
+    }
+
+    async fn end(&mut self, end: RequestEnd) -> Result<()> {
+        let mut plan = self.plan.clone();
+        let Some(state) = close_request(&mut plan, &end) else {
+            return self.update(plan).await;
+        };
+        let ended = self
+            .plans
+            .end_as(self.run, self.requester, plan, state, end.text, |_| None)
+            .await;
+        self.plan = self.run.plan();
+        ended.map(drop)
+    }
+}
+
+impl PendingPlan<'_> {
+    async fn update(&mut self, plan: Plan) -> Result<()> {
+        self.plans
+            .update(self.run, plan.clone(), self.requester, None)
+            .await?;
+        self.plan = plan;
+        Ok(())
+    }
+}
