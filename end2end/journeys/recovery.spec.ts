@@ -106,7 +106,11 @@ test("OpenBao accepts writes again after two of three voters are deleted", FULL,
   await policy("n3", "PUT", "after", rules);
   await page.getByRole("region", { name: "What to do" }).getByRole("button", { name: "Resize" }).click();
   await expect(cluster.dialog.getByLabel("Number of voters")).toHaveValue("3");
-  await expect(cluster.dialog.getByLabel(/^New members/)).toHaveValue(new RegExp(bao.nodes.get("n1")!.api));
+  // The lost machines are silent, so Quorate does not propose them.
+  const newMembers = cluster.dialog.getByLabel(/^New members/);
+  await expect(newMembers).toHaveValue("");
+  await newMembers.fill(["n1", "n2"].map((name) => bao.nodes.get(name)!.api).join(", "));
+  await newMembers.blur();
   await expect(cluster.dialog.getByRole("list", { name: "Steps" })).toBeVisible(LONG);
 });
 

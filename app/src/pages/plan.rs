@@ -3,7 +3,7 @@
 
 use leptos::prelude::*;
 use leptos_router::hooks::{use_params_map, use_query_map};
-use quorate_domain::plan::Plan;
+use quorate_domain::plan::{Goal, Plan, PlanState};
 
 use crate::{
     base::cluster_path,
@@ -149,7 +149,13 @@ fn remains(plan: &Plan) -> AnyView {
     let place = place(plan);
     let cluster = LiveCluster::of(memo(move || place.clone()));
     let goals = plan.next_steps.iter().filter_map(|step| step.plan.clone());
+    // If a recovery knows no machines for the way back to full size, the user enters them.
+    let lacks_machines = plan.recovery.is_some()
+        && plan.state == PlanState::Succeeded
+        && goals.clone().next().is_none();
+    let resize = lacks_machines.then(|| Goal::resize(plan.before.quorum.voters, Vec::new()));
     let buttons: Vec<AnyView> = goals
+        .chain(resize)
         .enumerate()
         .map(|(at, goal)| plan_button(cluster, goal, format!("next-plan-{at}")))
         .collect();

@@ -61,6 +61,7 @@ pub const VERSION: &str = "New version (optional)";
 pub const VERSION_HINT: &str = "For an upgrade. Without a version, all members only restart.";
 pub const WITH_ONE: &str = "Address of the new member, or a learner";
 pub const WITH_MANY: &str = "New members, separated by commas (optional)";
+pub const REMOVE: &str = "Members that leave (optional)";
 pub const WITH_ID: &str = "Write ID=ADDRESS, with the ID in its configuration.";
 pub const FIELDS_FIRST: &str =
     "Fill in the fields to preview the plan. Nothing is changed before you start it.";

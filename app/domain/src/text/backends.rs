@@ -69,6 +69,7 @@ pub trait BackendTexts {
         &self,
         _view: &ClusterView,
         _address: &str,
+        _name: Option<&str>,
         _data_dir: Option<&str>,
     ) -> Option<NewMemberStart> {
         None

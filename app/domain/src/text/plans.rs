@@ -2,8 +2,8 @@
 
 use super::{command, duration};
 use crate::types::{
-    Action, ClusterName, ClusterView, Goal, NextStep, OpenPlan, Plan, PlanStep, Statement,
-    StopReason, Task, WaitReason,
+    Action, ClusterName, ClusterView, Deviation, FindingCode, Goal, NextStep, OpenPlan, Plan,
+    PlanStep, Statement, StopReason, Task, WaitReason,
 };
 
 mod steps;
@@ -41,9 +41,11 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
     let number;
     let mut words = match goal {
         Goal::Replace { member, .. } => vec!["replace", cluster, member],
-        Goal::Resize { voters, .. } => {
+        Goal::Resize { voters, remove, .. } => {
             number = voters.to_string();
-            vec!["resize", cluster, "--voters", &number]
+            let mut words = vec!["resize", cluster, "--voters", &number];
+            words.extend(remove.iter().flat_map(|member| ["--remove", member]));
+            words
         }
         Goal::Evacuate { zone, .. } => vec!["evacuate", cluster, "--zone", zone],
         Goal::Restart { version: None } => vec!["restart", cluster],
@@ -183,7 +185,7 @@ pub(crate) fn named_twice(entry: &str) -> String {
 }
 
 pub(crate) fn no_learner_or_address(entry: &str) -> String {
-    format!("{entry} is neither a learner of this cluster nor an address with a port.")
+    format!("{entry} is neither a member that stays nor an address with a port.")
 }
 
 pub(crate) fn not_a_version(version: &str) -> String {
@@ -216,6 +218,8 @@ pub(crate) fn wait_reason(reason: &WaitReason, step: &PlanStep) -> Option<String
     let name = step.member.as_deref().unwrap_or_default();
     let not_now = if step.task == Task::Restart {
         format!("Do not restart {name} now. ")
+    } else if matches!(step.task, Task::StartNode { .. }) {
+        format!("Do not start {name} now. ")
     } else {
         String::new()
     };
@@ -251,6 +255,22 @@ pub fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
         StopReason::OtherMembers => {
             "The members of the cluster have changed in a way that the plan does not explain."
                 .to_owned()
+        }
+        StopReason::Deviation(Deviation::Joined { name, address }) => {
+            format!("{name} has joined at {address}, which is not an address of this plan.")
+        }
+        StopReason::Deviation(Deviation::Left(name)) => {
+            format!("{name} is no longer a member, and this plan does not remove it.")
+        }
+        StopReason::Deviation(Deviation::OtherRole(name, role)) => {
+            let change = if role.votes() {
+                "given a vote to"
+            } else {
+                "taken the vote from"
+            };
+            format!(
+                "The cluster or another user has {change} {name}, which this plan does not intend."
+            )
         }
         StopReason::OtherHistory(finding) => finding.clone(),
         StopReason::Timeout(reason) => {
@@ -292,9 +312,51 @@ pub(crate) fn plan_again(goal: &Goal, cluster: &ClusterName, group: Option<&str>
     }
 }
 
+pub(crate) fn plan_after_refusal(refusal: &str, command: &str) -> NextStep {
+    NextStep::manual(format!(
+        "A plan for what remains is refused now. {refusal} Once that is resolved, run `{command}`."
+    ))
+}
+
+pub(crate) fn plan_after_failure(command: &str) -> NextStep {
+    NextStep::manual(format!(
+        "Fix the cause first, or a new plan stops at the same step. Then run `{command}`."
+    ))
+}
+
+/// Stands in a command for a machine that the user must choose.
+pub(crate) const SOME_ADDRESS: &str = "ADDRESS";
+
+pub(crate) fn choose_machines(goal: &Goal, cluster: &ClusterName, group: Option<&str>) -> NextStep {
+    let subject = group.map_or_else(
+        || "The cluster".to_owned(),
+        |group| format!("Group {group}"),
+    );
+    let command = plan_command(goal, cluster, group);
+    NextStep::manual(format!(
+        "{subject} has fewer voters than before. Choose new or emptied machines whose addresses match join_allowed, and add them with `{command}`."
+    ))
+}
+
+pub(crate) fn replacement_is_no_spare(new: &str, old: &str) -> String {
+    format!(
+        "{new} is a voter that the cluster needs, so it cannot take the place of {old}. Name a new member or a learner (--with)."
+    )
+}
+
+pub(crate) fn waits_for_autopilot(view: &ClusterView, name: &str) -> String {
+    let delay = view
+        .finding(FindingCode::BackendUnhealthy)
+        .map(|finding| format!(" {}", finding.text));
+    format!(
+        "Autopilot promotes {name} once it considers it stable.{}",
+        delay.unwrap_or_default()
+    )
+}
+
 pub(crate) fn abandon_join(node: &str) -> NextStep {
     NextStep::manual(format!(
-        "Do not unseal {node} now: it would join without checks. Restart it first."
+        "Do not unseal {node} now: it would join without checks. Stop it, or wait until a new plan asks for the keys."
     ))
 }
 

@@ -32,6 +32,12 @@ pub struct MembershipRules {
 }
 
 impl MembershipRules {
+    /// The request to add a member can name its ID. Otherwise the node or the cluster chooses it.
+    #[must_use]
+    pub const fn takes_id(self) -> bool {
+        !self.displaces_same_id && !self.starts_after_adding
+    }
+
     /// Quorate can make an empty, running node a learner, and needs only its API address for that.
     #[must_use]
     pub const fn adds_running_nodes(self) -> bool {

@@ -9,8 +9,8 @@ use crate::types::{
     Recovery, RecoveryStep, Reshape, Role, Timestamp,
 };
 
-/// What a plan achieves. Each entry of `with` is a learner by name or ID, the address of a new
-/// member, or `ID=ADDRESS`.
+/// What a plan achieves. Each entry of `with` is the address of a new member, `NAME=ADDRESS`, or a
+/// member that has joined already.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "goal", rename_all = "snake_case")]
 pub enum Goal {
@@ -24,6 +24,9 @@ pub enum Goal {
         voters: u32,
         #[serde(default)]
         with: Vec<String>,
+        /// The members that leave. The planner chooses more if there are still too many voters.
+        #[serde(default)]
+        remove: Vec<String>,
     },
     /// Removes all members of a zone. Without `with`, learners in other zones take their place.
     Evacuate {
@@ -269,7 +272,7 @@ pub struct OpenPlan {
     pub leaving: Vec<MemberId>,
     /// The members whose issues it causes: new ones, and one that is being defragmented.
     pub affected: Vec<MemberId>,
-    /// While a member is being added: the members before, so that the new one is recognized.
+    /// While members remain to be added: the members before, so that new ones are recognized.
     pub adds_to: Option<Vec<MemberId>>,
     /// It adds or removes voters, so their number is temporary.
     pub changes_voters: bool,
@@ -291,6 +294,16 @@ pub enum PartOf {
 }
 
 impl Goal {
+    /// The planner chooses the members that leave.
+    #[must_use]
+    pub const fn resize(voters: u32, with: Vec<String>) -> Self {
+        Self::Resize {
+            voters,
+            with,
+            remove: Vec::new(),
+        }
+    }
+
     /// The new members that it names.
     #[must_use]
     pub fn with(&self) -> &[String] {
@@ -332,6 +345,21 @@ impl Plan {
 }
 
 impl PlanStep {
+    /// Whether it is one of the steps that bring in the new member of `addition`. The member that
+    /// leaves may have the same name.
+    pub(crate) fn brings_in_member_of(&self, addition: &Self) -> bool {
+        let brings_in = matches!(
+            self.task,
+            Task::StartNode { .. }
+                | Task::AddLearner { .. }
+                | Task::Join { .. }
+                | Task::StartMember { .. }
+                | Task::AwaitSync { .. }
+                | Task::Promote
+        );
+        brings_in && self.group == addition.group && self.member == addition.member
+    }
+
     /// A pending step without texts and without a member.
     pub(crate) const fn new(task: Task, timeout_ms: u64) -> Self {
         Self {
@@ -360,6 +388,15 @@ impl PlanStep {
 }
 
 impl Task {
+    /// The approved address of the member that it adds.
+    #[must_use]
+    pub fn added_address(&self) -> Option<&str> {
+        match self {
+            Self::AddLearner { address } | Self::Join { address } => Some(address),
+            _ => None,
+        }
+    }
+
     #[must_use]
     pub const fn kind(&self) -> PlanStepKind {
         match self {
@@ -406,6 +443,14 @@ pub enum WaitReason {
     Settling,
 }
 
+/// A change of a member that leads away from the end state of a plan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Deviation {
+    Joined { name: String, address: String },
+    Left(String),
+    OtherRole(String, Role),
+}
+
 /// Why a plan does not go on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StopReason {
@@ -415,6 +460,7 @@ pub enum StopReason {
     ChangeFailed(String),
     /// The members have changed in a way that the steps do not explain.
     OtherMembers,
+    Deviation(Deviation),
     /// The cluster has split or was replaced; with the finding.
     OtherHistory(String),
     /// The step has waited too long, for this reason.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_domain::{cluster::Kind, plan::Goal};
 
-use crate::cluster::{Cluster, NEW_VERSION, Node, Process};
+use crate::cluster::{Cluster, Joins, NEW_VERSION, Node, Process};
 
 const MAX_MEMBERS: usize = 7;
 const EVACUATED_ZONE: &str = "b";
@@ -109,7 +109,7 @@ impl Case {
         let voters = u32::try_from(voters_after).unwrap();
         Self {
             voters_after,
-            ..Self::rolling(&cluster, Goal::Resize { voters, with })
+            ..Self::rolling(&cluster, Goal::resize(voters, with))
         }
     }
 
@@ -129,6 +129,17 @@ impl Case {
             voters_after: cluster.count(Node::is_voter) - lost + gained,
             cluster,
         }
+    }
+
+    /// The same goal with `retry_join` on the new machines, if they become voters.
+    fn with_retry_join(&self, joins: Joins) -> Option<Self> {
+        let mut case = self.clone();
+        for node in case.cluster.nodes.iter_mut().filter(|node| !node.is_member) {
+            node.joins = joins;
+        }
+        let replaces_learner =
+            matches!(self.goal, Goal::Replace { .. }) && !self.cluster.nodes[self.leaving[0]].votes;
+        (case.cluster != self.cluster && !replaces_learner).then_some(case)
     }
 
     /// An administrator would see a safe way at once, so the planner must not refuse.
@@ -240,6 +251,14 @@ pub fn cases(cluster: &Cluster) -> Vec<Case> {
         } else if has_voter {
             cases.push(Case::evacuate(cluster, &zone, true));
         }
+    }
+    let ways: &[Joins] = match cluster.kind {
+        Kind::Openbao => &[Joins::WhenUnsealed, Joins::AtStart],
+        Kind::Vault => &[Joins::AtStart],
+        _ => &[],
+    };
+    for case in cases.clone() {
+        cases.extend(ways.iter().filter_map(|joins| case.with_retry_join(*joins)));
     }
     cases
 }

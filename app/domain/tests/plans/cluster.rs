@@ -1,6 +1,8 @@
 //! A model of a Raft cluster and of each backend, written from their documentation. It uses only data
 //! types of the domain, and none of its rules.
 
+use std::collections::BTreeMap;
+
 use quorate_domain::{
     action::Action,
     cluster::{Kind, MemberId},
@@ -16,9 +18,20 @@ pub enum Process {
     Running,
 }
 
+/// When an empty node joins. With `retry_join`, autopilot also promotes it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Joins {
+    OnRequest,
+    WhenUnsealed,
+    AtStart,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     pub number: usize,
+    pub joins: Joins,
+    /// It was emptied, and has generated another ID.
+    pub has_new_id: bool,
     pub is_member: bool,
     pub is_removed: bool,
     pub votes: bool,
@@ -38,6 +51,8 @@ impl Node {
     pub fn empty(number: usize) -> Self {
         Self {
             number,
+            joins: Joins::OnRequest,
+            has_new_id: false,
             is_member: false,
             is_removed: false,
             votes: false,
@@ -52,7 +67,8 @@ impl Node {
     }
 
     pub fn id(&self) -> MemberId {
-        format!("n{}", self.number).into()
+        let letter = if self.has_new_id { 'r' } else { 'n' };
+        format!("{letter}{}", self.number).into()
     }
 
     pub fn address(&self) -> String {
@@ -103,6 +119,15 @@ impl Cluster {
     /// The tolerance while this node does not run.
     pub fn tolerance_without(&self, node: usize) -> i64 {
         self.tolerance() - i64::from(self.nodes[node].can_acknowledge())
+    }
+
+    /// For each member by its number, whether it votes. OpenZiti does not show who is a learner.
+    pub fn roles(&self) -> BTreeMap<usize, bool> {
+        let members = self
+            .nodes
+            .iter()
+            .filter(|node| node.is_member && (node.votes || self.kind != Kind::Openziti));
+        members.map(|node| (node.number, node.votes)).collect()
     }
 
     /// OpenBao and Vault can only step down.
@@ -160,9 +185,12 @@ impl Cluster {
         }
         node.starts += 1;
         node.process = match self.kind {
-            Kind::Openbao => Process::Sealed,
+            Kind::Openbao if node.joins != Joins::AtStart => Process::Sealed,
             _ => Process::Running,
         };
+        if node.joins == Joins::AtStart && !node.is_member && !node.is_removed {
+            (node.is_member, node.is_catching_up) = (true, true);
+        }
     }
 
     pub fn unseal(&mut self, node: usize) {
@@ -177,12 +205,13 @@ impl Cluster {
         (node.is_member, node.votes, node.is_catching_up) = (true, false, true);
     }
 
-    /// What the cluster does by itself between two polls: Vault's autopilot promotes stable members.
+    /// What the cluster does by itself between two polls: autopilot promotes stable members.
     pub fn replicate(&mut self) {
         let has_leader = self.leader.is_some();
         let members = self.nodes.iter_mut().filter(|it| it.is_member);
         for node in members.filter(|it| has_leader && it.runs()) {
-            node.votes |= self.kind == Kind::Vault && !node.is_catching_up;
+            node.votes |= (self.kind == Kind::Vault || node.joins != Joins::OnRequest)
+                && !node.is_catching_up;
             node.is_catching_up = false;
         }
     }
@@ -245,7 +274,7 @@ impl Cluster {
         members.find(|it| it.id() == *id).ok_or("unknown member")
     }
 
-    fn check_add(&self, node: usize, has_id: bool) -> Result<(), &'static str> {
+    pub fn check_add(&self, node: usize, has_id: bool) -> Result<(), &'static str> {
         let node = &self.nodes[node];
         require(!node.is_member, "already a member")?;
         match self.kind {

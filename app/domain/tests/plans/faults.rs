@@ -1,10 +1,11 @@
-//! What can go wrong between two steps.
+//! What can go wrong between two steps, and what an outside actor can do there.
 
 use std::collections::BTreeSet;
 
 use quorate_domain::{
     action::Action,
-    plan::{Plan, PlanStep, PlanStepKind, Task},
+    cluster::Kind,
+    plan::{Goal, Plan, PlanStep, PlanStepKind, Task},
 };
 
 use crate::cluster::{Cluster, Node, Process};
@@ -15,7 +16,17 @@ pub enum Fault {
     Dies(usize),
     Returns(usize),
     IsElected(usize),
+    /// A node that the plan does not name joins.
     OutsideAdd,
+    /// A machine of the plan joins before its turn.
+    OutsideJoin {
+        node: usize,
+        votes: bool,
+    },
+    /// A new member is emptied, and joins again with another ID.
+    OutsideRejoin(usize),
+    /// It is down until the plan waits.
+    OutsideRestart(usize),
     OutsideRemove(usize),
     OutsidePromote(usize),
     NextChange(Delivery),
@@ -30,11 +41,35 @@ pub enum Delivery {
 }
 
 impl Fault {
-    pub fn changes_members(self) -> bool {
-        matches!(
-            self,
-            Self::OutsideAdd | Self::OutsideRemove(_) | Self::OutsidePromote(_)
-        )
+    /// Whether it leaves `cluster` no further from `end`, so that the plan must go on.
+    pub fn leads_to(self, cluster: &Cluster, end: &Cluster) -> bool {
+        match self {
+            Self::OutsideJoin { node, votes } => {
+                // etcd has one place for a learner, and the order of the steps is fixed.
+                let is_next = cluster.nodes[..node]
+                    .iter()
+                    .all(|node| node.is_member || node.is_removed);
+                if votes {
+                    end.nodes[node].is_voter()
+                } else {
+                    is_next || cluster.kind != Kind::Etcd
+                }
+            }
+            Self::OutsidePromote(node) => end.nodes[node].is_voter() && cluster.nodes[node].runs(),
+            // OpenZiti shows no difference between this and a demotion.
+            Self::OutsideRemove(node)
+                if cluster.kind == Kind::Openziti && cluster.nodes[node].runs() =>
+            {
+                false
+            }
+            Self::OutsideRemove(node) => end.nodes[node].is_removed,
+            Self::OutsideRejoin(_) | Self::OutsideRestart(_) => true,
+            Self::OutsideAdd
+            | Self::Dies(_)
+            | Self::Returns(_)
+            | Self::IsElected(_)
+            | Self::NextChange(_) => false,
+        }
     }
 
     pub fn inject(self, cluster: &mut Cluster) {
@@ -54,6 +89,19 @@ impl Fault {
                 cluster.add(node);
                 Self::Returns(node).inject(cluster);
             }
+            Self::OutsideJoin { node, votes } => {
+                Self::Returns(node).inject(cluster);
+                cluster.add(node);
+                (
+                    cluster.nodes[node].votes,
+                    cluster.nodes[node].is_catching_up,
+                ) = (votes, false);
+            }
+            Self::OutsideRejoin(node) => {
+                cluster.add(node);
+                cluster.nodes[node].has_new_id = true;
+            }
+            Self::OutsideRestart(node) => cluster.stop(node),
             Self::OutsideRemove(node) => {
                 let member = cluster.nodes[node].id();
                 cluster.apply(&Action::Remove { member }).unwrap();
@@ -76,13 +124,49 @@ pub fn possible(cluster: &Cluster, plan: &Plan) -> Vec<Fault> {
         let names = [node.id().0, node.address()];
         let is_about = |step: &PlanStep| step.member.as_ref().is_some_and(|it| names.contains(it));
         let part = (is_about(step), plan.steps[position..].iter().any(is_about));
+        let is_new = plan
+            .goal
+            .with()
+            .iter()
+            .any(|entry| entry.ends_with(&node.address()));
         let leads = cluster.leader == Some(at);
-        if node.is_removed || !known.insert((leads, node.is_member, node.votes, node.runs(), part))
+        if node.is_removed
+            || !known.insert((
+                leads,
+                node.is_member,
+                node.votes,
+                node.runs(),
+                part,
+                is_new.then_some(at),
+            ))
         {
             continue;
         }
         let is_follower = node.is_member && !leads;
+        let can_join =
+            !node.is_member && (cluster.kind != Kind::Etcd || cluster.check_add(at, false).is_ok());
+        let has_random_id = is_new && matches!(cluster.kind, Kind::Openbao | Kind::Vault);
+        let changes_members = !matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment);
         let candidates = [
+            (
+                Fault::OutsideJoin {
+                    node: at,
+                    votes: false,
+                },
+                can_join,
+            ),
+            (
+                Fault::OutsideJoin {
+                    node: at,
+                    votes: true,
+                },
+                can_join,
+            ),
+            (Fault::OutsideRejoin(at), is_follower && has_random_id),
+            (
+                Fault::OutsideRestart(at),
+                node.is_member && node.runs() && changes_members,
+            ),
             (Fault::Dies(at), true),
             (
                 Fault::Returns(at),

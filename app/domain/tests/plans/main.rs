@@ -4,12 +4,15 @@
 //! - no change and no requested stop loses the majority, or goes below the previewed tolerance;
 //! - no change is sent twice, and leadership never moves to an older version;
 //! - without a fault, the plan succeeds; with one, it succeeds, or pauses or stops with a reason;
+//! - it goes on if an outside actor joins, promotes, restarts or removes members towards its goal, and it
+//!   asks nobody to empty a healthy member;
 //! - a plan that succeeds has reached its goal, and no obviously safe goal is refused.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout)]
 
 mod cases;
 mod cluster;
 mod faults;
+mod members;
 mod poll;
 mod recovery;
 mod reservation;

@@ -46,6 +46,9 @@ pub struct Run {
     reserved: Option<Reserved>,
     /// The members whose restart a person has begun; the last one may still be down.
     restarted: Vec<usize>,
+    /// The member that the outside actor restarts.
+    returning: Option<usize>,
+    pub last_decision: Option<Next>,
 }
 
 impl Run {
@@ -81,13 +84,17 @@ impl Run {
             sent: Vec::new(),
             reserved: None,
             restarted: Vec::new(),
+            returning: None,
+            last_decision: None,
         })
     }
 
     pub fn inject(&mut self, fault: Fault) {
         fault.inject(&mut self.cluster);
-        if let Fault::NextChange(delivery) = fault {
-            self.delivery = Some(delivery);
+        match fault {
+            Fault::NextChange(delivery) => self.delivery = Some(delivery),
+            Fault::OutsideRestart(node) => self.returning = Some(node),
+            _ => {}
         }
     }
 
@@ -102,6 +109,7 @@ impl Run {
             self.now = self.now.plus_ms(BUSY_POLL_MS);
             let before = self.cluster.clone();
             let next = self.poll_and_obey()?;
+            self.last_decision = Some(next.clone());
             if self.position() != position || !self.plan.state.is_active() {
                 self.delivery = None;
                 return Ok(());
@@ -122,6 +130,9 @@ impl Run {
         self.now = self.now.plus_ms(IDLE_POLL_MS - BUSY_POLL_MS);
         if let Some(node) = self.restarted.last() {
             self.cluster.start(*node);
+        }
+        if let Some(node) = self.returning.take() {
+            Fault::Returns(node).inject(&mut self.cluster);
         }
         self.cluster.replicate();
         self.cluster.hold_election();
@@ -175,7 +186,7 @@ impl Run {
             Next::Start(Work::Maintenance(member)) => self.reserve(member, &view)?,
             Next::Wait(WaitReason::Person) => self.do_manual_step()?,
             Next::Wait(WaitReason::Unseal { address }) => self.unseal(address),
-            Next::Again | Next::Finish(_) => self.change = None,
+            Next::Again | Next::Finish(_) | Next::Reopen(_) => self.change = None,
             _ => {}
         }
         Ok(next)
@@ -274,7 +285,17 @@ impl Run {
             | Task::Join { address } => self.cluster.at(address),
             _ => self.cluster.find(step.member_id.as_ref().unwrap()),
         };
+        let asked = &self.cluster.nodes[node];
+        let has_data = asked.is_member && !asked.is_catching_up && !asked.is_broken;
         match step.task {
+            Task::StartNode { .. }
+            | Task::StartMember { .. }
+            | Task::Join { .. }
+            | Task::StopNode
+                if has_data =>
+            {
+                return Err("a person is asked to empty or retire a healthy member".to_owned());
+            }
             Task::StartNode { .. } | Task::StartMember { .. } => self.cluster.start(node),
             Task::Join { .. } if self.cluster.nodes[node].runs() => self.cluster.add(node),
             Task::StopNode => self.stop(node)?,

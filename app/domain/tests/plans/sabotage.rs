@@ -3,7 +3,7 @@
 use quorate_domain::{
     action::Action,
     cluster::Kind,
-    plan::{self, Goal, Next, Task, WaitReason, Work},
+    plan::{self, Goal, Next, StopReason, Task, WaitReason, Work},
 };
 
 use crate::{
@@ -85,4 +85,51 @@ fn catches_plan_that_lacks_a_step() {
                 .retain(|it| !matches!(it.task, Task::Remove | Task::StopNode));
         },
     );
+}
+
+#[test]
+fn catches_stop_for_an_early_join() {
+    assert_caught(&replacement(), Faults::One, "towards its goal", |run| {
+        run.executor = |plan, evidence, now| match plan::next(plan, evidence, now) {
+            Next::Finish(Some(_)) if evidence.change.is_none() => {
+                Next::Stop(StopReason::MemberReturned)
+            }
+            other => other,
+        };
+    });
+}
+
+#[test]
+fn catches_success_with_a_stranger() {
+    assert_caught(
+        &replacement(),
+        Faults::One,
+        "without reaching its goal",
+        |run| {
+            run.executor = |plan, evidence, now| {
+                let mut view = evidence.view.clone();
+                view.members.retain(|member| member.name != "n5");
+                plan::next(
+                    plan,
+                    &plan::Evidence {
+                        view: &view,
+                        ..*evidence
+                    },
+                    now,
+                )
+            };
+        },
+    );
+}
+
+#[test]
+fn catches_request_to_empty_an_early_member() {
+    assert_caught(&replacement(), Faults::One, "empty or retire", |run| {
+        run.executor = |plan, evidence, now| match plan.current() {
+            Some((0, _)) if evidence.view.member(&"n4".into()).is_some() => {
+                Next::Wait(WaitReason::Person)
+            }
+            _ => plan::next(plan, evidence, now),
+        };
+    });
 }

@@ -2,10 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_domain::{cluster::Kind, plan::PlanState};
+use quorate_domain::{
+    cluster::Kind,
+    plan::{Next, PlanState, StopReason, WaitReason},
+};
 
 use crate::{
     cases::{Case, Shape, cases, shapes},
+    cluster::Cluster,
     faults::{self, Fault},
     run::{Checked, Run},
 };
@@ -26,6 +30,8 @@ pub struct Counts {
     succeeded: u64,
     paused: u64,
     stopped: u64,
+    /// Outside actions after which the plan had to go on.
+    helped: u64,
     /// Runs that reached a state from which another fault had been followed to the end.
     merged: u64,
 }
@@ -60,19 +66,30 @@ pub fn check(kind: Kind, faults: Faults, is_selected: fn(Shape) -> bool) {
     let violations: Vec<String> = violations.into_values().collect();
     assert!(violations.is_empty(), "{}", violations.join("\n\n"));
     assert!(counts.succeeded > 0 && counts.refused > 0);
-    assert!(faults == Faults::None || counts.paused > 0 && counts.stopped > 0);
+    assert!(faults == Faults::None || counts.paused > 0 && counts.stopped > 0 && counts.helped > 0);
 }
 
 pub fn explore(case: &Case, mut run: Run, faults: Faults, counts: &mut Counts) -> Checked {
     counts.plans += 1;
+    let mut undisturbed = run.clone();
+    while undisturbed.plan.state.is_active() {
+        counts.steps += 1;
+        undisturbed
+            .take_step()
+            .map_err(|violation| describe(&violation, &undisturbed))?;
+    }
+    if undisturbed.plan.state != PlanState::Succeeded {
+        return Err(describe("the plan fails without a fault", &undisturbed));
+    }
+    let end = &undisturbed.cluster;
+    judge_end(case, &undisturbed, end, counts)
+        .map_err(|violation| describe(&violation, &undisturbed))?;
     let mut visited = BTreeSet::new();
-    while run.plan.state.is_active() {
-        let mut possible = faults::possible(&run.cluster, &run.plan);
-        possible.retain(|_| faults == Faults::One);
-        for fault in possible {
+    while faults == Faults::One && run.plan.state.is_active() {
+        for fault in faults::possible(&run.cluster, &run.plan) {
             counts.faults += 1;
             let mut faulty = run.clone();
-            follow(case, &mut faulty, fault, &mut visited, counts).map_err(|violation| {
+            follow(case, &mut faulty, fault, end, &mut visited, counts).map_err(|violation| {
                 format!(
                     "{}\n{fault:?} before step {:?}",
                     describe(&violation, &faulty),
@@ -80,13 +97,9 @@ pub fn explore(case: &Case, mut run: Run, faults: Faults, counts: &mut Counts) -
                 )
             })?;
         }
-        counts.steps += 1;
-        run.take_step().map_err(|it| describe(&it, &run))?;
+        run.take_step()?;
     }
-    if run.plan.state != PlanState::Succeeded {
-        return Err(describe("the plan fails without a fault", &run));
-    }
-    judge_end(case, &run, None, counts).map_err(|it| describe(&it, &run))
+    Ok(())
 }
 
 /// The same fault before different steps mostly leads to the same states, which are followed only once.
@@ -94,21 +107,41 @@ fn follow(
     case: &Case,
     run: &mut Run,
     fault: Fault,
+    end: &Cluster,
     visited: &mut BTreeSet<String>,
     counts: &mut Counts,
 ) -> Checked {
+    let must_go_on = fault.leads_to(&run.cluster, end);
+    counts.helped += u64::from(must_go_on);
+    let removes_working_voter =
+        matches!(fault, Fault::OutsideRemove(node) if run.cluster.nodes[node].can_acknowledge());
     run.inject(fault);
+    let is_weakened = removes_working_voter
+        || run.cluster.tolerance() < 0 && !matches!(fault, Fault::OutsideRestart(_));
     loop {
         counts.steps += 1;
         run.take_step()?;
         if !run.plan.state.is_active() {
-            return judge_end(case, run, Some(fault), counts);
+            // Each step is checked again, and may be unsafe without the voter that has left early.
+            let is_held_back = matches!(
+                run.last_decision,
+                Some(Next::Stop(StopReason::Timeout(
+                    WaitReason::LowTolerance | WaitReason::Refused(_)
+                )))
+            );
+            if must_go_on
+                && run.plan.state != PlanState::Succeeded
+                && !(is_weakened && is_held_back)
+            {
+                return Err("the plan stops for a move towards its goal".to_owned());
+            }
+            return judge_end(case, run, end, counts);
         }
         let state = (
             run.position(),
             &run.cluster.nodes,
             run.cluster.leader,
-            fault.changes_members(),
+            must_go_on,
         );
         if !visited.insert(format!("{state:?}")) {
             counts.merged += 1;
@@ -117,7 +150,7 @@ fn follow(
     }
 }
 
-fn judge_end(case: &Case, run: &Run, fault: Option<Fault>, counts: &mut Counts) -> Checked {
+fn judge_end(case: &Case, run: &Run, end: &Cluster, counts: &mut Counts) -> Checked {
     let plan = &run.plan;
     let (count, reason) = match plan.state {
         PlanState::Succeeded => (&mut counts.succeeded, &plan.outcome),
@@ -128,7 +161,7 @@ fn judge_end(case: &Case, run: &Run, fault: Option<Fault>, counts: &mut Counts) 
     if reason.as_deref().is_none_or(str::is_empty) {
         return Err("the plan ends without a reason".to_owned());
     }
-    let is_reached = fault.is_some_and(Fault::changes_members) || case.is_reached_in(&run.cluster);
+    let is_reached = run.cluster.roles() == end.roles() && case.is_reached_in(&run.cluster);
     match plan.state == PlanState::Succeeded && !is_reached {
         true => Err("the plan succeeds without reaching its goal".to_owned()),
         false => Ok(()),

@@ -148,14 +148,16 @@ pub fn opened(
     let (title, place) = (words::goal(&initial), view.place());
     let main = RwSignal::new(String::new());
     let with = RwSignal::new(initial.with().join(", "));
+    let remove = RwSignal::new(String::new());
     let fields = vec![
         main_field(view, &initial, main),
         with_field(view, &initial, with),
+        remove_field(&initial, remove),
     ];
     let state = State {
         place: StoredValue::new((view.name.to_string(), view.group.clone())),
         request: Request::new(),
-        goal: memo(move || goal(&initial, &main.get(), &with.get())),
+        goal: memo(move || goal(&initial, &main.get(), &with.get(), &remove.get())),
         requested: RwSignal::new(None),
     };
     // It reads no signal with tracking, so it runs once.
@@ -204,7 +206,7 @@ pub fn opened(
 }
 
 /// A goal of the same kind as `kind`, from the texts of the fields.
-fn goal(kind: &Goal, main: &str, with: &str) -> Option<Goal> {
+fn goal(kind: &Goal, main: &str, with: &str, remove: &str) -> Option<Goal> {
     let with: Vec<String> = with.split([',', ' ']).filter_map(non_empty).collect();
     let main = non_empty(main);
     Some(match kind {
@@ -216,6 +218,7 @@ fn goal(kind: &Goal, main: &str, with: &str) -> Option<Goal> {
         Goal::Resize { .. } => Goal::Resize {
             voters: main?.parse().ok()?,
             with,
+            remove: remove.split([',', ' ']).filter_map(non_empty).collect(),
         },
         Goal::Evacuate { .. } => Goal::Evacuate { zone: main?, with },
         Goal::Restart { .. } => Goal::Restart { version: main },
@@ -302,6 +305,18 @@ fn with_field(view: &ClusterView, goal: &Goal, value: RwSignal<String>) -> AnyVi
     .into_any()
 }
 
+/// The members that leave in a resize. Sets its first value.
+fn remove_field(goal: &Goal, value: RwSignal<String>) -> AnyView {
+    let Goal::Resize { remove, .. } = goal else {
+        return ().into_any();
+    };
+    value.set(remove.join(", "));
+    view! {
+        <TextField class="field field-wide" id="dialog-remove" label=words::REMOVE value=value is_name=true/>
+    }
+    .into_any()
+}
+
 /// The content above the reason.
 fn summary(preview: &Preview) -> AnyView {
     match preview {
@@ -336,8 +351,8 @@ mod tests {
             member: "n2".to_owned(),
             with: with.iter().map(|it| (*it).to_owned()).collect(),
         };
-        assert_eq!(goal(&replace(&[]), "n2", " , "), None);
-        let typed = goal(&replace(&[]), "n2", "n4, n5=10.0.0.5:7000 ");
+        assert_eq!(goal(&replace(&[]), "n2", " , ", ""), None);
+        let typed = goal(&replace(&[]), "n2", "n4, n5=10.0.0.5:7000 ", "");
         assert_eq!(typed, Some(replace(&["n4", "n5=10.0.0.5:7000"])));
     }
 }

@@ -53,10 +53,7 @@ pub fn goals(view: &ClusterView) -> Vec<Goal> {
     let has_groups = view.groups.is_some();
     let mut goals = vec![Goal::Restart { version: None }, replace(String::new())];
     if !has_groups {
-        goals.push(Goal::Resize {
-            voters: view.quorum.voters,
-            with: Vec::new(),
-        });
+        goals.push(Goal::resize(view.quorum.voters, Vec::new()));
     }
     if has_groups || view.zones.len() > 1 {
         goals.push(Goal::Evacuate {

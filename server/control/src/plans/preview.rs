@@ -119,7 +119,13 @@ pub(super) fn validate_goal(goal: &Goal) -> Result<()> {
             from_snapshot,
             ..
         } => from.as_ref().or(from_snapshot.as_ref()),
-        Goal::Resize { .. } | Goal::Defragment | Goal::Reshape { .. } => None,
+        Goal::Resize { remove, .. } => {
+            remove
+                .iter()
+                .try_for_each(|name| request::validate_name(name))?;
+            None
+        }
+        Goal::Defragment | Goal::Reshape { .. } => None,
     };
     name.map_or(Ok(()), |name| request::validate_name(name))?;
     if goal.with().len() > MAX_NEW_MEMBERS {

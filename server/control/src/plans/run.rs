@@ -8,7 +8,7 @@ use quorate_domain::{
     action::Verb,
     audit::AuthMethod,
     change::Expectation,
-    job::{Change, StepState},
+    job::{Change, ChangeState, StepState},
     maintenance::{Maintenance, MaintenanceEnd},
     plan::{
         self, Evidence, Goal, Next, Plan, PlanState, PlanStep, PlanStepKind, StepChange,
@@ -141,7 +141,7 @@ impl Plans {
             (next, pause) = (after_refusal(&mut plan, &error, now), RETRY_AFTER);
         }
         facts.with(|evidence| plan::advance(&mut plan, &next, evidence, now));
-        let entry = entry_for(&next, &before, &plan);
+        let entry = entry_for(&next, &before, &plan, facts.change.as_ref());
         if entry.is_some() || needs_saving(&before, &plan) {
             self.update(run, plan, &requester, entry).await?;
         } else if plan != before {
@@ -269,8 +269,13 @@ impl Plans {
                 self.changes.cancel_wait(id).await?;
             }
         }
-        let view = facts.as_ref().filter(|_| has_way_on).map(|it| &it.view);
-        plan::end(&mut plan, state, outcome, view, self.core.now());
+        let end = |evidence: Option<&Evidence<'_>>| {
+            plan::end(&mut plan, state, outcome, evidence, self.core.now());
+        };
+        match facts.as_ref().filter(|_| has_way_on) {
+            Some(facts) => facts.with(|evidence| end(Some(evidence))),
+            None => end(None),
+        }
         self.update(run, plan.clone(), requester, entry(&plan))
             .await?;
         if let Some(own) = facts.and_then(|it| it.maintenance) {
@@ -315,7 +320,12 @@ fn describe(change: Change) -> StepChange {
 }
 
 /// Changes have audit entries of their own.
-fn entry_for(next: &Next, before: &Plan, plan: &Plan) -> Option<Draft> {
+fn entry_for(
+    next: &Next,
+    before: &Plan,
+    plan: &Plan,
+    change: Option<&StepChange>,
+) -> Option<Draft> {
     let text = || {
         plan.outcome
             .as_ref()
@@ -334,8 +344,27 @@ fn entry_for(next: &Next, before: &Plan, plan: &Plan) -> Option<Draft> {
             let what = format!("step {} is done: {}.", at + 1, step.text);
             Some(draft(None, "plan_step_done", before, &what))
         }
+        (Next::Finish(_), Some((at, step))) if is_only_observed(step, change) => {
+            let what = format!(
+                "step {} was observed as done, without a confirmed request from Quorate: {}.",
+                at + 1,
+                step.text
+            );
+            Some(draft(None, "plan_step_done", before, &what))
+        }
         _ => None,
     }
+}
+
+/// Whether the members have changed as the step intends, and no change of the step has recorded that.
+fn is_only_observed(step: &PlanStep, change: Option<&StepChange>) -> bool {
+    let is_own = |change: &StepChange| {
+        change.state == ChangeState::Succeeded && change.action.verb() != Verb::Transfer
+    };
+    matches!(
+        step.task,
+        Task::AddLearner { .. } | Task::Promote | Task::Demote | Task::Remove
+    ) && !change.is_some_and(is_own)
 }
 
 /// What a plan waits for changes often, and the next decision finds it again.

@@ -49,7 +49,7 @@ pub fn replace(member: &str) -> Goal {
 
 pub fn resize(voters: u32, with: &[&str]) -> Goal {
     let with = with.iter().map(|name| (*name).to_owned()).collect();
-    Goal::Resize { voters, with }
+    Goal::resize(voters, with)
 }
 
 async fn preview(fixture: &Fixture, goal: &Goal) -> Result<Plan, ControlError> {

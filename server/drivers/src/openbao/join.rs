@@ -1,5 +1,7 @@
 //! Adds a new member: Quorate asks the new node, without any token, to join the leader as a
-//! non-voter. The node's response is interpreted but never shown. Otherwise a mistyped address
+//! non-voter, unless it has begun to join by its own `retry_join`.
+//!
+//! The node's response is interpreted but never shown. Otherwise a mistyped address
 //! would let users read responses of other services.
 
 use std::collections::BTreeSet;
@@ -27,7 +29,7 @@ impl Openbao {
             let text = "The address must be like https://host:8200.";
             return not_sent("address-malformed", text);
         };
-        let (id, seal) = match self.check_new_node(&new_node, leader).await {
+        let (id, status) = match self.check_new_node(&new_node, leader).await {
             Ok(found) => found,
             Err((code, text)) => {
                 let request = json!({ "method": "GET", "url": api_url(&new_node, "sys/seal-status").as_str() });
@@ -55,9 +57,12 @@ impl Openbao {
             );
             return not_sent("already-member", &text);
         }
+        if status.initialized {
+            return self.check_joining(&new_node, id).await;
+        }
         // With a Shamir seal, only a join with `retry` remembers that the node must not vote. It
         // completes when an operator unseals the node.
-        let needs_unseal = seal == "shamir";
+        let needs_unseal = !status.is_automatic();
         let body = self.join_body(leader, needs_unseal);
         let url = api_url(&new_node, "sys/storage/raft/join");
         let request = request_record(&Method::POST, &url, &without_certificate(&body));
@@ -82,6 +87,48 @@ impl Openbao {
                 interpret_join(request, &reply, id, needs_unseal)
             }
             Err(why) => interpret_error(request, &why),
+        }
+    }
+
+    /// An empty node reports `initialized` as soon as its `retry_join` reaches a member. Only a request
+    /// to join shows whether it has data: then it succeeds, even without a leader's address. A complete
+    /// request would compete with the node's own, and leave its role to chance.
+    async fn check_joining(&self, node: &Url, id: Option<MemberId>) -> Applied {
+        let (url, body) = (
+            api_url(node, "sys/storage/raft/join"),
+            json!({ "retry": false }),
+        );
+        let sent = request_record(&Method::POST, &url, &body);
+        let call = self
+            .client
+            .post(&url, &body)
+            .within(self.cluster.change_timeout);
+        let reply = match call.send().await {
+            Ok(reply) => reply,
+            Err(why) => {
+                let (code, text) = unreachable(&why);
+                return refused(
+                    Exchange {
+                        sent,
+                        received: json!({ "problem": text }),
+                    },
+                    code,
+                    text,
+                );
+            }
+        };
+        let exchange = Exchange {
+            sent,
+            received: json!({ "status": reply.status }),
+        };
+        match reply.status {
+            500 if is_join_failure(&reply) => deferred(accepted(exchange, id)),
+            200 => refused(
+                exchange,
+                "newcomer-not-fresh",
+                "The new node already has data. If it has just joined by itself, the members show it in a few seconds. Otherwise stop it, move its data aside, start it and try again.",
+            ),
+            _ => refused(exchange, "join-refused", "The new node refused to join."),
         }
     }
 
@@ -125,12 +172,12 @@ impl Openbao {
         reported.unwrap_or_else(|| leader.clone())
     }
 
-    /// The ID, if reported, and the seal type of the new node, or why it cannot join.
+    /// The ID, if reported, and the seal status of the new node, or why it cannot join.
     async fn check_new_node(
         &self,
         new_node: &Url,
         leader: &Url,
-    ) -> Result<(Option<MemberId>, String), (&'static str, String)> {
+    ) -> Result<(Option<MemberId>, SealStatus), (&'static str, String)> {
         let (new_status, leader_status) =
             tokio::join!(self.seal_status(new_node), self.seal_status(leader));
         let (id, new_status) = new_status.map_err(|why| unreachable(&why))?;
@@ -140,10 +187,6 @@ impl Openbao {
                 format!("The seal of the leader could not be read: {why}"),
             )
         })?;
-        if new_status.initialized {
-            let text = "The new node already has data or belongs to a cluster. Stop it, delete its data, start it and try again.";
-            return Err(("newcomer-not-fresh", text.to_owned()));
-        }
         if new_status
             .storage_type
             .as_deref()
@@ -158,7 +201,7 @@ impl Openbao {
             let text = "The new node has another seal type than the cluster.";
             return Err(("newcomer-seal-differs", text.to_owned()));
         }
-        Ok((id, new_status.seal))
+        Ok((id, new_status))
     }
 
     pub(super) async fn seal_status(

@@ -30,8 +30,8 @@ pub enum GoalCommand {
         cluster: String,
         /// Name or ID of the member
         member: String,
-        /// Address of the new member, ID=ADDRESS, or the name of a learner
-        #[arg(long, value_name = "ADDRESS|LEARNER", required = true)]
+        /// Address of the new member, NAME=ADDRESS, or a member that has joined already
+        #[arg(long, value_name = "ADDRESS|MEMBER", required = true)]
         with: Vec<String>,
         #[command(flatten)]
         args: ChangeArgs,
@@ -43,9 +43,12 @@ pub enum GoalCommand {
         /// Number of voters afterwards
         #[arg(long, value_name = "N")]
         voters: u32,
-        /// Address of a new member, ID=ADDRESS, or the name of a learner; repeatable
-        #[arg(long, value_name = "ADDRESS|LEARNER", num_args = 1..)]
+        /// Address of a new member, NAME=ADDRESS, or a member that has joined already; repeatable
+        #[arg(long, value_name = "ADDRESS|MEMBER", num_args = 1..)]
         with: Vec<String>,
+        /// Member that leaves; repeatable. By default, broken voters leave first, then the oldest versions
+        #[arg(long, value_name = "MEMBER", num_args = 1..)]
+        remove: Vec<String>,
         #[command(flatten)]
         args: ChangeArgs,
     },
@@ -56,8 +59,8 @@ pub enum GoalCommand {
         /// The zone to leave
         #[arg(long)]
         zone: String,
-        /// Address of a new member, ID=ADDRESS, or the name of a learner; repeatable
-        #[arg(long, value_name = "ADDRESS|LEARNER", num_args = 1..)]
+        /// Address of a new member, NAME=ADDRESS, or a member that has joined already; repeatable
+        #[arg(long, value_name = "ADDRESS|MEMBER", num_args = 1..)]
         with: Vec<String>,
         #[command(flatten)]
         args: ChangeArgs,
@@ -92,8 +95,18 @@ impl GoalCommand {
                 cluster,
                 voters,
                 with,
+                remove,
                 args,
-            } => (cluster, Goal::Resize { voters, with }, args, None),
+            } => (
+                cluster,
+                Goal::Resize {
+                    voters,
+                    with,
+                    remove,
+                },
+                args,
+                None,
+            ),
             Self::Evacuate {
                 cluster,
                 zone,

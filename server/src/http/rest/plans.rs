@@ -21,6 +21,7 @@ const GOAL_FIELDS: &[&str] = &[
     "member",
     "with",
     "voters",
+    "remove",
     "zone",
     "version",
     "from",
@@ -94,6 +95,7 @@ fn goal(fields: &mut Fields) -> Result<Goal, HttpError> {
                 .number("voters")?
                 .and_then(|voters| u32::try_from(voters).ok())
                 .ok_or_else(|| needs("a valid number of `voters`"))?,
+            remove: fields.texts("remove")?.unwrap_or_default(),
             with: fields.texts("with")?.unwrap_or_default(),
         },
         "evacuate" => Goal::Evacuate {

@@ -61,7 +61,7 @@ async fn defragmentation_shrinks_every_store() {
 }
 
 /// Starts to replace a follower, and returns the plan when it waits for the start of the new learner.
-async fn wait_for_new_member(site: &Site<Etcd>, follower: &str, spare: &str) -> Value {
+pub(super) async fn wait_for_new_member(site: &Site<Etcd>, follower: &str, spare: &str) -> Value {
     let goal = json!({ "goal": "replace", "member": follower, "with": [spare] });
     let mut plan = site.submit(goal).await;
     while plan["state"] == "running" {
@@ -74,14 +74,14 @@ async fn wait_for_new_member(site: &Site<Etcd>, follower: &str, spare: &str) -> 
 }
 
 /// What the first next step with this field offers.
-fn offered(plan: &Value, field: &str) -> Value {
+pub(super) fn offered(plan: &Value, field: &str) -> Value {
     let mut steps = plan["next_steps"].as_array().unwrap().iter();
     let found = steps.find(|step| step[field].is_object());
     found.unwrap_or_else(|| panic!("no {field}: {plan:#}"))[field].clone()
 }
 
 /// The decimal IDs of the learners, as etcd's API takes them.
-async fn learners(site: &Site<Etcd>) -> Vec<String> {
+pub(super) async fn learners(site: &Site<Etcd>) -> Vec<String> {
     let leader = site.state().await.leader;
     let members = site.hooks.machines.cluster.members(&leader).await;
     let learners = members.iter().filter(|(_, _, is_learner)| *is_learner);

@@ -5,6 +5,8 @@ mod benchmark;
 pub mod client;
 mod etcd;
 pub mod machines;
+mod outside;
+mod retry_join;
 pub mod site;
 mod upgrades;
 
@@ -24,7 +26,7 @@ impl<M: Machines> Site<M> {
     }
 
     async fn replace(&mut self, title: &str, member: &str) {
-        let goal = json!({ "goal": "replace", "member": member, "with": [self.spare()] });
+        let goal = json!({ "goal": "replace", "member": self.hooks.machines.member_on(member), "with": [self.spare()] });
         self.carry_out(title, goal).await;
         let voters = self.state().await.voters;
         assert_eq!(voters.len(), 3, "{voters:?}");

@@ -222,7 +222,7 @@ impl<M: Machines> Site<M> {
     }
 
     /// Carries out the manual steps until the plan no longer runs.
-    async fn follow(&mut self, mut plan: Value) -> Value {
+    pub async fn follow(&mut self, mut plan: Value) -> Value {
         while plan["state"] == "running" || plan["state"] == "waiting" {
             if plan["state"] == "waiting" {
                 let (_, step) = current(&plan).unwrap();

@@ -107,8 +107,13 @@ impl<M: Machines> Administrator<M> {
     /// Follows the offered plan back to three voters, in each group. It uses spares if the plan names no
     /// machines.
     pub async fn grow(&mut self) {
-        let mut goal = self.offered_plan();
-        assert_eq!(goal["voters"], 3, "{goal}");
+        let steps = self.plan["next_steps"].to_string();
+        assert!(steps.contains("--voters 3"), "{steps}");
+        let mut goal = if steps.contains("--with ADDRESS") {
+            json!({ "goal": "resize", "voters": 3, "with": [] })
+        } else {
+            self.offered_plan()
+        };
         let mut with = goal["with"].as_array().unwrap().clone();
         while with.len() < 2 {
             with.push(json!(self.site.spare()));

@@ -15,7 +15,7 @@ mod expectation;
 mod picture;
 
 pub use basis::PreviewBasis;
-pub use expectation::{manual_step, met, progress};
+pub use expectation::{is_new_node_at, manual_step, met, progress};
 
 /// Before → after with checks and steps; changes nothing.
 #[must_use]

@@ -16,10 +16,11 @@ use crate::types::{
 };
 
 pub use crate::types::{
-    Goal, OpenPlan, PartOf, Plan, PlanRequest, PlanState, PlanStep, PlanStepKind, PlanStepState,
-    StopReason, Task, WaitReason,
+    Deviation, Goal, OpenPlan, PartOf, Plan, PlanRequest, PlanState, PlanStep, PlanStepKind,
+    PlanStepState, StopReason, Task, WaitReason,
 };
 
+mod comparison;
 mod draft;
 mod executor;
 mod membership;
@@ -29,8 +30,9 @@ mod reshape;
 mod rolling;
 mod way_out;
 
+pub use comparison::has_other_members;
 use draft::Draft;
-pub use executor::{Evidence, Next, StepChange, Work, has_other_members, next, within_time};
+pub use executor::{Evidence, Next, StepChange, Work, next, within_time};
 pub use progress::{advance, end, resume, summary};
 
 /// What a plan is made for.
@@ -164,7 +166,7 @@ fn assemble(goal: &Goal, view: &ClusterView, drafts: Vec<Draft<'_>>) -> Result<P
     let (mut steps, mut checks, mut membership) = (Vec::new(), Vec::new(), BTreeMap::new());
     for draft in drafts {
         let key = draft.origin.group.clone().unwrap_or_default();
-        membership.insert(key, executor::roles(draft.origin));
+        membership.insert(key, comparison::roles(draft.origin));
         for warning in draft.warnings {
             if !checks.contains(&warning) {
                 checks.push(warning);

@@ -205,6 +205,13 @@ fn level_for(
     };
     let affects_leader = members.iter().any(|id| view.is_led_by(id));
     let level = level(restriction.hazard, verb, involved, affects_leader);
+    // With `retry_join`, an emptied node is sealed like one with data. Only the request to join shows
+    // the difference, and a node with data ignores it.
+    if (restriction.hazard, verb) == (Hazard::OldVoter, Verb::AddLearner)
+        && view.kind.membership_rules().joins_sealed
+    {
+        return Warn;
+    }
     // The membership of a learner decides nothing.
     match restriction.hazard == Hazard::OtherMembership && !members.iter().any(votes) {
         true => level.min(Warn),

@@ -32,11 +32,13 @@ impl super::BackendTexts for Etcd {
         &self,
         view: &ClusterView,
         address: &str,
+        name: Option<&str>,
         data_dir: Option<&str>,
     ) -> Option<super::NewMemberStart> {
         let peers: Vec<Peer<'_>> = view.members.iter().map(Peer::from).collect();
         let (others, host) = (others(&peers, address), first_url(address));
-        let (name, command) = (new_name(&others, host), start_command(&peers, address));
+        let name = name.map_or_else(|| new_name(&others, host), str::to_owned);
+        let command = start_command_as(&name, &others, address);
         let listen = quoted(&listen_url(&client_url(&others, address)));
         let data_dir = data_dir.map(|it| it.replace("{name}", &name).replace("{host}", host.host));
         let data_dir = data_dir
@@ -182,17 +184,20 @@ fn client_url(others: &[Peer<'_>], address: &str) -> String {
 /// client listener would replace the one that the installation depends on.
 fn start_command(peers: &[Peer<'_>], address: &str) -> String {
     let others = others(peers, address);
-    let name = new_name(&others, first_url(address));
-    let client = client_url(&others, address);
+    start_command_as(&new_name(&others, first_url(address)), &others, address)
+}
+
+fn start_command_as(name: &str, others: &[Peer<'_>], address: &str) -> String {
+    let client = client_url(others, address);
     let listen: Vec<String> = address.split(',').map(listen_url).collect();
     let mut cluster: Vec<String> = others
         .iter()
         .flat_map(|peer| urls_of(peer.name, peer.address))
         .collect();
-    cluster.extend(urls_of(&name, address));
+    cluster.extend(urls_of(name, address));
     let words = [
         "etcd".to_owned(),
-        format!("--name {}", quoted(&name)),
+        format!("--name {}", quoted(name)),
         "--initial-cluster-state existing".to_owned(),
         format!("--initial-cluster {}", quoted(&cluster.join(","))),
         format!("--initial-advertise-peer-urls {}", quoted(address)),

@@ -35,6 +35,7 @@ impl super::BackendTexts for Openbao {
                 start_before_adding(address),
                 "With a Shamir seal, the new node joins only after you unseal it at its own address. Do that only while this change asks for it.".to_owned(),
                 "If the change ends before the node has joined, do not unseal it: it would join without checks. Restart it and add it again.".to_owned(),
+                "A node with retry_join becomes a voter, unless it also has retry_join_as_non_voter.".to_owned(),
             ]),
             Action::Remove { member } => Some(removed(view, member, "")),
             Action::Promote { .. } | Action::Demote { .. } => Some(vec![format!(

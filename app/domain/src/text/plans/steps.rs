@@ -1,7 +1,7 @@
 //! The text and the command of each step of a plan.
 
 use crate::text::{Endpoint, alternatives, command::quoted, duration, of_backend};
-use crate::types::{ClusterView, PlanStep, Registration, Task};
+use crate::types::{ClusterView, MemberId, PlanStep, Registration, Task};
 
 const EMPTY: &str = "Its data directory must be empty: move old data aside first.";
 
@@ -24,9 +24,13 @@ pub(crate) fn step_text(
             format!("Start an empty node on {host}"),
             format!("{EMPTY} Continues by itself when {address} accepts connections."),
         ),
+        Task::AddLearner { .. } if view.kind.membership_rules().joins_sealed => (
+            format!("Add {name} as a learner"),
+            "With retry_join, it joins by itself, and autopilot promotes it. With a Shamir seal, the plan asks you to unseal it.".to_owned(),
+        ),
         Task::AddLearner { .. } => (format!("Add {name} as a learner"), String::new()),
         Task::StartMember { address } => {
-            let start = of_backend(view.kind).new_member(view, address, None);
+            let start = of_backend(view.kind).new_member(view, address, None, None);
             let options = start.filter(|_| registration.hosts.join.is_none());
             let options = options
                 .map(|it| format!("{} ", it.explanation))
@@ -41,7 +45,7 @@ pub(crate) fn step_text(
             let unseal =
                 unseal.map(|it| format!("With a Shamir seal, unseal it afterwards: `{it}`. "));
             let detail = format!(
-                "{}Continues by itself when the cluster lists it.",
+                "It must have started empty. With retry_join, you can skip the join command. {}Continues by itself when the cluster lists it.",
                 unseal.unwrap_or_default()
             );
             (format!("Make {name} join the cluster"), detail)
@@ -191,7 +195,10 @@ pub(crate) fn step_command(
             }
         }
         Task::StartMember { address } => {
-            let start = texts.new_member(view, address, hosts.data_dir.as_deref())?;
+            // Without a name from the user, the step has the address or the ID.
+            let id = step.member_id.as_ref().map(MemberId::as_str);
+            let chosen = Some(name).filter(|name| name != address && Some(*name) != id);
+            let start = texts.new_member(view, address, chosen, hosts.data_dir.as_deref())?;
             match &hosts.join {
                 Some(_) => fill("join", &hosts.join, &start.name, &start.options),
                 None => start.command,

@@ -253,8 +253,18 @@ fn recovery_succeeds_from_the_stored_plan_and_offers_the_former_size() {
             assert_eq!(serde_json::from_str::<Plan>(&stored).unwrap(), run.plan);
         }
         assert_eq!(run.finish(), Next::Done);
-        let offered = run.plan.next_steps.iter().map(|it| &it.plan);
-        let offered = offered.filter(|it| matches!(it, Some(Goal::Resize { voters: 3, .. })));
+        for goal in run.plan.next_steps.iter().flat_map(|step| &step.plan) {
+            for lost in run.scene.cluster.nodes.iter().filter(|node| !node.runs()) {
+                assert!(!goal.with().concat().contains(&lost.address()), "{goal:?}");
+            }
+        }
+        let offered = run.plan.next_steps.iter();
+        let offered = offered.filter(|step| {
+            step.command
+                .as_ref()
+                .unwrap_or(&step.text)
+                .contains("--voters 3")
+        });
         let is_smaller = run.recovered.cluster.nodes.len() < 3;
         assert_eq!(offered.count(), usize::from(is_smaller), "{:?}", run.plan);
     }

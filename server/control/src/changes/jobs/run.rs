@@ -294,11 +294,19 @@ pub(super) fn describe_result(change: &Change, view: &ClusterView) -> String {
             let shown = view.members.iter().find(|shown| {
                 member.as_ref().is_some_and(|id| shown.id == *id)
                     || member.is_none()
-                        && address.as_ref().is_some_and(|address| {
-                            shown.address == *address || shown.api_address.as_ref() == Some(address)
-                        })
+                        && address
+                            .as_ref()
+                            .is_some_and(|address| change::is_new_node_at(view, shown, address))
             });
             match (shown, member) {
+                (Some(shown), _)
+                    if address.is_some() && !shown.votes() && shown.wanted_role.is_some() =>
+                {
+                    format!(
+                        "{} has joined by itself, and autopilot will make it a voter.",
+                        shown.label()
+                    )
+                }
                 (Some(shown), _) => {
                     format!("{} is now {}.", shown.label(), wording::role(shown.role))
                 }

@@ -88,7 +88,8 @@ impl Job {
     async fn next_view_with_result(&self, change: &Change) -> Option<ClusterView> {
         let with_result = || {
             let view = self.monitor.view(self.now());
-            let is_met = change::met(&change.prepared.expectation, &view).is_ok();
+            let is_met =
+                change::progress(&change.prepared.expectation, &change.before, &view).is_ok();
             is_met.then_some(view)
         };
         self.monitor.next_poll(NEXT_POLL_WAIT).await;

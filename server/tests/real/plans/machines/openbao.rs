@@ -11,10 +11,6 @@ use serde_json::json;
 
 use super::{Machine, Machines, Setup, State, Writer, count_missing};
 
-/// A node that unseals itself can restart between two polls. Then only its metrics prove the restart.
-const METRICS: &str =
-    "telemetry {\n  prometheus_retention_time = \"1m\"\n  disable_hostname = true\n}\n";
-
 pub struct Openbao {
     pub cluster: Cluster,
     /// The program that a node runs after its next start.
@@ -45,15 +41,16 @@ impl Openbao {
     }
 
     pub async fn with_shape(command: &'static str, program: PathBuf, shape: Shape) -> Self {
-        let options = match (command, shape.seal) {
-            ("vault", _) => "disable_mlock = true\n",
-            (_, Seal::Static) => METRICS,
-            (_, Seal::Shamir) => "",
+        // Vault does not start without a choice about mlock.
+        let options = if command == "vault" {
+            "disable_mlock = true\n"
+        } else {
+            ""
         };
         let shape = Shape {
             program: Some(program.clone()),
             learners: 0,
-            options: options.to_owned(),
+            options: format!("{options}{}", shape.options),
             ..shape
         };
         let mut cluster = Cluster::start(shape).await;

@@ -5,7 +5,8 @@ use super::{Expectation, Picture, PreparedChange};
 use crate::rules::{observe::leader::CLAIM_HOLDS_MS, preflight};
 use crate::text;
 use crate::types::{
-    Action, ClusterView, FindingCode, LeaderStatus, MemberId, MemberView, RecoveryOperation, Role,
+    Action, ClusterView, FindingCode, LeaderStatus, MemberId, MemberView, PeerAddress,
+    RecoveryOperation, Role,
 };
 
 pub(super) fn of(view: &ClusterView, action: &Action) -> Expectation {
@@ -102,6 +103,9 @@ pub fn progress(
     before: &Picture,
     view: &ClusterView,
 ) -> Result<(), String> {
+    if has_joined_by_itself(expectation, before, view) {
+        return require_reliable_view(view);
+    }
     met(expectation, view).map_err(|missing| {
         let Expectation::MemberHasRole { member: None, .. } = expectation else {
             return missing;
@@ -112,6 +116,43 @@ pub fn progress(
             None => missing,
         }
     })
+}
+
+/// A node with `retry_join` chooses its role itself. One that has taken the place of a member is not new.
+fn has_joined_by_itself(expectation: &Expectation, before: &Picture, view: &ClusterView) -> bool {
+    let Expectation::MemberHasRole {
+        member,
+        address: Some(address),
+        ..
+    } = expectation
+    else {
+        return false;
+    };
+    let is_new = |joined: &MemberView| before.members.iter().all(|known| known.id != joined.id);
+    view.kind.membership_rules().has_autopilot
+        && find_member(view, member.as_ref(), Some(address))
+            .is_some_and(|joined| is_new(joined) && !is_unreached(view, joined))
+}
+
+/// Whether this is the node that a user means by `address`. A pod announces its IP address for the API,
+/// and its name only in its Raft address.
+#[must_use]
+pub fn is_new_node_at(view: &ClusterView, member: &MemberView, address: &str) -> bool {
+    let meant = PeerAddress::of(address);
+    let is_on_host = |member: &MemberView| {
+        PeerAddress::host_of(&member.address).eq_ignore_ascii_case(meant.host)
+    };
+    let announced = member.api_address.as_deref().map(PeerAddress::of);
+    member.is_at(address)
+        || view.kind.membership_rules().adds_by_api_address
+            && is_on_host(member)
+            && announced.is_some_and(|announced| announced.port == meant.port)
+            && view
+                .members
+                .iter()
+                .filter(|other| is_on_host(other))
+                .count()
+                == 1
 }
 
 /// A member that was not there `before`, and has not reported its API address.
@@ -212,7 +253,8 @@ fn find_member<'a>(
     id: Option<&MemberId>,
     address: Option<&str>,
 ) -> Option<&'a MemberView> {
-    let at = |member: &&MemberView| address.is_some_and(|it| member.is_at(it));
+    let at =
+        |member: &&MemberView| address.is_some_and(|address| is_new_node_at(view, member, address));
     match id {
         Some(id) => view.member(id),
         None => view.members.iter().find(at),

@@ -1,17 +1,17 @@
 //! Decides what a plan does next. It is called after each poll and after a restart, and starts nothing
 //! that the step has started before.
 
-use std::collections::BTreeMap;
-
+use super::has_other_members;
 use crate::rules::observe::groups::Fleet;
 use crate::rules::planning::maintenance;
 use crate::rules::preflight::{self, projected_quorum};
 use crate::types::{
-    Action, ChangeState, Check, ClusterView, Finding, FindingCode, Hazard, Level, Maintenance,
-    MemberId, MemberState, MemberView, NodeProbe, Plan, PlanStep, Quorum, ReasonCode, Registration,
-    Role, StopReason, Task, Timestamp, Verb, WaitReason,
+    Action, ChangeState, Check, ClusterView, Deviation, Finding, FindingCode, Hazard, Level,
+    Maintenance, MemberId, MemberState, MemberView, NodeProbe, Plan, PlanStep, Quorum, ReasonCode,
+    Registration, Role, StopReason, Task, Timestamp, Verb, WaitReason,
 };
 
+mod membership;
 mod recovery;
 mod reshape;
 mod restart;
@@ -86,6 +86,14 @@ pub enum Work {
 #[must_use]
 pub fn next(plan: &Plan, evidence: &Evidence<'_>, now: Timestamp) -> Next {
     let Some((_, step)) = plan.current() else {
+        // A person can confirm this step, which compares nothing.
+        let may_be_confirmed = plan
+            .steps
+            .last()
+            .is_some_and(|step| step.task == Task::StopNode);
+        if may_be_confirmed && has_other_members(plan, evidence.view) {
+            return Next::Reopen(plan.steps.len() - 1);
+        }
         return Next::Done;
     };
     // The plan does not block its own steps.
@@ -100,7 +108,7 @@ pub fn next(plan: &Plan, evidence: &Evidence<'_>, now: Timestamp) -> Next {
     };
     if let Some(change) = evidence.change.filter(|it| !it.state.is_final()) {
         // The change has a time limit of its own.
-        return Next::Wait(executor.while_running(change));
+        return executor.while_running(change);
     }
     within_time(plan, executor.decide(), now)
 }
@@ -120,59 +128,6 @@ pub fn within_time(plan: &Plan, next: Next, now: Timestamp) -> Next {
         }
         other => other,
     }
-}
-
-/// The members and their roles. A backend that lists connected nodes as learners has no others.
-pub(super) fn roles(view: &ClusterView) -> BTreeMap<MemberId, Role> {
-    let only_voters = view.kind.membership_rules().lists_connected_nodes;
-    let members = view.members.iter().filter(|it| it.votes() || !only_voters);
-    members.map(|it| (it.id.clone(), it.role)).collect()
-}
-
-/// Whether the members differ from those that the steps up to the current one explain.
-#[must_use]
-pub fn has_other_members(plan: &Plan, view: &ClusterView) -> bool {
-    has_unexplained_members(plan, view, None)
-}
-
-/// `added`: the ID that the backend gave the step's new member, which may announce another address.
-fn has_unexplained_members(plan: &Plan, view: &ClusterView, added: Option<&MemberId>) -> bool {
-    let key = view.group.as_deref().unwrap_or_default();
-    let (Some(expected), Some((_, step))) = (plan.membership.get(key), plan.current()) else {
-        return false;
-    };
-    let (mut expected, mut actual) = (expected.clone(), roles(view));
-    let own = step.member_id.as_ref().filter(|_| step.group == view.group);
-    match (&step.task, own) {
-        (
-            Task::StartNode { address } | Task::AddLearner { address } | Task::Join { address },
-            _,
-        ) => {
-            // A new member may report its API address only after the leader has reached it.
-            let mut new = view
-                .members
-                .iter()
-                .filter(|it| !expected.contains_key(&it.id));
-            let is_meant = |it: &&MemberView| {
-                own.or(added) == Some(&it.id) || it.is_at(address) || it.api_address.is_none()
-            };
-            new.find(is_meant).and_then(|it| actual.remove(&it.id));
-        }
-        // An autopilot may be faster than the plan.
-        (Task::StartMember { .. } | Task::AwaitSync { .. } | Task::Promote, Some(id))
-            if actual.get(id) == Some(&Role::Voter) =>
-        {
-            expected.insert(id.clone(), Role::Voter);
-        }
-        (Task::Demote, Some(id)) if actual.get(id) == Some(&Role::Learner) => {
-            expected.insert(id.clone(), Role::Learner);
-        }
-        (Task::Remove, Some(id)) if !actual.contains_key(id) => {
-            expected.remove(id);
-        }
-        _ => {}
-    }
-    expected != actual
 }
 
 /// The checks of a change. Where nodes join by themselves, those of adding a learner apply to that.
@@ -219,9 +174,8 @@ impl Executor<'_> {
             let unseal = self.unseal().filter(|_| step.task == Task::AwaitReturn);
             return Next::Wait(unseal.unwrap_or(WaitReason::Refused(doubt.text)));
         }
-        let added = self.evidence.change.and_then(|it| it.new_member.as_ref());
-        if has_unexplained_members(self.plan, view, added) {
-            return Next::Stop(StopReason::OtherMembers);
+        if let Some(next) = self.follow_members() {
+            return next;
         }
         if let Some(next) = self.held_back().or_else(|| self.without_failure()) {
             return next;
@@ -232,12 +186,23 @@ impl Executor<'_> {
         };
         match &step.task {
             Task::Snapshot => self.change(false, Action::Snapshot),
-            Task::StartNode { .. } => finish_if(self.evidence.is_listening, WaitReason::Person),
+            Task::StartNode { address } => self.start_node(address),
             Task::AddLearner { address } | Task::Join { address } => self.add(address),
+            // It has run, so nobody may empty it.
+            Task::StartMember { .. } if self.member().is_some_and(MemberView::votes) => {
+                Next::Finish(None)
+            }
             Task::StartMember { .. } => finish_if(
                 self.member().is_some_and(|it| it.answering),
                 WaitReason::Person,
             ),
+            Task::AwaitSync { .. } if self.gets_unplanned_vote() => {
+                let name = view.label_of(&self.id()).to_owned();
+                Next::Stop(StopReason::Deviation(Deviation::OtherRole(
+                    name,
+                    Role::Voter,
+                )))
+            }
             Task::AwaitSync { as_voter } => {
                 let has_role = !as_voter || self.member().is_some_and(MemberView::votes);
                 let needed_ms = if view.group.is_some() {
@@ -250,10 +215,7 @@ impl Executor<'_> {
                     false => Next::Wait(self.unseal().unwrap_or(WaitReason::NotInSync)),
                 }
             }
-            Task::Promote => {
-                let votes = self.member().is_some_and(MemberView::votes);
-                self.change(votes, Action::Promote { member: self.id() })
-            }
+            Task::Promote => self.promote(),
             Task::Demote => {
                 let is_learner = self.member().is_some_and(|it| !it.votes());
                 self.change_of_follower(is_learner, Action::Demote { member: self.id() })
@@ -263,15 +225,7 @@ impl Executor<'_> {
                 Some(transfer) => self.change(false, transfer),
                 None => Next::Finish(None),
             },
-            Task::Remove => {
-                // A removed node that is still connected may be listed as a learner.
-                let is_removed = |it: &StepChange| {
-                    it.state == ChangeState::Succeeded && it.action.verb() == Verb::Remove
-                };
-                let is_gone =
-                    self.member().is_none() || self.evidence.change.is_some_and(is_removed);
-                self.change_of_follower(is_gone, Action::Remove { member: self.id() })
-            }
+            Task::Remove => self.remove(),
             Task::Defragment => {
                 self.change_of_follower(false, Action::Defragment { member: self.id() })
             }
@@ -300,54 +254,6 @@ impl Executor<'_> {
         let sealed = self.member().filter(|it| it.state == MemberState::Sealed);
         let address = sealed?.api_address.clone()?;
         Some(WaitReason::Unseal { address })
-    }
-
-    /// Unsealing a new node is what makes it join, so it is asked for only while the checks pass.
-    fn while_running(&self, change: &StepChange) -> WaitReason {
-        match (&change.action, &change.text) {
-            (Action::AddLearner { address, .. }, Some(_))
-                if !change.is_delayed
-                    && self.view.kind.membership_rules().joins_sealed
-                    && self
-                        .plan
-                        .membership
-                        .values()
-                        .any(|it| *it == roles(self.view))
-                    && preflight::refusal_while_running(self.view, &change.action).is_none() =>
-            {
-                WaitReason::Unseal {
-                    address: address.clone(),
-                }
-            }
-            _ => WaitReason::Progress(change.text.clone()),
-        }
-    }
-
-    fn add(&self, address: &str) -> Next {
-        let reported = self.evidence.change.and_then(|it| it.new_member.as_ref());
-        let joined = match self.step.member_id.as_ref().or(reported) {
-            Some(id) => self.view.member(id),
-            None => self.view.members.iter().find(|it| it.is_at(address)),
-        };
-        // A node that is only connected still has to be added.
-        let is_member = !self.view.kind.membership_rules().lists_connected_nodes
-            || self
-                .evidence
-                .change
-                .is_some_and(|it| it.state == ChangeState::Succeeded);
-        if let Some(member) = joined.filter(|_| is_member) {
-            return Next::Finish(Some(member.id.clone()));
-        }
-        let action = Action::AddLearner {
-            address: address.to_owned(),
-            member: self.step.member_id.clone(),
-        };
-        match (self.change(false, action), &self.step.task) {
-            (Next::Start(_), Task::Join { .. }) => Next::Wait(WaitReason::Person),
-            // Succeeded, but no longer a member.
-            (Next::Finish(_), _) => Next::Stop(StopReason::OtherMembers),
-            (other, _) => other,
-        }
     }
 
     /// An election may have made the member the leader since the plan was made.
@@ -389,7 +295,9 @@ impl Executor<'_> {
             }
             ChangeState::Succeeded if is_transfer => Next::Stop(StopReason::ChangeFailed(outcome)),
             ChangeState::Succeeded if matches!(action.verb(), Verb::Promote | Verb::Demote) => {
-                Next::Stop(StopReason::OtherMembers)
+                Next::Stop(StopReason::Deviation(
+                    self.comparison().deviation(&self.id()),
+                ))
             }
             ChangeState::Succeeded => Next::Finish(None),
             ChangeState::Unknown => Next::Pause(StopReason::UnknownResult(outcome)),

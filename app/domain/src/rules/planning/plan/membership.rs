@@ -9,17 +9,23 @@ use super::{
     draft::{Draft, Planned, Who},
     invalid, refusal,
 };
-use crate::rules::{observe::zones, planning::project::Edit};
+use crate::rules::{
+    observe::zones,
+    planning::{change::is_new_node_at, project::Edit},
+};
 use crate::text;
 use crate::types::{
-    Action, Check, ClusterView, Goal, Level, MemberId, MemberState, MemberView, ReasonCode, Task,
+    Action, Check, ClusterView, Goal, Level, MemberId, MemberState, MemberView, ReasonCode,
+    Release, Role, Task,
 };
 
 enum Joiner {
     Learner(MemberId),
+    /// It has joined, and has its vote already.
+    Voter(MemberId),
     New {
         address: String,
-        id: Option<MemberId>,
+        name: Option<String>,
     },
 }
 
@@ -28,9 +34,20 @@ impl Draft<'_> {
         let view = self.origin;
         let (leaving, joining) = self.members_for(goal)?;
         let promotes = match (goal, leaving.first()) {
-            (Goal::Replace { .. }, Some(old)) => old.votes(),
+            (Goal::Replace { .. }, Some(old)) => {
+                old.votes() || view.kind.membership_rules().joins_as_voter
+            }
             _ => true,
         };
+        // The steps wait for a promotion that autopilot has begun.
+        for member in &mut self.view.members {
+            let is_joining = joining
+                .iter()
+                .any(|joiner| matches!(joiner, Joiner::Learner(id) if *id == member.id));
+            member
+                .wanted_role
+                .take_if(|role| is_joining && promotes && *role == Role::Voter);
+        }
         let is_relied_on = |it: &&MemberView| it.votes() && is_reliable(view, it);
         let (mut later, mut first): (Vec<_>, Vec<_>) =
             leaving.iter().copied().partition(is_relied_on);
@@ -102,7 +119,11 @@ impl Draft<'_> {
     fn join(&mut self, joiner: Joiner, promotes: bool) -> Planned {
         let rules = self.view.kind.membership_rules();
         let (who, id) = match joiner {
-            Joiner::New { address, id } => self.add(address, id)?,
+            Joiner::New { address, name } => self.add(address, name)?,
+            Joiner::Voter(id) => {
+                self.push(Task::AwaitSync { as_voter: true }, &self.who(&id), None);
+                return Ok(());
+            }
             Joiner::Learner(id) => {
                 let who = self.who(&id);
                 let state = self.view.member(&id).map(|it| it.state);
@@ -130,9 +151,24 @@ impl Draft<'_> {
     pub(super) fn add(
         &mut self,
         address: String,
-        id: Option<MemberId>,
+        name: Option<String>,
     ) -> Planned<(Who, MemberId)> {
         let rules = self.view.kind.membership_rules();
+        if let Some(taken) = name.as_ref().filter(|name| {
+            self.view
+                .members
+                .iter()
+                .any(|member| member.name == **name || member.id.as_str() == *name)
+        }) {
+            return Err(refusal(
+                ReasonCode::AlreadyMember,
+                text::already_member(taken),
+            ));
+        }
+        let id = name
+            .as_deref()
+            .filter(|_| rules.takes_id())
+            .map(MemberId::from);
         let action = Action::AddLearner {
             address: address.clone(),
             member: id.clone(),
@@ -148,9 +184,7 @@ impl Draft<'_> {
         }
         self.accept(super::executor::check_change(&self.view, &action), &quorum)?;
         let who = Who {
-            name: id
-                .as_ref()
-                .map_or_else(|| address.clone(), ToString::to_string),
+            name: name.unwrap_or_else(|| address.clone()),
             id,
             address: address.clone(),
         };
@@ -192,14 +226,15 @@ impl<'a> Draft<'a> {
         let view = self.origin;
         match goal {
             Goal::Replace { member, with } => {
-                let leaving = view.members_matching(member);
-                if leaving.len() != 1 {
-                    return Err(invalid(text::not_one_member(member, leaving.len())));
-                }
-                let joining = joiners(view, with, &leaving, 1)?;
-                match joining.len() {
-                    1 => Ok((leaving, joining)),
-                    count => Err(invalid(text::new_members_needed(1, count))),
+                let old = one_member(view, member)?;
+                let joining = joiners(view, with, &[old], 1)?;
+                match joining.as_slice() {
+                    // Of three voters, none is a spare one.
+                    [Joiner::Voter(id)] if view.quorum.voters <= 3 || !old.votes() => Err(invalid(
+                        text::replacement_is_no_spare(view.label_of(id), old.label()),
+                    )),
+                    [_] => Ok((vec![old], joining)),
+                    _ => Err(invalid(text::new_members_needed(1, joining.len()))),
                 }
             }
             Goal::Evacuate { zone, with } => {
@@ -215,21 +250,61 @@ impl<'a> Draft<'a> {
                 Ok((leaving, joining))
             }
             Goal::Resize { voters: 0, .. } => Err(invalid(text::no_voter_left())),
-            Goal::Resize { voters, with } => {
-                let size = |count: u32| usize::try_from(count).unwrap_or(usize::MAX);
-                let needed = size(voters.saturating_sub(view.quorum.voters));
-                let joining = joiners(view, with, &[], needed)?;
-                if joining.len() != needed {
-                    return Err(invalid(text::new_members_needed(needed, joining.len())));
-                }
-                Ok((surplus(view, size(*voters)), joining))
-            }
+            Goal::Resize {
+                voters,
+                with,
+                remove,
+            } => resize(
+                view,
+                usize::try_from(*voters).unwrap_or(usize::MAX),
+                with,
+                remove,
+            ),
             Goal::Restart { .. }
             | Goal::Defragment
             | Goal::Recover { .. }
             | Goal::Reshape { .. } => Ok((Vec::new(), Vec::new())),
         }
     }
+}
+
+fn one_member<'a>(view: &'a ClusterView, name: &str) -> Planned<&'a MemberView> {
+    match view.members_matching(name).as_slice() {
+        [member] => Ok(member),
+        others => Err(invalid(text::not_one_member(name, others.len()))),
+    }
+}
+
+/// The members that leave and join so that `size` voters remain. Voters in `with` stay.
+fn resize<'a>(
+    view: &'a ClusterView,
+    size: usize,
+    with: &[String],
+    remove: &[String],
+) -> Planned<(Vec<&'a MemberView>, Vec<Joiner>)> {
+    let mut leaving = Vec::new();
+    for name in remove {
+        let member = one_member(view, name)?;
+        if leaving.contains(&member) {
+            return Err(invalid(text::named_twice(name)));
+        }
+        leaving.push(member);
+    }
+    let mut staying: Vec<&MemberView> = view.members.iter().collect();
+    staying.retain(|member| member.votes() && !leaving.contains(member));
+    let needed = size.saturating_sub(staying.len());
+    let (mut joining, mut kept) = (Vec::new(), Vec::new());
+    for joiner in joiners(view, with, &leaving, needed)? {
+        match joiner {
+            Joiner::Voter(id) => kept.push(id),
+            other => joining.push(other),
+        }
+    }
+    if joining.len() != needed || kept.len() > size {
+        return Err(invalid(text::new_members_needed(needed, joining.len())));
+    }
+    leaving.extend(surplus(view, staying, &kept, size));
+    Ok((leaving, joining))
 }
 
 fn is_reliable(view: &ClusterView, member: &MemberView) -> bool {
@@ -255,31 +330,35 @@ fn joiners(
     }
     let (mut joining, mut seen) = (Vec::new(), Vec::new());
     for entry in with {
-        let (id, address) = match entry.split_once('=') {
-            Some((id, address)) => (Some(MemberId::from(id)), address),
+        let (name, address) = match entry.split_once('=') {
+            Some(("", _)) => return Err(invalid(text::no_learner_or_address(entry))),
+            Some((name, address)) => (Some(name.to_owned()), address),
             None => (None, entry.as_str()),
         };
         let address = address.trim_end_matches('/');
         let mut staying = view.members.iter().filter(stays);
-        let known = staying.find(|it| {
-            it.id.as_str() == entry || it.name == *entry || it.label() == entry || it.is_at(address)
-        });
+        let named = one_member(view, entry).ok().filter(stays);
+        let known = named.or_else(|| staying.find(|member| is_new_node_at(view, member, address)));
         let key = known.map_or(address, |it| it.id.as_str());
         if seen.contains(&key) {
             return Err(invalid(text::named_twice(entry)));
         }
         seen.push(key);
         joining.push(match known {
-            Some(voter) if voter.votes() => {
-                return Err(invalid(text::already_in_role(&voter.name, true)));
+            Some(voter) if voter.votes() && !voter.takes_part() => {
+                return Err(refusal(
+                    ReasonCode::MemberNotSeen,
+                    text::not_taking_part(voter),
+                ));
             }
+            Some(voter) if voter.votes() => Joiner::Voter(voter.id.clone()),
             Some(learner) => Joiner::Learner(learner.id.clone()),
             None if !address.contains(':') => {
                 return Err(invalid(text::no_learner_or_address(entry)));
             }
             None => Joiner::New {
                 address: address.to_owned(),
-                id,
+                name,
             },
         });
     }
@@ -287,16 +366,25 @@ fn joiners(
     Ok(joining)
 }
 
-/// The voters that leave so that `size` remain: broken ones, then those of the fullest zone.
-fn surplus(view: &ClusterView, size: usize) -> Vec<&MemberView> {
-    let mut staying: Vec<&MemberView> = view.members.iter().filter(|it| it.votes()).collect();
+/// The voters that leave so that `size` remain: broken ones, then those with the oldest version, then
+/// those of the fullest zone.
+fn surplus<'a>(
+    view: &ClusterView,
+    mut staying: Vec<&'a MemberView>,
+    kept: &[MemberId],
+    size: usize,
+) -> Vec<&'a MemberView> {
+    let release = |member: &MemberView| member.version.as_deref().and_then(Release::parse);
+    let newest = view.members.iter().filter_map(release).max();
     let mut leaving = Vec::new();
     while staying.len() > size {
         let zones: Vec<_> = staying.iter().map(|it| it.zone.clone()).collect();
         staying.sort_by_key(|member| {
             let in_zone = zones.iter().filter(|it| **it == member.zone).count();
             (
+                !kept.contains(&member.id),
                 Reverse(is_reliable(view, member)),
+                Reverse(release(member).or_else(|| newest.clone())),
                 in_zone,
                 !view.is_led_by(&member.id),
             )

@@ -1,13 +1,13 @@
 //! Writes the executor's decisions into a plan.
 
 use super::{
-    executor::{Evidence, Next, roles},
+    executor::{Evidence, Next},
     way_out::way_out,
 };
 use crate::text;
 use crate::types::{
     ClusterView, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep, PlanStepKind, PlanStepState,
-    Task, Timestamp, WaitReason,
+    Role, Task, Timestamp, WaitReason,
 };
 
 /// Updates `plan` with the result of [`super::next`]. The caller starts the work.
@@ -19,7 +19,7 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
     let at = plan.current().map_or(plan.steps.len(), |(at, _)| at);
     let Some(step) = plan.steps.get_mut(at) else {
         let outcome = text::plan_succeeded(plan);
-        return end(plan, PlanState::Succeeded, outcome, Some(view), now);
+        return end(plan, PlanState::Succeeded, outcome, Some(evidence), now);
     };
     step.state = PlanStepState::Current;
     // After the clock was set back, the step would wait for too long.
@@ -62,7 +62,7 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
         }
         Next::Stop(reason) => {
             let outcome = text::stop_reason(reason, step);
-            end(plan, PlanState::Stopped, outcome, Some(view), now);
+            end(plan, PlanState::Stopped, outcome, Some(evidence), now);
         }
     }
 }
@@ -76,6 +76,7 @@ fn reopen(plan: &mut Plan, at: usize, now: Timestamp) {
     {
         step.state = PlanStepState::Pending;
     }
+    forget_new_member(plan, at);
     if let Some(step) = plan.steps.get_mut(at) {
         (step.state, step.started_at, step.ended_at) = (PlanStepState::Current, Some(now), None);
         step.claimed = false;
@@ -89,24 +90,58 @@ fn begin_attempt(step: &mut PlanStep) {
     step.change = None;
 }
 
-fn record_effect(plan: &mut Plan, step: &PlanStep, joined: Option<&MemberId>, view: &ClusterView) {
-    // Other steps may be confirmed without a poll, or see a node that joins early.
-    let changes_members = matches!(
-        step.task,
-        Task::AddLearner { .. }
-            | Task::Join { .. }
-            | Task::AwaitSync { .. }
-            | Task::Promote
-            | Task::Demote
-            | Task::Remove
-    );
-    if changes_members {
-        plan.membership
-            .insert(step.group.clone().unwrap_or_default(), roles(view));
+/// If the step at this position has added a member, all its steps are due again for its next ID.
+fn forget_new_member(plan: &mut Plan, at: usize) {
+    let Some(addition) = plan
+        .steps
+        .get(at)
+        .filter(|step| step.task.added_address().is_some())
+        .cloned()
+    else {
+        return;
+    };
+    if let Some(members) = plan
+        .membership
+        .get_mut(addition.group.as_deref().unwrap_or_default())
+    {
+        members.retain(|id, _| addition.member_id.as_ref() != Some(id));
     }
-    let is_same = |it: &&mut PlanStep| it.group == step.group && it.member == step.member;
-    for other in plan.steps.iter_mut().filter(is_same) {
-        other.member_id = other.member_id.take().or(joined.cloned());
+    for step in plan
+        .steps
+        .iter_mut()
+        .skip(at)
+        .filter(|step| step.brings_in_member_of(&addition))
+    {
+        (step.state, step.member_id) = (PlanStepState::Pending, None);
+        (step.started_at, step.ended_at, step.holds_since) = (None, None, None);
+        begin_attempt(step);
+    }
+}
+
+/// Records only the step's own effect. What has happened ahead of later steps is recorded by them.
+fn record_effect(plan: &mut Plan, step: &PlanStep, joined: Option<&MemberId>, view: &ClusterView) {
+    let role = match step.task {
+        Task::AddLearner { .. } | Task::Join { .. } | Task::Demote => Some(Role::Learner),
+        Task::Promote | Task::AwaitSync { as_voter: true } => Some(Role::Voter),
+        Task::Remove => None,
+        _ => return,
+    };
+    let Some(id) = joined.or(step.member_id.as_ref()) else {
+        return;
+    };
+    let hides_learners = view.kind.membership_rules().lists_connected_nodes;
+    let members = plan
+        .membership
+        .entry(step.group.clone().unwrap_or_default())
+        .or_default();
+    match role.filter(|role| role.votes() || !hides_learners) {
+        Some(role) => members.insert(id.clone(), role),
+        None => members.remove(id),
+    };
+    for other in &mut plan.steps {
+        if joined.is_some() && other.brings_in_member_of(step) {
+            other.member_id = Some(id.clone());
+        }
     }
 }
 
@@ -124,15 +159,16 @@ pub fn resume(plan: &mut Plan, is_unknown: bool) {
     }
 }
 
-/// Ends a plan. With the `view` of its current step, it gets the steps to go on or back.
+/// Ends a plan. With the `evidence` of its current step, it gets the steps to go on or back.
 pub fn end(
     plan: &mut Plan,
     state: PlanState,
     outcome: String,
-    view: Option<&ClusterView>,
+    evidence: Option<&Evidence<'_>>,
     now: Timestamp,
 ) {
-    plan.next_steps = view.map_or_else(Vec::new, |view| way_out(plan, view));
+    (plan.state, plan.waiting_for) = (state, None);
+    plan.next_steps = evidence.map_or_else(Vec::new, |evidence| way_out(plan, evidence));
     for step in &mut plan.steps {
         if step.state == PlanStepState::Current {
             (step.state, step.ended_at) = (PlanStepState::Failed, Some(now));
@@ -140,7 +176,6 @@ pub fn end(
         // It is no longer checked.
         step.command.take_if(|_| step.state != PlanStepState::Done);
     }
-    (plan.state, plan.waiting_for) = (state, None);
     (plan.outcome, plan.ended_at) = (Some(outcome), Some(now));
 }
 
@@ -173,10 +208,11 @@ pub fn summary(plan: &Plan) -> Option<OpenPlan> {
         ) || step.task == Task::Demote && !step.needs_failure
     };
     let is_adding = |step: &&PlanStep| {
-        matches!(
-            step.task,
-            Task::StartNode { .. } | Task::AddLearner { .. } | Task::Join { .. }
-        )
+        let mut remaining = plan
+            .steps
+            .iter()
+            .filter(|other| other.state != PlanStepState::Done);
+        remaining.any(|other| other.group == step.group && other.task.added_address().is_some())
     };
     let before = step
         .filter(is_adding)

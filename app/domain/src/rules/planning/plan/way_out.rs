@@ -1,17 +1,19 @@
 //! How to go on or back after a plan has stopped. Nothing is rolled back, so the way on is a new plan
 //! for what remains.
 
+use super::{Evidence, Subject, comparison::Comparison, has_other_members};
 use crate::text;
 use crate::types::{
-    Action, ClusterView, Goal, Member, MemberView, NextStep, Plan, PlanStep, PlanStepState,
-    SourceKind, Task,
+    Action, ChangeState, Check, ClusterView, Goal, Member, MemberState, MemberView, NextStep,
+    NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode, SourceKind, Task,
 };
 
 const UUID_LENGTH: usize = 36;
 
-pub(super) fn way_out(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
+pub(super) fn way_out(plan: &Plan, evidence: &Evidence<'_>) -> Vec<NextStep> {
+    let view = evidence.view;
     let Some((at, current)) = plan.current() else {
-        return back_to_full_size(plan, view);
+        return back_to_full_size(plan, evidence);
     };
     if matches!(plan.goal, Goal::Reshape { .. }) {
         let may_join = matches!(current.task, Task::AddLearner { .. })
@@ -38,21 +40,24 @@ pub(super) fn way_out(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
         let ending = end_own_maintenance(plan, current, view);
         return ending.into_iter().chain([again]).collect();
     }
-    let remains = Remains::of(plan, current, view);
+    let remains = Remains::of(plan, current, evidence);
     let remove = |it: &MemberView| Action::Remove {
         member: it.id.clone(),
     };
     let mut steps = Vec::new();
     let may_join = matches!(current.task, Task::AddLearner { .. } | Task::Join { .. })
         && current.started_at.is_some();
-    if may_join && remains.learners.is_empty() && view.kind.membership_rules().joins_sealed {
+    if may_join
+        && !remains.with.is_empty()
+        && remains.learners.is_empty()
+        && view.kind.membership_rules().joins_sealed
+    {
         steps.push(text::abandon_join(
             current.member.as_deref().unwrap_or_default(),
         ));
     }
     if let Some(goal) = remains.goal(&plan.goal, view) {
-        let group = current.group.as_deref();
-        steps.push(text::plan_again(&goal, &plan.cluster, group));
+        steps.extend(go_on(plan, &goal, evidence));
     } else {
         let leaving = remains.leaving.iter();
         steps.extend(leaving.map(|it| text::finish_by_removing(view, &it.name, remove(it))));
@@ -66,38 +71,86 @@ pub(super) fn way_out(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
     steps
 }
 
+/// What the planner answers once the present plan has ended.
+fn preview(goal: &Goal, evidence: &Evidence<'_>) -> Result<Plan, Vec<Check>> {
+    let mut view = evidence.view.clone();
+    (view.plan, view.running_change) = (None, None);
+    let subject = Subject {
+        view: &view,
+        registration: evidence.registration,
+        fleet: None,
+        groups: &[],
+    };
+    super::plan(goal, &subject)
+}
+
+/// Offers `goal` only if it passes its preview, and does not repeat what has just failed.
+fn go_on(ended: &Plan, goal: &Goal, evidence: &Evidence<'_>) -> Option<NextStep> {
+    let (cluster, group) = (&ended.cluster, evidence.view.group.as_deref());
+    let command = text::plan_command(goal, cluster, group);
+    let next = match preview(goal, evidence) {
+        Ok(next) => next,
+        Err(checks) => {
+            let is_needless =
+                |code| matches!(code, ReasonCode::NothingToDo | ReasonCode::AlreadyMember);
+            let refusal = checks.first().filter(|check| !is_needless(check.code))?;
+            return Some(text::plan_after_refusal(&refusal.text, &command));
+        }
+    };
+    let has_failed = ended.state == PlanState::Stopped && !has_other_members(ended, evidence.view);
+    let was_rejected = evidence
+        .change
+        .is_some_and(|change| change.state == ChangeState::Failed);
+    let is_same = next
+        .steps
+        .iter()
+        .map(|step| &step.task)
+        .eq(ended.steps.iter().map(|step| &step.task));
+    if has_failed && (was_rejected || is_same) {
+        return Some(text::plan_after_failure(&command));
+    }
+    Some(text::plan_again(goal, cluster, group))
+}
+
 /// The plan after a recovery that has left fewer voters than there were.
-fn back_to_full_size(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
-    let Some(recovery) = &plan.recovery else {
+fn back_to_full_size(plan: &Plan, evidence: &Evidence<'_>) -> Vec<NextStep> {
+    let (Some(recovery), view) = (&plan.recovery, evidence.view) else {
         return Vec::new();
     };
-    let rules = view.kind.membership_rules();
-    let have = recovery.members.iter().filter(|it| it.role.votes()).count();
     let were = recovery
         .sources
         .iter()
-        .filter(|it| it.kind == SourceKind::Voter)
+        .filter(|source| source.kind == SourceKind::Voter)
         .count();
-    let mut retired: Vec<&Member> = recovery.retired.iter().collect();
-    retired.sort_by_key(|it| it.role);
-    let address = |it: &&Member| match rules.adds_by_api_address {
-        // An ID that the node has generated is lost with its data.
-        true if it.id.as_str().len() == UUID_LENGTH => it.api_address.clone(),
-        true => Some(format!("{}={}", it.id, it.api_address.as_ref()?)),
-        false => Some(it.address.clone()),
-    };
-    let reusable = retired
+    let recovered = recovery
+        .members
         .iter()
-        .filter(|_| !rules.refuses_former_ids)
-        .filter_map(address);
-    let goal = Goal::Resize {
-        voters: u32::try_from(were).unwrap_or(u32::MAX),
-        with: reusable.take(were.saturating_sub(have)).collect(),
-    };
+        .filter(|member| member.role.votes())
+        .count();
+    // Emptied nodes may have joined by themselves.
+    let have = view.members.iter().filter(|member| member.votes()).count();
+    let missing = were.saturating_sub(have.max(recovered));
+    if missing == 0 {
+        return Vec::new();
+    }
+    let is_learner = |member: &&MemberView| !member.votes() && member.is_available();
+    let learners = view
+        .members
+        .iter()
+        .filter(is_learner)
+        .map(|member| member.id.to_string());
+    let mut retired: Vec<&Member> = recovery.retired.iter().collect();
+    retired.sort_by_key(|member| member.role);
+    let machines = retired
+        .into_iter()
+        .filter_map(|member| reusable(member, plan, evidence));
+    let mut with: Vec<String> = learners.chain(machines).collect();
+    with.resize(missing, text::SOME_ADDRESS.to_owned());
+    let goal = Goal::resize(u32::try_from(were).unwrap_or(u32::MAX), with);
     let mut groups: Vec<Option<&str>> = plan
         .steps
         .iter()
-        .filter_map(|it| it.group.as_deref())
+        .filter_map(|step| step.group.as_deref())
         .map(Some)
         .collect();
     groups.sort_unstable();
@@ -105,10 +158,50 @@ fn back_to_full_size(plan: &Plan, view: &ClusterView) -> Vec<NextStep> {
     if groups.is_empty() && view.groups.is_none() {
         groups.push(None);
     }
-    let smaller = groups.into_iter().filter(|_| were > have);
-    smaller
-        .map(|group| text::back_to_full_size(&goal, &plan.cluster, group))
-        .collect()
+    let step = |group: Option<&str>| {
+        if group == view.group.as_deref() && preview(&goal, evidence).is_ok() {
+            text::back_to_full_size(&goal, &plan.cluster, group)
+        } else {
+            text::choose_machines(&goal, &plan.cluster, group)
+        }
+    };
+    groups.into_iter().map(step).collect()
+}
+
+/// How `--with` names the machine of a retired member. One that was silent before the recovery and is
+/// silent now may no longer exist.
+fn reusable(retired: &Member, plan: &Plan, evidence: &Evidence<'_>) -> Option<String> {
+    let rules = evidence.view.kind.membership_rules();
+    let api_address = retired.api_address.as_ref()?;
+    let responds = evidence
+        .probes
+        .iter()
+        .any(|probe| probe.address == *api_address && probe.state != NodeState::Stopped);
+    let has_responded = plan.before.members.iter().any(|member| {
+        member.id == retired.id
+            && matches!(
+                member.state,
+                MemberState::InStep | MemberState::CatchingUp | MemberState::Sealed
+            )
+    });
+    let has_joined = evidence
+        .view
+        .members
+        .iter()
+        .any(|member| member.is_at(&retired.address));
+    if rules.refuses_former_ids || has_joined || !(responds || has_responded) {
+        return None;
+    }
+    let address = if rules.adds_by_api_address {
+        api_address
+    } else {
+        &retired.address
+    };
+    // An ID that the node has generated is lost with its data.
+    if retired.id.as_str().len() == UUID_LENGTH {
+        return Some(address.clone());
+    }
+    Some(format!("{}={address}", retired.name))
 }
 
 fn end_own_maintenance(plan: &Plan, current: &PlanStep, view: &ClusterView) -> Option<NextStep> {
@@ -132,7 +225,13 @@ struct Remains<'a> {
 }
 
 impl<'a> Remains<'a> {
-    fn of(plan: &Plan, current: &PlanStep, view: &'a ClusterView) -> Self {
+    fn of(plan: &'a Plan, current: &PlanStep, evidence: &Evidence<'a>) -> Self {
+        let view = evidence.view;
+        let comparison = Comparison {
+            plan,
+            view,
+            change: evidence.change,
+        };
         let in_group = || plan.steps.iter().filter(|it| it.group == current.group);
         let mut remains = Self::default();
         for step in in_group() {
@@ -143,11 +242,9 @@ impl<'a> Remains<'a> {
                 }
                 Task::AwaitSync { .. } => {
                     let mut own = in_group().filter(|it| it.member == step.member);
-                    let address = own.find_map(|it| match &it.task {
-                        Task::AddLearner { address } | Task::Join { address } => Some(address),
-                        _ => None,
-                    });
-                    remains.add_node(step, address, view);
+                    let address = own.find_map(|other| other.task.added_address());
+                    let recorded = step.member_id.as_ref().and_then(|id| view.member(id));
+                    remains.add_node(step, address, comparison.new_member(step).or(recorded));
                 }
                 _ => {}
             }
@@ -156,21 +253,17 @@ impl<'a> Remains<'a> {
     }
 
     /// `address` is `None` for a member that was there before the plan.
-    fn add_node(&mut self, step: &PlanStep, address: Option<&String>, view: &'a ClusterView) {
-        let member = match &step.member_id {
-            Some(id) => view.member(id),
-            None => address.and_then(|at| view.members.iter().find(|it| it.is_at(at))),
-        };
-        match (member, address, &step.member_id) {
+    fn add_node(&mut self, step: &PlanStep, address: Option<&str>, member: Option<&'a MemberView>) {
+        match (member, address, &step.member) {
             (Some(member), ..) if member.votes() => {}
             (Some(member), ..) => {
                 self.with.push(member.id.to_string());
                 self.learners.extend(address.map(|_| member));
             }
-            (None, Some(address), Some(id)) if step.member.as_deref() == Some(id.as_str()) => {
-                self.with.push(format!("{id}={address}"));
+            (None, Some(address), Some(name)) if name != address => {
+                self.with.push(format!("{name}={address}"));
             }
-            (None, address, _) => self.with.extend(address.cloned()),
+            (None, address, _) => self.with.extend(address.map(str::to_owned)),
         }
     }
 
@@ -178,7 +271,15 @@ impl<'a> Remains<'a> {
     fn goal(&self, original: &Goal, view: &ClusterView) -> Option<Goal> {
         let with = self.with.clone();
         match (original, self.leaving.first()) {
-            (&Goal::Resize { voters, .. }, _) => Some(Goal::Resize { voters, with }),
+            (&Goal::Resize { voters, .. }, _) => Some(Goal::Resize {
+                voters,
+                with,
+                remove: self
+                    .leaving
+                    .iter()
+                    .map(|member| member.id.to_string())
+                    .collect(),
+            }),
             (Goal::Evacuate { zone, .. }, Some(_)) => Some(Goal::Evacuate {
                 zone: zone.clone(),
                 with,
@@ -188,10 +289,10 @@ impl<'a> Remains<'a> {
                 member: old.id.to_string(),
                 with,
             }),
-            (_, None) => Some(Goal::Resize {
-                voters: view.quorum.voters + u32::try_from(with.len()).unwrap_or(0),
+            (_, None) => Some(Goal::resize(
+                view.quorum.voters + u32::try_from(with.len()).unwrap_or(0),
                 with,
-            }),
+            )),
         }
     }
 }

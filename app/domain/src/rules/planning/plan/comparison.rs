@@ -1,0 +1,191 @@
+//! Compares the members of a cluster with a plan. Nodes join by themselves, autopilot promotes, and people
+//! help: a difference is fine if a remaining step would cause it too, whoever has caused it.
+
+use std::collections::BTreeMap;
+
+use super::executor::StepChange;
+use crate::rules::planning::change::is_new_node_at;
+use crate::types::{
+    ClusterView, Deviation, MemberId, MemberView, Plan, PlanStep, PlanStepState, Role, Task,
+};
+
+/// Why the current step cannot simply go on.
+pub(super) enum Difference<'a> {
+    /// A change away from the approved end state.
+    Away(Deviation),
+    /// The node that the step at this position has added was emptied, and has joined with another ID.
+    Rejoined(usize),
+    /// A new member that may be a planned one, but has not reported its API address yet.
+    Unidentified(&'a MemberView),
+}
+
+/// The members and their roles. A backend that lists connected nodes as learners has no others.
+pub(super) fn roles(view: &ClusterView) -> BTreeMap<MemberId, Role> {
+    let only_voters = view.kind.membership_rules().lists_connected_nodes;
+    let members = view
+        .members
+        .iter()
+        .filter(|member| member.votes() || !only_voters);
+    members
+        .map(|member| (member.id.clone(), member.role))
+        .collect()
+}
+
+/// Whether the members have changed in a way that leads away from the end state of the plan.
+#[must_use]
+pub fn has_other_members(plan: &Plan, view: &ClusterView) -> bool {
+    let comparison = Comparison {
+        plan,
+        view,
+        change: None,
+    };
+    matches!(comparison.difference(), Some(Difference::Away(_)))
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Comparison<'a> {
+    pub plan: &'a Plan,
+    pub view: &'a ClusterView,
+    /// Of the current step.
+    pub change: Option<&'a StepChange>,
+}
+
+impl<'a> Comparison<'a> {
+    pub(super) fn difference(self) -> Option<Difference<'a>> {
+        let (recorded, actual) = (self.recorded()?, roles(self.view));
+        if let Some(at) = self.rejoined() {
+            return Some(Difference::Rejoined(at));
+        }
+        let away = |id: &MemberId| Some(Difference::Away(self.deviation(id)));
+        let mut missing = recorded.keys().filter(|id| !actual.contains_key(*id));
+        if let Some(id) = missing.find(|id| !self.is_planned(id, None)) {
+            return away(id);
+        }
+        let is_awaited = |step: &&PlanStep| {
+            step.task.added_address().is_some() && self.new_member(step).is_none()
+        };
+        let awaited = self.remaining().filter(is_awaited).count();
+        let mut unidentified = Vec::new();
+        for member in &self.view.members {
+            let (was, is) = (recorded.get(&member.id), actual.get(&member.id));
+            if was == is || is.is_none() || self.is_planned(&member.id, Some(member.role)) {
+                continue;
+            }
+            let may_be_awaited = was.is_none()
+                && member.api_address.is_none()
+                && self.view.kind.membership_rules().adds_by_api_address
+                && unidentified.len() < awaited;
+            if !may_be_awaited {
+                return away(&member.id);
+            }
+            unidentified.push(member);
+        }
+        unidentified.pop().map(Difference::Unidentified)
+    }
+
+    /// The member that has joined for `step`, before the step that adds it is done.
+    pub(super) fn new_member(self, step: &PlanStep) -> Option<&'a MemberView> {
+        let addition = self.addition(step)?;
+        let address = addition.task.added_address()?;
+        // A node that Quorate itself has added may announce another address.
+        let is_current = self
+            .plan
+            .current()
+            .is_some_and(|(_, current)| current == addition);
+        let reported = self.change.filter(|_| is_current).and_then(|change| {
+            let id = change.new_member.as_ref().map(MemberId::as_str);
+            id.or(addition.member.as_deref())
+        });
+        self.unrecorded().find(|member| {
+            is_new_node_at(self.view, member, address) || reported == Some(member.id.as_str())
+        })
+    }
+
+    /// Whether a remaining step gives the member this role; `None` stands for its removal.
+    pub(super) fn is_planned(self, id: &MemberId, role: Option<Role>) -> bool {
+        let hides_learners = self.view.kind.membership_rules().lists_connected_nodes;
+        let is_about = |step: &&PlanStep| match self.addition(step) {
+            Some(_) => self.new_member(step).is_some_and(|member| member.id == *id),
+            None => step.member_id.as_ref() == Some(id),
+        };
+        self.remaining()
+            .filter(is_about)
+            .any(|step| match step.task {
+                // Some backends demote a voter first.
+                Task::Remove => matches!(role, None | Some(Role::Learner)),
+                Task::Demote => role.map_or(hides_learners, |role| role == Role::Learner),
+                Task::AddLearner { .. } | Task::Join { .. } => role == Some(Role::Learner),
+                Task::Promote | Task::AwaitSync { as_voter: true } => role == Some(Role::Voter),
+                _ => false,
+            })
+    }
+
+    /// What has happened to a member that is not as the plan needs it.
+    pub(super) fn deviation(self, id: &MemberId) -> Deviation {
+        let Some(member) = self.view.member(id) else {
+            let known = self
+                .plan
+                .before
+                .members
+                .iter()
+                .find(|member| member.id == *id);
+            return Deviation::Left(
+                known.map_or_else(|| id.to_string(), |member| member.name.clone()),
+            );
+        };
+        let name = member.label().to_owned();
+        let is_recorded = self
+            .recorded()
+            .is_some_and(|members| members.contains_key(id));
+        if is_recorded || self.is_planned(id, Some(Role::Learner)) {
+            return Deviation::OtherRole(name, member.role);
+        }
+        let address = member
+            .api_address
+            .as_ref()
+            .unwrap_or(&member.address)
+            .clone();
+        Deviation::Joined { name, address }
+    }
+
+    fn rejoined(self) -> Option<usize> {
+        self.plan.steps.iter().position(|step| {
+            let is_lost = step.state == PlanStepState::Done
+                && step.group == self.view.group
+                && step
+                    .member_id
+                    .as_ref()
+                    .is_some_and(|id| self.view.member(id).is_none());
+            let address = step.task.added_address().filter(|_| is_lost);
+            address.is_some_and(|address| {
+                self.unrecorded()
+                    .any(|member| is_new_node_at(self.view, member, address))
+            })
+        })
+    }
+
+    /// The remaining step that adds the member of `step`.
+    fn addition(self, step: &PlanStep) -> Option<&'a PlanStep> {
+        self.remaining()
+            .find(|other| other.task.added_address().is_some() && step.brings_in_member_of(other))
+    }
+
+    pub(super) fn remaining(self) -> impl Iterator<Item = &'a PlanStep> {
+        let steps = self.plan.steps.iter();
+        steps.filter(move |step| step.state != PlanStepState::Done && step.group == self.view.group)
+    }
+
+    fn recorded(self) -> Option<&'a BTreeMap<MemberId, Role>> {
+        self.plan
+            .membership
+            .get(self.view.group.as_deref().unwrap_or_default())
+    }
+
+    fn unrecorded(self) -> impl Iterator<Item = &'a MemberView> {
+        let members = self.view.members.iter();
+        members.filter(move |member| {
+            self.recorded()
+                .is_none_or(|known| !known.contains_key(&member.id))
+        })
+    }
+}

@@ -1,0 +1,153 @@
+//! Which members a plan takes, and what it offers after a stop.
+
+use quorate_domain::{
+    cluster::Kind,
+    plan::{Goal, PlanState, Task},
+};
+
+use crate::{
+    cases::{Case, Shape},
+    cluster::{Cluster, NEW_VERSION, Node},
+    faults::{Delivery, Fault},
+    run::Run,
+};
+
+fn voters(kind: Kind, voters: usize) -> Cluster {
+    Shape {
+        voters,
+        dead_voters: 0,
+        learners: 0,
+        dead_learners: 0,
+    }
+    .cluster(kind)
+}
+
+fn start(cluster: &Cluster, goal: Goal) -> Run {
+    Run::start(&Case::rolling(cluster, goal)).unwrap()
+}
+
+fn finish(mut run: Run, state: PlanState) -> Run {
+    while run.plan.state.is_active() {
+        run.take_step().unwrap();
+    }
+    assert_eq!(run.plan.state, state, "{:?}", run.plan.outcome);
+    run
+}
+
+fn members_after(cluster: &Cluster, goal: Goal) -> Vec<usize> {
+    let run = finish(start(cluster, goal), PlanState::Succeeded);
+    run.cluster.roles().into_keys().collect()
+}
+
+fn resize(voters: u32, with: &[&str], remove: &[&str]) -> Goal {
+    let owned = |names: &[&str]| names.iter().copied().map(str::to_owned).collect();
+    Goal::Resize {
+        voters,
+        with: owned(with),
+        remove: owned(remove),
+    }
+}
+
+fn replace(member: &str, with: &str) -> Goal {
+    Goal::Replace {
+        member: member.to_owned(),
+        with: vec![with.to_owned()],
+    }
+}
+
+fn offered(run: &Run) -> Option<Goal> {
+    run.plan
+        .next_steps
+        .iter()
+        .find_map(|step| step.plan.clone())
+}
+
+#[test]
+fn old_versions_leave_first_unless_others_are_named() {
+    let mut cluster = voters(Kind::Vault, 6);
+    for node in &mut cluster.nodes[3..] {
+        node.version = NEW_VERSION;
+    }
+    assert_eq!(members_after(&cluster, resize(3, &[], &[])), [4, 5, 6]);
+    assert_eq!(
+        members_after(&cluster, resize(3, &[], &["n4", "n5", "n6"])),
+        [1, 2, 3]
+    );
+    assert_eq!(members_after(&cluster, resize(3, &[], &["n5"])), [1, 4, 6]);
+    assert_eq!(
+        members_after(&cluster, resize(4, &["n3"], &[])),
+        [3, 4, 5, 6]
+    );
+}
+
+#[test]
+fn voter_that_has_joined_replaces_another() {
+    let cluster = voters(Kind::Vault, 4);
+    for with in ["n4", &cluster.nodes[3].address()] {
+        assert_eq!(members_after(&cluster, replace("n2", with)), [1, 3, 4]);
+    }
+}
+
+#[test]
+fn contradictory_goals_are_refused() {
+    let goals = [
+        replace("n2", "n3"),
+        replace("n2", "n3=https://10.0.0.4:7000"),
+        resize(3, &[], &["n2"]),
+        resize(2, &["n2"], &["n2"]),
+        resize(1, &[], &["n2", "n2"]),
+        resize(1, &["n2", "n3"], &[]),
+        resize(2, &[], &["n9"]),
+    ];
+    for goal in goals {
+        let case = Case::rolling(&voters(Kind::Openbao, 3), goal);
+        assert!(Run::start(&case).is_err(), "{:?}", case.goal);
+    }
+}
+
+#[test]
+fn name_of_new_member_need_not_be_its_id() {
+    for kind in [Kind::Etcd, Kind::Openbao, Kind::Vault] {
+        let mut cluster = voters(kind, 3);
+        cluster.stop(2);
+        cluster.nodes.push(Node::empty(4));
+        let goal = replace("n3", "n3=https://10.0.0.4:7000");
+        assert_eq!(members_after(&cluster, goal), [1, 2, 4], "{kind:?}");
+    }
+}
+
+#[test]
+fn voter_that_is_back_is_not_emptied() {
+    let mut cluster = voters(Kind::Openbao, 3);
+    cluster.stop(2);
+    let mut run = start(&cluster, replace("n3", &cluster.nodes[2].address()));
+    run.inject(Fault::Returns(2));
+    let run = finish(run, PlanState::Stopped);
+    assert_eq!(run.cluster.roles(), cluster.roles());
+    assert_eq!(run.plan.next_steps, []);
+}
+
+#[test]
+fn failed_plan_is_not_offered_again() {
+    for fault in [Fault::NextChange(Delivery::Rejected), Fault::Dies(1)] {
+        let mut run = Run::start(&Case::replace(&voters(Kind::Etcd, 3), 2, 1)).unwrap();
+        run.inject(fault);
+        let run = finish(run, PlanState::Stopped);
+        assert_eq!(offered(&run), None, "{fault:?}");
+        assert!(run.plan.next_steps[0].text.contains("ctl replace model n3"));
+    }
+}
+
+#[test]
+fn offered_plan_finishes_an_interrupted_one() {
+    let mut run = Run::start(&Case::replace(&voters(Kind::Openbao, 3), 2, 1)).unwrap();
+    while run.plan.current().unwrap().1.task != Task::Promote {
+        run.take_step().unwrap();
+    }
+    run.inject(Fault::OutsideAdd);
+    let run = finish(run, PlanState::Stopped);
+    assert_eq!(
+        members_after(&run.cluster, offered(&run).unwrap()),
+        [1, 2, 4, 5]
+    );
+}
