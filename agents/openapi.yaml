@@ -139,6 +139,11 @@ components:
           type: array
           maxItems: 32
           items: {type: string, maxLength: 512}
+        recoveries:
+          description: The newest offline recoveries of this node's data, as ID or ID:SHA256, oldest first
+          type: array
+          maxItems: 16
+          items: {type: string, maxLength: 512}
         rights: {type: array, items: {enum: [read, change]}}
         capabilities: {type: array, items: {$ref: "#/components/schemas/Capability"}}
     Capability:

@@ -276,6 +276,7 @@ func (a *Agent) Identity() protocol.Identity {
 				Note: note("The node that receives the request takes a snapshot of its own replica.")},
 		},
 	}
+	identity.Recoveries = protocol.RecordedRecoveries(a.options.Records)
 	if a.options.Version != "" {
 		identity.Program = a.options.Program + " " + a.options.Version
 	}

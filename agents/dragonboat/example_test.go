@@ -68,8 +68,9 @@ func Example() {
 func ExampleRecover() {
 	var config config.NodeHostConfig
 	var nodeHost *dragonboat.NodeHost
-	snapshotFile, names := "", []string{"orders-1"}
+	recoveryID, snapshotFile, names := "", "", []string{"orders-1"}
 	groups, err := agent.Recover(ctx, program, options, agent.Recovery{
+		ID:           recoveryID,
 		NodeHost:     config,
 		Use:          func(offline *dragonboat.NodeHost) { nodeHost = offline },
 		SnapshotFile: snapshotFile,

@@ -31,6 +31,8 @@ type Recovery struct {
 	Use func(*dragonboat.NodeHost)
 	// SnapshotFile was downloaded from an agent and replaces the host's data. Empty: the host keeps its data.
 	SnapshotFile string
+	// ID is the value of --recovery-id. The agent reports it afterwards, which proves the recovery.
+	ID string
 	// Groups to recover. Empty: all of the host, or all in the file.
 	Groups []string
 }
@@ -69,7 +71,10 @@ func Recover(ctx context.Context, program Program, options Options, recovery Rec
 		}
 		groups = append(groups, group)
 	}
-	return groups, r.deleteOldReplicas(shards)
+	if err := r.deleteOldReplicas(shards); err != nil {
+		return nil, err
+	}
+	return groups, protocol.RecordRecovery(options.Records, recovery.ID, recovery.SnapshotFile)
 }
 
 type recoverer struct {

@@ -62,11 +62,11 @@ func Example() {
 
 // The recovery from the manual.
 func ExampleRecover() {
-	snapshotFile := ""
+	recoveryID, snapshotFile := "", ""
 	err := agent.Recover(agent.Recovery{
 		Config: config, Logs: logs, Stable: stable, Snapshots: snapshots, FSM: myFSM,
 		Address: "10.0.0.1:7000", ClusterID: "orders-eu", Directory: filepath.Join(dataDir, "agent"),
-		SnapshotFile: snapshotFile,
+		ID: recoveryID, SnapshotFile: snapshotFile,
 	})
 	log.Print(err)
 }

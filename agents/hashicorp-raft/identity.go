@@ -9,7 +9,7 @@ func (a *Agent) Identity() protocol.Identity {
 	identity := protocol.Identity{
 		Implementation: implementation, LibraryVersion: libraryVersion(), AgentVersion: Version,
 		Program: a.options.Program, Member: string(a.options.Member), Instance: a.instance,
-		Capabilities: a.capabilities(),
+		Capabilities: a.capabilities(), Recoveries: protocol.RecordedRecoveries(a.options.Directory),
 	}
 	if identity.Program == "" {
 		identity.Program = "hashicorp/raft"

@@ -28,6 +28,8 @@ type Recovery struct {
 	ClusterID, Directory string
 	// SnapshotFile was downloaded from an agent and replaces the node's data. Empty: the node keeps its data.
 	SnapshotFile string
+	// ID is the value of --recovery-id. The agent reports it afterwards, which proves the recovery.
+	ID string
 }
 
 // ErrNoData means that there is nothing to recover from.
@@ -42,6 +44,13 @@ var currentTermKey = []byte("CurrentTerm")
 //
 // The other members must not start again with their data: a majority of them would overwrite this node.
 func Recover(recovery Recovery) error {
+	if err := rewriteStores(recovery); err != nil {
+		return err
+	}
+	return protocol.RecordRecovery(recovery.Directory, recovery.ID, recovery.SnapshotFile)
+}
+
+func rewriteStores(recovery Recovery) error {
 	past, err := recovery.readPast()
 	if err != nil {
 		return fmt.Errorf("cannot read the node's data: %w", err)

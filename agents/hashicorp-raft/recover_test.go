@@ -39,7 +39,7 @@ func (c *cluster) download(id string) string {
 
 func (c *cluster) mustRecover(id, snapshot string) {
 	c.t.Helper()
-	if err := node.Recover(c.startOptions[id], snapshot); err != nil {
+	if err := node.Recover(c.startOptions[id], "r1", snapshot); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -118,7 +118,7 @@ func TestRecoverEmptyNodeFromSnapshot(t *testing.T) {
 	c.stop("a")
 	c.start("b")
 	c.stop("b")
-	if err := node.Recover(c.startOptions["b"], ""); !errors.Is(err, agent.ErrNoData) {
+	if err := node.Recover(c.startOptions["b"], "r1", ""); !errors.Is(err, agent.ErrNoData) {
 		t.Fatal(err)
 	}
 	c.mustRecover("b", snapshot)
@@ -134,20 +134,20 @@ func TestRecoverRefusalsChangeNothing(t *testing.T) {
 	c.put("before", "loss")
 	snapshot, revision := c.download("a"), c.view("a").Membership.Revision
 	options := c.startOptions["a"]
-	if err := node.Recover(options, ""); err == nil || !strings.Contains(err.Error(), "still running") {
+	if err := node.Recover(options, "r1", ""); err == nil || !strings.Contains(err.Error(), "still running") {
 		t.Fatal(err)
 	}
 	c.stop("a")
 	other := options
 	other.ClusterID = "c2"
-	if err := node.Recover(other, snapshot); err == nil || !strings.Contains(err.Error(), `cluster "c1"`) {
+	if err := node.Recover(other, "r1", snapshot); err == nil || !strings.Contains(err.Error(), `cluster "c1"`) {
 		t.Fatal(err)
 	}
 	content, err := os.ReadFile(snapshot)
 	if err := errors.Join(err, os.WriteFile(snapshot, bytes.Replace(content, []byte("loss"), []byte("less"), 1), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if err := node.Recover(options, snapshot); !errors.Is(err, protocol.ErrDamaged) {
+	if err := node.Recover(options, "r1", snapshot); !errors.Is(err, protocol.ErrDamaged) {
 		t.Fatal(err)
 	}
 	c.restart("a")

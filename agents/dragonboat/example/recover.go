@@ -33,6 +33,7 @@ func runRecover(args []string) error {
 	var recovery agent.Recovery
 	flags := flag.NewFlagSet("recover", flag.ContinueOnError)
 	flags.StringVar(&recovery.SnapshotFile, "snapshot", "", "a downloaded snapshot that replaces the host's data")
+	flags.StringVar(&recovery.ID, "recovery-id", "", "the agent reports it afterwards, as proof of this recovery")
 	flags.Func("group", "a group to recover, once for each; default: all", func(group string) error {
 		recovery.Groups = append(recovery.Groups, group)
 		return nil

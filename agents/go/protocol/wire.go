@@ -69,6 +69,8 @@ type Identity struct {
 	RaftAddress *string `json:"raft_address,omitempty"`
 	// RecoveryCommand is that of the server's options.
 	RecoveryCommand []string `json:"recovery_command,omitempty"`
+	// Recoveries are those of [RecordedRecoveries].
+	Recoveries []string `json:"recoveries,omitempty"`
 	// Rights are those of the caller; the server fills them in.
 	Rights       []string     `json:"rights"`
 	Capabilities []Capability `json:"capabilities"`

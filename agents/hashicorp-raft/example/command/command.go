@@ -72,6 +72,7 @@ func recoveryCommand(options node.Options) ([]string, error) {
 func recoverNode(arguments []string) error {
 	var options node.Options
 	flags := nodeFlags("recover", &options)
+	id := flags.String("recovery-id", "", "the agent reports it afterwards, as proof of this recovery")
 	snapshot := flags.String("snapshot", "", "a downloaded snapshot that replaces the node's data")
 	if err := flags.Parse(arguments); err != nil {
 		return err
@@ -79,7 +80,7 @@ func recoverNode(arguments []string) error {
 	if options.ID == "" || options.Dir == "" || options.Raft == "" {
 		return fmt.Errorf("-id, -dir and -raft are needed")
 	}
-	if err := node.Recover(options, *snapshot); err != nil {
+	if err := node.Recover(options, *id, *snapshot); err != nil {
 		return err
 	}
 	fmt.Printf("%s is now the only voter. Start the program.\n", options.ID)

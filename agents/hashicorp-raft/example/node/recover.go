@@ -13,7 +13,7 @@ import (
 )
 
 // Recover makes a stopped node the only voter, from its own data or, if it is not empty, from snapshotFile.
-func Recover(options Options, snapshotFile string) (err error) {
+func Recover(options Options, id, snapshotFile string) (err error) {
 	store, err := openStore(options.Dir, false)
 	if err != nil {
 		return err
@@ -30,6 +30,6 @@ func Recover(options Options, snapshotFile string) (err error) {
 	return agent.Recover(agent.Recovery{
 		Config: config, Logs: store, Stable: store, Snapshots: snapshots, FSM: newMachine(starting, nil),
 		Address: raft.ServerAddress(options.Raft), ClusterID: options.ClusterID,
-		Directory: filepath.Join(options.Dir, "agent"), SnapshotFile: snapshotFile,
+		Directory: filepath.Join(options.Dir, "agent"), ID: id, SnapshotFile: snapshotFile,
 	})
 }
