@@ -192,26 +192,38 @@ impl RecoveryPage {
         };
         let list = recovery_sources(&options.sources, chosen, &options.basis, link);
         let needs_machines = match recovery {
-            Some(recovery) if recovery.method == RecoveryMethod::Rebuild => true,
+            Some(recovery) if recovery.method != RecoveryMethod::Restore => true,
             // The field must stay, so that wrong addresses can be removed.
             Some(_) => !self.query.with.is_empty(),
-            None => !self.query.from_snapshot.is_empty(),
+            None => !self.query.from_snapshot.is_empty() || !self.query.with.is_empty(),
         };
-        let machines = needs_machines.then(|| self.machines(chosen));
+        let is_member = recovery.map_or(self.query.from_snapshot.is_empty(), |recovery| {
+            recovery.method == RecoveryMethod::Survivor
+        });
+        let machines = needs_machines.then(|| self.machines(chosen, is_member));
         view! { {list} {machines} }.into_any()
     }
 
-    fn machines(&self, snapshot: &str) -> AnyView {
-        let (snapshot, with) = (snapshot.to_owned(), &self.query.with);
+    fn machines(&self, source: &str, is_member: bool) -> AnyView {
+        let (source, with) = (source.to_owned(), &self.query.with);
+        let (parameter, label, hint) = if is_member {
+            ("from", words::NEW_ADDRESS, words::NEW_ADDRESS_HINT)
+        } else {
+            (
+                "from_snapshot",
+                words::NEW_MACHINES,
+                words::NEW_MACHINES_HINT,
+            )
+        };
         let group = self.query.group();
         let group = group.map(|group| view! { <input type="hidden" name="group" value=group/> });
         let action = recovery_path(&self.cluster, &[]);
         view! {
             <form class="panel panel-body stacked-form" method="get" action=action>
-                <input type="hidden" name="from_snapshot" value=snapshot/>
+                <input type="hidden" name=parameter value=source/>
                 {group}
-                {field("with", words::NEW_MACHINES, ADDRESSES_LIMIT, FieldRule::Optional, with)}
-                <p class="field-hint">{words::NEW_MACHINES_HINT}</p>
+                {field("with", label, ADDRESSES_LIMIT, FieldRule::Optional, with)}
+                <p class="field-hint">{hint}</p>
                 <button class="button" type="submit">{actions::SHOW_WHAT_HAPPENS}</button>
             </form>
         }

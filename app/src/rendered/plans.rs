@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use quorate_domain::{
     plan::{Goal, Plan, PlanState, PlanStep, PlanStepKind, PlanStepState, Task},
-    recovery::{Recovery, RecoveryMethod, RecoverySource, RecoveryStep, SourceKind},
+    recovery::{
+        Recovery, RecoveryMethod, RecoveryObservations, RecoveryProof, RecoverySource,
+        RecoveryStep, SourceKind,
+    },
 };
 
 use super::{at, person, picture};
@@ -117,6 +120,9 @@ pub fn recovery(state: PlanState, done: usize) -> Plan {
         cluster_id: None,
         lowest_index: None,
         lowest_revision: None,
+        first_revision: None,
+        proof: RecoveryProof::Membership,
+        observed: RecoveryObservations::default(),
     }));
     plan
 }

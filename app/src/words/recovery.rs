@@ -6,6 +6,8 @@ pub const REMEDIES: &str = "Try this first: it loses nothing";
 pub const NEW_MACHINES: &str = "Addresses of new machines, separated by commas (optional)";
 pub const NEW_MACHINES_HINT: &str =
     "Without addresses, the machines of the former members are used.";
+pub const NEW_ADDRESS: &str = "New Raft address of this member (optional)";
+pub const NEW_ADDRESS_HINT: &str = "Only if it has moved since it joined the cluster.";
 pub const PREVIEW: &str = "A preview: run no command yet";
 pub const NO_PLAN: &str = "No plan is possible";
 pub const START_TITLE: &str = "Start";

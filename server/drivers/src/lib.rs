@@ -236,6 +236,8 @@ pub struct SnapshotReceipt {
     pub sha256: Option<String>,
     pub index: Option<u64>,
     pub term: Option<u64>,
+    /// The revision of its keys.
+    pub revision: Option<u64>,
     /// The member that created it.
     pub member: Option<String>,
     /// The type of the seal that encrypts its secrets.

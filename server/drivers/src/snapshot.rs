@@ -29,6 +29,9 @@ pub struct Verified {
     pub index: Option<u64>,
     /// If the snapshot contains it.
     pub term: Option<u64>,
+    /// The revision of its keys, if a restore is certain to begin there.
+    #[serde(skip)]
+    pub revision: Option<u64>,
     /// The index of the membership in the snapshot, if it contains that.
     pub configuration_index: Option<u64>,
     /// The members in the snapshot: (id, votes).
@@ -120,6 +123,7 @@ pub fn verify_reader(file: impl Read) -> Result<Verified, SnapshotError> {
     let file = whole.into_inner();
     let meta = parts.meta()?;
     Ok(Verified {
+        revision: None,
         index: Some(meta.index),
         term: Some(meta.term),
         configuration_index: Some(meta.configuration_index),

@@ -20,6 +20,7 @@ pub struct HostsSection {
     stop: Option<String>,
     start: Option<String>,
     join: Option<String>,
+    recover: Option<String>,
     namespace: Option<String>,
 }
 
@@ -41,6 +42,7 @@ impl HostsSection {
             stop: checked("stop", self.stop, MEMBER_PLACEHOLDERS).or(preset.stop),
             start: checked("start", self.start, MEMBER_PLACEHOLDERS).or(preset.start),
             join: checked("join", self.join, &["name", "host", "options"]),
+            recover: checked("recover", self.recover, MEMBER_PLACEHOLDERS),
             namespace: checked("namespace", self.namespace, &[]).or(preset.namespace),
         }
     }
@@ -55,6 +57,7 @@ fn preset(deployment: Option<&str>, kind: Kind) -> Result<HostCommands, String> 
             start: Some(KUBEADM_START.to_owned()),
             // The options belong into the manifest, and `kubeadm join` would add the member again.
             join: None,
+            recover: None,
             namespace: Some("kube-system".to_owned()),
         }),
         Some("kubeadm") => Err(format!(

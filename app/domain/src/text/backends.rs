@@ -1,6 +1,6 @@
 //! Sentences and printed commands that differ by backend: one module for each.
 
-use super::{RecoveryFacts, Script};
+use super::{RecoveryFacts, Script, StartOptions};
 use crate::types::{Action, ClusterView, Kind, Member, MemberId, NextStep, RecoveryStep};
 
 mod agent;
@@ -23,8 +23,7 @@ pub struct Endpoint<'a> {
 #[derive(Clone, Debug)]
 pub struct NewMemberStart {
     pub name: String,
-    /// The initial options, quoted for a POSIX shell.
-    pub options: String,
+    pub options: StartOptions,
     /// The program with these options, and those that it cannot run without.
     pub command: String,
     /// What else the program needs, in full sentences.
@@ -112,6 +111,16 @@ pub trait BackendTexts {
         _former: &[Member],
     ) -> Result<Vec<Member>, &'a str> {
         Ok(Vec::new())
+    }
+
+    /// The Raft address of a survivor that has moved, in the form of the membership. `None` if it is none.
+    fn raft_address<'a>(&self, address: &'a str) -> Option<&'a str> {
+        Some(address.split_once("://").map_or(address, |(_, rest)| rest))
+    }
+
+    /// The program that rewrites the data on a member's machine.
+    fn recovery_tool(&self, _facts: &RecoveryFacts<'_>) -> Option<&'static str> {
+        None
     }
 
     fn can_bump_revision(&self, _version: Option<&str>) -> bool {

@@ -12,24 +12,30 @@ pub(crate) fn line(view: &ClusterView, action: &Action) -> String {
         Action::AddLearner {
             address,
             member: None,
-        } => vec!["add-learner", cluster, address],
+        } => vec!["add-learner", cluster, argument(address)],
         Action::AddLearner {
             address,
             member: Some(id),
         } => {
-            vec!["add-learner", cluster, address, "--id", id.as_str()]
+            vec![
+                "add-learner",
+                cluster,
+                argument(address),
+                "--id",
+                argument(id.as_str()),
+            ]
         }
-        Action::Promote { member } => vec!["promote", cluster, member.as_str()],
-        Action::Demote { member } => vec!["demote", cluster, member.as_str()],
-        Action::Remove { member } => vec!["remove", cluster, member.as_str()],
+        Action::Promote { member } => vec!["promote", cluster, argument(member.as_str())],
+        Action::Demote { member } => vec!["demote", cluster, argument(member.as_str())],
+        Action::Remove { member } => vec!["remove", cluster, argument(member.as_str())],
         Action::Transfer {
             member: Some(member),
         } => {
-            vec!["transfer", cluster, member.as_str()]
+            vec!["transfer", cluster, argument(member.as_str())]
         }
         Action::Transfer { member: None } => vec!["transfer", cluster],
         Action::Snapshot => vec!["snapshot", cluster],
-        Action::Defragment { member } => vec!["defragment", cluster, member.as_str()],
+        Action::Defragment { member } => vec!["defragment", cluster, argument(member.as_str())],
         Action::CheckIntegrity => vec!["check-integrity", cluster],
         Action::Compact => vec!["compact", cluster],
         Action::Disarm => vec!["disarm", cluster],
@@ -37,9 +43,18 @@ pub(crate) fn line(view: &ClusterView, action: &Action) -> String {
         Action::Recover { .. } => vec!["recover", cluster],
     };
     if let Some(group) = &view.group {
-        words.extend(["--group", group]);
+        words.extend(["--group", argument(group)]);
     }
     with_placeholder(&words)
+}
+
+/// A reported value for `quorate ctl`, which runs no second shell. `--url=…` would redirect the user's token.
+pub(crate) fn argument(value: &str) -> &str {
+    if value.starts_with('-') {
+        "REPLACE_WITH_NAME"
+    } else {
+        value
+    }
 }
 
 /// `quorate ctl` with these arguments, and a placeholder for the reason.

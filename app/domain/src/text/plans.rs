@@ -8,7 +8,7 @@ use crate::types::{
 
 mod steps;
 
-pub(crate) use steps::{HostTemplates, step_command, step_text, unseal_command};
+pub(crate) use steps::{step_command, step_text, unseal_command};
 
 pub(crate) fn plan_title(goal: &Goal, view: &ClusterView) -> String {
     let title = match goal {
@@ -40,14 +40,18 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
     let cluster = cluster.as_str();
     let number;
     let mut words = match goal {
-        Goal::Replace { member, .. } => vec!["replace", cluster, member],
+        Goal::Replace { member, .. } => vec!["replace", cluster, command::argument(member)],
         Goal::Resize { voters, remove, .. } => {
             number = voters.to_string();
             let mut words = vec!["resize", cluster, "--voters", &number];
-            words.extend(remove.iter().flat_map(|member| ["--remove", member]));
+            words.extend(
+                remove
+                    .iter()
+                    .flat_map(|member| ["--remove", command::argument(member)]),
+            );
             words
         }
-        Goal::Evacuate { zone, .. } => vec!["evacuate", cluster, "--zone", zone],
+        Goal::Evacuate { zone, .. } => vec!["evacuate", cluster, "--zone", command::argument(zone)],
         Goal::Restart { version: None } => vec!["restart", cluster],
         Goal::Restart {
             version: Some(version),
@@ -60,7 +64,9 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
             from_snapshot,
             ..
         } => {
-            let from = from.iter().flat_map(|it| ["--from", it]);
+            let from = from
+                .iter()
+                .flat_map(|value| ["--from", command::argument(value)]);
             let snapshot = from_snapshot.iter().flat_map(|it| ["--from-snapshot", it]);
             ["recover", cluster]
                 .into_iter()
@@ -69,8 +75,16 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
                 .collect()
         }
     };
-    words.extend(goal.with().iter().flat_map(|it| ["--with", it]));
-    words.extend(group.into_iter().flat_map(|it| ["--group", it]));
+    words.extend(
+        goal.with()
+            .iter()
+            .flat_map(|value| ["--with", command::argument(value)]),
+    );
+    words.extend(
+        group
+            .into_iter()
+            .flat_map(|value| ["--group", command::argument(value)]),
+    );
     command::with_placeholder(&words)
 }
 

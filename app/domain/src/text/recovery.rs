@@ -122,9 +122,40 @@ pub(crate) fn no_source() -> String {
     "No member responds, and there is no usable snapshot. If a machine still has its data, name that member (--from).".to_owned()
 }
 
-pub(crate) fn survivor_needs_no_machine() -> String {
-    "A recovery from a member uses its machine. Leave out --with, and add members afterwards."
+pub(crate) fn not_one_raft_address(name: &str, former: &str) -> String {
+    format!(
+        "A recovery from {name} uses its machine. If it has moved, --with takes its one new Raft address, in the form of {former}. Add other members afterwards."
+    )
+}
+
+pub(crate) fn address_in_doubt(name: &str, known: &str, reported: &str) -> String {
+    format!(
+        "The cluster had {name} at {known}, but it now reports {reported}. Quorate cannot confirm that. Check its machine, and name its Raft address (--with)."
+    )
+}
+
+pub(crate) fn address_seems_dead(name: &str, address: &str) -> String {
+    format!(
+        "Other members cannot reach {name} at {address}, and the recovery would keep that address. Repair it first, or name the addresses of all members (--with)."
+    )
+}
+
+pub(crate) fn not_saved(why: Option<&str>) -> String {
+    format!("Skipped: there is no snapshot. {}", why.unwrap_or_default())
+        .trim()
         .to_owned()
+}
+
+pub(crate) fn still_runs(name: &str) -> String {
+    format!("{name} still runs")
+}
+
+pub(crate) fn still_empty(name: &str) -> String {
+    format!("{name} has no data yet")
+}
+
+pub(crate) fn has_rejoined() -> String {
+    "Observed: it has joined the recovered cluster.".to_owned()
 }
 
 pub(crate) fn too_many_machines(most: usize) -> String {
@@ -151,8 +182,8 @@ pub(crate) fn no_api_address(name: &str) -> String {
     )
 }
 
-pub(crate) fn no_published_command() -> String {
-    "This member has not published its command for offline recovery. Start it, so that its agent responds.".to_owned()
+pub(crate) fn no_recover_template() -> String {
+    "The program's command for offline recovery is a placeholder in these steps. Quorate takes no command from a member: set recover under [clusters.hosts].".to_owned()
 }
 
 pub(crate) fn no_lost_group() -> String {
@@ -274,15 +305,18 @@ pub(crate) fn mismatch(mismatch: &Mismatch) -> String {
     let again = "Keep clients away, and recover again with the printed commands; the former data is still there.";
     match mismatch {
         Mismatch::NotRunning(name) => format!("{name} does not respond yet. If that lasts, read its log, and run its command again."),
-        Mismatch::NoLeader => "There is no leader yet. If that lasts, the data was not rewritten: run the command that rewrites it again.".to_owned(),
+        Mismatch::NoLeader => "There is no leader yet. If that lasts, the data was not rewritten: check the data directory, and run the command that rewrites it again.".to_owned(),
         Mismatch::Denied => needs_new_credential(),
         Mismatch::OtherMembers(members) => {
             let members: Vec<String> = members.iter().map(|it| format!("{} at {}", it.name, it.address)).collect();
             format!("The leader has other members or addresses than planned: {}. {again}", listed(&members))
         }
         Mismatch::OtherClusterId(name) => format!("{name} has the data of another cluster. {again}"),
-        Mismatch::SameClusterId(name) => format!("{name} still has the former cluster ID, which keeps no former member out. {again}"),
-        Mismatch::LowRevision(name) => format!("The revision of {name} is too low: it was restored without the higher revision, or not at all. {again}"),
+        Mismatch::NotPlannedId(name) => format!("{name} has a former cluster ID, or another one than this plan's token gives, so it does not run with the rebuilt data. Check that data_dir under [clusters.hosts] is the directory that it uses. {again}"),
+        Mismatch::NoRecord(name) => format!("{name} has no record of this recovery and its source. Check that recover under [clusters.hosts] uses the member's data, and passes on all arguments. {again}"),
+        Mismatch::FormerMembers => "The cluster has a leader and its former members, and nothing proves that it has the chosen data: they may have returned with their own. Empty no member. Check that the writes that you expect are there.".to_owned(),
+        Mismatch::HighRevision(name) => format!("The revision of {name} is too high for the chosen snapshot: it was restored from other data. {again}"),
+        Mismatch::LowRevision(name) => format!("The revision of {name} is too low: it was restored from older data, without the higher revision, or not at all. {again}"),
         Mismatch::OlderData => format!("The leader has older data than the chosen source. {again}"),
     }
 }

@@ -94,8 +94,8 @@ pub struct BackendProfile {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RecoveryRules {
     pub has_plan: bool,
-    /// Only the host program can rewrite its data, with a command that its agent publishes.
-    pub needs_published_command: bool,
+    /// Only the host program can rewrite its data, with a command from the configuration.
+    pub needs_own_command: bool,
     /// A running node takes a snapshot through its API, and no tool loads one offline.
     pub restores_by_api: bool,
     /// A tool builds each voter from the applied data. Otherwise one node starts, with its whole log.
@@ -107,6 +107,8 @@ pub struct RecoveryRules {
     pub has_seal: bool,
     /// After a start without a quorum, it accepts connections and responds to nothing.
     pub is_mute_without_quorum: bool,
+    /// The file in the data directory that a member locks while it runs.
+    pub database_file: Option<&'static str>,
 }
 
 impl Kind {
@@ -118,13 +120,14 @@ impl Kind {
         };
         match self {
             Self::Agent => RecoveryRules {
-                needs_published_command: true,
+                needs_own_command: true,
                 ..planned
             },
             Self::Openbao | Self::Vault => RecoveryRules {
                 restores_by_api: true,
                 keeps_index: true,
                 has_seal: true,
+                database_file: Some("raft/raft.db"),
                 ..planned
             },
             Self::Etcd => RecoveryRules {
@@ -132,6 +135,7 @@ impl Kind {
                 gets_new_id: true,
                 keeps_alarms: true,
                 is_mute_without_quorum: true,
+                database_file: Some("member/snap/db"),
                 ..planned
             },
             Self::Openziti | Self::Raftadmin | Self::Simulated => RecoveryRules::default(),

@@ -209,6 +209,8 @@ pub struct HostCommands {
     pub start: Option<String>,
     /// Starts a new member. `{options}` stands for its initial options, on backends that have any.
     pub join: Option<String>,
+    /// The offline recovery of a program with an agent. Quorate appends arguments.
+    pub recover: Option<String>,
     /// The Kubernetes namespace of the members' pods.
     pub namespace: Option<String>,
 }

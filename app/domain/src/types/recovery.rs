@@ -1,5 +1,7 @@
 //! Recovery: where the data of a lost cluster can come from, and what its plan must arrive at.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
@@ -78,8 +80,8 @@ pub enum RecoveryMethod {
     Restore,
 }
 
-/// The part of a plan that only a recovery has. It is fixed when the plan is made, because the members
-/// stop responding while it runs.
+/// The part of a plan that only a recovery has. Except for `observed`, it is fixed when the plan is
+/// made, because the members stop responding while it runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovery {
     pub method: RecoveryMethod,
@@ -98,6 +100,38 @@ pub struct Recovery {
     /// The result must have at least this index and this revision.
     pub lowest_index: Option<u64>,
     pub lowest_revision: Option<u64>,
+    /// The revision before the first new write, if the source determines it.
+    pub first_revision: Option<u64>,
+    pub proof: RecoveryProof,
+    pub observed: RecoveryObservations,
+}
+
+/// What only this recovery can produce. A cluster that runs again is no proof.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", content = "value", rename_all = "snake_case")]
+pub enum RecoveryProof {
+    /// Each member has this cluster ID, which follows from the plan's token.
+    ClusterId(String),
+    /// The agent has this record: the plan's token, and the checksum of the snapshot that it has read.
+    Record(String),
+    /// The survivor leads without the former voters.
+    Membership,
+    /// A node that Quorate has seen empty has the cluster ID and the index of the snapshot.
+    EmptyNode,
+    /// An entry from just before the restore is gone.
+    Marker,
+}
+
+/// What earlier probes have shown. A retired node that was emptied and has joined looks like one that has
+/// returned with its data: only the way there differs. Nodes are named by their API addresses.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecoveryObservations {
+    /// The cluster had a leader that the former members cannot have elected.
+    pub has_new_membership: bool,
+    /// Retired nodes that have run without data, and have not stopped since.
+    pub emptied: BTreeSet<String>,
+    /// Retired nodes that have joined the recovered cluster.
+    pub joined: BTreeSet<String>,
 }
 
 /// What a step of a recovery does.
@@ -110,12 +144,17 @@ pub enum RecoveryStep {
     Fetch,
     /// A person decrypts the snapshot and uploads it. Done when Quorate has it.
     Upload,
-    /// A person keeps a member from starting with its data, and confirms. Not while it runs.
+    /// A person checks a machine before anything stops, and confirms.
+    Check,
+    /// A person keeps a member from starting with its data, and confirms. Not while it runs with that data.
+    /// Also done when it has joined the recovered cluster.
     Retire,
     /// A person stops a member. Done when it accepts no connections.
     Stop,
     /// A person rewrites the data of a stopped member and starts it. Done when it accepts connections.
     Rewrite,
+    /// A person starts a node without data. Done when it reports that.
+    Empty,
     /// A person loads the snapshot into an empty node with temporary keys, and confirms.
     Load,
     /// A person starts a member. Done when it accepts connections.
@@ -134,6 +173,8 @@ pub enum RecoveryStep {
     Disarm,
     /// Quorate writes to the cluster and compares the members' data.
     Verify,
+    /// Done when the member's Raft address accepts a connection: Quorate's, or that of a person who confirms.
+    Reach,
 }
 
 /// What Quorate itself does in a recovery. Only a plan can request it.
@@ -171,6 +212,8 @@ pub struct NodeProbe {
     pub revision: Option<u64>,
     /// What it waits for, if it is sealed.
     pub unseal: Option<Unseal>,
+    /// The records of offline recoveries that an agent has.
+    pub recoveries: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -192,7 +235,15 @@ impl RecoveryStep {
     /// A stop needs no confirmation, unless a proxy goes on accepting the member's connections.
     #[must_use]
     pub const fn can_be_confirmed(self) -> bool {
-        matches!(self, Self::Fetch | Self::Retire | Self::Load | Self::Stop)
+        self.needs_confirmation() || matches!(self, Self::Stop)
+    }
+
+    #[must_use]
+    pub const fn needs_confirmation(self) -> bool {
+        matches!(
+            self,
+            Self::Fetch | Self::Check | Self::Retire | Self::Load | Self::Reach
+        )
     }
 
     #[must_use]
@@ -207,6 +258,9 @@ impl RecoveryStep {
             Self::AwaitLeader => PlanStepKind::Wait,
             Self::Fetch
             | Self::Upload
+            | Self::Check
+            | Self::Empty
+            | Self::Reach
             | Self::Retire
             | Self::Stop
             | Self::Rewrite
@@ -239,8 +293,12 @@ pub enum Mismatch {
     /// The leader has these members.
     OtherMembers(Vec<Member>),
     OtherClusterId(String),
-    /// It has kept the ID that keeps no former member out.
-    SameClusterId(String),
+    /// Its cluster ID is not that of the plan's token.
+    NotPlannedId(String),
+    NoRecord(String),
+    /// The former members may have elected the leader.
+    FormerMembers,
     LowRevision(String),
+    HighRevision(String),
     OlderData,
 }

@@ -34,6 +34,9 @@ pub struct SnapshotOrigin {
     /// How many keys unseal it, or with an automatic seal how many recovery keys there must be.
     #[serde(default)]
     pub seal_threshold: Option<u64>,
+    /// The revision of its keys, at which a restored cluster begins.
+    #[serde(default)]
+    pub revision: Option<u64>,
     /// The members at that time, for a recovery when none is left to report them.
     #[serde(default)]
     pub members: Vec<Member>,

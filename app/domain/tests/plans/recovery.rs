@@ -23,6 +23,7 @@ use crate::{
 };
 
 mod executor;
+mod outside;
 mod planner;
 mod scripts;
 
@@ -73,6 +74,7 @@ impl Scene {
             data_dir: Some("/var/lib/{name}".to_owned()),
             stop: Some("systemctl stop {name}".to_owned()),
             start: Some("systemctl start {name}".to_owned()),
+            recover: Some("kv recover --id {name}".to_owned()),
             ..HostCommands::default()
         };
         observe(&mut state, &healthy, NOW.minus_ms(60_000));
@@ -102,6 +104,7 @@ impl Scene {
             fleet: None,
             snapshots: &self.snapshots,
             credential_created_at: None,
+            previous_plan: None,
             has_server: true,
             now: NOW,
         }
@@ -158,6 +161,7 @@ fn snapshot(kind: Kind, id: &str, lacks: u64) -> RestorableSnapshot {
             kind: Some(kind),
             cluster_id: Some(CLUSTER_ID.to_owned()),
             recovery_command: published_command(kind).map(|it| ("n1".into(), it)),
+            revision: (kind == Kind::Etcd).then_some(REVISION - lacks),
             ..SnapshotOrigin::default()
         },
         is_encrypted: false,

@@ -6,7 +6,7 @@ use quorate_audit_log::Draft;
 use quorate_domain::{
     job::ChangeState,
     plan::{self, Next, Plan, PlanRequest, PlanState, Task},
-    recovery::RecoveryStep,
+    recovery,
 };
 
 use super::{PlanRun, Plans, draft};
@@ -265,16 +265,10 @@ impl Plans {
                 });
                 Ok(())
             }
-            (Some(Task::Recover { step, address }), Some(facts)) if step.can_be_confirmed() => {
-                let probe = facts
-                    .probes
-                    .iter()
-                    .find(|it| Some(&it.address) == address.as_ref());
-                let runs = probe.is_some_and(|it| it.state.has_data(facts.view.kind));
-                if runs && step != RecoveryStep::Load {
-                    let name = plan.current().and_then(|(_, it)| it.member.as_deref());
+            (Some(Task::Recover { step, .. }), Some(facts)) if step.can_be_confirmed() => {
+                if let Some(what) = facts.with(|evidence| recovery::contradiction(plan, evidence)) {
                     return Err(ControlError::WrongState {
-                        what: format!("{} still runs", name.unwrap_or("this member")),
+                        what,
                         hint: "Run the command of the step on its machine first.",
                     });
                 }

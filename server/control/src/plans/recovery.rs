@@ -22,6 +22,8 @@ use crate::{
 };
 
 const PROBE_WITHIN: Duration = Duration::from_secs(2);
+/// How many plans are searched for the previous recovery.
+const RECENT_PLANS: u32 = 20;
 
 /// Polls the cluster of `setup` for some seconds, and plans its recovery for a person who has no server.
 /// Reads the saved state in `data_dir` if there is one. Changes nothing.
@@ -70,6 +72,7 @@ fn in_situation<T>(
             fleet,
             snapshots,
             credential_created_at: monitor.client.credential_created_at(),
+            previous_plan: None,
             has_server: true,
             now,
         })
@@ -131,7 +134,23 @@ impl Plans {
         view: &ClusterView,
         goal: &Goal,
     ) -> Result<Plan> {
-        let planned = self.with_situation(monitor, view, |it| recovery::plan(goal, it));
+        let mut ended: Vec<Plan> = self.table.newest(monitor.name(), RECENT_PLANS).await?;
+        ended.retain(|plan| plan.state.is_final());
+        // Any plan since the last recovery also gives a new token.
+        let previous = ended
+            .iter()
+            .find(|plan| plan.recovery.is_some())
+            .or(ended.first());
+        let previous_plan = previous.map(|plan| plan.id.as_str());
+        let planned = self.with_situation(monitor, view, |situation| {
+            recovery::plan(
+                goal,
+                &Situation {
+                    previous_plan,
+                    ..*situation
+                },
+            )
+        });
         let mut plan = planned
             .await?
             .map_err(|checks| ControlError::Refused { checks })?;
@@ -139,6 +158,9 @@ impl Plans {
             if !plan.checks.contains(&warning) {
                 plan.checks.push(warning);
             }
+        }
+        if matches!(plan.goal, Goal::Recover { from: Some(_), .. }) {
+            return Ok(plan);
         }
         // Quorate sends its credential to these addresses.
         let is_known = |address: &str| view.members.iter().any(|it| it.is_at(address));

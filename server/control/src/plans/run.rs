@@ -14,7 +14,7 @@ use quorate_domain::{
         self, Evidence, Goal, Next, Plan, PlanState, PlanStep, PlanStepKind, StepChange,
         StopReason, Task, WaitReason,
     },
-    recovery::NodeProbe,
+    recovery::{NodeProbe, RecoveryStep},
     text,
     timestamp::Timestamp,
     view::ClusterView,
@@ -188,6 +188,18 @@ impl Plans {
         };
         let is_listening = match &step.task {
             Task::StartNode { address } => {
+                monitor.client.is_listening(address, CONNECT_WITHIN).await
+            }
+            Task::Recover {
+                step: RecoveryStep::Reach,
+                ..
+            } => {
+                let member = plan
+                    .recovery
+                    .iter()
+                    .flat_map(|recovery| &recovery.members)
+                    .find(|member| Some(&member.id) == step.member_id.as_ref());
+                let address = member.map_or("", |member| &member.address);
                 monitor.client.is_listening(address, CONNECT_WITHIN).await
             }
             _ => false,
@@ -379,6 +391,7 @@ fn needs_saving(before: &Plan, plan: &Plan) -> bool {
         )
     };
     before.state != plan.state
+        || before.recovery != plan.recovery
         || !before
             .steps
             .iter()

@@ -94,6 +94,7 @@ impl Snapshots {
                 version: version.or(common),
                 seal: receipt.seal.clone(),
                 seal_threshold: receipt.seal_threshold,
+                revision: receipt.revision,
                 members,
                 recovery_command: recovery_command(state.observation.as_ref(), receipt),
             }

@@ -45,6 +45,8 @@ pub(super) struct Identity {
     pub rights: Vec<String>,
     #[serde(default, deserialize_with = "identifiers")]
     pub recovery_command: Vec<String>,
+    #[serde(default, deserialize_with = "identifiers")]
+    pub recoveries: Vec<String>,
     #[serde(default, deserialize_with = "bounded_list")]
     pub capabilities: Vec<AgentCapability>,
 }

@@ -112,6 +112,7 @@ pub(super) fn read(url: Url, at: Timestamp, identity: Identity, view: View) -> N
             member: view.member.clone(),
             raft_address: None,
             recovery_command: Vec::new(),
+            recoveries: Vec::new(),
             ..identity
         },
         false => identity,

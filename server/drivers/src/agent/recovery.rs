@@ -58,6 +58,7 @@ impl Agent {
                         false => NodeState::Empty,
                     },
                     cluster_id: identity.cluster_id,
+                    recoveries: identity.recoveries,
                     id: Some(MemberId(identity.member)),
                     ..NodeProbe::default()
                 });
@@ -66,8 +67,12 @@ impl Agent {
                 return node_probe(&probe::NodeResponse::no_answer(url.clone(), None, &why));
             }
         };
+        let recoveries = identity.recoveries.clone();
         let response = probe::read(url.clone(), clock::now(), identity, view);
-        let mut node = node_probe(&response)?;
+        let mut node = NodeProbe {
+            recoveries,
+            ..node_probe(&response)?
+        };
         if let Some(view) = &response.reported.view {
             // A former leader names itself for a while.
             let named = view.leader.clone().filter(|it| *it != view.member);

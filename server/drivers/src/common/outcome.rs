@@ -37,6 +37,7 @@ pub(crate) fn snapshot_saved(
         sha256: Some(verified.sha256),
         index: verified.index,
         term: verified.term,
+        revision: verified.revision,
         member: Some(member.0),
         seal,
         seal_threshold: seal_threshold.flatten(),

@@ -87,6 +87,7 @@ pub(super) fn verify(file: File) -> Result<Verified, SnapshotError> {
     let only = (content.groups == 1).then_some(group);
     let members = only.iter().flat_map(|it| &it.members);
     Ok(Verified {
+        revision: None,
         index: only.as_ref().map(|it| it.index),
         term: only.as_ref().map(|it| it.term),
         configuration_index: None,

@@ -94,6 +94,23 @@ impl<R: Read + Seek> Store<R> {
             .collect())
     }
 
+    /// The highest key of a top-level bucket of any size. `None` if it has none that can be read.
+    pub fn last_key(&mut self, name: &str) -> Option<Vec<u8>> {
+        let mut page = match self.bucket(name).ok()?? {
+            Bucket::Inline(page) => page,
+            Bucket::Page(number) => self.page(number).ok()?,
+        };
+        for _ in 0..DEEPEST {
+            if u16_at(&page, 8)? == LEAF {
+                let mut entries = Vec::new();
+                leaf(&page, &mut entries).ok()?;
+                return Some(entries.pop()?.key);
+            }
+            page = self.page(branch(&page).ok()?.pop()?).ok()?;
+        }
+        None
+    }
+
     fn entries(&mut self, bucket: &Bucket) -> Result<Vec<Entry>, DamagedStore> {
         let mut found = Vec::new();
         match bucket {

@@ -48,7 +48,15 @@ pub(super) fn verify(mut file: File) -> Result<Verified, SnapshotError> {
         Some(bucket) => store.pairs(&bucket).map_err(damaged)?,
         None => Vec::new(),
     };
+    // A key begins with its revision. Versions differ in whether a restore counts a later compaction.
+    let revision_of = |bytes: &[u8]| bytes.first_chunk().copied().map(u64::from_be_bytes);
+    let compactions = meta.iter().filter(|(key, _)| key.ends_with(b"CompactRev"));
+    let compacted = compactions
+        .filter_map(|(_, value)| revision_of(value))
+        .max();
+    let newest = store.last_key("key").and_then(|key| revision_of(&key));
     Ok(Verified {
+        revision: newest.filter(|_| newest >= compacted),
         // etcd 3.4 writes this only with the first stored value.
         index: number("consistent_index"),
         // Exists since etcd 3.5.

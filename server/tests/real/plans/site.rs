@@ -74,6 +74,11 @@ fn configuration(setup: &Setup, receiver: &str) -> String {
     let (kind, zones, data_dir) = (setup.kind, zones.join(", "), &setup.data_dir);
     let token = setup.token.as_ref().map(|_| "token_file = \"DIR/token\"");
     let join = setup.join.map(|join| format!("join = {join:?}"));
+    let recover = setup
+        .recover
+        .as_ref()
+        .map(|command| format!("recover = {command:?}"))
+        .unwrap_or_default();
     let options = &setup.options;
     let (token, join) = (token.unwrap_or_default(), join.unwrap_or_default());
     format!(
@@ -98,6 +103,7 @@ data_dir = {data_dir:?}
 stop = "machine stop {{name}}"
 start = "machine start {{name}}"
 {join}
+{recover}
 "#
     )
 }

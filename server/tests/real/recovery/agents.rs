@@ -1,7 +1,12 @@
-//! The example programs of the Go agents, with the recovery command that they publish. On Dragonboat, one
+//! The example programs of the Go agents, with their own recovery commands. On Dragonboat, one
 //! plan recovers all three groups.
 
-use super::{cases, follow::Backups};
+use serde_json::json;
+
+use super::{
+    cases,
+    follow::{Administrator, Backups, recovery},
+};
 use crate::plans::machines::{Dragonboat, HashicorpRaft};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -42,4 +47,20 @@ async fn dragonboat_is_rebuilt_from_a_scheduled_snapshot() {
 #[tokio::test(flavor = "multi_thread")]
 async fn healthy_dragonboat_goes_back_to_a_snapshot() {
     cases::healthy_cluster_goes_back(Dragonboat::new().await, Backups::Plain).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agent_that_kept_its_own_data_stops_the_restore() {
+    let mut admin = Administrator::start(HashicorpRaft::new().await, Backups::Plain).await;
+    let snapshot = admin.write_past_snapshot().await;
+    admin
+        .submit(recovery(json!({ "from_snapshot": snapshot })))
+        .await;
+    let (_, script) = admin.take_over_rewrite().await;
+    admin
+        .site
+        .hooks
+        .run(&script.replace(" --snapshot ", " # "))
+        .await;
+    admin.stop_and_repeat("no record of this recovery").await;
 }

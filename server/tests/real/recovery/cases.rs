@@ -29,9 +29,11 @@ impl<M: Machines> Administrator<M> {
         }
         self.wait_for_loss().await;
         // Otherwise the steps could change between the preview and the start.
+        let survivor = self.machines().member_on(survivor);
         let is_alone = |options: &Value| {
             let sources = options["sources"].as_array().unwrap().iter();
-            let mut others = sources.filter(|it| it["at"].is_null() && it["name"] != survivor);
+            let mut others = sources
+                .filter(|it| it["at"].is_null() && it["name"] != survivor && it["id"] != survivor);
             others.all(|it| it["is_available"] == false)
         };
         let options = || self.site.get("/clusters/real/recovery");
@@ -74,6 +76,26 @@ impl<M: Machines> Administrator<M> {
     /// Recovers with these options, and checks the result.
     pub async fn recover(&mut self, options: Value) {
         self.carry_out(recovery(options)).await;
+        self.check_recovered().await;
+    }
+
+    /// Follows the plan to its next step that rewrites a member, and leaves that step to the test. Returns
+    /// the member and the script.
+    pub async fn take_over_rewrite(&mut self) -> (String, String) {
+        self.follow_to("rewrite").await;
+        self.skip();
+        let text = |field: &str| self.step()[field].as_str().unwrap().to_owned();
+        (text("member"), text("command"))
+    }
+
+    /// The plan stops with these words, and the plan that it offers then repairs the mistake.
+    pub async fn stop_and_repeat(&mut self, words: &str) {
+        self.follow_to_end("stopped").await;
+        if !self.plan["outcome"].to_string().contains(words) {
+            self.fail(&format!("the outcome should mention {words:?}"));
+        }
+        let again = self.offered_plan();
+        self.carry_out(again).await;
         self.check_recovered().await;
     }
 

@@ -28,26 +28,6 @@ impl Administrator<Etcd> {
     fn etcd(&mut self) -> &mut Cluster {
         &mut self.machines().cluster
     }
-
-    /// Follows the plan to its next step that rewrites a member, and leaves that step to the test. Returns
-    /// the member and the script.
-    async fn take_over_rewrite(&mut self) -> (String, String) {
-        self.follow_to("rewrite").await;
-        self.skip();
-        let text = |field: &str| self.step()[field].as_str().unwrap().to_owned();
-        (text("member"), text("command"))
-    }
-
-    /// The plan stops with these words, and the plan that it offers then repairs the mistake.
-    async fn stop_and_repeat(&mut self, words: &str) {
-        self.follow_to_end("stopped").await;
-        if !self.plan["outcome"].to_string().contains(words) {
-            self.fail(&format!("the outcome should mention {words:?}"));
-        }
-        let again = self.offered_plan();
-        self.carry_out(again).await;
-        self.check_recovered().await;
-    }
 }
 
 mod defaults {

@@ -111,6 +111,36 @@ impl<M: Machines> Administrator<M> {
         self.site.hooks.environment.insert("QUORATE_URL", address);
     }
 
+    /// Changes the configuration, and starts Quorate again.
+    pub async fn configure(&mut self, old: &str, new: &str) {
+        let file = self.site.program.path("quorate.toml");
+        let text = fs::read_to_string(&file).unwrap();
+        assert!(text.contains(old), "{old}");
+        fs::write(file, text.replace(old, new)).unwrap();
+        self.kill_console().await;
+    }
+
+    /// The script of the next step with this name must fail with these words. Leaves the step to the test.
+    pub async fn assert_script_fails(&mut self, name: &str, words: &str) {
+        self.follow_to(name).await;
+        self.skip();
+        let step = self.step().clone();
+        let result = self.site.run_step(&step).await;
+        assert!(
+            result.as_ref().is_err_and(|output| output
+                .rsplit("exit status")
+                .next()
+                .unwrap()
+                .contains(words)),
+            "{result:?}"
+        );
+    }
+
+    pub async fn cancel(&self) {
+        let path = format!("/plans/{}/cancel", self.plan["id"].as_str().unwrap());
+        self.site.post(&path, &json!({}), 200).await;
+    }
+
     /// Writes [`KEYS`] keys, and returns the number of all keys so far.
     pub async fn write(&self) -> usize {
         self.site.client.write(KEYS).await
@@ -278,7 +308,7 @@ impl<M: Machines> Administrator<M> {
     /// Fails the test with everything that explains why.
     pub fn fail(&self, what: &str) -> ! {
         let (plan, log) = (&self.plan, tail(&self.site.program.log()));
-        let mut report = format!("{plan:#}\n\n{}\n{log}{what}", self.transcript);
+        let mut report = format!("{plan}\n\n{}\n{log}{what}", self.transcript);
         let tokens = [
             self.site.hooks.machines.setup().token,
             Some(self.site.program.token.clone()),

@@ -2,6 +2,7 @@
 
 mod login;
 mod rebuild;
+mod rejoin;
 mod restore;
 mod survivor;
 

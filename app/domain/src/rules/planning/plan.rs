@@ -225,8 +225,12 @@ fn assemble_recovery(
         members: members.collect(),
         leader: None,
     };
+    let scripts: Vec<_> = steps
+        .iter()
+        .map(|step| (&step.host, &step.command))
+        .collect();
     Plan {
-        digest: digest(view, goal, &steps, &recovery.members),
+        digest: digest(view, goal, &steps, &(&recovery.members, scripts)),
         after,
         recovery: Some(Box::new(recovery)),
         ..proposed(goal, view, steps)

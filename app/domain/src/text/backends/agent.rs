@@ -1,6 +1,6 @@
 //! Texts for programs with an agent.
 
-use crate::text::{Script, quoted};
+use crate::text::{Reported, Script, quoted};
 use crate::types::ClusterView;
 
 pub(super) struct Agent;
@@ -14,18 +14,25 @@ impl super::BackendTexts for Agent {
         match view.backend() {
             "openraft" => "openraft cannot force a new membership, so Quorate has no recovery plan for it. A majority of the former voters must return, or start empty under their former IDs with a snapshot that the program itself installs. See docs/recovery.md.".to_owned(),
             backend => format!(
-                "No member has published a command for offline recovery, so Quorate has no plan for this {backend} cluster. The agents for hashicorp/raft and Dragonboat have a function for it: see docs/recovery.md."
+                "No member reports a command for offline recovery, and [clusters.hosts] has no recover, so Quorate has no plan for this {backend} cluster. The agents for hashicorp/raft and Dragonboat have a function for it: see docs/recovery.md."
             ),
         }
     }
 
     fn rewrite(&self, script: &mut Script<'_>) -> (String, String) {
         let (facts, name) = (script.facts, script.name());
-        let mut words: Vec<&str> = facts.command.iter().map(String::as_str).collect();
-        let file = facts.snapshot_file();
-        words.extend(file.iter().flat_map(|it| ["--snapshot", it]));
-        words.extend(facts.groups.iter().flat_map(|it| ["--group", it]));
-        let words: Vec<String> = words.into_iter().map(quoted).collect();
+        let mut words = vec![
+            script.recover_command(),
+            format!("--recovery-id {}", facts.token),
+        ];
+        words.extend(
+            facts
+                .snapshot_file()
+                .map(|file| format!("--snapshot {}", quoted(&file))),
+        );
+        // The name of a group may have slashes.
+        let groups = facts.groups.iter();
+        words.extend(groups.map(|group| format!("--group {}", Reported::address(group))));
         script
             .check_snapshot()
             .stop_again()
@@ -34,7 +41,7 @@ impl super::BackendTexts for Agent {
         script.line(words.join(" ")).restore_owner().start();
         (
             format!("Copy the data of {name}, make it the only voter, and start it"),
-            "The program has published the command in the middle: read it before you run it."
+            "The command in the middle is the program's own for offline recovery: recover under [clusters.hosts]."
                 .to_owned(),
         )
     }

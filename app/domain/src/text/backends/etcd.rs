@@ -1,6 +1,8 @@
 //! Texts and commands for etcd: start a new member's process, and delete the data of a removed one.
 
-use crate::text::{RecoveryFacts, Script, command::quoted};
+use crate::text::{
+    HostTemplates, PLACEHOLDER, RecoveryFacts, Reported, Script, StartOptions, command::quoted,
+};
 use crate::types::{
     Action, ClusterView, ETCD_CLIENT_PORT, Member, MemberId, MemberView, NextStep, PeerAddress,
 };
@@ -38,14 +40,18 @@ impl super::BackendTexts for Etcd {
         let peers: Vec<Peer<'_>> = view.members.iter().map(Peer::from).collect();
         let (others, host) = (others(&peers, address), first_url(address));
         let name = name.map_or_else(|| new_name(&others, host), str::to_owned);
-        let command = start_command_as(&name, &others, address);
-        let listen = quoted(&listen_url(&client_url(&others, address)));
-        let data_dir = data_dir.map(|it| it.replace("{name}", &name).replace("{host}", host.host));
-        let data_dir = data_dir
-            .map(|it| format!(" --data-dir {}", quoted(&it)))
-            .unwrap_or_default();
+        let options = start_options(&name, &others, address);
+        let command = format!("etcd {}", options.join(" "));
+        let listen = Reported::address(&listen_url(&client_url(&others, address)));
+        let data_dir = data_dir.map(|template| {
+            let path =
+                HostTemplates::new(&name, PeerAddress::host_of(address)).fill(Some(template), None);
+            let path = path.unwrap_or_else(|| format!("{PLACEHOLDER}DATA_DIRECTORY"));
+            format!(" --data-dir {}", quoted(&path))
+        });
+        let data_dir = data_dir.unwrap_or_default();
         Some(super::NewMemberStart {
-            options: command.strip_prefix("etcd ")?.to_owned(),
+            options,
             command: format!("{command} --listen-client-urls {listen}{data_dir}"),
             explanation: "Keep the other options of the members, such as their certificates, and their other addresses in --listen-client-urls.".to_owned(),
             name,
@@ -69,10 +75,21 @@ impl super::BackendTexts for Etcd {
         let authority = leader
             .ca_file
             .map(|path| format!(" --cacert={}", quoted(path)));
-        let (endpoint, authority) = (quoted(leader.address), authority.unwrap_or_default());
+        let (endpoint, authority) = (
+            Reported::address(leader.address),
+            authority.unwrap_or_default(),
+        );
         Some(format!(
             "etcdctl --endpoints={endpoint}{authority} member update {id:x} --peer-urls=NEW_PEER_URL"
         ))
+    }
+
+    fn raft_address<'a>(&self, address: &'a str) -> Option<&'a str> {
+        (address.starts_with("http://") || address.starts_with("https://")).then_some(address)
+    }
+
+    fn recovery_tool(&self, facts: &RecoveryFacts<'_>) -> Option<&'static str> {
+        Some(recovery::tool(facts))
     }
 
     fn can_bump_revision(&self, version: Option<&str>) -> bool {
@@ -184,32 +201,22 @@ fn client_url(others: &[Peer<'_>], address: &str) -> String {
 /// client listener would replace the one that the installation depends on.
 fn start_command(peers: &[Peer<'_>], address: &str) -> String {
     let others = others(peers, address);
-    start_command_as(&new_name(&others, first_url(address)), &others, address)
+    let name = new_name(&others, first_url(address));
+    format!("etcd {}", start_options(&name, &others, address).join(" "))
 }
 
-fn start_command_as(name: &str, others: &[Peer<'_>], address: &str) -> String {
+fn start_options(name: &str, others: &[Peer<'_>], address: &str) -> StartOptions {
     let client = client_url(others, address);
     let listen: Vec<String> = address.split(',').map(listen_url).collect();
-    let mut cluster: Vec<String> = others
-        .iter()
-        .flat_map(|peer| urls_of(peer.name, peer.address))
-        .collect();
-    cluster.extend(urls_of(name, address));
-    let words = [
-        "etcd".to_owned(),
-        format!("--name {}", quoted(name)),
-        "--initial-cluster-state existing".to_owned(),
-        format!("--initial-cluster {}", quoted(&cluster.join(","))),
-        format!("--initial-advertise-peer-urls {}", quoted(address)),
-        format!("--listen-peer-urls {}", quoted(&listen.join(","))),
-        format!("--advertise-client-urls {}", quoted(&client)),
-    ];
-    words.join(" ")
-}
-
-/// `name=url` for each of a member's peer URLs.
-fn urls_of<'a>(name: &'a str, address: &'a str) -> impl Iterator<Item = String> + 'a {
-    address.split(',').map(move |url| format!("{name}={url}"))
+    let cluster = others.iter().map(|peer| (peer.name, peer.address));
+    let cluster = Reported::members(cluster.chain([(name, address)]));
+    StartOptions::default()
+        .with("--name", &Reported::name(name))
+        .with("--initial-cluster-state", &Reported::name("existing"))
+        .with("--initial-cluster", &cluster)
+        .with("--initial-advertise-peer-urls", &Reported::address(address))
+        .with("--listen-peer-urls", &Reported::address(&listen.join(",")))
+        .with("--advertise-client-urls", &Reported::address(&client))
 }
 
 /// etcd listens on IP addresses only, not on names.

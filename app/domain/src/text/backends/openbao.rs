@@ -1,9 +1,9 @@
 //! Texts and commands for OpenBao and Vault.
 
 use super::Endpoint;
-use crate::text::Script;
 use crate::text::changes::{removed, start_before_adding};
 use crate::text::command::quoted;
+use crate::text::{RecoveryFacts, Reported, Script};
 use crate::types::{Action, ClusterView, Member, RecoveryStep};
 
 mod recovery;
@@ -57,7 +57,7 @@ impl super::BackendTexts for Openbao {
     }
 
     fn join_command(&self, leader: Endpoint<'_>, node: Option<&str>) -> Option<String> {
-        let node = node.map(|it| format!("-address={} ", quoted(it)));
+        let node = node.map(|it| format!("-address={} ", Reported::address(it)));
         let authority = leader.ca_file.map(|path| {
             let (file, content) = (quoted(path), quoted(&format!("@{path}")));
             format!("-ca-cert={file} -leader-ca-cert={content} ")
@@ -67,7 +67,7 @@ impl super::BackendTexts for Openbao {
             self.program,
             node.unwrap_or_default(),
             authority.unwrap_or_default(),
-            quoted(leader.address)
+            Reported::address(leader.address)
         ))
     }
 
@@ -86,6 +86,10 @@ impl super::BackendTexts for Openbao {
         _former: &[Member],
     ) -> Result<Vec<Member>, &'a str> {
         with.iter().map(|it| recovery::new_machine(it)).collect()
+    }
+
+    fn recovery_tool(&self, facts: &RecoveryFacts<'_>) -> Option<&'static str> {
+        facts.snapshot.map(|_| self.program)
     }
 
     fn rewrite(&self, script: &mut Script<'_>) -> (String, String) {
@@ -115,7 +119,7 @@ fn options(node: Endpoint<'_>) -> String {
         .map(|path| format!(" -ca-cert={}", quoted(path)));
     format!(
         "-address={}{}",
-        quoted(node.address),
+        Reported::address(node.address),
         authority.unwrap_or_default()
     )
 }

@@ -1,6 +1,6 @@
 //! The text and the command of each step of a plan.
 
-use crate::text::{Endpoint, alternatives, command::quoted, duration, of_backend};
+use crate::text::{Endpoint, HostTemplates, StartOptions, alternatives, duration, of_backend};
 use crate::types::{ClusterView, MemberId, PlanStep, Registration, Task};
 
 const EMPTY: &str = "Its data directory must be empty: move old data aside first.";
@@ -138,37 +138,6 @@ fn removal_detail(step: &PlanStep, view: &ClusterView) -> String {
 /// The start of a placeholder. It is a syntax error in a shell, so a script with one does nothing.
 const MISSING: &str = "<clusters.hosts.";
 
-/// Fills in the templates of `[clusters.hosts]` for one member.
-pub(crate) struct HostTemplates<'a> {
-    pub name: &'a str,
-    pub host: &'a str,
-}
-
-impl HostTemplates<'_> {
-    /// `None` without a template, or if a value would need quotes: the cluster reports it, and the
-    /// template may have quotes of its own.
-    pub(crate) fn fill(&self, template: Option<&str>, options: &str) -> Option<String> {
-        let template = template?;
-        let is_plain = |placeholder: &str, value: &str| {
-            !template.contains(placeholder) || (quoted(value) == value && !value.starts_with('-'))
-        };
-        (is_plain("{name}", self.name) && is_plain("{host}", self.host)).then(|| {
-            let filled = template
-                .replace("{name}", self.name)
-                .replace("{host}", self.host);
-            filled.replace("{options}", options)
-        })
-    }
-
-    /// One command that can be part of a list.
-    pub(crate) fn grouped(command: String) -> String {
-        match command.contains(['\n', ';', '&', '|', '#']) {
-            true => format!("(\n{command}\n)"),
-            false => command,
-        }
-    }
-}
-
 /// The script of a manual step, for the members that `view` has.
 pub(crate) fn step_command(
     step: &PlanStep,
@@ -177,10 +146,11 @@ pub(crate) fn step_command(
 ) -> Option<String> {
     let (hosts, texts) = (&registration.hosts, of_backend(view.kind));
     let host = step.host.as_deref().unwrap_or_default();
-    let fill = |key: &str, template: &Option<String>, name: &str, options: &str| {
-        let filled = HostTemplates { name, host }.fill(template.as_deref(), options);
-        filled.unwrap_or_else(|| format!("{MISSING}{key}>"))
-    };
+    let fill =
+        |key: &str, template: &Option<String>, name: &str, options: Option<&StartOptions>| {
+            let filled = HostTemplates::new(name, host).fill(template.as_deref(), options);
+            filled.unwrap_or_else(|| format!("{MISSING}{key}>"))
+        };
     let name = step.member.as_deref().unwrap_or_default();
     Some(match &step.task {
         Task::StartNode { address } => {
@@ -190,8 +160,8 @@ pub(crate) fn step_command(
                 name
             };
             match &hosts.join {
-                Some(_) => fill("join", &hosts.join, name, ""),
-                None => fill("start", &hosts.start, name, ""),
+                Some(_) => fill("join", &hosts.join, name, None),
+                None => fill("start", &hosts.start, name, None),
             }
         }
         Task::StartMember { address } => {
@@ -200,7 +170,7 @@ pub(crate) fn step_command(
             let chosen = Some(name).filter(|name| name != address && Some(*name) != id);
             let start = texts.new_member(view, address, chosen, hosts.data_dir.as_deref())?;
             match &hosts.join {
-                Some(_) => fill("join", &hosts.join, &start.name, &start.options),
+                Some(_) => fill("join", &hosts.join, &start.name, Some(&start.options)),
                 None => start.command,
             }
         }
@@ -211,11 +181,11 @@ pub(crate) fn step_command(
                 .as_ref()?;
             texts.join_command(endpoint(leader, registration), Some(address))?
         }
-        Task::StopNode => fill("stop", &hosts.stop, name, ""),
+        Task::StopNode => fill("stop", &hosts.stop, name, None),
         Task::Restart => {
             let (stop, start) = (
-                fill("stop", &hosts.stop, name, ""),
-                fill("start", &hosts.start, name, ""),
+                fill("stop", &hosts.stop, name, None),
+                fill("start", &hosts.start, name, None),
             );
             // One list: a shell runs none of it if a placeholder is left.
             format!(

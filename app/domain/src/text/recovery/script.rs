@@ -2,12 +2,22 @@
 //! can be run again. It is a subshell, so that an error does not end the user's own shell.
 
 use super::RecoveryFacts;
-use crate::text::{HostTemplates, quoted};
+use crate::text::{HostTemplates, PLACEHOLDER, Reported, StartOptions, of_backend, quoted};
 use crate::types::{Member, PeerAddress};
 
-/// The start of a placeholder, which is a command or a path that does not exist. It must be no syntax
-/// error: a terminal would then run the rest of a pasted script line by line.
-pub(super) const MISSING: &str = "REPLACE_WITH_";
+/// Shell functions by name. A script has those that it calls.
+const FUNCTIONS: [(&str, &str); 3] = [
+    ("fail", r#"echo "$1" >&2; exit 1"#),
+    (
+        "in_use",
+        r#"[ -f "$1" ] && { flock -n "$1" true; [ $? = 1 ]; }"#,
+    ),
+    (
+        "accepts",
+        r#"{ nc -z -w 5 "$1" "$2" || timeout 5 bash -c ": </dev/tcp/$1/$2"; } 2>/dev/null"#,
+    ),
+];
+const CORRECT_DATA_DIR: &str = "Run this as root. If data_dir under [clusters.hosts] is wrong, cancel the plan and correct it.";
 
 /// A script for the machine of one member.
 pub struct Script<'a> {
@@ -39,14 +49,19 @@ impl<'a> Script<'a> {
         self.member.map_or("", host_of)
     }
 
-    fn fill(&self, template: Option<&String>, options: &str) -> Option<String> {
+    fn fill(&self, template: Option<&String>, options: Option<&StartOptions>) -> Option<String> {
         let (name, host) = (self.name(), self.host());
-        HostTemplates { name, host }.fill(template.map(String::as_str), options)
+        HostTemplates::new(name, host).fill(template.map(String::as_str), options)
     }
 
-    fn command(&self, key: &str, template: Option<&String>, options: &str) -> String {
+    fn command(
+        &self,
+        key: &str,
+        template: Option<&String>,
+        options: Option<&StartOptions>,
+    ) -> String {
         let filled = self.fill(template, options);
-        filled.unwrap_or_else(|| format!("{MISSING}{}_COMMAND", key.to_uppercase()))
+        filled.unwrap_or_else(|| format!("{PLACEHOLDER}{}_COMMAND", key.to_uppercase()))
     }
 
     pub(crate) fn line(&mut self, line: impl Into<String>) -> &mut Self {
@@ -55,35 +70,101 @@ impl<'a> Script<'a> {
     }
 
     pub(super) fn stop(&mut self) -> &mut Self {
-        self.line(self.command("stop", self.facts.registration.hosts.stop.as_ref(), ""))
+        self.line(self.command("stop", self.facts.registration.hosts.stop.as_ref(), None))
     }
 
-    /// It is usually stopped already, and some commands fail then.
+    pub(crate) fn recover_command(&self) -> String {
+        self.command(
+            "recover",
+            self.facts.registration.hosts.recover.as_ref(),
+            None,
+        )
+    }
+
+    /// The file that a member locks while it runs, as a word of the script.
+    fn database(&self) -> Option<String> {
+        let file = self.facts.view.kind.recovery_rules().database_file?;
+        Some(format!(r#""$data/{file}""#))
+    }
+
+    /// It is usually stopped already, and some commands fail then. The lock shows whether it is: to Quorate,
+    /// a member behind a broken network also seems stopped.
     pub(crate) fn stop_again(&mut self) -> &mut Self {
-        match self.fill(self.facts.registration.hosts.stop.as_ref(), "") {
-            Some(stop) => self.line(format!("{} || true", HostTemplates::grouped(stop))),
-            None => self,
+        if let Some(stop) = self.fill(self.facts.registration.hosts.stop.as_ref(), None) {
+            self.line(format!("{} || true", HostTemplates::grouped(stop)));
         }
+        if let Some(database) = self.database() {
+            self.line(format!(r#"! in_use {database} || fail "The member still uses $data. Stop it, and run this again.""#));
+        }
+        self
+    }
+
+    /// Changes nothing, and fails if a later script would fail or would miss the member's data.
+    pub(super) fn check_machine(&mut self) -> &mut Self {
+        let facts = self.facts;
+        let runs = accepts(self.api_address());
+        let has_no_data =
+            format!(r#"fail "The member's data is not in $data. {CORRECT_DATA_DIR}""#);
+        if let Some(database) = self.database() {
+            // An earlier attempt may have left a database in a wrong directory.
+            self.line(format!("! {runs} || in_use {database} ||\n  {has_no_data}"));
+            let is_lost = facts.snapshot.map(|_| {
+                format!(
+                    " ! ls {} 2>/dev/null ||",
+                    database.replacen('/', r#""/*"/"#, 1)
+                )
+            });
+            self.line(format!(
+                "[ -f {database} ] ||{}\n  {has_no_data}",
+                is_lost.unwrap_or_default()
+            ));
+        } else {
+            let is_lost = facts.snapshot.map(|_| format!("! {runs} || "));
+            self.line(format!(
+                "{}[ -n \"$(ls \"$data\")\" ] ||\n  {has_no_data}",
+                is_lost.unwrap_or_default()
+            ));
+        }
+        if let Some(member) = self
+            .member
+            .filter(|member| facts.listening.contains(&member.address.as_str()))
+        {
+            self.line(format!("! {runs} || {}", require_address(&member.address)));
+        }
+        if let Some(tool) = of_backend(facts.view.kind).recovery_tool(facts) {
+            self.line(format!(
+                r#"command -v {tool} >/dev/null || fail "Install {tool} on this machine first.""#
+            ));
+        }
+        self.check_snapshot().line("echo 'The check has passed.'")
+    }
+
+    /// A member opens its Raft port a moment after its start.
+    pub(super) fn check_address(&mut self) -> &mut Self {
+        let address = self.member.map_or("", |member| &member.address);
+        self.line(format!("{} || sleep 5", accepts(address)));
+        self.line(require_address(address))
+            .line("echo 'The check has passed.'")
     }
 
     /// Without a command, the script must not go on to move the data of a member that runs.
     pub(crate) fn stop_if_running(&mut self) -> &mut Self {
-        match self.fill(self.facts.registration.hosts.stop.as_ref(), "") {
+        match self.fill(self.facts.registration.hosts.stop.as_ref(), None) {
             Some(_) => self.stop_again(),
             None => self.stop(),
         }
     }
 
     pub(crate) fn start(&mut self) -> &mut Self {
-        self.line(self.command("start", self.facts.registration.hosts.start.as_ref(), ""))
+        self.line(self.command("start", self.facts.registration.hosts.start.as_ref(), None))
     }
 
     pub(crate) fn start_empty(&mut self) -> &mut Self {
-        self.start_with("")
+        self.start_with(None)
     }
 
     /// A new machine starts with `join`, if that is set.
-    pub(crate) fn start_with(&mut self, options: &str) -> &mut Self {
+    pub(crate) fn start_with(&mut self, options: Option<&StartOptions>) -> &mut Self {
         let join = self.facts.registration.hosts.join.as_ref();
         match join.filter(|_| self.facts.has_new_machines) {
             Some(_) => self.line(self.command("join", join, options)),
@@ -124,25 +205,59 @@ impl<'a> Script<'a> {
     /// Moves the content, because the directory may be a mount point.
     pub(crate) fn move_data(&mut self) -> &mut Self {
         self.line(r#"if [ -n "$(ls "$data")" ]; then"#);
+        // A member may have given itself the name of another program's directory.
+        if let Some(database) = self.database() {
+            self.line(format!(
+                r#"  [ -f {database} ] || [ -z "$(find "$data/" -type f)" ] ||"#
+            ));
+            self.line(format!(
+                r#"    fail "$data has other files than the member's. {CORRECT_DATA_DIR}""#
+            ));
+        }
         self.line(r#"  mv "$data"/* "$(mktemp -d "$data.before-recovery.XXXXXX")""#);
         self.line("fi")
     }
 
     pub(super) fn finish(&self) -> Option<String> {
         let body = self.lines.join("\n");
-        let directory = self.fill(self.facts.registration.hosts.data_dir.as_ref(), "");
+        let directory = self.fill(self.facts.registration.hosts.data_dir.as_ref(), None);
         let data = match directory {
             _ if !body.contains("$data") => String::new(),
             Some(path) => format!("data={}\n", quoted(path.trim_end_matches('/'))),
             // Otherwise the script would create a directory of this name.
-            None => format!("data={MISSING}DATA_DIRECTORY\nls -d \"$data\"\n"),
+            None => format!("data={PLACEHOLDER}DATA_DIRECTORY\nls -d \"$data\"\n"),
         };
+        let called = FUNCTIONS
+            .iter()
+            .filter(|(name, _)| body.contains(&format!("{name} ")));
+        let functions: String = called
+            .map(|(name, code)| format!("{name}() {{ {code}; }}\n"))
+            .collect();
         match self.lines.as_slice() {
             [] => None,
             [_] if data.is_empty() => Some(body),
-            _ => Some(format!("(\nset -e\n{data}{body}\n)")),
+            _ => Some(format!("(\nset -e\n{data}{functions}{body}\n)")),
         }
     }
+}
+
+/// A condition: the first of these addresses accepts a connection.
+fn accepts(addresses: &str) -> String {
+    let first = addresses.split(',').next().unwrap_or_default();
+    let default_port = if first.starts_with("https:") { 443 } else { 80 };
+    let port = PeerAddress::of(first).port.unwrap_or(default_port);
+    format!(
+        "accepts {} {port}",
+        Reported::name(PeerAddress::host_of(first))
+    )
+}
+
+fn require_address(address: &str) -> String {
+    format!(
+        "{} ||\n  fail \"Nothing listens at the Raft address {}. If the member has moved, cancel the plan, and recover with its new address (--with).\"",
+        accepts(address),
+        Reported::address(address)
+    )
 }
 
 pub(super) fn host_of(member: &Member) -> &str {

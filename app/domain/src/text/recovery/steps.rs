@@ -2,11 +2,11 @@
 
 use sha2::{Digest as _, Sha256};
 
-use super::script::{MISSING, Script, host_of};
-use crate::text::{Endpoint, listed, of_backend, quoted};
+use super::script::{Script, host_of};
+use crate::text::{Endpoint, PLACEHOLDER, Reported, listed, of_backend, quoted};
 use crate::types::{
     ClusterView, Member, PeerAddress, PlanStepKind, Recovery, RecoveryMethod, RecoveryStep as Step,
-    Registration, RestorableSnapshot, Role, SnapshotOrigin, Timestamp,
+    Registration, RestorableSnapshot, Role, SnapshotOrigin,
 };
 
 /// What the texts of one recovery depend on.
@@ -19,13 +19,15 @@ pub struct RecoveryFacts<'a> {
     /// Of that snapshot, or else of the newest one.
     pub(crate) origin: Option<&'a SnapshotOrigin>,
     pub(crate) version: Option<&'a str>,
-    /// The published command of the member that is rewritten, and the groups to name in it.
-    pub(crate) command: &'a [String],
+    /// Distinguishes this recovery from all earlier ones.
+    pub(crate) token: &'a str,
+    /// The Raft addresses that must accept connections before anything stops.
+    pub(crate) listening: &'a [&'a str],
+    /// The groups to name in the command of a program.
     pub(crate) groups: &'a [String],
     pub(crate) has_new_machines: bool,
     pub(crate) revision_bump: Option<u64>,
     pub(crate) has_server: bool,
-    pub(crate) now: Timestamp,
 }
 
 impl RecoveryFacts<'_> {
@@ -76,8 +78,8 @@ pub(crate) fn recovery_step(
     if let Some(until) = observed_end(step).filter(|_| facts.has_server) {
         detail = format!("{detail} Continues by itself when {until}.");
     }
-    if command.as_ref().is_some_and(|it| it.contains(MISSING)) {
-        detail.push_str(" First replace each REPLACE_WITH_…: the commands that stop and start the service, such as systemctl stop NAME, and the data directory from its configuration. With data_dir, stop and start under [clusters.hosts] in the configuration, Quorate fills them in.");
+    if command.as_ref().is_some_and(|it| it.contains(PLACEHOLDER)) {
+        detail.push_str(" First replace each REPLACE_WITH_…: the commands that stop and start the service, such as systemctl stop NAME, and the data directory from its configuration. With data_dir, stop and start under [clusters.hosts] in the configuration, Quorate fills them in, unless the name of a member has other characters than letters, digits and -_.:");
     }
     if let Some(group) = group {
         text = format!("{text} in {group}");
@@ -94,6 +96,8 @@ const fn observed_end(step: Step) -> Option<&'static str> {
     match step {
         Step::Stop => Some("it accepts no connections"),
         Step::Rewrite | Step::Start => Some("it runs"),
+        Step::Empty => Some("it runs without data"),
+        Step::Reach => Some("Quorate can connect to it"),
         Step::Unseal => Some("it is unsealed"),
         Step::Upload => Some("Quorate has the file"),
         _ => None,
@@ -106,16 +110,40 @@ fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
     let is_loaded = facts.snapshot.is_some() && facts.view.kind.recovery_rules().restores_by_api;
     match step {
         Step::Fetch | Step::Upload => fetch(step, script),
+        Step::Check => {
+            script.check_machine();
+            let detail = "This changes nothing. Confirm once it prints \"The check has passed.\"";
+            (format!("Check the machine of {name}"), detail.to_owned())
+        }
+        Step::Reach => {
+            script.check_address();
+            let address = script.member.map_or("", |member| &member.address);
+            let detail = "Other members need this address. If a firewall keeps Quorate from it, confirm once this prints \"The check has passed.\"";
+            (
+                format!("Check that {name} accepts connections at {address}"),
+                detail.to_owned(),
+            )
+        }
+        Step::Empty => {
+            script.stop_if_running().move_data().start_empty();
+            let detail = "It needs the original seal configuration.";
+            (format!("Start an empty node on {host}"), detail.to_owned())
+        }
         Step::Retire => {
             script.stop_if_running().move_data();
             let danger = match script.member.map(|it| it.role) {
                 Some(Role::Learner) => "With its data, it would serve old values.",
                 _ => "With their data, former voters would form a second cluster.",
             };
+            let until = if facts.view.kind.membership_rules().joins_sealed {
+                ". Once it is empty, it may start and join by itself"
+            } else {
+                ", and keep the service from starting until this plan has ended"
+            };
             (
                 format!("Make sure that {name} stays off"),
                 format!(
-                    "If {host} is gone for good, there is nothing to run. Otherwise run this there, and keep the service from starting until this plan has ended. {danger}"
+                    "If {host} is gone for good, there is nothing to run. Otherwise run this there{until}. {danger}"
                 ),
             )
         }
@@ -183,12 +211,13 @@ fn fetch(step: Step, script: &mut Script<'_>) -> (String, String) {
     hosts.retain(|&host| !PeerAddress { host, port: None }.is_local());
     hosts.dedup();
     for host in &hosts {
-        let host = if host.contains(':') {
-            format!("[{host}]")
+        let target = Reported::name(host);
+        let target = if host.contains(':') {
+            format!("'[{target}]'")
         } else {
-            (*host).to_owned()
+            target.to_string()
         };
-        script.line(format!("scp {file} {}:{file}", quoted(&host)));
+        script.line(format!("scp {file} {target}:{file}"));
     }
     match hosts.as_slice() {
         [] => ("Fetch the snapshot".to_owned(), detail),

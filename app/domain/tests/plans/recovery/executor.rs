@@ -5,13 +5,14 @@ use quorate_domain::{
     cluster::Kind,
     job::ChangeState,
     plan::{self, Evidence, Goal, Next, Plan, StepChange, StopReason, Task, WaitReason, Work},
-    recovery::{NodeProbe, NodeState, RecoveryOperation, RecoveryStep as Step},
+    recovery::{self, NodeProbe, NodeState, RecoveryOperation, RecoveryStep as Step},
     timestamp::Timestamp,
 };
 
 use super::{
     CLUSTER_ID, KINDS, MAJORITY_LOST, NOW, REVISION, Scene, both_goals, goal, has_seal, is_one_of,
     positions,
+    scripts::{commands, option},
 };
 use crate::{
     cluster::{Node, Process::Running},
@@ -22,22 +23,23 @@ use crate::{
 type Mistake = fn(&mut NodeProbe);
 
 #[derive(Clone)]
-struct Run {
-    plan: Plan,
+pub(super) struct Run {
+    pub(super) plan: Plan,
     /// What the polls show until the new cluster is adopted, and afterwards.
     scene: Scene,
     recovered: Scene,
-    probes: Vec<NodeProbe>,
-    change: Option<StepChange>,
+    pub(super) probes: Vec<NodeProbe>,
+    pub(super) change: Option<StepChange>,
     now: Timestamp,
     mistake: Mistake,
     has_differing_data: bool,
+    has_dead_address: bool,
     /// The person does nothing.
     is_idle: bool,
 }
 
 impl Run {
-    fn new(scene: Scene, goal: &Goal) -> Self {
+    pub(super) fn new(scene: Scene, goal: &Goal) -> Self {
         let plan = scene.plan(goal);
         let cluster = &scene.cluster;
         let planned = plan.recovery.iter().flat_map(|it| &it.members);
@@ -64,6 +66,7 @@ impl Run {
             now: NOW,
             mistake: |_| (),
             has_differing_data: false,
+            has_dead_address: false,
             is_idle: false,
         }
     }
@@ -82,13 +85,13 @@ impl Run {
         runs
     }
 
-    fn position(&self) -> usize {
+    pub(super) fn position(&self) -> usize {
         self.plan
             .current()
             .map_or(self.plan.steps.len(), |(at, _)| at)
     }
 
-    fn run_to(&mut self, position: usize) {
+    pub(super) fn run_to(&mut self, position: usize) {
         for _ in 0..100 {
             if self.position() == position {
                 return;
@@ -99,7 +102,7 @@ impl Run {
     }
 
     /// Returns the last decision.
-    fn finish(&mut self) -> Next {
+    pub(super) fn finish(&mut self) -> Next {
         for _ in 0..100 {
             let next = self.poll();
             if self.plan.state.is_final() {
@@ -109,7 +112,7 @@ impl Run {
         panic!("stuck: {:?}", self.plan);
     }
 
-    fn poll(&mut self) -> Next {
+    pub(super) fn poll(&mut self) -> Next {
         self.now = self.now.plus_ms(6_000);
         let is_adopted = self.position() > positions(&self.plan, &[Step::Adopt])[0];
         let scene = if is_adopted {
@@ -123,7 +126,7 @@ impl Run {
             fleet: None,
             change: self.change.as_ref(),
             maintenance: None,
-            is_listening: false,
+            is_listening: !self.has_dead_address,
             probes: &self.probes,
             has_upload: false,
         };
@@ -182,6 +185,8 @@ impl Run {
             ..NodeProbe::default()
         };
         let probe = match step {
+            Step::Check | Step::Reach => return,
+            Step::Empty => only(NodeState::Empty),
             Step::Retire | Step::Stop => only(NodeState::Stopped),
             _ if step != Step::Unseal && has_seal(self.scene.cluster.kind) => {
                 only(NodeState::Sealed)
@@ -191,20 +196,43 @@ impl Run {
         self.probes[self.scene.cluster.at(address)] = probe;
     }
 
-    fn recovered_at(&self, address: &str) -> NodeProbe {
+    pub(super) fn recovered_at(&self, address: &str) -> NodeProbe {
         let cluster = &self.recovered.cluster;
         let is_etcd = cluster.kind == Kind::Etcd;
         let mut probe = NodeProbe {
             address: address.to_owned(),
             state: NodeState::Running,
-            cluster_id: Some(if is_etcd { "recovered" } else { CLUSTER_ID }.to_owned()),
+            cluster_id: Some(CLUSTER_ID.to_owned()),
             id: Some(cluster.nodes[cluster.at(address)].id()),
             leader: Some(cluster.nodes[0].id()),
             members: cluster.nodes.iter().map(poll::member).collect(),
             index: Some(if is_etcd { 7 } else { COMMIT_INDEX + 1 }),
-            revision: is_etcd.then_some(2_000_000_000),
-            unseal: None,
+            ..NodeProbe::default()
         };
+        // The result follows from the printed script, not from what the plan expects.
+        let scripts = commands(&self.plan, &[Step::Rewrite]);
+        let snapshot = self
+            .scene
+            .snapshots
+            .iter()
+            .find(|snapshot| scripts.concat().contains(&snapshot.sha256));
+        if is_etcd {
+            let token = option(scripts[0], "--initial-cluster-token");
+            probe.cluster_id = Some(recovery::cluster_id_of(&probe.members, token));
+            let bump: u64 = option(scripts[0], "--bump-revision").parse().unwrap();
+            probe.revision = Some(
+                bump + snapshot
+                    .and_then(|snapshot| snapshot.origin.revision)
+                    .unwrap_or(REVISION),
+            );
+        } else if cluster.kind == Kind::Agent {
+            let source = snapshot.map(|snapshot| format!(":{}", snapshot.sha256));
+            probe.recoveries = vec![format!(
+                "{}{}",
+                option(scripts[0], "--recovery-id"),
+                source.unwrap_or_default()
+            )];
+        }
         (self.mistake)(&mut probe);
         probe
     }
@@ -224,7 +252,7 @@ impl Run {
             .iter()
             .map(|it| whole.recovered_at(&it.address))
             .collect();
-        let rewrite = positions(&self.plan, &[Step::Rewrite, Step::Load])[0];
+        let rewrite = positions(&self.plan, &[Step::Rewrite, Step::Empty])[0];
         let heal = |position: usize| {
             self.run_to(position);
             Self {
@@ -273,14 +301,39 @@ fn recovery_succeeds_from_the_stored_plan_and_offers_the_former_size() {
 #[test]
 fn wrong_result_stops_the_plan_before_it_is_adopted() {
     for run in Run::all() {
-        let lists_another: Mistake = |it| it.members.push(poll::member(&Node::empty(9)));
+        // With `retry_join`, new machines may take the places of the three retired ones.
+        let lists_another: Mistake =
+            if has_seal(run.scene.cluster.kind) && run.scene.cluster.leader.is_none() {
+                |probe| {
+                    probe
+                        .members
+                        .extend((6..=9).map(|number| poll::member(&Node::empty(number))))
+                }
+            } else {
+                |probe| probe.members.push(poll::member(&Node::empty(9)))
+            };
+        let is_from_snapshot = run.plan.goal != goal(Some("n1"), None);
         let mut mistakes = vec![lists_another];
         match run.scene.cluster.kind {
             Kind::Etcd => {
                 mistakes.push(|it| it.cluster_id = Some(CLUSTER_ID.to_owned()));
                 mistakes.push(|it| it.revision = Some(REVISION));
+                mistakes.push(|probe| probe.cluster_id = Some("of an earlier recovery".to_owned()));
+                mistakes.push(|probe| probe.cluster_id = None);
+                mistakes.push(|probe| probe.revision = probe.revision.map(|own| own - 1));
+                if is_from_snapshot {
+                    mistakes.push(|probe| probe.revision = probe.revision.map(|own| own + 1));
+                }
             }
-            Kind::Agent => {}
+            Kind::Agent => {
+                mistakes.push(|probe| probe.recoveries.clear());
+                mistakes.push(|probe| probe.recoveries[0].push('0'));
+                if is_from_snapshot {
+                    mistakes.push(|probe| {
+                        probe.recoveries[0] = probe.recoveries[0].split(':').take(1).collect()
+                    });
+                }
+            }
             _ => {
                 mistakes.push(|it| it.cluster_id = Some("another".to_owned()));
                 mistakes.push(|it| it.index = Some(1));
@@ -351,4 +404,43 @@ fn plan_stops_if_the_cluster_heals_before_the_rewrite() {
         assert_eq!(run.poll(), Next::Stop(StopReason::Healed), "{:?}", run.plan);
         assert_eq!(run.plan.next_steps, [], "no recovery is offered again");
     }
+}
+
+#[test]
+fn cluster_that_changes_after_its_proof_is_not_adopted() {
+    for mut run in Run::all() {
+        run.run_to(positions(&run.plan, &[Step::Adopt])[0]);
+        run.probes[0].cluster_id = Some("another".to_owned());
+        assert!(
+            matches!(run.finish(), Next::Stop(StopReason::WrongResult(_))),
+            "{:?}",
+            run.plan
+        );
+    }
+}
+
+#[test]
+fn dead_raft_address_is_no_success() {
+    for kind in KINDS {
+        let mut run = Run::new(
+            Scene::new(kind, &MAJORITY_LOST, &[]),
+            &goal(Some("n1"), None),
+        );
+        run.run_to(positions(&run.plan, &[Step::Reach])[0]);
+        (run.has_dead_address, run.is_idle) = (true, true);
+        assert_eq!(run.poll(), Next::Wait(WaitReason::Person));
+    }
+}
+
+#[test]
+fn node_that_was_never_empty_is_not_rebuilt() {
+    let mut run = Run::new(
+        Scene::new(Kind::Openbao, &MAJORITY_LOST, &[]),
+        &goal(None, Some("latest")),
+    );
+    let empty = positions(&run.plan, &[Step::Empty])[0];
+    run.run_to(empty);
+    (run.probes[0], run.is_idle) = (run.recovered_at(&run.probes[0].address), true);
+    assert_eq!(run.poll(), Next::Wait(WaitReason::Person));
+    assert!(!run.plan.steps[empty].needs_confirmation);
 }

@@ -139,11 +139,19 @@ fn data_is_saved_and_all_others_are_off_before_anything_is_rewritten() {
             };
             // Vault serves no snapshot without a leader.
             let serving = names(&|it| it.runs() && cluster.kind != Kind::Vault);
-            let stops = [Step::Retire, Step::Stop, Step::Load, Step::Rewrite];
+            let stops = [Step::Retire, Step::Stop, Step::Empty, Step::Rewrite];
             let accounted = members_at(&plan, &[Step::Retire, Step::Rewrite, Step::Load]);
             let case = (&goal, cluster);
             assert_eq!(members_at(&plan, &[Step::Save]), serving, "{case:?}");
-            assert!(precede(&[Step::Save, Step::Fetch], &stops), "{case:?}");
+            assert!(
+                precede(&[Step::Save, Step::Fetch, Step::Check], &stops),
+                "{case:?}"
+            );
+            assert_eq!(
+                members_at(&plan, &[Step::Check]),
+                members_at(&plan, &REWRITES),
+                "{case:?}"
+            );
             assert_eq!(accounted, names(&|_| true), "{case:?}");
             assert!(precede(&[Step::Retire], &REWRITES), "{case:?}");
             assert!(precede(&REWRITES, &[Step::Verify]), "{case:?}");
@@ -152,7 +160,14 @@ fn data_is_saved_and_all_others_are_off_before_anything_is_rewritten() {
                 assert_eq!(members_at(&plan, &[Step::Stop]), rewritten, "{case:?}");
                 assert!(precede(&[Step::Stop], &REWRITES), "{case:?}");
             } else {
-                let order = [Step::Load, Step::Stop, Step::Start, Step::Unseal];
+                let order = [
+                    Step::Retire,
+                    Step::Empty,
+                    Step::Load,
+                    Step::Stop,
+                    Step::Start,
+                    Step::Unseal,
+                ];
                 assert!(
                     order.windows(2).all(|it| precede(&it[..1], &it[1..])),
                     "{case:?}"
@@ -201,5 +216,96 @@ fn voters_that_an_earlier_recovery_has_retired_stay_off() {
         assert_eq!(members_at(&plan, &[Step::Stop]), ["n1"]);
         let sources = plan.recovery.unwrap().sources;
         assert!(sources.iter().all(|it| it.id != "n2"), "{sources:?}");
+    }
+}
+
+#[test]
+fn preview_has_the_token_of_its_plan_and_no_earlier_one() {
+    let (scene, goal) = (
+        Scene::new(Kind::Etcd, &[Running; 3], &[]),
+        goal(None, Some("new")),
+    );
+    let preview = scene.plan(&goal);
+    let mut later = scene.situation();
+    later.now = NOW.plus_ms(500);
+    assert_eq!(
+        recovery::plan(&goal, &later).unwrap().digest,
+        preview.digest
+    );
+    later.previous_plan = Some("the first attempt");
+    let second = recovery::plan(&goal, &later).unwrap();
+    assert_ne!(
+        second.recovery.unwrap().proof,
+        preview.recovery.unwrap().proof
+    );
+}
+
+/// As etcd 3.4 to 3.7 report it.
+#[test]
+fn cluster_id_follows_from_token_and_sorted_urls() {
+    let mut member = crate::poll::member(&Node::empty(1));
+    member.address = "http://Zed.example:2380,http://127.77.3.1:2380".to_owned();
+    assert_eq!(
+        recovery::cluster_id_of(&[member], "tok"),
+        "d28d2e266c67b700"
+    );
+}
+
+#[test]
+fn lying_survivor_chooses_neither_command_nor_machine() {
+    let (honest, goal) = (
+        Scene::new(Kind::Agent, &MAJORITY_LOST, &[]),
+        goal(Some("n1"), None),
+    );
+    for is_in_membership in [false, true] {
+        let lying = honest.clone().edited(|state| {
+            let poll = state.observation.as_mut().unwrap();
+            let (own, other) = (
+                poll.nodes[0].says.as_mut().unwrap(),
+                Node::empty(2).address(),
+            );
+            own.recovery_command = ["sh", "-c", "touch marker"].map(str::to_owned).into();
+            if is_in_membership {
+                poll.membership.as_mut().unwrap().members[0].address = other;
+            } else {
+                own.raft_address = Some(other);
+            }
+        });
+        assert_eq!(lying.plan(&goal).steps, honest.plan(&goal).steps);
+        assert!(is_refused(&lying, &goal, ReasonCode::InvalidGoal));
+    }
+    let reloaded = honest
+        .clone()
+        .edited(|state| state.registration.hosts.recover = Some("other".to_owned()));
+    assert_ne!(reloaded.plan(&goal).digest, honest.plan(&goal).digest);
+}
+
+#[test]
+fn survivor_takes_one_valid_new_address() {
+    for (kind, with, expected) in [
+        (
+            Kind::Etcd,
+            "n1=https://new.example:2380/",
+            Some("https://new.example:2380"),
+        ),
+        (
+            Kind::Openbao,
+            "https://new.example:8201",
+            Some("new.example:8201"),
+        ),
+        (Kind::Agent, "[fd00::1]:7000", Some("[fd00::1]:7000")),
+        (Kind::Etcd, "new.example:2380", None),
+        (Kind::Openbao, "new.example", None),
+        (Kind::Openbao, "a:1 b:1", None),
+        (Kind::Openbao, "n2=a:1", None),
+    ] {
+        let goal = Goal::Recover {
+            from: Some("n1".to_owned()),
+            from_snapshot: None,
+            with: with.split(' ').map(str::to_owned).collect(),
+        };
+        let plan = Scene::new(kind, &MAJORITY_LOST, &[]).preview(&goal).ok();
+        let address = plan.map(|plan| plan.recovery.unwrap().members.remove(0).address);
+        assert_eq!(address.as_deref(), expected, "{with}");
     }
 }

@@ -6,7 +6,7 @@ use quorate_domain::{
     cluster::Kind,
     health::ClusterState,
     maintenance::HostCommands,
-    plan::{Plan, PlanStepKind},
+    plan::{self, Goal, Plan, PlanStepKind, Subject},
     recovery::RecoveryStep as Step,
 };
 
@@ -16,14 +16,14 @@ use crate::cluster::Process::{Running, Stopped};
 /// A syntax error in any quotes but the right ones.
 const HOSTILE: &str = "it's ) \"a `b";
 
-fn commands<'a>(plan: &'a Plan, wanted: &[Step]) -> Vec<&'a str> {
+pub(super) fn commands<'a>(plan: &'a Plan, wanted: &[Step]) -> Vec<&'a str> {
     let steps = positions(plan, wanted)
         .into_iter()
         .map(|at| &plan.steps[at]);
     steps.map(|it| it.command.as_deref().unwrap()).collect()
 }
 
-fn option<'a>(script: &'a str, name: &str) -> &'a str {
+pub(super) fn option<'a>(script: &'a str, name: &str) -> &'a str {
     let mut words = script.split_whitespace().skip_while(|it| *it != name);
     words
         .nth(1)
@@ -93,7 +93,7 @@ fn every_manual_step_has_a_machine_and_a_valid_script_that_deletes_nothing() {
 fn running_node_is_stopped_before_its_data_moves_even_without_a_stop_command() {
     let scene = Scene::new(Kind::Openbao, &MAJORITY_LOST, &[]).edited(remove_host_commands);
     let plan = scene.plan(&goal(None, Some("latest")));
-    for script in commands(&plan, &[Step::Retire, Step::Load]) {
+    for script in commands(&plan, &[Step::Retire, Step::Empty, Step::Load]) {
         let (before_move, _) = script.split_once("mv ").unwrap();
         assert!(
             before_move.contains("REPLACE_WITH_STOP_COMMAND"),
@@ -148,4 +148,71 @@ fn script_of_an_earlier_plan_finds_another_file_at_its_path() {
         fetch.contains(&format!("mv -f {file}.new {file}\n")),
         "{fetch}"
     );
+}
+
+#[test]
+fn hostile_names_and_addresses_reach_no_command() {
+    let hostile = [
+        "../evil",
+        "/evil",
+        "-oevil",
+        "x;touch evil;",
+        "$(evil)",
+        "evil'",
+        "evil*",
+        "evil\n",
+        "~evil",
+        "evil{options}",
+        "evil=x",
+    ];
+    let replace = Goal::Replace {
+        member: "n3".to_owned(),
+        with: vec![crate::cluster::Node::empty(4).address()],
+    };
+    for (kind, value, is_address) in KINDS.into_iter().flat_map(|kind| {
+        hostile
+            .into_iter()
+            .flat_map(move |value| [(kind, value, false), (kind, value, true)])
+    }) {
+        let scene = Scene::new(kind, &[Running; 3], &[]).edited(|state| {
+            state.registration.hosts.join = Some("ssh {host} start {name} {options}".to_owned());
+            let members = &mut state
+                .observation
+                .as_mut()
+                .unwrap()
+                .membership
+                .as_mut()
+                .unwrap()
+                .members;
+            for (at, member) in members.iter_mut().enumerate() {
+                let field = if is_address {
+                    &mut member.address
+                } else {
+                    &mut member.name
+                };
+                *field = format!("{value}:{at}");
+            }
+            state.memory.history.voters.clone_from(members);
+        });
+        let subject = Subject {
+            view: &scene.view,
+            registration: &scene.state.registration,
+            fleet: None,
+            groups: &[],
+        };
+        let others = [&replace, &Goal::Restart { version: None }]
+            .map(|goal| plan::plan(goal, &subject).unwrap());
+        let plans = both_goals()
+            .map(|goal| scene.plan(&goal))
+            .into_iter()
+            .chain(others);
+        for script in plans
+            .flat_map(|plan| plan.steps)
+            .filter_map(|step| step.command)
+        {
+            // That line writes JSON to a file.
+            let mut lines = script.lines().filter(|line| !line.starts_with("printf "));
+            assert!(!lines.any(|line| line.contains("evil")), "{script}");
+        }
+    }
 }

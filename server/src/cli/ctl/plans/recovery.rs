@@ -32,7 +32,7 @@ pub struct RecoveryArgs {
     /// ID of a snapshot, or `latest`
     #[arg(long, value_name = "ID|latest")]
     from_snapshot: Option<String>,
-    /// Address of a new machine for the snapshot; repeatable. Default: those of the former members
+    /// Address of a new machine for the snapshot (repeatable), or the new Raft address of the survivor
     #[arg(long, value_name = "ADDRESS", num_args = 1..)]
     with: Vec<String>,
 }

@@ -6,7 +6,7 @@ use quorate_test_console::console;
 use quorate_test_support::{
     hashicorp_raft::{Nodes, TOKEN},
     openraft::processes::Processes,
-    ports, wait,
+    ports, tools, wait,
 };
 use serde_json::Value;
 
@@ -68,8 +68,21 @@ impl HashicorpRaft {
 impl Machines for HashicorpRaft {
     fn setup(&self) -> Setup {
         let names = self.ports.keys();
+        // These nodes share a host, so each has its own port.
+        let ports: String = self
+            .ports
+            .iter()
+            .map(|(name, port)| format!("{name}={port}; "))
+            .collect();
+        let (program, data) = (
+            tools::path("hashicorp-raft-node"),
+            self.nodes.data("{name}"),
+        );
         Setup {
-            data_dir: self.nodes.data("{name}"),
+            recover: Some(format!(
+                "{ports}{program:?} recover -id {{name}} -dir {data:?} -raft {{host}}:$(({{name}}))"
+            )),
+            data_dir: data,
             machines: names.map(|it| Machine::at(it, self.origin(it))).collect(),
             ..agent_setup("hashicorp/raft")
         }
@@ -212,8 +225,16 @@ impl Dragonboat {
 
 impl Machines for Dragonboat {
     fn setup(&self) -> Setup {
+        let (program, data, groups) = (
+            tools::path("dragonboat-node"),
+            self.0.data("{name}"),
+            self.1,
+        );
         Setup {
-            data_dir: self.0.data("{name}"),
+            recover: Some(format!(
+                "{program:?} recover --name {{name}} --dir {data:?} --raft {{host}}:2380 --groups {groups}"
+            )),
+            data_dir: data,
             machines: HOSTS.map(|it| Machine::at(it, self.0.origin(it))).into(),
             ..agent_setup("Dragonboat")
         }

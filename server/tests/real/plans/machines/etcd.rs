@@ -135,6 +135,7 @@ impl Machines for Etcd {
             join: self.has_join_command.then_some("machine join {options}"),
             // The fixture adds the options that the step leaves to the administrator.
             program: Some(("etcd", "exec machine join \"$@\"".to_owned())),
+            recover: None,
             tools: vec![tool],
             options: options.unwrap_or_default(),
             machines: machines.collect(),

@@ -45,6 +45,8 @@ pub struct Setup {
     pub data_dir: PathBuf,
     /// The key `join` of the configuration. See [`Hooks`] for the program `machine`.
     pub join: Option<&'static str>,
+    /// The key `recover`.
+    pub recover: Option<String>,
     /// The name and the script of the backend's own program, as commands call it.
     pub program: Option<(&'static str, String)>,
     /// Other programs that commands call, by name.

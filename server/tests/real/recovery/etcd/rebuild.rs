@@ -187,3 +187,54 @@ async fn r19_new_ids_cause_no_alarm_and_no_question() {
     let notified = admin.site.notified.lock().unwrap();
     assert!(!notified.iter().any(is_about_history), "{notified:#?}");
 }
+
+/// Debian keeps the data one level below `/var/lib/etcd`. After an earlier recovery, the cluster also has
+/// another ID and a far higher revision than the snapshot.
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_into_a_wrong_directory_is_no_success() {
+    let mut admin = start_going_back().await;
+    admin.follow_to_end("succeeded").await;
+    admin.write().await;
+    let goal = recovery(json!({ "from_snapshot": admin.plan["from_snapshot"] }));
+    let (right, wrong) = ("/{name}\"", "/{name}/..\"");
+    admin.configure(right, wrong).await;
+    admin.site.wait_until_healthy().await;
+    admin.site.hooks.stopped.clear();
+    admin.submit(goal).await;
+    for _ in 0..3 {
+        admin.assert_script_fails("check", "data is not in").await;
+        assert_eq!(admin.site.hooks.stopped, [""; 0]);
+        assert_eq!(admin.site.confirm(&admin.plan).await.0, 200);
+    }
+    admin.follow_to_end("stopped").await;
+    assert!(
+        admin.plan["outcome"].to_string().contains("data_dir"),
+        "{}",
+        admin.plan
+    );
+
+    // The wrong directory has a database now.
+    let again = admin.offered_plan();
+    admin.site.wait_until_healthy().await;
+    admin.submit(again.clone()).await;
+    admin.assert_script_fails("check", "data is not in").await;
+    admin.cancel().await;
+    admin.configure(wrong, right).await;
+    admin.site.wait_until_healthy().await;
+    admin.recover(again).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_members_from_a_later_snapshot_stop_the_plan() {
+    let mut admin = start_going_back().await;
+    let later = admin.etcd().save_snapshot("n1");
+    for _ in 0..3 {
+        let (_, script) = admin.take_over_rewrite().await;
+        let planned = format!("restore {}", word_after(&script, "snapshot restore"));
+        let script = script.replace(&planned, &format!("restore {}", later.display()));
+        admin.site.hooks.run(&script).await;
+    }
+    admin
+        .stop_and_repeat("too high for the chosen snapshot")
+        .await;
+}

@@ -149,3 +149,85 @@ async fn r18_restored_alarm_is_disarmed() {
     let disarm = steps.find(|step| name_of(step) == "disarm").unwrap();
     assert!(disarm["change"].is_string(), "{disarm:#}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn moved_survivor_is_recovered_only_at_its_new_address() {
+    let mut admin = start(Etcd::shape()).await;
+    let survivor = admin.etcd().follower().await;
+    admin.etcd().move_peer(&survivor);
+    admin.etcd().wait_until_applied(&survivor).await;
+    admin.lose_all_but(&survivor).await;
+    admin.submit(recovery(json!({ "from": survivor }))).await;
+    admin
+        .assert_script_fails("check", "its new address (--with)")
+        .await;
+    assert_eq!(admin.site.confirm(&admin.plan).await.0, 200);
+    admin
+        .assert_script_fails("reach", "its new address (--with)")
+        .await;
+    admin.assert_stays().await;
+
+    admin.cancel().await;
+    let address = admin.etcd().listening_peer_url(&survivor).to_owned();
+    admin
+        .recover(json!({ "from": survivor, "with": [address] }))
+        .await;
+    // Only a working address lets another member join.
+    let with = [admin.site.spare(), admin.site.spare()];
+    admin
+        .carry_out(json!({ "goal": "resize", "voters": 3, "with": with }))
+        .await;
+    admin.check_data().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn renamed_members_reach_no_other_directory_and_no_shell() {
+    let mut admin = start(Etcd::shape()).await;
+    admin
+        .configure("machine join {options}", "eval true {options}")
+        .await;
+    admin.configure("machine stop {name}", "true").await;
+    let folder = admin.etcd().dir().to_owned();
+    let script = format!(
+        "mkdir -p {0}/other && touch {0}/other/file",
+        folder.display()
+    );
+    admin.site.hooks.run(&script).await;
+    for name in ["n1/../other", "other", "x;touch marker;"] {
+        let cluster = admin.etcd();
+        cluster.node_mut("n2").process.kill();
+        cluster.shape.options = vec![format!("--name={name}")];
+        cluster.restart("n2");
+        let has_name = |view: &Value| {
+            view["verdict"] == "ok"
+                && view["members"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .any(|member| member["name"] == name)
+        };
+        admin
+            .site
+            .program
+            .wait_for_view("real", "the new name", has_name)
+            .await;
+        let with = [admin.etcd().node("n4").peer.clone()];
+        let replace = json!({ "goal": "replace", "member": "n3", "with": with });
+        for (goal, task) in [
+            (recovery(json!({ "from": "n1" })), "retire"),
+            (replace, "start_member"),
+        ] {
+            let preview = admin.preview(goal).await;
+            let mut steps = preview["steps"].as_array().unwrap().iter();
+            let step = steps
+                .find(|step| name_of(step) == task && (task != "retire" || step["member"] == name));
+            let result = admin
+                .site
+                .hooks
+                .try_run(step.unwrap()["command"].as_str().unwrap())
+                .await;
+            assert!(folder.join("other/file").exists(), "{name}: {result:?}");
+            admin.site.hooks.run("[ ! -e marker ]").await;
+        }
+    }
+}

@@ -163,8 +163,7 @@ async fn r04_survivor_is_saved_before_its_data_is_destroyed() {
     }
 
     admin.lose_all_machines().await;
-    let cancel = format!("/plans/{}/cancel", admin.plan["id"].as_str().unwrap());
-    admin.site.post(&cancel, &json!({}), 200).await;
+    admin.cancel().await;
     admin.recover(json!({ "from_snapshot": "latest" })).await;
 }
 

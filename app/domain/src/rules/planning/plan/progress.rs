@@ -13,6 +13,7 @@ use crate::types::{
 /// Updates `plan` with the result of [`super::next`]. The caller starts the work.
 pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Timestamp) {
     let view = evidence.view;
+    super::recovery::proof::remember(plan, evidence);
     if let Next::Reopen(at) = *next {
         return reopen(plan, at, now);
     }

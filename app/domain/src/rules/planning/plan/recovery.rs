@@ -7,19 +7,22 @@ use super::{assemble_recovery, invalid, refusal};
 use crate::rules::observe::groups::{Class, Fleet};
 use crate::text;
 use crate::types::{
-    Check, ClusterState, ClusterView, Goal, LeaderStatus, Level, Member, MemberState, MemberView,
-    Plan, ReasonCode, Role, Timestamp, Verb, Verdict, capability,
+    Check, ClusterState, ClusterView, FindingCode, Goal, LeaderStatus, Level, Member, MemberState,
+    MemberView, Plan, ReasonCode, Role, Timestamp, Verb, Verdict, capability,
 };
 
 pub use crate::types::{
-    Mismatch, NodeProbe, NodeState, Recovery, RecoveryMethod, RecoveryOperation, RecoveryOptions,
-    RecoverySource, RecoveryStep, RestorableSnapshot, SourceKind,
+    Mismatch, NodeProbe, NodeState, Recovery, RecoveryMethod, RecoveryObservations,
+    RecoveryOperation, RecoveryOptions, RecoveryProof, RecoverySource, RecoveryStep,
+    RestorableSnapshot, SourceKind,
 };
 
+pub(super) mod proof;
 mod sources;
 mod steps;
 mod survivors;
 
+pub use proof::{cluster_id_of, contradiction};
 pub use sources::options;
 use survivors::Survivor;
 pub use survivors::members;
@@ -36,6 +39,8 @@ pub struct Situation<'a> {
     /// Newest first.
     pub snapshots: &'a [RestorableSnapshot],
     pub credential_created_at: Option<Timestamp>,
+    /// The ID of the last recovery plan that has ended.
+    pub previous_plan: Option<&'a str>,
     /// Otherwise the plan is only printed, and a person takes every step.
     pub has_server: bool,
     pub now: Timestamp,
@@ -114,6 +119,19 @@ pub fn plan(goal: &Goal, situation: &Situation<'_>) -> Result<Plan, Vec<Check>> 
     let mut checks = choice.checks(&options)?;
     let recovery = choice.result(options)?;
     let (steps, notes) = choice.steps(&recovery)?;
+    for member in recovery
+        .members
+        .iter()
+        .filter(|_| with.is_empty() && choice.method != RecoveryMethod::Restore)
+    {
+        if view
+            .finding_about(FindingCode::RaftAddressUnreachable, &member.id)
+            .is_some()
+        {
+            let text = text::address_seems_dead(&member.name, &member.address);
+            checks.push(Check::new(Level::Refuse, ReasonCode::InvalidGoal, text));
+        }
+    }
     checks.sort_by_key(|it| std::cmp::Reverse(it.level));
     // A second attempt must not take `latest` for the snapshot that the first one has saved.
     let id = Some(recovery.source.clone());
@@ -197,6 +215,14 @@ impl Choice<'_> {
                 text::unsealing_heals(),
             );
         }
+        let hosts = &self.situation.state.registration.hosts;
+        if view.kind.recovery_rules().needs_own_command && hosts.recover.is_none() {
+            add(
+                Level::Warn,
+                ReasonCode::NotSupported,
+                text::no_recover_template(),
+            );
+        }
         if view.read_only && self.situation.has_server {
             add(Level::Refuse, ReasonCode::ReadOnly, text::read_only());
         }
@@ -261,9 +287,6 @@ impl Choice<'_> {
         options: &RecoveryOptions,
     ) -> Result<Vec<Check>, Vec<Check>> {
         let (view, name) = (self.situation.view, &survivor.member.name);
-        if !self.with.is_empty() {
-            return Err(invalid(text::survivor_needs_no_machine()));
-        }
         if survivor.member.role == Role::Witness {
             return Err(invalid(text::witness_has_no_data(name)));
         }
@@ -273,6 +296,14 @@ impl Choice<'_> {
         let mut checks = Vec::new();
         if options.has_leader && !is_alone {
             checks.push(refuse(text::has_a_leader()));
+        }
+        if let Some(reported) = survivor
+            .unconfirmed_address
+            .as_ref()
+            .filter(|_| self.with.is_empty())
+        {
+            let text = text::address_in_doubt(name, &survivor.member.address, reported);
+            checks.push(Check::new(Level::Refuse, ReasonCode::InvalidGoal, text));
         }
         if !survivor.is_responding && !survivor.is_sealed {
             let text = text::silent_source(name);

@@ -26,9 +26,17 @@ pub(super) fn way_out(plan: &Plan, evidence: &Evidence<'_>) -> Vec<NextStep> {
     }
     let again = text::plan_again(&plan.goal, &plan.cluster, plan.group.as_deref());
     if let Some(recovery) = &plan.recovery {
-        let has_healed =
-            recovery.was_lost && !plan.has_begun_to_rewrite() && super::recovery::has_leader(view);
-        let retired: Vec<&str> = recovery.retired.iter().map(|it| it.name.as_str()).collect();
+        let is_back = |former: &&Member| {
+            let mut members = view.members.iter().filter(|member| member.takes_part());
+            super::recovery::has_leader(view)
+                && members.any(|member| member.api_address == former.api_address)
+        };
+        let (back, retired): (Vec<&Member>, Vec<&Member>) =
+            recovery.retired.iter().partition(is_back);
+        let has_healed = recovery.was_lost
+            && super::recovery::has_leader(view)
+            && (!plan.has_begun_to_rewrite() || !back.is_empty());
+        let retired: Vec<&str> = retired.iter().map(|member| member.name.as_str()).collect();
         let must_stay_off = plan.has_begun_to_rewrite() && !retired.is_empty();
         let warning = must_stay_off.then(|| text::keep_retired_off(&retired));
         return warning

@@ -1,8 +1,8 @@
 //! The script that builds an etcd member from a snapshot or from its own database. It is never
 //! `--force-new-cluster`: that keeps the IDs, so former members are not kept out, and it fails on a learner.
 
-use super::{Peer, client_url, first_url, listen_url, new_name, urls_of};
-use crate::text::{RecoveryFacts, Script, quoted};
+use super::{Peer, client_url, first_url, listen_url, new_name};
+use crate::text::{RecoveryFacts, Reported, Script, StartOptions, quoted};
 use crate::types::{Member, Release, Role};
 
 /// Each entry is a peer URL, or `NAME=URL`. A former member's URL keeps its name and its client URL.
@@ -51,26 +51,28 @@ pub(super) fn can_bump_revision(version: Option<&str>) -> bool {
         })
 }
 
+pub(super) fn tool(facts: &RecoveryFacts<'_>) -> &'static str {
+    let release = facts.version.and_then(Release::parse);
+    if release.is_some_and(|release| release.series() < (3, 5)) {
+        "etcdctl"
+    } else {
+        "etcdutl"
+    }
+}
+
 pub(super) fn restore(script: &mut Script<'_>) -> (String, String) {
     let (facts, name) = (script.facts, script.name());
     let address = script
         .member
         .map(|it| it.address.as_str())
         .unwrap_or_default();
-    let is_old = facts
-        .version
-        .and_then(Release::parse)
-        .is_some_and(|it| it.series() < (3, 5));
-    let tool = if is_old { "etcdctl" } else { "etcdutl" };
+    let tool = tool(facts);
     let members = facts.recovery.members.iter();
-    let cluster: Vec<String> = members
-        .flat_map(|it| urls_of(&it.name, &it.address))
-        .collect();
-    let identity = [
-        format!("--name {}", quoted(name)),
-        format!("--initial-cluster {}", quoted(&cluster.join(","))),
-        format!("--initial-advertise-peer-urls {}", quoted(address)),
-    ];
+    let cluster = members.map(|member| (member.name.as_str(), member.address.as_str()));
+    let identity = StartOptions::default()
+        .with("--name", &Reported::name(name))
+        .with("--initial-cluster", &Reported::members(cluster))
+        .with("--initial-advertise-peer-urls", &Reported::address(address));
     // A database that is no snapshot has no checksum at its end.
     let source = facts.snapshot_file().map_or_else(
         || r#""$data/member/snap/db" --skip-hash-check"#.to_owned(),
@@ -79,12 +81,9 @@ pub(super) fn restore(script: &mut Script<'_>) -> (String, String) {
     let mut command = vec![format!(
         r#"{tool} snapshot restore {source} --data-dir "$aside/new""#
     )];
-    command.extend(identity.iter().cloned());
+    command.push(identity.join(" \\\n  "));
     // The token determines the new IDs.
-    command.push(format!(
-        "--initial-cluster-token recovered-{}",
-        facts.now.unix_ms()
-    ));
+    command.push(format!("--initial-cluster-token {}", facts.token));
     command.extend(
         facts
             .revision_bump
@@ -99,16 +98,13 @@ pub(super) fn restore(script: &mut Script<'_>) -> (String, String) {
     script.line(r#"[ ! -e "$data/member" ] || mv "$data/member" "$aside""#);
     script
         .line(r#"mv "$aside/new/member" "$data""#)
-        .restore_owner();
+        .line(r#"chown -R "$owner" "$data/member""#);
     let listen: Vec<String> = address.split(',').map(listen_url).collect();
     let client = script.api_address();
-    let options = format!(
-        "{} --listen-peer-urls {} --advertise-client-urls {}",
-        identity.join(" "),
-        quoted(&listen.join(",")),
-        quoted(client)
-    );
-    script.start_with(&options);
+    let options = identity
+        .with("--listen-peer-urls", &Reported::address(&listen.join(",")))
+        .with("--advertise-client-urls", &Reported::address(client));
+    script.start_with(Some(&options));
     let tool = match facts.version {
         Some(version) => format!("It needs {tool} of version {version}."),
         None => format!("It needs {tool} in the version of etcd."),
@@ -116,7 +112,7 @@ pub(super) fn restore(script: &mut Script<'_>) -> (String, String) {
     let waits = match facts.recovery.members.len() {
         1 => "",
         _ => {
-            " Take the scripts of all machines from one printout, because each has another token. The start may not return until a majority runs: go on with the next machine meanwhile."
+            " Take the scripts of all machines from this plan, because another plan has another token. The start may not return until a majority runs: go on with the next machine meanwhile."
         }
     };
     let from = if facts.snapshot.is_some() {

@@ -79,7 +79,8 @@ fn host_name_is_advertised_and_all_interfaces_listen() {
 }
 
 #[test]
-fn shell_characters_in_address_stay_quoted() {
+fn shell_characters_in_address_give_a_placeholder() {
     let printed = command(&view("http://10.0.0.N:2379"), "http://x'; rm -rf /:1");
-    assert!(printed.contains(r"'http://x'\''; rm -rf /:1'"), "{printed}");
+    assert!(!printed.contains([';', '\'']), "{printed}");
+    assert!(printed.contains("-urls REPLACE_WITH_ADDRESS "), "{printed}");
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{Openbao, options};
-use crate::text::{Endpoint, Script, quoted};
+use crate::text::{Endpoint, Reported, Script, quoted};
 use crate::types::{Member, PeerAddress, RecoveryStep, Role};
 
 /// An entry is an API address, or `NAME=ADDRESS`. The node keeps the ID and the Raft address of its own
@@ -59,7 +59,7 @@ impl Openbao {
             .is_none_or(|it| it == "shamir");
         script.line(format!(
             "export {prefix}_ADDR={}",
-            quoted(script.api_address())
+            Reported::address(script.api_address())
         ));
         if let Some(path) = &facts.registration.ca_file {
             script.line(format!("export {prefix}_CACERT={}", quoted(path)));
@@ -70,9 +70,12 @@ impl Openbao {
         script.line(r#"await() { for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 1; done; echo "Timeout: $*" >&2; exit 1; }"#);
         script
             .check_snapshot()
+            // An interrupted run has left temporary keys that nobody knows.
+            .line(r#"if shows '"initialized": true'; then"#)
             .stop_if_running()
             .move_data()
-            .start_empty();
+            .start_empty()
+            .line("fi");
         script.line(r#"await shows '"initialized": false'"#);
         let kind = if is_shamir { "key" } else { "recovery" };
         script.line(format!(
@@ -97,13 +100,13 @@ impl Openbao {
         // The response comes before anything is applied.
         script.line(match &facts.recovery.cluster_id {
             _ if is_shamir => r#"await shows '"sealed": true'"#.to_owned(),
-            Some(id) => format!("await shows {}", quoted(id)),
+            Some(id) => format!("await shows {}", Reported::name(id)),
             None => "sleep 60".to_owned(),
         });
         script.line("echo 'The snapshot is loaded.'");
         (
-            format!("Load the snapshot into an empty node on {}", script.host()),
-            "The node needs the original seal configuration. The script initializes it with temporary keys, which it neither shows nor keeps. Confirm once it prints \"The snapshot is loaded.\"".to_owned(),
+            format!("Load the snapshot into the empty node on {}", script.host()),
+            "The script initializes it with temporary keys, which it neither shows nor keeps. Confirm once it prints \"The snapshot is loaded.\"".to_owned(),
         )
     }
 
@@ -132,7 +135,7 @@ impl Openbao {
             RecoveryStep::KeepRole => Some(format!(
                 "{bao} write {} sys/storage/raft/promote server_id={}",
                 at(script.api_address()),
-                quoted(script.member?.id.as_str())
+                Reported::name(script.member?.id.as_str())
             )),
             _ => None,
         }

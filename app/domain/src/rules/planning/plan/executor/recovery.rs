@@ -2,13 +2,13 @@
 //! its own address, because the polls still describe the lost cluster.
 
 use super::{Executor, MAX_ATTEMPTS, Next};
-use crate::rules::planning::plan::recovery::has_leader;
+use crate::rules::planning::plan::recovery::{has_leader, proof::Nodes};
 use crate::rules::preflight;
 use crate::text;
 use crate::types::{
-    Action, FindingCode, Member, Mismatch, NodeProbe, NodeState, Plan, PlanStep, PlanStepState,
-    Recovery, RecoveryMethod, RecoveryOperation, RecoveryStep as Step, Role, StopReason, Task,
-    Unseal, WaitReason,
+    Action, FindingCode, Mismatch, NodeState, Plan, PlanStep, PlanStepState, Recovery,
+    RecoveryMethod, RecoveryOperation, RecoveryStep as Step, Role, StopReason, Task, Unseal,
+    WaitReason,
 };
 
 /// How long a wrong result must last, in milliseconds. A node reports old values just after its start.
@@ -27,7 +27,7 @@ impl Plan {
     /// Quorate does not see when a person begins such a step, so it counts from when it is due.
     pub(crate) fn has_begun_to_rewrite(&self) -> bool {
         let mut steps = self.steps.iter();
-        let first = steps.position(|it| matches!(step_of(it), Some(Step::Rewrite | Step::Load)));
+        let first = steps.position(|it| matches!(step_of(it), Some(Step::Rewrite | Step::Empty)));
         let has_begun = |it: &PlanStep| it.started_at.is_some() || it.state == PlanStepState::Done;
         first.is_some_and(|at| {
             self.steps.get(at).is_some_and(has_begun)
@@ -38,28 +38,39 @@ impl Plan {
 
 impl Executor<'_> {
     pub(super) fn recover(&self, recovery: &Recovery) -> Next {
-        let Task::Recover { step, address } = &self.step.task else {
-            return self
-                .returned()
-                .unwrap_or_else(|| self.repeatable(Action::Snapshot));
-        };
-        let is_recovered = self.compare(recovery) == Ok(());
-        if recovery.was_lost && !self.plan.has_begun_to_rewrite() && has_leader(self.view) {
-            // A person who has the runbook may be faster than the polls.
-            if !is_recovered || recovery.method != RecoveryMethod::Survivor {
+        let nodes = Nodes::new(self.plan, recovery, self.evidence);
+        if recovery.was_lost && !self.plan.has_begun_to_rewrite() {
+            // A person who has the runbook, or a restart in place, may be faster than the polls.
+            let is_recovered =
+                recovery.method == RecoveryMethod::Survivor && nodes.compare() == Ok(());
+            if !is_recovered && has_leader(self.view) {
                 return Next::Stop(StopReason::Healed);
             }
-            if *step == Step::Stop {
+            if is_recovered && step_of(self.step) == Some(Step::Stop) {
                 return Next::Finish(None);
             }
         }
-        if let Some(returned) = self.returned() {
+        if nodes.has_former_members() {
+            return self.without_result(Mismatch::FormerMembers);
+        }
+        if let Some(returned) = self.returned(&nodes) {
             return returned;
+        }
+        let Task::Recover { step, address } = &self.step.task else {
+            return self.repeatable(Action::Snapshot);
+        };
+        // The proof must still hold when the cluster is adopted, which may be after a pause.
+        let adopts =
+            *step == Step::Adopt && self.evidence.change.is_none() && self.view.groups.is_none();
+        if (adopts || *step == Step::AwaitLeader)
+            && let Err(mismatch) = nodes.compare()
+        {
+            return self.without_result(mismatch);
         }
         if let Some(adopt) = self.lost_adoption() {
             return adopt;
         }
-        let probe = address.as_deref().and_then(|it| self.probe(it));
+        let probe = address.as_deref().and_then(|address| nodes.at(address));
         let state = probe.map(|it| it.state).unwrap_or_default();
         let by_person = |is_done: bool| match is_done {
             true => Next::Finish(None),
@@ -67,7 +78,14 @@ impl Executor<'_> {
         };
         match step {
             Step::Save => self.save(address.as_deref().unwrap_or_default()),
-            Step::Fetch | Step::Retire | Step::Load => by_person(false),
+            Step::Fetch | Step::Check | Step::Load => by_person(false),
+            Step::Retire => by_person(
+                address
+                    .as_deref()
+                    .is_some_and(|address| nodes.has_joined(address)),
+            ),
+            Step::Empty => by_person(state == NodeState::Empty),
+            Step::Reach => by_person(self.evidence.is_listening),
             Step::Upload => by_person(self.evidence.has_upload),
             Step::Stop => by_person(state == NodeState::Stopped),
             // A proxy accepts connections also for a member that is stopped.
@@ -89,14 +107,19 @@ impl Executor<'_> {
                     snapshot: recovery.source.clone(),
                 }),
             ),
-            Step::AwaitLeader => self.await_leader(recovery),
+            Step::AwaitLeader => Next::Finish(None),
             Step::Adopt => self.repeatable(operation(RecoveryOperation::Adopt {
                 addresses: recovery
                     .members
                     .iter()
                     .filter_map(|it| it.api_address.clone())
                     .collect(),
-                retired: recovery.retired.clone(),
+                retired: recovery
+                    .retired
+                    .iter()
+                    .filter(|member| !nodes.is_cleared(member))
+                    .cloned()
+                    .collect(),
             })),
             Step::KeepRole => self.with_leader(|| self.keep_role(recovery)),
             Step::Disarm => self.with_leader(|| {
@@ -107,20 +130,13 @@ impl Executor<'_> {
         }
     }
 
-    fn probe(&self, address: &str) -> Option<&NodeProbe> {
-        self.evidence.probes.iter().find(|it| it.address == address)
-    }
-
     /// The step of a member that runs again after a person has confirmed that it stays off.
-    fn returned(&self) -> Option<Next> {
+    fn returned(&self, nodes: &Nodes<'_>) -> Option<Next> {
         let has_returned = |it: &PlanStep| match &it.task {
             Task::Recover {
                 step: Step::Retire,
                 address: Some(address),
-            } => {
-                let runs = |probe: &NodeProbe| probe.state.has_data(self.view.kind);
-                it.state == PlanStepState::Done && self.probe(address).is_some_and(runs)
-            }
+            } => it.state == PlanStepState::Done && nodes.has_returned(address),
             _ => false,
         };
         self.plan
@@ -188,80 +204,15 @@ impl Executor<'_> {
         }
     }
 
-    fn await_leader(&self, recovery: &Recovery) -> Next {
-        match self.compare(recovery) {
-            Ok(()) => Next::Finish(None),
-            Err(Mismatch::Denied) => Next::Wait(WaitReason::Credential),
-            Err(pending @ (Mismatch::NotRunning(_) | Mismatch::NoLeader)) => {
-                Next::Wait(WaitReason::Progress(Some(text::mismatch(&pending))))
+    fn without_result(&self, mismatch: Mismatch) -> Next {
+        match mismatch {
+            Mismatch::Denied => Next::Wait(WaitReason::Credential),
+            Mismatch::NotRunning(_) | Mismatch::NoLeader => {
+                Next::Wait(WaitReason::Progress(Some(text::mismatch(&mismatch))))
             }
-            Err(wrong) if self.has_held(MISMATCH_MS) => Next::Stop(StopReason::WrongResult(wrong)),
-            Err(_) => Next::Wait(WaitReason::Settling),
+            _ if self.has_held(MISMATCH_MS) => Next::Stop(StopReason::WrongResult(mismatch)),
+            _ => Next::Wait(WaitReason::Settling),
         }
-    }
-
-    /// Compares what the planned members report with what the plan has fixed.
-    fn compare(&self, recovery: &Recovery) -> Result<(), Mismatch> {
-        let is_restored = recovery.method == RecoveryMethod::Restore;
-        let mut nodes: Vec<(&Member, &NodeProbe)> = Vec::new();
-        for member in &recovery.members {
-            let probe = member.api_address.as_deref().and_then(|it| self.probe(it));
-            match probe.map(|it| (it.state, it)) {
-                Some((NodeState::Running, probe)) => nodes.push((member, probe)),
-                Some((NodeState::Denied, _)) => return Err(Mismatch::Denied),
-                // It may have been down before. The usual findings report it.
-                _ if is_restored => {}
-                _ => return Err(Mismatch::NotRunning(member.name.clone())),
-            }
-        }
-        if self.view.groups.is_some() {
-            return has_leader(self.view)
-                .then_some(())
-                .ok_or(Mismatch::NoLeader);
-        }
-        let leads = |it: &&(&Member, &NodeProbe)| it.1.id.is_some() && it.1.leader == it.1.id;
-        let (_, leader) = nodes.iter().find(leads).ok_or(Mismatch::NoLeader)?;
-        if leader.members.is_empty() {
-            return Err(Mismatch::NoLeader);
-        }
-        compare_members(recovery, leader)?;
-        let gets_new_id = self.view.kind.recovery_rules().gets_new_id;
-        for (member, probe) in &nodes {
-            let name = || member.name.clone();
-            let ids = probe.cluster_id.as_ref().zip(recovery.cluster_id.as_ref());
-            match ids.map(|(is, was)| is == was) {
-                Some(true) if gets_new_id => return Err(Mismatch::SameClusterId(name())),
-                Some(false) if !gets_new_id => return Err(Mismatch::OtherClusterId(name())),
-                _ if gets_new_id && probe.cluster_id != leader.cluster_id => {
-                    return Err(Mismatch::OtherClusterId(name()));
-                }
-                _ => {}
-            }
-            if probe.revision.is_some() && probe.revision < recovery.lowest_revision {
-                return Err(Mismatch::LowRevision(name()));
-            }
-        }
-        if leader.index.is_some() && leader.index < recovery.lowest_index {
-            return Err(Mismatch::OlderData);
-        }
-        let follows = |it: &(&Member, &NodeProbe)| it.1.leader == leader.leader;
-        nodes
-            .iter()
-            .all(follows)
-            .then_some(())
-            .ok_or(Mismatch::NoLeader)
-    }
-}
-
-/// Roles are compared later, because an autopilot may still change them.
-fn compare_members(recovery: &Recovery, leader: &NodeProbe) -> Result<(), Mismatch> {
-    let is_listed = |planned: &Member| {
-        let mut listed = leader.members.iter();
-        planned.address.is_empty() || listed.any(|it| it.address == planned.address)
-    };
-    match leader.members.len() == recovery.members.len() && recovery.members.iter().all(is_listed) {
-        true => Ok(()),
-        false => Err(Mismatch::OtherMembers(leader.members.clone())),
     }
 }
 

@@ -14,8 +14,7 @@ pub fn options(situation: &Situation<'_>) -> RecoveryOptions {
     let (view, history) = (situation.view, &situation.state.memory.history);
     let survivors = survivors::of(situation);
     let rules = view.kind.recovery_rules();
-    let has_command = survivors.iter().any(|it| !it.command.is_empty());
-    let is_supported = rules.has_plan && (has_command || !rules.needs_published_command);
+    let is_supported = rules.has_plan && (has_own_command(situation) || !rules.needs_own_command);
     let seen = history.highest.and_then(|it| it.index);
     let applied = survivors.iter().filter_map(|it| it.applied_index);
     let present = situation
@@ -60,6 +59,20 @@ pub fn options(situation: &Situation<'_>) -> RecoveryOptions {
         sources: ranked.into_iter().map(|(it, _)| it).collect(),
         basis: text::recovery_basis(highest, history.highest.map(|it| it.at)),
     }
+}
+
+/// What a member publishes shows only that there is such a command.
+fn has_own_command(situation: &Situation<'_>) -> bool {
+    let nodes = situation
+        .state
+        .observation
+        .iter()
+        .flat_map(|poll| &poll.nodes);
+    let mut reports = nodes.filter_map(|node| node.says.as_ref());
+    let mut origins = situation.snapshots.iter().map(|snapshot| &snapshot.origin);
+    situation.state.registration.hosts.recover.is_some()
+        || reports.any(|report| !report.recovery_command.is_empty())
+        || origins.any(|origin| origin.recovery_command.is_some())
 }
 
 fn of_member(survivor: &Survivor, highest: Option<u64>) -> RecoverySource {

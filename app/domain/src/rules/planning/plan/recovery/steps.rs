@@ -1,10 +1,12 @@
 //! The result that a recovery must arrive at, and the steps to it.
 
-use super::{Choice, LOST, Source, invalid, survivors::Survivor};
-use crate::text::{self, RecoveryFacts};
+use sha2::{Digest as _, Sha256};
+
+use super::{Choice, LOST, Source, cluster_id_of, invalid, survivors::Survivor};
+use crate::text::{self, RecoveryFacts, Reported};
 use crate::types::{
-    Check, Member, MemberId, PlanStep, Recovery, RecoveryMethod, RecoveryOptions,
-    RecoveryStep as Step, Role, Task,
+    Check, Member, MemberId, PeerAddress, PlanStep, Recovery, RecoveryMethod, RecoveryObservations,
+    RecoveryOptions, RecoveryProof, RecoveryStep as Step, Role, Task,
 };
 
 /// A new etcd history starts this far above the old one, so that no client takes its cache for current.
@@ -32,15 +34,7 @@ impl Choice<'_> {
         let retired = self.survivors.iter().filter(is_retired);
         let (index, revision, cluster_id) = match self.source {
             Source::Member(it) => (it.applied_index, it.revision, history.cluster_id.clone()),
-            Source::Snapshot(it) => (
-                it.index,
-                (self.survivors.iter().filter_map(|it| it.revision))
-                    .chain(history.highest.and_then(|it| it.revision))
-                    .max()
-                    // Earlier recoveries may have raised it since the snapshot. The time is above those.
-                    .or(u64::try_from(situation.now.unix_ms()).ok()),
-                it.origin.cluster_id.clone(),
-            ),
+            Source::Snapshot(it) => (it.index, it.origin.revision, it.origin.cluster_id.clone()),
         };
         let mut snapshots = 0;
         let mut sources = options.sources;
@@ -48,7 +42,8 @@ impl Choice<'_> {
             snapshots += usize::from(it.at.is_some());
             it.at.is_none() || it.id == source || snapshots <= LISTED_SNAPSHOTS
         });
-        let bumps = text::of_backend(situation.view.kind).can_bump_revision(self.version());
+        let bump = self.revision_bump();
+        let revision = revision.map(|own| own.saturating_add(bump.unwrap_or(0)));
         Ok(Recovery {
             method: self.method,
             sources,
@@ -56,11 +51,87 @@ impl Choice<'_> {
             basis: options.basis,
             was_lost: !options.has_leader,
             retired: retired.map(|it| it.member.clone()).collect(),
+            proof: self.proof(&members),
+            observed: RecoveryObservations::default(),
             members,
             cluster_id,
             lowest_index: index.filter(|_| rules.keeps_index),
-            lowest_revision: bumps.then(|| REVISION_BUMP.saturating_add(revision.unwrap_or(0))),
+            lowest_revision: revision.or(bump),
+            first_revision: revision.filter(|_| self.method == RecoveryMethod::Rebuild),
         })
+    }
+
+    /// It is rounded, so that writes between the preview and the start change no command.
+    fn revision_bump(&self) -> Option<u64> {
+        let situation = self.situation;
+        if !text::of_backend(situation.view.kind).can_bump_revision(self.version()) {
+            return None;
+        }
+        if self.method == RecoveryMethod::Survivor {
+            return Some(REVISION_BUMP);
+        }
+        let seen = situation
+            .state
+            .memory
+            .history
+            .highest
+            .and_then(|position| position.revision);
+        let present = self
+            .survivors
+            .iter()
+            .filter_map(|survivor| survivor.revision);
+        // Earlier recoveries may have raised it since the snapshot. The time is above those.
+        let highest = present
+            .chain(seen)
+            .max()
+            .unwrap_or(situation.now.unix_ms().unsigned_abs());
+        Some((highest / REVISION_BUMP + 2).saturating_mul(REVISION_BUMP))
+    }
+
+    /// The same in a preview and in its plan, and different from that of every earlier attempt.
+    fn token(&self) -> String {
+        let (situation, view) = (self.situation, self.situation.view);
+        let history = &situation.state.memory.history;
+        let time = (!situation.has_server).then_some(situation.now);
+        let attempt = (situation.previous_plan, time, &history.cluster_id);
+        let input = serde_json::json!([view.name, view.group, self.source_id(), attempt]);
+        let digest = Sha256::digest(input.to_string());
+        let number = u64::from_be_bytes(digest.first_chunk().copied().unwrap_or_default());
+        format!("recovered-{number}")
+    }
+
+    fn proof(&self, members: &[Member]) -> RecoveryProof {
+        let (rules, token) = (self.situation.view.kind.recovery_rules(), self.token());
+        match self.source {
+            _ if rules.gets_new_id => RecoveryProof::ClusterId(cluster_id_of(members, &token)),
+            Source::Member(_) if rules.needs_own_command => RecoveryProof::Record(token),
+            Source::Snapshot(snapshot) if rules.needs_own_command => {
+                RecoveryProof::Record(format!("{token}:{}", snapshot.sha256))
+            }
+            Source::Member(_) => RecoveryProof::Membership,
+            Source::Snapshot(_) if self.method == RecoveryMethod::Restore => RecoveryProof::Marker,
+            Source::Snapshot(_) => RecoveryProof::EmptyNode,
+        }
+    }
+
+    /// Its known Raft address, or the one in `with`.
+    fn address_of(&self, survivor: &Member) -> Result<String, Vec<Check>> {
+        let [entry, others @ ..] = self.with else {
+            return Ok(survivor.address.clone());
+        };
+        let (name, address) = entry.split_once('=').unwrap_or((&survivor.name, entry));
+        let address =
+            text::of_backend(self.situation.view.kind).raft_address(address.trim_end_matches('/'));
+        let is_valid = |address: &&str| {
+            PeerAddress::of(address).port.is_some() && !Reported::address(address).is_placeholder()
+        };
+        match address.filter(is_valid) {
+            Some(address) if others.is_empty() && name == survivor.name => Ok(address.to_owned()),
+            _ => Err(invalid(text::not_one_raft_address(
+                &survivor.name,
+                &survivor.address,
+            ))),
+        }
     }
 
     /// The members afterwards. An empty Raft address is unknown.
@@ -75,7 +146,10 @@ impl Choice<'_> {
         let voters = all().filter(|it| it.member.role == Role::Voter);
         let members: Vec<Member> =
             match (self.source, self.method) {
-                (Source::Member(survivor), _) => vec![as_voter(survivor)],
+                (Source::Member(survivor), _) => vec![Member {
+                    address: self.address_of(&survivor.member)?,
+                    ..as_voter(survivor)
+                }],
                 (_, RecoveryMethod::Restore) => {
                     let is_member = |it: &Member| self.situation.view.member(&it.id).is_some();
                     former.iter().filter(|it| is_member(it)).cloned().collect()
@@ -86,10 +160,8 @@ impl Choice<'_> {
                 _ if kind.recovery_rules().rebuilds_all_voters => voters.map(as_voter).collect(),
                 // A machine that responds certainly exists.
                 _ => {
-                    let needs_command = kind.recovery_rules().needs_published_command;
-                    let usable = all().filter(|it| !needs_command || !it.command.is_empty());
-                    let best = usable
-                        .min_by_key(|it| (!it.is_responding && !it.is_sealed, it.member.role));
+                    let best =
+                        all().min_by_key(|it| (!it.is_responding && !it.is_sealed, it.member.role));
                     let unknown = |it: &Survivor| Member {
                         address: String::new(),
                         ..as_voter(it)
@@ -164,18 +236,15 @@ impl Choice<'_> {
         recovery: &Recovery,
     ) -> Result<(Vec<PlanStep>, Vec<String>), Vec<Check>> {
         let situation = self.situation;
-        let first = recovery.members.first().map(|it| &it.id);
-        let rewritten = self
+        let groups = self.groups();
+        // A runbook may be used after a restart, and a sealed node does not open its Raft port.
+        let stays_open = situation.has_server || !situation.view.kind.recovery_rules().has_seal;
+        let responding = self
             .survivors
             .iter()
-            .find(|it| Some(&it.member.id) == first);
-        let (groups, rules) = (self.groups(), situation.view.kind.recovery_rules());
-        let command = rewritten
-            .map(|it| it.command.as_slice())
-            .unwrap_or_default();
-        if rules.needs_published_command && command.is_empty() {
-            return Err(invalid(text::no_published_command()));
-        }
+            .filter(|survivor| survivor.is_responding && stays_open);
+        let addresses = responding.map(|survivor| survivor.member.address.as_str());
+        let listening: Vec<&str> = addresses.filter(|address| !address.is_empty()).collect();
         if self.method == RecoveryMethod::Survivor && situation.fleet.is_some() && groups.is_empty()
         {
             return Err(invalid(text::no_lost_group()));
@@ -193,19 +262,16 @@ impl Choice<'_> {
                 .or(situation.snapshots.first())
                 .map(|it| &it.origin),
             version: self.version(),
-            command,
+            token: &self.token(),
+            listening: &listening,
             // Without names, the command takes all groups of the snapshot.
             groups: match (snapshot, &situation.view.group) {
                 (Some(_), None) => &[],
                 _ => &groups,
             },
-            has_new_machines: !self.with.is_empty(),
-            revision_bump: recovery.lowest_revision.map(|it| match snapshot {
-                Some(_) => it,
-                None => REVISION_BUMP,
-            }),
+            has_new_machines: snapshot.is_some() && !self.with.is_empty(),
+            revision_bump: self.revision_bump(),
             has_server: situation.has_server,
-            now: situation.now,
         };
         let mut steps = Steps {
             facts: &facts,
@@ -276,8 +342,7 @@ impl Steps<'_> {
             group: group.or(self.facts.view.group.as_ref()).cloned(),
             member: member.map(|it| it.name.clone()),
             member_id: member.map(|it| it.id.clone()),
-            needs_confirmation: self.facts.has_server
-                && matches!(step, Step::Fetch | Step::Retire | Step::Load),
+            needs_confirmation: self.facts.has_server && step.needs_confirmation(),
             ..PlanStep::new(task, STEP_TIMEOUT_MS)
         });
     }
@@ -308,8 +373,8 @@ impl Steps<'_> {
         self.push(Step::Restore, None, None);
     }
 
-    /// Nothing stops before the data is saved and the snapshot is in place. All members stop before the
-    /// first one starts with new data.
+    /// Nothing stops before the data is saved, the snapshot is in place and the machines are checked. All
+    /// members stop before the first one starts with new data.
     fn rewrite(&mut self, saved: &[&Member]) {
         let (facts, rules) = (self.facts, self.facts.view.kind.recovery_rules());
         let members = &facts.recovery.members;
@@ -317,9 +382,10 @@ impl Steps<'_> {
         if facts.snapshot.is_some() {
             self.push(Step::Fetch, None, None);
         }
+        self.for_each(Step::Check, members);
         self.for_each(Step::Retire, &facts.recovery.retired);
         if facts.snapshot.is_some() && rules.restores_by_api {
-            for step in [Step::Load, Step::Stop, Step::Start] {
+            for step in [Step::Empty, Step::Load, Step::Stop, Step::Start] {
                 self.for_each(step, members);
             }
         } else {
@@ -329,11 +395,26 @@ impl Steps<'_> {
         self.for_each(Step::Unseal, members.iter().filter(|_| rules.has_seal));
     }
 
+    /// A single member leads at any address, and etcd replicates to a member that only dials out.
+    fn check_addresses(&mut self) {
+        let recovery = self.facts.recovery;
+        if recovery.method != RecoveryMethod::Restore {
+            let members = recovery.members.iter();
+            self.for_each(
+                Step::Reach,
+                members.filter(|member| !member.address.is_empty()),
+            );
+        }
+    }
+
     fn check_result(&mut self, groups: &[String], roles_in_doubt: &[&Member]) {
         let view = self.facts.view;
         let mut groups: Vec<Option<&String>> = groups.iter().map(Some).collect();
         if groups.is_empty() || !self.facts.has_server {
             groups = vec![None];
+        }
+        if !self.facts.has_server {
+            self.check_addresses();
         }
         for &group in &groups {
             self.push(Step::AwaitLeader, None, group);
@@ -350,6 +431,9 @@ impl Steps<'_> {
             if group.is_some() || view.groups.is_none() {
                 self.push(Step::Verify, None, group);
             }
+        }
+        if self.facts.has_server {
+            self.check_addresses();
         }
         // Snapshots are of a whole program, whose other groups may still be lost.
         if view.group.is_none() {

@@ -1,7 +1,9 @@
 //! The members of a lost cluster, and what each of them still has.
 
 use super::Situation;
-use crate::types::{ClusterView, HostState, HostView, Member, MemberState, MemberView, Role};
+use crate::types::{
+    ClusterView, HostState, HostView, Member, MemberState, MemberView, PeerAddress, Role,
+};
 
 /// A member, whether or not it has survived. In a program with many groups, a host.
 #[derive(Clone, Debug)]
@@ -17,8 +19,8 @@ pub(super) struct Survivor {
     pub applied_index: Option<u64>,
     pub revision: Option<u64>,
     pub version: Option<String>,
-    /// Empty if its program publishes none.
-    pub command: Vec<String>,
+    /// A new Raft address for which there is only its own report.
+    pub unconfirmed_address: Option<String>,
 }
 
 /// The members, or the hosts of a program with many groups, as a snapshot records them.
@@ -31,12 +33,10 @@ pub fn members(view: &ClusterView) -> Vec<Member> {
 }
 
 fn member_of(member: &MemberView) -> Member {
-    // A member that has moved must not get its former address again.
-    let address = member.participation.running_address.as_ref();
     Member {
         id: member.id.clone(),
         name: member.name.clone(),
-        address: address.unwrap_or(&member.address).clone(),
+        address: member.address.clone(),
         api_address: member.api_address.clone(),
         zone: member.zone.clone(),
         role: member.role,
@@ -72,9 +72,6 @@ pub(super) fn of(situation: &Situation<'_>) -> Vec<Survivor> {
             });
         }
     }
-    for survivor in &mut survivors {
-        survivor.command = command_of(situation, &survivor.member);
-    }
     survivors
 }
 
@@ -88,7 +85,7 @@ fn silent(member: Member) -> Survivor {
         applied_index: None,
         revision: None,
         version: None,
-        command: Vec::new(),
+        unconfirmed_address: None,
     }
 }
 
@@ -124,8 +121,12 @@ fn of_member(situation: &Situation<'_>, member: &MemberView) -> Survivor {
     let last = member
         .last_index
         .or(state.memory.last_index.get(id).copied());
+    let (address, unconfirmed_address) = raft_address(situation, member);
     Survivor {
-        member: member_of(member),
+        member: Member {
+            address,
+            ..member_of(member)
+        },
         is_responding: member.answering,
         is_sealed: member.state == MemberState::Sealed,
         is_former: false,
@@ -136,21 +137,35 @@ fn of_member(situation: &Situation<'_>, member: &MemberView) -> Survivor {
         applied_index: applied,
         revision: report.and_then(|it| it.data_revision),
         version: member.version.clone(),
-        command: Vec::new(),
+        unconfirmed_address,
     }
 }
 
-/// The command that it publishes now, or had published when it made a snapshot.
-fn command_of(situation: &Situation<'_>, member: &Member) -> Vec<String> {
-    let nodes = situation.state.observation.iter().flat_map(|it| &it.nodes);
-    let own = nodes.filter(|it| it.id == member.id);
-    let reported = own.filter_map(|it| Some(&it.says.as_ref()?.recovery_command));
-    let origins = situation.snapshots.iter().map(|it| &it.origin);
-    let saved = origins.filter_map(|it| it.recovery_command.as_ref());
-    let saved = saved.filter(|(id, _)| *id == member.id).map(|(_, it)| it);
-    let mut commands = reported.chain(saved);
-    commands
-        .find(|it| !it.is_empty())
-        .cloned()
-        .unwrap_or_default()
+/// The address to recover it at, and one that it reports without proof. A member that has moved must not get
+/// its former address again, but it must not direct a script to another machine either.
+fn raft_address(situation: &Situation<'_>, member: &MemberView) -> (String, Option<String>) {
+    // Without a leader, the membership is only the report of a survivor.
+    let voters = &situation.state.memory.history.voters;
+    let agreed = voters.iter().find(|voter| voter.id == member.id);
+    let known = agreed.map_or(&member.address, |voter| &voter.address);
+    let reported = member
+        .participation
+        .running_address
+        .as_ref()
+        .unwrap_or(&member.address);
+    let mut own = member
+        .api_address
+        .iter()
+        .filter(|_| member.answering)
+        .chain([known]);
+    let is_own_machine =
+        own.any(|address| PeerAddress::host_of(address) == PeerAddress::host_of(reported));
+    let is_taken = voters
+        .iter()
+        .any(|other| other.id != member.id && other.address == *reported);
+    if reported == known || (is_own_machine && !is_taken) {
+        (reported.clone(), None)
+    } else {
+        (known.clone(), Some(reported.clone()))
+    }
 }

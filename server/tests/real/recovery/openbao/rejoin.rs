@@ -1,0 +1,127 @@
+//! Emptied nodes start again at once, like pods, and join the recovered leader by `retry_join`.
+
+use quorate_test_support::{
+    openbao::{Seal, Shape},
+    tools, wait,
+};
+use serde_json::json;
+
+use crate::{
+    plans::machines::{Machines as _, Openbao},
+    recovery::follow::{Administrator, Backups, name_of, recovery},
+};
+
+async fn start(program: &'static str, seal: Seal, random_ids: bool) -> Administrator<Openbao> {
+    let shape = Shape {
+        seal,
+        random_ids,
+        ..Shape::default()
+    };
+    Administrator::start(
+        Openbao::with_shape(program, tools::path(program), shape).await,
+        Backups::Plain,
+    )
+    .await
+}
+
+impl Administrator<Openbao> {
+    /// Carries out the steps that retire two members, and starts each again before it confirms.
+    async fn retire_and_restart(&mut self) {
+        for _ in 0..2 {
+            self.follow_to("retire").await;
+            self.skip();
+            let step = self.step().clone();
+            let machine = self
+                .machines()
+                .machine_of(step["member_id"].as_str().unwrap());
+            self.site.run_step(&step).await.unwrap();
+            self.machines().start(&machine).await;
+            self.assert_stays().await;
+            let (status, response) = self.site.confirm(&self.plan).await;
+            assert_eq!(status, 200, "{response:#}");
+        }
+    }
+
+    async fn wait_for_three_voters(&self) {
+        wait::for_value(
+            "three voters",
+            90,
+            || self.site.state(),
+            |state| state.voters.len() == 3,
+        )
+        .await;
+    }
+
+    async fn finish_at_full_size(&mut self) {
+        self.follow_to_end("succeeded").await;
+        let mut steps = self.plan["steps"].as_array().unwrap().iter();
+        if steps.any(|step| name_of(step) == "retire" && step["attempt"] != 0) {
+            self.fail("a node that has joined was emptied again");
+        }
+        self.check_recovered().await;
+        if matches!(self.cluster().shape.seal, Seal::Shamir) {
+            let goal = self.offered_plan();
+            self.carry_out(goal).await;
+        }
+        self.wait_for_three_voters().await;
+        self.site.wait_until_healthy().await;
+        self.check_data().await;
+        self.write().await;
+    }
+}
+
+async fn recover_to_full_size(program: &'static str, seal: Seal, random_ids: bool) {
+    let mut admin = start(program, seal, random_ids).await;
+    admin.lose_majority().await;
+    admin.submit(recovery(json!({}))).await;
+    admin.retire_and_restart().await;
+    if matches!(seal, Seal::Static) {
+        // All three vote before Quorate sees the new leader.
+        let (_, script) = admin.take_over_rewrite().await;
+        admin.site.program.kill();
+        admin.site.hooks.run(&script).await;
+        admin.wait_for_three_voters().await;
+        admin.kill_console().await;
+    }
+    admin.finish_at_full_size().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn shamir_with_fixed_ids_recovers_to_full_size() {
+    recover_to_full_size("bao", Seal::Shamir, false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn shamir_with_random_ids_recovers_to_full_size() {
+    recover_to_full_size("bao", Seal::Shamir, true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auto_unseal_with_fixed_ids_recovers_to_full_size() {
+    recover_to_full_size("bao", Seal::Static, false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auto_unseal_with_random_ids_recovers_to_full_size() {
+    recover_to_full_size("bao", Seal::Static, true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn vault_recovers_to_full_size() {
+    recover_to_full_size("vault", Seal::Shamir, false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_may_join_while_the_snapshot_is_loaded() {
+    let mut admin = start("bao", Seal::Static, false).await;
+    admin.write_past_snapshot().await;
+    admin.lose_all_machines().await;
+    admin
+        .submit(recovery(json!({ "from_snapshot": "latest" })))
+        .await;
+    admin.retire_and_restart().await;
+    admin.follow_to_end("succeeded").await;
+    admin.check_recovered().await;
+    admin.wait_for_three_voters().await;
+    admin.site.wait_until_healthy().await;
+}
