@@ -1,7 +1,7 @@
 //! Starts one node of OpenBao or Vault from a snapshot, in two stages. A new node with a random key loads the
 //! snapshot, whatever its seal is. Only an isolated node is then restarted with the real keys.
 
-use std::{fs, io};
+use std::io;
 
 use quorate_domain::{
     snapshots::{RestoreFailure, RestoreLevel, RestoreTest},
@@ -162,8 +162,8 @@ impl Node<'_> {
     /// `seal`: more lines of the configuration.
     async fn start(&mut self, seal: &str, key: Option<&[u8]>) -> Result<(), RestoreError> {
         let sandbox = &mut *self.sandbox;
-        fs::create_dir_all(sandbox.file("data"))?;
-        fs::write(sandbox.file("node.hcl"), format!("{CONFIGURATION}{seal}"))?;
+        sandbox.create_folder("data")?;
+        sandbox.write("node.hcl", &format!("{CONFIGURATION}{seal}"))?;
         let (program, client) = (self.setup.program, &self.client);
         let arguments = ["server", "-config=node.hcl"];
         sandbox.start(program, &arguments, key).await?;

@@ -4,8 +4,8 @@
 use std::{
     env,
     fs::{self, File},
-    io,
-    os::unix::net::UnixDatagram,
+    io::{self, Write as _},
+    os::unix::{fs::FileTypeExt as _, net::UnixDatagram},
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
@@ -39,8 +39,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const QUOTED: usize = 300;
 
 pub struct Sandbox {
-    /// The working directory of the program, and all that it shares with this process.
+    /// The working directory of the program, and all that it shares with this process. The program may put a
+    /// link at any name in it, so this process follows none.
     work: PathBuf,
+    /// The name of the program's socket.
+    socket: Option<&'static str>,
     /// The output of the last program.
     log: PathBuf,
     /// The path of `bwrap`, or why there is no isolation.
@@ -63,6 +66,7 @@ impl Sandbox {
         Ok(Self {
             _syslog: UnixDatagram::bind(work.join(SYSLOG))?,
             work,
+            socket: None,
             log: folder.join("log"),
             isolation: bwrap.ok_or_else(|| "bubblewrap (bwrap) is not installed".to_owned()),
             timeout: TIMEOUT,
@@ -76,7 +80,17 @@ impl Sandbox {
         self.file(SNAPSHOT)
     }
 
-    pub(super) fn file(&self, name: &str) -> PathBuf {
+    pub(super) fn create_folder(&self, name: &str) -> io::Result<()> {
+        fs::create_dir_all(self.file(name))
+    }
+
+    /// Replaces whatever has this name.
+    pub(super) fn write(&self, name: &str, content: &str) -> io::Result<()> {
+        let _may_be_missing = fs::remove_file(self.file(name));
+        File::create_new(self.file(name))?.write_all(content.as_bytes())
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
         self.work.join(name)
     }
 
@@ -177,6 +191,11 @@ impl Sandbox {
         }
         command.args(["--symlink", &format!("{WORK}/{SYSLOG}"), "/dev/log"]);
         command.arg("--bind").arg(&self.work).arg(WORK);
+        // A mount point cannot be replaced.
+        command
+            .arg("--ro-bind")
+            .arg(self.snapshot_file())
+            .arg(Path::new(WORK).join(SNAPSHOT));
         command.arg("--ro-bind").arg(program).arg(PROGRAM);
         if key.is_some() {
             command.args(["--file", "0", KEY_FILE]);
@@ -202,10 +221,22 @@ impl Sandbox {
         }
     }
 
-    /// A client of the socket `name` in the working directory.
-    pub(super) fn client(&self, name: &str) -> Result<reqwest::Client, RestoreError> {
+    /// Gives the program's socket a second name that the program cannot change, unless it is a link to another one.
+    fn pin_socket(&self, name: &str) -> io::Result<()> {
+        let unchecked = self.work.with_file_name("unchecked");
+        let _may_be_missing = fs::remove_file(&unchecked);
+        fs::hard_link(self.file(name), &unchecked)?;
+        if fs::symlink_metadata(&unchecked)?.file_type().is_socket() {
+            fs::rename(unchecked, self.work.with_file_name(name))?;
+        }
+        Ok(())
+    }
+
+    /// A client of the socket `name` in the working directory. It connects once [`Self::wait_for`] has found that.
+    pub(super) fn client(&mut self, name: &'static str) -> Result<reqwest::Client, RestoreError> {
+        self.socket = Some(name);
         let builder = reqwest::Client::builder()
-            .unix_socket(self.file(name))
+            .unix_socket(self.work.with_file_name(name))
             .no_proxy()
             .tls_certs_only([])
             .redirect(reqwest::redirect::Policy::none())
@@ -225,6 +256,9 @@ impl Sandbox {
             // Before the poll, so that the poll sees all that the program wrote.
             let status = self.child.as_mut().map(Child::try_wait).transpose()?;
             let has_ended = status.flatten().is_some();
+            if let Some(name) = self.socket {
+                let _may_not_listen_yet = self.pin_socket(name);
+            }
             if let Some(found) = poll(self).await {
                 return Ok(found);
             }
@@ -279,4 +313,55 @@ fn find(program: &Path) -> Option<PathBuf> {
     let folders = env::var_os("PATH")?;
     let mut files = env::split_paths(&folders).map(|folder| folder.join(program));
     files.find(|file| file.is_file())?.canonicalize().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::os::unix::{
+        fs::symlink,
+        net::{UnixListener, UnixStream},
+    };
+
+    use super::*;
+
+    #[test]
+    fn links_of_the_program_are_not_followed() {
+        let folder = tempfile::tempdir().unwrap();
+        let sandbox = Sandbox::new(folder.path()).unwrap();
+        let [file, service, pinned] =
+            ["file", "service", "api"].map(|name| folder.path().join(name));
+        fs::write(&file, "kept").unwrap();
+        symlink(&file, sandbox.file("node.hcl")).unwrap();
+        sandbox.write("node.hcl", "new").unwrap();
+        assert_eq!(fs::read_to_string(file).unwrap(), "kept");
+
+        let _foreign = UnixListener::bind(&service).unwrap();
+        symlink(service, sandbox.file("api")).unwrap();
+        sandbox.pin_socket("api").unwrap();
+        assert!(UnixStream::connect(&pinned).is_err());
+        fs::remove_file(sandbox.file("api")).unwrap();
+        let _own = UnixListener::bind(sandbox.file("api")).unwrap();
+        sandbox.pin_socket("api").unwrap();
+        UnixStream::connect(pinned).unwrap();
+    }
+
+    mod needs_namespaces {
+        use super::*;
+
+        #[tokio::test]
+        async fn program_cannot_replace_the_snapshot_with_a_link() {
+            let folder = tempfile::tempdir().unwrap();
+            let mut sandbox = Sandbox::new(folder.path()).unwrap();
+            fs::write(sandbox.snapshot_file(), "kept").unwrap();
+            for (name, succeeds) in [("other", true), (SNAPSHOT, false)] {
+                let result = sandbox
+                    .run(Path::new("ln"), &["-sf", "/etc/passwd", name])
+                    .await;
+                assert_eq!(result.is_ok(), succeeds, "{}", sandbox.output());
+            }
+            assert_eq!(fs::read_to_string(sandbox.snapshot_file()).unwrap(), "kept");
+        }
+    }
 }
