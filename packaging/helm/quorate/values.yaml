@@ -114,7 +114,10 @@ restoreTests:
 serviceAccount:
   # For example the role that may use a storage. Restore tests use the same account.
   annotations: {}
-  # Needed only to log in to OpenBao or Vault with the method kubernetes. The account has no rights in Kubernetes.
+  # The clusters that use the login method kubernetes. Each gets a token with the audience quorate-NAME, in the file
+  # /run/quorate/tokens/NAME.
+  tokensFor: []
+  # Quorate needs no token for the API server, and its account has no rights there.
   automountToken: false
 
 # Timings of the probes. The readiness probe runs every 5 s, and with a standby every second: its period adds to

@@ -22,8 +22,8 @@ path "sys/step-down"                            { capabilities = ["update", "sud
 /// The tokens of a role. A login needs a leader, so they must outlast an outage.
 const ROLE_TOKENS: &str = "token_policies=quorate token_ttl=24h token_max_ttl=768h";
 
-/// Where Kubernetes puts the token of a pod's service account.
-pub const SERVICE_ACCOUNT_TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
+/// Where the Helm chart puts the token for each cluster.
+const POD_TOKENS: &str = "/run/quorate/tokens";
 
 /// How Quorate identifies itself, in addition to a client certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +59,8 @@ impl CredentialMethod {
 /// What the commands have to know about the cluster and about this machine.
 #[derive(Clone, Debug)]
 pub struct GuideContext<'a> {
+    /// The name of the cluster.
+    pub name: &'a str,
     pub address: &'a str,
     pub ca_file: Option<&'a str>,
     /// The files of the client certificate and its key.
@@ -246,17 +248,23 @@ impl CredentialGuide {
                 self.use_file(context, "secret_id_file");
             }
             CredentialMethod::KubernetesLogin => {
+                let (name, audience) = (context.name, format!("quorate-{}", context.name));
                 let bounds = "bound_service_account_names=\"${SERVICE_ACCOUNT:?}\" bound_service_account_namespaces=\"${NAMESPACE:?}\"";
                 self.add_step(
                     "Create a role in your Kubernetes auth method. Set SERVICE_ACCOUNT and NAMESPACE to those of Quorate's pod:",
-                    Some(write(path("kubernetes", "role/quorate"), bounds)),
+                    Some(write(path("kubernetes", "role/quorate"), &format!("{bounds} audience={}", quoted(&audience)))),
+                );
+                self.add_step(
+                    format!("Give the pod a token with the audience {audience}, which no other cluster accepts. With the Helm chart, add {name} to serviceAccount.tokensFor."),
+                    None,
                 );
                 self.keys.push(("role", "quorate".to_owned()));
+                self.keys.push(("jwt_file", format!("{POD_TOKENS}/{name}")));
             }
             CredentialMethod::JwtLogin => {
                 let bounds = "role_type=jwt user_claim=sub bound_subject=\"${SUBJECT:?}\" bound_audiences=\"${AUDIENCE:?}\"";
                 self.add_step(
-                    "Create a role in your JWT auth method. Set SUBJECT and AUDIENCE to the claims of Quorate's JWT:",
+                    "Create a role in your JWT auth method. Set SUBJECT and AUDIENCE to the claims of Quorate's JWT. No other cluster may accept this audience:",
                     Some(write(path("jwt", "role/quorate"), bounds)),
                 );
                 let file = context.file("jwt_file");

@@ -43,16 +43,15 @@ struct Connected {
 
 impl Connect {
     pub fn run(self) -> Exit {
-        let command = self.with_defaults();
-        let installation = match Installation::find(command.config.as_deref(), command.write) {
+        let installation = match Installation::find(self.config.as_deref(), self.write) {
             Ok(installation) => installation,
             Err(error) => return output::misconfigured(&error),
         };
         let installation = installation.as_ref();
         let work = async {
-            Ok(match command.connect(installation).await {
+            Ok(match self.connect(installation).await {
                 Ok(()) => Exit::Done,
-                Err(stop) => stop.print(command.json),
+                Err(stop) => stop.print(self.json),
             })
         };
         match installation {

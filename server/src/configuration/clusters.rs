@@ -14,8 +14,13 @@ use quorate_drivers::{
 use serde::Deserialize;
 
 use super::{
-    Problems, TimeSpan, defragment::DefragmentSection, hosts::HostsSection, login::LoginSection,
-    policy::PolicySection, polling::PollingSection, thresholds::ThresholdsSection,
+    Problems, TimeSpan,
+    defragment::DefragmentSection,
+    hosts::HostsSection,
+    login::{self, LoginSection},
+    policy::PolicySection,
+    polling::PollingSection,
+    thresholds::ThresholdsSection,
 };
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -204,6 +209,7 @@ pub fn read(
         .map(|it| it.name.as_deref().unwrap_or_default());
     problems.check_unique("clusters", names);
     let mut clusters: Vec<Cluster> = Vec::new();
+    let mut jwt_files = BTreeMap::new();
     for (index, section) in sections.into_iter().enumerate() {
         let path = format!("clusters[{index}]");
         let Some(cluster) = section.cluster(&path, resolver, polling, problems) else {
@@ -216,6 +222,15 @@ pub fn read(
                 other.name()
             );
             problems.add(format_args!("{path}.seeds"), problem);
+        }
+        if let Some(file) = cluster.token_login.as_ref().and_then(login::jwt_file)
+            && let Some(other) = jwt_files.insert(file, cluster.name().to_owned())
+        {
+            let problem = format!(
+                "cluster \"{other}\" uses this file too, so a member of one could log in to the other; \
+                 give each cluster a token with an audience that only its own role accepts"
+            );
+            problems.add(format_args!("{path}.login.jwt_file"), problem);
         }
         clusters.push(cluster);
     }

@@ -1,12 +1,11 @@
 //! `[clusters.login]`: how Quorate gets its token from OpenBao or Vault.
 
+use std::path::PathBuf;
+
 use quorate_drivers::openbao::{TokenLogin, TokenLoginMethod};
 use serde::Deserialize;
 
 use super::Problems;
-
-/// Where Kubernetes puts the token of a pod's service account.
-const SERVICE_ACCOUNT_TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -42,13 +41,10 @@ impl LoginSection {
                 role_id_file: required("role_id_file", self.role_id_file.take()).into(),
                 secret_id_file: required("secret_id_file", self.secret_id_file.take()).into(),
             },
-            "kubernetes" => {
-                let jwt_file = self.jwt_file.take();
-                TokenLoginMethod::Kubernetes {
-                    role: required("role", self.role.take()),
-                    jwt_file: jwt_file.as_deref().unwrap_or(SERVICE_ACCOUNT_TOKEN).into(),
-                }
-            }
+            "kubernetes" => TokenLoginMethod::Kubernetes {
+                role: required("role", self.role.take()),
+                jwt_file: required("jwt_file", self.jwt_file.take()).into(),
+            },
             "jwt" => TokenLoginMethod::Jwt {
                 role: required("role", self.role.take()),
                 jwt_file: required("jwt_file", self.jwt_file.take()).into(),
@@ -94,6 +90,19 @@ impl LoginSection {
             mount: mount.to_owned(),
             method,
         })
+    }
+}
+
+/// The file with the JWT, without links if it exists.
+pub fn jwt_file(login: &TokenLogin) -> Option<PathBuf> {
+    match &login.method {
+        TokenLoginMethod::Kubernetes { jwt_file, .. } | TokenLoginMethod::Jwt { jwt_file, .. } => {
+            jwt_file
+                .canonicalize()
+                .or_else(|_| std::path::absolute(jwt_file))
+                .ok()
+        }
+        TokenLoginMethod::AppRole { .. } | TokenLoginMethod::Cert { .. } => None,
     }
 }
 

@@ -90,6 +90,11 @@ spec:
               mountPath: /run/quorate/tls
               readOnly: true
             {{- end }}
+            {{- if .Values.serviceAccount.tokensFor }}
+            - name: tokens
+              mountPath: /run/quorate/tokens
+              readOnly: true
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -110,6 +115,14 @@ spec:
         {{- end }}
         {{- with .Values.tls.secretName }}
         {{- include "quorate.secretVolume" (dict "volume" "tls" "secretName" .) | nindent 8 }}
+        {{- end }}
+        {{- with .Values.serviceAccount.tokensFor }}
+        - name: tokens
+          projected:
+            sources:
+              {{- range . }}
+              - serviceAccountToken: {audience: "quorate-{{ . }}", path: {{ quote . }}}
+              {{- end }}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

@@ -20,6 +20,7 @@ fn commands(kind: Kind, name: &str) -> Vec<String> {
 /// On a machine with the package.
 fn commands_for(kind: Kind, method: CredentialMethod, name: &str) -> Vec<String> {
     let context = GuideContext {
+        name,
         address: "https://member.example",
         ca_file: None,
         client_files: None,

@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn suggested_rules_apply_only_without_the_comment_sign() {
-        let options = parsed("https://a:1 --login kubernetes --role quorate");
+        let options = parsed("https://a:1 --login kubernetes --role quorate --jwt-file /k");
         let mut block = block(&options);
         block.suggested_rules = vec!["https://10.0.3.0/24:8200".to_owned()];
         assert!(
@@ -201,8 +201,8 @@ mod tests {
                 "secret_id_file = \"/s\"",
             ),
             (
-                "kubernetes --role quorate",
-                "jwt_file = \"/var/run/secrets/",
+                "kubernetes --role quorate --jwt-file /k",
+                "jwt_file = \"/k\"",
             ),
             (
                 "jwt --role quorate --jwt-file /j --mount ci",

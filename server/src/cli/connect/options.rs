@@ -6,7 +6,7 @@ use clap::{Args, ValueEnum};
 use quorate_domain::{cluster::Kind, text::quoted};
 use quorate_drivers::{
     Secret,
-    credential_guide::{CredentialMethod, SERVICE_ACCOUNT_TOKEN},
+    credential_guide::CredentialMethod,
     discovery::Seed,
     http::{address_of, origin},
     recognition::Transport,
@@ -84,7 +84,7 @@ pub struct Connect {
     /// Role, for kubernetes and jwt
     #[arg(long, requires = "login", help_heading = LOGIN)]
     role: Option<String>,
-    /// File with the JWT [default for kubernetes: the token of the pod's service account]
+    /// File with the JWT, for kubernetes and jwt. Each cluster needs its own
     #[arg(long, value_name = "FILE", value_parser = absolute, requires = "login", help_heading = LOGIN)]
     jwt_file: Option<String>,
 }
@@ -136,14 +136,6 @@ pub fn option(key: &str) -> String {
 }
 
 impl Connect {
-    pub(super) fn with_defaults(mut self) -> Self {
-        if self.login == Some(LoginOption::Kubernetes) && self.role.is_some() {
-            self.jwt_file
-                .get_or_insert_with(|| SERVICE_ACCOUNT_TOKEN.to_owned());
-        }
-        self
-    }
-
     /// The keys of `[[clusters]]` that say how to reach the members.
     pub(super) fn access_keys(&self) -> Keys<'_> {
         given(&[
@@ -309,7 +301,7 @@ pub mod tests {
 
     pub fn parsed(arguments: &str) -> Connect {
         let words = ["connect"].into_iter().chain(arguments.split(' '));
-        Line::try_parse_from(words).unwrap().connect.with_defaults()
+        Line::try_parse_from(words).unwrap().connect
     }
 
     #[test]

@@ -55,6 +55,7 @@ impl<'a> Preparation<'a> {
             None => "-m 600".to_owned(),
         };
         GuideContext {
+            name: self.name,
             address: &self.address,
             ca_file: options.ca_file.as_deref(),
             client_files: options

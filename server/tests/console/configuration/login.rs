@@ -14,8 +14,8 @@ fn text(cluster: &str, login: &str) -> String {
 }
 
 #[test]
-fn kubernetes_login_defaults_to_the_token_of_the_pod() {
-    let keys = "method = \"kubernetes\"\nrole = \"quorate\"";
+fn kubernetes_login_has_a_default_mount() {
+    let keys = "method = \"kubernetes\"\nrole = \"quorate\"\njwt_file = \"/a\"";
     for (mount, expected) in [("", "kubernetes"), ("mount = \"k8s/eu/\"", "k8s/eu")] {
         let text = text("kind = \"vault\"", &format!("{keys}\n{mount}"));
         let configuration = Configuration::parse(&text, []).unwrap();
@@ -23,7 +23,7 @@ fn kubernetes_login_defaults_to_the_token_of_the_pod() {
             mount: expected.to_owned(),
             method: TokenLoginMethod::Kubernetes {
                 role: "quorate".to_owned(),
-                jwt_file: "/var/run/secrets/kubernetes.io/serviceaccount/token".into(),
+                jwt_file: "/a".into(),
             },
         };
         let connection = configuration.clusters[0].connection().unwrap();
@@ -82,5 +82,29 @@ fn rejects_wrong_combinations_of_login_keys() {
         assert_eq!(found.len(), 1, "{found:?}");
         let expected = format!("clusters[0].{expected}");
         assert!(found[0].starts_with(&expected), "{found:?}");
+    }
+}
+
+#[test]
+fn rejects_a_jwt_file_that_clusters_share() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("own"), "").unwrap();
+    std::os::unix::fs::symlink("own", folder.path().join("link")).unwrap();
+    let block = |method: &str, file: &str| {
+        text(
+            BAO,
+            &format!(
+                "method = {method:?}\nrole = \"r\"\njwt_file = {:?}",
+                folder.path().join(file)
+            ),
+        )
+    };
+    for (file, is_shared) in [("own", true), ("link", true), ("other", false)] {
+        let second = block("jwt", file)
+            .replace("\"a\"", "\"b\"")
+            .replace(":1\"", ":2\"");
+        let error = Configuration::parse(&(block("kubernetes", "own") + &second), []).err();
+        let names_it = error.map(|error| format!("{error:?}").contains("uses this file too"));
+        assert_eq!(names_it, is_shared.then_some(true), "{file}");
     }
 }

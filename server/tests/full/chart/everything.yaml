@@ -23,7 +23,7 @@ restoreTests:
     - {cluster: vault-eu, image: bao, program: bao, secrets: [backups, age], options: [--json], schedule: "@weekly"}
     - {cluster: A_very_long_name_of_a_cluster_that_differs_at_its_end_1, image: etcd, program: etcd}
     - {cluster: A_very_long_name_of_a_cluster_that_differs_at_its_end_2, image: etcd, program: etcd}
-serviceAccount: {automountToken: true, annotations: {example.com/role: backups}}
+serviceAccount: {tokensFor: [prod, test], automountToken: true, annotations: {example.com/role: backups}}
 readinessProbe: {periodSeconds: 2}
 resources: {limits: {memory: 1Gi}}
 affinity:

@@ -62,6 +62,20 @@ fn invalid_values_fail_with_their_reason() {
 }
 
 #[test]
+fn each_cluster_gets_a_token_with_its_own_audience() {
+    let command =
+        format!("helm template {CHART} -f values.yaml --set 'serviceAccount.tokensFor={{a,b}}'");
+    let rendered = Shell::open().run(&command);
+    for part in [
+        r#"{audience: "quorate-a", path: "a"}"#,
+        r#"{audience: "quorate-b", path: "b"}"#,
+        "mountPath: /run/quorate/tokens\n",
+    ] {
+        assert!(rendered.contains(part), "{part}: {rendered}");
+    }
+}
+
+#[test]
 fn chart_has_the_version_of_the_program() {
     let chart = Shell::open().run(&format!("helm show chart {CHART}"));
     for key in ["version", "appVersion"] {

@@ -208,3 +208,18 @@ async fn tokens_with_limited_uses_are_an_issue_until_the_role_is_corrected() {
         .await;
     quorate.wait_for_view(CLUSTER, "healthy", is_healthy).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pod_token_for_another_cluster_is_rejected() {
+    let mut site = Site::start("bao").await;
+    site.set_up("Kubernetes", site::DOCUMENTED_TTLS).await;
+    site.run(
+        "log_in() { bao write auth/kubernetes/login role=quorate jwt=@$1 2>&1 >/dev/null; }
+         log_in pod-token
+         for option in --audience=quorate-test ''; do
+           kubectl create token quorate --namespace=quorate $option > stolen
+           { log_in stolen || true; } | grep 'invalid audience'
+         done",
+    )
+    .await;
+}

@@ -24,8 +24,8 @@ use tempfile::TempDir;
 
 pub const CLUSTER: &str = "vault-eu";
 const PAGE: &str = include_str!("../../../../docs/backends/openbao.md");
-const DOCUMENTED_TTLS: &str = "token_ttl=24h token_max_ttl=768h";
-const POD_TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
+pub const DOCUMENTED_TTLS: &str = "token_ttl=24h token_max_ttl=768h";
+const POD_TOKEN: &str = "/run/quorate/tokens/vault-eu";
 /// As often as the configuration allows.
 const POLLING: &str = "[polling]\ninterval = \"1s\"\ndetails_interval = \"5s\"\n";
 
@@ -79,8 +79,9 @@ impl Site {
         if heading == "Kubernetes" {
             let address = self.start_kubernetes().await;
             commands = commands.replace("https://kubernetes.example:6443", &address);
-            // The kubelet does this for a pod.
-            commands += "kubectl create token quorate --namespace=quorate > pod-token\n";
+            // The chart and the kubelet do this for a pod.
+            commands += "kubectl create serviceaccount quorate --namespace=quorate\n";
+            commands += "kubectl create token quorate --namespace=quorate --audience=quorate-vault-eu > pod-token\n";
         }
         self.run(&commands.replace(DOCUMENTED_TTLS, role)).await;
     }

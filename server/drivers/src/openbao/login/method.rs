@@ -109,7 +109,7 @@ impl TokenLogin {
                 secret_id_file.display()
             ),
             TokenLoginMethod::Kubernetes { role, jwt_file } => format!(
-                "Check that the role {role} at auth/{mount} is bound to the service account of {}, and that the cluster can review tokens at the Kubernetes API server.",
+                "Check that the role {role} at auth/{mount} is bound to the service account and the audience of {}, and that the cluster can review tokens at the Kubernetes API server.",
                 jwt_file.display()
             ),
             TokenLoginMethod::Jwt { role, jwt_file } => format!(
