@@ -28,6 +28,9 @@ pub(crate) mod dialect;
 pub(crate) mod import;
 pub(crate) mod inspection;
 pub(crate) mod lease;
+mod tunnel;
+
+use tunnel::Tunnel;
 
 /// In the data directory. It has the path of the file with the URL, so that commands find the database.
 const POINTER_FILE: &str = "postgresql";
@@ -117,13 +120,20 @@ impl Postgres {
     /// # Errors
     /// What is wrong with it.
     pub fn check_url(&self) -> Result<(), String> {
-        self.options()
+        self.read_url()
             .map(|_| ())
             .map_err(|error| crate::cause(&error))
     }
 
-    /// No error quotes the URL.
     pub(crate) fn options(&self) -> sqlx::Result<PgConnectOptions> {
+        match self.read_url()? {
+            (options, Some(tunnel)) => Ok(tunnel.redirect(options)?),
+            (options, None) => Ok(options),
+        }
+    }
+
+    /// No error quotes the URL.
+    fn read_url(&self) -> sqlx::Result<(PgConnectOptions, Option<Tunnel>)> {
         let file = self.url_file.display();
         let text = std::fs::read_to_string(&self.url_file);
         let text = text.map_err(|error| misconfigured(format!("cannot read {file}: {error}")))?;
@@ -150,8 +160,12 @@ impl Postgres {
             .get_application_name()
             .unwrap_or("quorate")
             .to_owned();
+        let tunnel = Tunnel::of(&url, &options);
         // PgBouncer refuses that setting, and no column has floats.
-        Ok(options.application_name(&name).extra_float_digits(None))
+        Ok((
+            options.application_name(&name).extra_float_digits(None),
+            tunnel,
+        ))
     }
 
     /// A connection to a server that Quorate can use.

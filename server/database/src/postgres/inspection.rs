@@ -50,7 +50,8 @@ impl Postgres {
     }
 }
 
-/// `verify-ca` is not enough: sqlx also trusts the system's authorities, which certify anybody's server.
+/// `verify-ca` is not enough: the system's authorities certify anybody's server. With `sslrootcert`, the options
+/// name the socket of the tunnel.
 fn is_exposed(options: &PgConnectOptions) -> bool {
     let host = options.get_host();
     let address = host.trim_matches(['[', ']']).parse::<IpAddr>();

@@ -109,6 +109,71 @@ async fn verify_full_needs_tls_the_right_authority_and_the_right_name() {
 }
 
 #[tokio::test]
+async fn sslrootcert_is_the_only_authority_in_every_mode() {
+    // Only a new process can get other authorities of the system.
+    let Ok(system_file) = std::env::var("QUORATE_TEST_SYSTEM_AUTHORITIES") else {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let mut again = std::process::Command::new(std::env::current_exe().unwrap());
+        again
+            .arg("sslrootcert_is_the_only_authority")
+            .env("SSL_CERT_FILE", file.path());
+        let output = again
+            .env("QUORATE_TEST_SYSTEM_AUTHORITIES", file.path())
+            .output()
+            .unwrap();
+        let report = String::from_utf8_lossy(&output.stdout);
+        return assert!(report.contains(" 1 passed"), "{report}");
+    };
+    let (server, database, postgres) = start();
+    let (public, own_file) = (authority("public"), database.url_file.with_extension("pem"));
+    fs::write(&system_file, public.pem()).unwrap();
+    fs::write(&own_file, authority("own").pem()).unwrap();
+    let key = KeyPair::generate().unwrap();
+    let names = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap();
+    let certificate = names.signed_by(&key, &public).unwrap().pem();
+    server.write_file("server.crt", &certificate);
+    server.write_file("server.key", &key.serialize_pem());
+    server.write_file("clients.crt", &public.pem());
+    server.configure("ssl = on\nssl_ca_file = 'clients.crt'");
+    server.stop("fast");
+    server.start();
+    let connect = async |parameters: &str| {
+        let url = format!(
+            "postgres://quorate@127.0.0.1:{}/{}?{parameters}",
+            server.port, database.name
+        );
+        fs::write(&database.url_file, url).unwrap();
+        SharedDatabase::open(&postgres, None).await
+    };
+    connect("sslmode=verify-full").await.unwrap();
+    for mode in ["prefer", "require", "verify-ca", "verify-full"] {
+        let error = refusal(
+            connect(&format!(
+                "sslmode={mode}&sslrootcert={}",
+                own_file.display()
+            ))
+            .await,
+        );
+        assert!(error.contains("certificate"), "{mode}: {error}");
+    }
+
+    fs::write(&own_file, certificate + &key.serialize_pem()).unwrap();
+    let parameters = format!(
+        "sslrootcert={system_file}&sslcert={0}&sslkey={0}",
+        own_file.display()
+    );
+    let shared = connect(&parameters).await.unwrap();
+    let has_certificate =
+        "SELECT client_dn IS NOT NULL FROM pg_stat_ssl WHERE pid = pg_backend_pid()";
+    assert!(
+        query_scalar::<bool>(has_certificate)
+            .fetch_one(&shared.read)
+            .await
+            .unwrap()
+    );
+}
+
+#[tokio::test]
 async fn database_may_have_any_locale_but_only_utf8() {
     let (server, database, postgres) = start();
     let create_again = |options: &str| {
