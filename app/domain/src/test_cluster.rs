@@ -240,6 +240,7 @@ impl TestCluster {
             thresholds: Thresholds::default(),
             read_only: self.read_only,
             ca_file: None,
+            tls_server_name: None,
             hosts: Default::default(),
         }
     }

@@ -63,6 +63,7 @@ pub struct GuideContext<'a> {
     pub name: &'a str,
     pub address: &'a str,
     pub ca_file: Option<&'a str>,
+    pub tls_server_name: Option<&'a str>,
     /// The files of the client certificate and its key.
     pub client_files: Option<(&'a str, &'a str)>,
     /// The path of the auth method, if it is not the default.
@@ -93,11 +94,18 @@ impl GuideContext<'_> {
         format!("{command} |\n  {} /dev/stdin {file}", self.install)
     }
 
-    /// Sets the variables for the address, the authority, the client certificate and its key.
-    fn export(&self, prefix: &str, names: [&str; 4]) -> String {
+    /// Sets the variables for the address, the authority, the client certificate, its key and the server name,
+    /// as far as there are `names`.
+    fn export(&self, prefix: &str, names: &[&str]) -> String {
         let (certificate, key) = self.client_files.unzip();
-        let values = [Some(self.address), self.ca_file, certificate, key];
-        let set = names.into_iter().zip(values);
+        let values = [
+            Some(self.address),
+            self.ca_file,
+            certificate,
+            key,
+            self.tls_server_name,
+        ];
+        let set = names.iter().zip(values);
         let set =
             set.filter_map(|(name, value)| Some(format!(" {prefix}_{name}={}", quoted(value?))));
         format!("export{}", set.collect::<String>())
@@ -158,7 +166,7 @@ impl CredentialGuide {
             Kind::Vault => self.add_policy_and_access("vault", method, context),
             Kind::Etcd => {
                 self.add_password(context);
-                let export = context.export("ETCDCTL", ["ENDPOINTS", "CACERT", "CERT", "KEY"]);
+                let export = context.export("ETCDCTL", &["ENDPOINTS", "CACERT", "CERT", "KEY"]);
                 let (sudo, file) = (context.sudo, quoted(&context.file("password_file")));
                 self.add_step(
                     "Create a user with the role root: etcd has no smaller role for membership and snapshots. Run etcdctl as an administrator, for example with ETCDCTL_USER=root:PASSWORD:",
@@ -203,8 +211,14 @@ impl CredentialGuide {
         method: CredentialMethod,
         context: &GuideContext<'_>,
     ) {
-        let names = ["ADDR", "CACERT", "CLIENT_CERT", "CLIENT_KEY"];
-        let export = context.export(&program.to_uppercase(), names);
+        let names = [
+            "ADDR",
+            "CACERT",
+            "CLIENT_CERT",
+            "CLIENT_KEY",
+            "TLS_SERVER_NAME",
+        ];
+        let export = context.export(&program.to_uppercase(), &names);
         self.add_step(
             format!("Create a policy with the permissions that Quorate needs. Run {program} with an administrator's token:"),
             Some(format!("{export}\n{program} policy write quorate - <<'EOF'\n{OPENBAO_POLICY}EOF")),

@@ -11,9 +11,12 @@ mod api;
 mod change;
 mod check;
 mod contact;
+mod disk;
 mod etcd_error;
+mod late_status;
 mod leader;
 mod maintenance;
+mod new_members;
 mod pages;
 mod probe;
 mod quota;
@@ -41,7 +44,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
     health::TrafficReport,
-    observation::{Answer, Observation, SelfReport},
+    observation::{Answer, Note, Observation, SelfReport},
     recovery::NodeProbe,
 };
 use url::Url;
@@ -69,6 +72,8 @@ pub struct Etcd {
     api: Arc<Api>,
     pages: Pages,
     survey: Background<survey::Survey>,
+    new_members: Background<Vec<Note>>,
+    last_statuses: late_status::LastStatuses,
     session: Arc<Session>,
     cluster: Cluster<Memory>,
 }
@@ -81,6 +86,8 @@ impl Etcd {
         Ok(Self {
             api: Arc::new(Api::new(http2)),
             pages: Pages::new(client),
+            new_members: Background::default(),
+            last_statuses: late_status::LastStatuses::default(),
             survey: Background::default(),
             cluster: Cluster::new(&connection, Preference::Confirmed, Memory::default())?,
             session: Arc::new(Session::new(&connection)),
@@ -123,6 +130,12 @@ impl Backend for Etcd {
     }
 
     async fn pulse(&self, last: &NodeResponse, wait: Duration) -> NodeResponse {
+        // The status alone does not show what is wrong with an address.
+        if matches!(last.answer, Answer::InvalidResponse(_)) {
+            return self
+                .probe_node(last.url.clone(), last.expected.clone(), wait)
+                .await;
+        }
         let status = self.poll_status(&last.url, wait).await;
         probe::renew(last, status)
     }
@@ -224,6 +237,12 @@ impl Backend for Etcd {
         let note = self.session.notes();
         report::explain_denied_access(observation, &self.session.status(), note.as_ref());
         observation.notes.extend(note);
+    }
+
+    async fn explain_absences(&self, observation: &Observation, wait: Duration) -> Vec<Note> {
+        let mut notes = self.inspect_new_members(observation);
+        notes.extend(self.confirm_quorum(observation, wait).await);
+        notes
     }
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {

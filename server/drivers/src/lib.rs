@@ -280,6 +280,8 @@ pub struct Connection {
     pub token_login: Option<openbao::TokenLogin>,
     /// PEM bundle of certificate authorities, trusted in addition to the system's.
     pub ca_pem: Option<Vec<u8>>,
+    /// The name that the members' certificates must have, instead of the host of each address.
+    pub tls_server_name: Option<String>,
     /// PEM of the certificate chain and its key.
     pub client_pem: Option<Secret>,
     /// Like `https://{host}:8200`, for clusters that do not report the API addresses of members.
@@ -310,6 +312,7 @@ impl Connection {
             login: None,
             token_login: None,
             ca_pem: None,
+            tls_server_name: None,
             client_pem: None,
             api_address_pattern: None,
             remembered: Vec::new(),

@@ -27,6 +27,7 @@ mod replies;
 mod report;
 mod restore;
 mod seal;
+mod token_end;
 mod traffic;
 mod unexpected;
 
@@ -71,6 +72,7 @@ pub struct Openbao {
     client: Client,
     token: TokenSource,
     ca_pem: Option<Vec<u8>>,
+    tls_server_name: Option<String>,
     read_only: bool,
     seal_test: Background<seal::UnusableSeal>,
     cluster: Cluster<Memory>,
@@ -127,6 +129,7 @@ impl Openbao {
             kind: connection.kind,
             name: connection.name,
             ca_pem: connection.ca_pem,
+            tls_server_name: connection.tls_server_name,
             read_only: connection.read_only,
             seal_test: Background::default(),
         })

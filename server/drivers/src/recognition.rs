@@ -14,6 +14,7 @@ use crate::{
     openbao, openziti, raftadmin,
 };
 pub use certificate::ServerCertificate;
+pub(crate) use certificate::names_unless_valid_for;
 
 /// The timeout of each call.
 pub(crate) const WAIT: Duration = Duration::from_secs(4);
@@ -26,6 +27,7 @@ const OPENBAO_CLUSTER_PORT: u16 = 8201;
 #[derive(Clone, Debug, Default)]
 pub struct Transport {
     pub ca_pem: Option<Vec<u8>>,
+    pub tls_server_name: Option<String>,
     /// Only the certificate is sent; the key stays here.
     pub client_pem: Option<Secret>,
     pub resolver: Option<SocketAddr>,
@@ -88,6 +90,8 @@ pub enum RecognitionFailure {
         api: Option<Url>,
     },
     Http(HttpError),
+    /// It belongs to a backend, but is not a member's API. The reason ends a sentence.
+    WrongAddress(String),
     /// Something else responds.
     UnknownProgram,
 }
@@ -97,6 +101,7 @@ pub enum RecognitionFailure {
 pub(crate) enum Miss {
     Http(HttpError),
     EtcdPeerPort,
+    WrongAddress(String),
     OtherProgram,
 }
 
@@ -130,6 +135,7 @@ pub async fn recognize(
 fn connection(url: &Url, transport: &Transport) -> Connection {
     Connection {
         ca_pem: transport.ca_pem.clone(),
+        tls_server_name: transport.tls_server_name.clone(),
         client_pem: transport.client_pem.clone(),
         lookups: Lookups {
             resolver: transport.resolver,
@@ -168,13 +174,18 @@ async fn ask_all(
 fn errors(misses: &[Miss]) -> impl Iterator<Item = &HttpError> {
     misses.iter().filter_map(|miss| match miss {
         Miss::Http(why) => Some(why),
-        Miss::EtcdPeerPort | Miss::OtherProgram => None,
+        Miss::EtcdPeerPort | Miss::OtherProgram | Miss::WrongAddress(_) => None,
     })
 }
 
 /// A server may close a connection before its reason arrives, so the errors of all calls count.
 async fn explain(url: &Url, transport: &Transport, misses: &[Miss]) -> RecognitionFailure {
     use RecognitionFailure as Failure;
+    for miss in misses {
+        if let Miss::WrongAddress(why) = miss {
+            return Failure::WrongAddress(why.clone());
+        }
+    }
     if misses.iter().any(|miss| matches!(miss, Miss::EtcdPeerPort)) {
         let is_default = url.port() == Some(ETCD_PEER_PORT);
         return Failure::PeerPort {
@@ -190,7 +201,7 @@ async fn explain(url: &Url, transport: &Transport, misses: &[Miss]) -> Recogniti
             HttpError::Untrusted(reason) if reason == HttpError::UNKNOWN_AUTHORITY => {
                 Failure::UnknownAuthority(certificate::read(url).await)
             }
-            HttpError::Untrusted(reason) if reason == HttpError::OTHER_HOST_NAME => {
+            HttpError::Untrusted(reason) if reason.starts_with(HttpError::OTHER_HOST_NAME) => {
                 Failure::WrongHostName(certificate::read(url).await)
             }
             HttpError::Untrusted(_) => Failure::Http(why.clone()),

@@ -40,6 +40,7 @@ pub struct ClusterSection {
     cert_file: Option<String>,
     key_file: Option<String>,
     ca_file: Option<String>,
+    tls_server_name: Option<String>,
     api_address_pattern: Option<String>,
     tags: Vec<String>,
     zones: BTreeMap<String, String>,
@@ -96,6 +97,7 @@ impl Cluster {
                 Some(path) => Some(self.authorities(path)?),
                 None => None,
             },
+            tls_server_name: access.tls_server_name.clone(),
             client_pem: self.client_pem()?,
             api_address_pattern: access.api_address_pattern.clone(),
             remembered: Vec::new(),
@@ -267,6 +269,7 @@ impl ClusterSection {
             thresholds: std::mem::take(&mut self.thresholds).thresholds(path, problems),
             read_only: self.read_only,
             ca_file: self.ca_file.as_deref().map(absolute_path),
+            tls_server_name: self.tls_server_name.clone(),
             config_file: None,
             policy,
             hosts: std::mem::take(&mut self.hosts).commands(kind?, path, problems),
@@ -397,6 +400,12 @@ impl ClusterSection {
                 );
                 problems.add(format_args!("{path}.join_allowed"), problem);
             }
+        }
+        if let Some(name) = &self.tls_server_name
+            && rustls::pki_types::ServerName::try_from(name.as_str()).is_err()
+        {
+            let problem = format!("expected a host name, like \"vault.example\"; found \"{name}\"");
+            problems.add(format_args!("{path}.tls_server_name"), problem);
         }
         if let Some(pattern) = &self.api_address_pattern
             && !pattern.contains("{host}")

@@ -311,6 +311,7 @@ fn has_same_secrets(one: &Connection, other: &Connection) -> bool {
     secrets(one) == secrets(other)
         && user(one) == user(other)
         && one.token_login == other.token_login
+        && one.tls_server_name == other.tls_server_name
 }
 
 #[cfg(test)]

@@ -68,6 +68,7 @@ impl Running {
                 thresholds: Thresholds::default(),
                 read_only: false,
                 ca_file: None,
+                tls_server_name: None,
                 config_file: None,
                 policy: None,
                 hosts: HostCommands::default(),

@@ -42,7 +42,14 @@ impl Certificates {
 
     /// Replaces a certificate by one that is valid for this time, or for years.
     pub fn issue(&self, name: &str, valid: Option<Duration>) {
-        let mut params = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap();
+        self.issue_for(name, &["127.0.0.1"], valid);
+    }
+
+    /// Like `issue`, for other hosts.
+    pub fn issue_for(&self, name: &str, hosts: &[&str], valid: Option<Duration>) {
+        let mut params =
+            CertificateParams::new(hosts.iter().map(ToString::to_string).collect::<Vec<_>>())
+                .unwrap();
         if let Some(valid) = valid {
             params.not_after = OffsetDateTime::now_utc() + valid;
         }

@@ -55,6 +55,7 @@ macro_rules! all {
 fn findings() -> Vec<String> {
     let all = all!(FindingCode:
         NoQuorum, NobodyAnswers, NoLeader, LeaderDisputed, LeaderUnknown, MemberUnreachable,
+        MemberCannotJoin, DiskSlow, DowngradeEnabled, MajorityUnreachable,
         MemberSealed, MemberNotStarted, MemberMisread, MemberDenied, MemberFault, MemberLagging,
         MemberNotReplicating, MemberUnconfirmed, ToleranceNone, EvenVoters, JointConfiguration, RoleChangePending,
         RemovedStillRunning, LeftOutside, ViewsDiffer, BackendUnhealthy, BackendAlarm, PlainHttp,
@@ -77,6 +78,7 @@ fn findings() -> Vec<String> {
 
 fn driver_notes() -> Vec<String> {
     let all = all!(names of Note:
+        NotJoined, QuorumConfirmed, DowngradeEnabled,
         PlainHttp, NoAuthentication, RemovedStillRunning, ViewsDiffer, BackendUnhealthy,
         UnhealthyMembers, SealUnusable, ForcesNewCluster,
         MissingPermission, CredentialExpires, CredentialEnded, LoginFailed, ClientCertificateExpires,

@@ -50,6 +50,7 @@ fn setup(connection: Connection) -> ClusterSetup {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            tls_server_name: None,
             config_file: None,
             policy: None,
             hosts: HostCommands::default(),

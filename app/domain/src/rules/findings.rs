@@ -16,6 +16,7 @@ mod access;
 mod advice;
 mod complaint;
 mod history;
+mod joining;
 mod latent;
 mod member;
 mod note;
@@ -249,9 +250,13 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
         let is_sealed = |node: &NodeReport| node.answer == Answer::Sealed;
         if !status.may_hold_quorum() && !status.observation.nodes.iter().any(is_sealed) {
             // A learner that responds shows that Quorate's own connection works.
-            let next_steps = match status.members.iter().any(|it| it.answering) {
-                true => absence::repair(status),
-                false => [advice::reach_members(status), vec![text::recover_if_gone()]].concat(),
+            let next_steps = if status.members.iter().any(|member| member.answering) {
+                absence::repair(status)
+            } else if status.members.is_empty() {
+                // Nothing shows that a cluster is broken which Quorate has never reached.
+                advice::reach_members(status)
+            } else {
+                [advice::reach_members(status), vec![text::recover_if_gone()]].concat()
             };
             add(
                 FindingCode::NobodyAnswers,

@@ -231,7 +231,7 @@ impl Memory {
         // A stalled voter counts again only when a poll shows that it stores entries.
         let still_stalled = participation::connections(observation).filter_map(|connection| {
             let id = &connection.member.id;
-            participation::stalled_since(self, id, observation.taken_at)?;
+            participation::stalled_since(self, id, observation)?;
             let entry = (id.clone(), *self.lacks_entries_since.get(id)?);
             let is_follower = leader.member.as_ref() != Some(id);
             (is_follower && connection.stored_index().is_none()).then_some(entry)
@@ -246,7 +246,7 @@ impl Memory {
         for connection in participation::connections(observation) {
             let id = &connection.member.id;
             // Otherwise it would get the grace period, and count again, when it also loses its leader.
-            let stalled = participation::stalled_since(self, id, observation.taken_at);
+            let stalled = participation::stalled_since(self, id, observation);
             if let Some(since) = stalled.or(connection.divergence(leader).map(|_| since)) {
                 self.diverging_since.entry(id.clone()).or_insert(since);
             } else {

@@ -131,6 +131,7 @@ fn initial_view(state: &ClusterState) -> ClusterView {
         plan: state.work.plan.clone(),
         policy: state.work.policy.clone(),
         removes_after_ms: None,
+        downgrade_to: None,
         thresholds: *thresholds,
         read_only: *read_only,
         tolerance_history: state.memory.tolerance_history.clone(),
@@ -152,6 +153,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     view.version.clone_from(&observation.version);
     view.revision = observation.revision();
     view.removes_after_ms = observation.removes_after_ms();
+    view.downgrade_to = observation.downgrade_to();
     view.observed_at = Some(observation.taken_at);
     view.age_ms = Some(status.age_ms());
     view.quorum = findings::safe_quorum(status, &found);
@@ -161,6 +163,8 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
         sentence
     } else if status.lacks_leader() && status.quorum.holds() {
         text::sentence_without_leader(&status.quorum)
+    } else if status.is_quorum_confirmed() {
+        text::sentence_majority_unreachable(&status.quorum)
     } else if !status.quorum.holds() && status.may_hold_quorum() {
         text::sentence_unreported(&status.quorum)
     } else if status.quorum.answering == 0 && status.has_sealed_voter() {
@@ -313,6 +317,7 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding])
             .is_some_and(|store| store.is_full()),
         store: says.and_then(|says| says.store),
         response: row.report.and_then(|report| report.response.status),
+        unseal: row.report.and_then(|report| report.response.unseal),
         participation: row.participation.clone(),
         readiness,
         reads: readiness::reads(readiness, agreed),

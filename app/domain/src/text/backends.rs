@@ -1,7 +1,9 @@
 //! Sentences and printed commands that differ by backend: one module for each.
 
 use super::{RecoveryFacts, Script, StartOptions};
-use crate::types::{Action, ClusterView, Kind, Member, MemberId, NextStep, RecoveryStep};
+use crate::types::{
+    Action, ClusterView, Kind, Member, MemberId, MemberView, NextStep, RecoveryStep, Registration,
+};
 
 mod agent;
 mod etcd;
@@ -17,6 +19,17 @@ pub struct Endpoint<'a> {
     pub address: &'a str,
     /// The private certificate authority, if there is one.
     pub ca_file: Option<&'a str>,
+    pub tls_server_name: Option<&'a str>,
+}
+
+impl<'a> Endpoint<'a> {
+    pub(crate) fn new(address: &'a str, registration: &'a Registration) -> Self {
+        Self {
+            address,
+            ca_file: registration.ca_file.as_deref(),
+            tls_server_name: registration.tls_server_name.as_deref(),
+        }
+    }
 }
 
 /// The start of a member that gets its place in the cluster from options.
@@ -90,6 +103,16 @@ pub trait BackendTexts {
     }
 
     fn trailing_logs_command(&self, _leader: Endpoint<'_>) -> Option<String> {
+        None
+    }
+
+    /// Prepares the cluster for an older minor version. Without one, it cancels that.
+    fn downgrade_command(&self, _version: Option<&str>) -> Option<String> {
+        None
+    }
+
+    /// How a voter gets a Raft address that other machines can use, if no node can join before that.
+    fn local_address_repair(&self, _member: &MemberView) -> Option<String> {
         None
     }
 

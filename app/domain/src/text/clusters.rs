@@ -71,6 +71,15 @@ pub fn sentence_unreported(quorum: &Quorum) -> String {
 }
 
 #[must_use]
+pub fn sentence_majority_unreachable(quorum: &Quorum) -> String {
+    format!(
+        "The quorum holds, but Quorate reaches only {} of {}.",
+        quorum.answering,
+        voters(quorum.voters)
+    )
+}
+
+#[must_use]
 pub fn sentence_all_sealed() -> String {
     "No quorum. All voters that respond are sealed.".to_owned()
 }

@@ -216,6 +216,16 @@ pub(crate) fn no_downgrade(running: &str, wanted: &str) -> String {
     )
 }
 
+pub(crate) fn enable_downgrade(running: &str, command: &str) -> String {
+    format!(
+        "A member runs {running}, and an older version cannot read its data yet. Run `{command}`, and wait a few seconds for the members to convert it."
+    )
+}
+
+pub(crate) fn other_downgrade(enabled: &str) -> String {
+    format!("A downgrade to {enabled} is enabled. Complete or cancel it first.")
+}
+
 pub(crate) fn skips_version(backend: &str, running: &str, next: &str) -> String {
     format!(
         "{backend} upgrades one minor version at a time, and a member runs {running}. Upgrade to {next} first."

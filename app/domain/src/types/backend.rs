@@ -29,6 +29,8 @@ pub struct MembershipRules {
     pub starts_after_adding: bool,
     /// An upgrade goes to the next minor version at most.
     pub upgrades_by_minor_version: bool,
+    /// The first major and minor version that can prepare its data for the minor version before it.
+    pub downgrades_since: Option<(u64, u64)>,
 }
 
 impl MembershipRules {
@@ -165,6 +167,7 @@ impl Kind {
                 has_one_learner_slot: true,
                 starts_after_adding: true,
                 upgrades_by_minor_version: true,
+                downgrades_since: Some((3, 6)),
                 ..usual
             },
             Self::Openziti => MembershipRules {

@@ -51,9 +51,11 @@ pub enum FindingCode {
     NoLeader,
     LeaderDisputed,
     LeaderUnknown,
+    MajorityUnreachable,
     MemberUnreachable,
     MemberSealed,
     MemberNotStarted,
+    MemberCannotJoin,
     MemberStarting,
     MemberMisread,
     MemberDenied,
@@ -83,9 +85,11 @@ pub enum FindingCode {
     CertificateExpires,
     StoreNearlyFull,
     ClockSkew,
+    DiskSlow,
     DataDiffers,
     VersionsDiffer,
     LeadershipUnstable,
+    DowngradeEnabled,
     RemovalScheduled,
     RemovedAutomatically,
     LocalRaftAddress,
@@ -144,9 +148,11 @@ impl FindingCode {
             Self::NoLeader => "no-leader",
             Self::LeaderDisputed => "leader-disputed",
             Self::LeaderUnknown => "leader-unknown",
+            Self::MajorityUnreachable => "majority-unreachable",
             Self::MemberUnreachable => "member-unreachable",
             Self::MemberSealed => "member-sealed",
             Self::MemberNotStarted => "member-not-started",
+            Self::MemberCannotJoin => "member-cannot-join",
             Self::MemberStarting => "member-starting",
             Self::MemberMisread => "member-misread",
             Self::MemberDenied => "member-denied",
@@ -176,9 +182,11 @@ impl FindingCode {
             Self::CertificateExpires => "certificate-expires",
             Self::StoreNearlyFull => "store-nearly-full",
             Self::ClockSkew => "clock-skew",
+            Self::DiskSlow => "disk-slow",
             Self::DataDiffers => "data-differs",
             Self::VersionsDiffer => "versions-differ",
             Self::LeadershipUnstable => "leadership-unstable",
+            Self::DowngradeEnabled => "downgrade-enabled",
             Self::RemovalScheduled => "removal-scheduled",
             Self::RemovedAutomatically => "removed-automatically",
             Self::LocalRaftAddress => "local-raft-address",
@@ -245,6 +253,7 @@ impl FindingCode {
                 | Self::LoginFailed
                 | Self::RateLimited
                 | Self::VersionsDiffer
+                | Self::DowngradeEnabled
                 | Self::RemovedAutomatically
                 | Self::RegisteredTwice
                 | Self::SourceFailed

@@ -11,7 +11,9 @@ use crate::types::{
     Capability, DiscoveredNode, Kind, MemberId, Membership, Revision, Term, Timestamp,
 };
 
-pub use crate::types::{LeadingNode, ResponseDetails, ResponseStatus, Unseal, UnsealProgress};
+pub use crate::types::{
+    Blockage, LeadingNode, ResponseDetails, ResponseStatus, Unseal, UnsealProgress,
+};
 
 /// One poll of a cluster.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -56,6 +58,27 @@ impl Observation {
             Note::RemovesSilentMembers { after_ms } => Some(*after_ms),
             _ => None,
         })
+    }
+
+    /// The older minor version that can read the members' data.
+    #[must_use]
+    pub fn downgrade_to(&self) -> Option<String> {
+        self.notes.iter().find_map(|note| match note {
+            Note::DowngradeEnabled {
+                version,
+                is_ready: true,
+            } => Some(version.clone()),
+            _ => None,
+        })
+    }
+
+    /// The longest election timeout that a member reports, or 0. A wrong report counts for a minute at most.
+    pub(crate) fn election_timeout_ms(&self) -> u64 {
+        let reported = self
+            .nodes
+            .iter()
+            .filter_map(|node| node.says.as_ref()?.election_timeout_ms);
+        reported.max().unwrap_or(0).min(60_000)
     }
 
     /// Adds the last known membership to a poll of a driver that has none, for example after a restart.
@@ -180,6 +203,8 @@ pub struct SelfReport {
     /// The Raft address that the process itself announces; `None` if it announces none.
     pub raft_address: Option<String>,
     pub store: Option<StoreSize>,
+    /// How long a write to its disk takes, if most recent ones were slow.
+    pub slow_disk_ms: Option<u64>,
     /// A number that is equal on all members with the same applied index, unless their data differs
     /// (etcd: the revision).
     pub data_revision: Option<u64>,
@@ -254,6 +279,19 @@ pub enum Note {
     NoAuthentication,
     /// Not in the membership, but still running.
     RemovedStillRunning { member: MemberId, address: String },
+    /// Something runs at the Raft address of a new member, and has not joined.
+    NotJoined {
+        member: MemberId,
+        cause: JoinObstacle,
+    },
+    /// Too few voters respond to Quorate, but a majority has just confirmed a read through this member.
+    QuorumConfirmed { member: MemberId },
+    /// The cluster accepts members of this older minor version.
+    DowngradeEnabled {
+        version: String,
+        /// The members have converted their data.
+        is_ready: bool,
+    },
     /// These nodes have a different membership than the leader.
     ViewsDiffer { members: Vec<MemberId> },
     /// The backend reports itself as unhealthy although there is no other problem.
@@ -356,4 +394,17 @@ pub enum Note {
         /// The address for adding it again.
         address: String,
     },
+}
+
+/// What the Raft address of a new member shows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum JoinObstacle {
+    OtherCluster,
+    /// Its certificate is valid only for these names.
+    WrongCertificate(Vec<String>),
+    /// Only one of the address and the port has TLS.
+    WrongScheme,
+    /// A process responds, and shows no fault.
+    Unknown,
 }

@@ -49,6 +49,15 @@ pub struct ResponseDetails {
     pub clock_offset_ms: Option<i64>,
     /// `None` unless it is sealed and has reported what it waits for.
     pub unseal: Option<Unseal>,
+    pub blockage: Option<Blockage>,
+}
+
+/// Why requests wait at a node whose Raft runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Blockage {
+    Defragmentation,
+    Unknown,
 }
 
 /// What a sealed node waits for.

@@ -85,10 +85,12 @@ impl FindingCode {
             | Self::NobodyAnswers
             | Self::NoLeader
             | Self::LeaderDisputed
+            | Self::MajorityUnreachable
             | Self::LeaderUnknown => Hazard::NoLeader,
             Self::MemberUnreachable
             | Self::MemberSealed
             | Self::MemberNotStarted
+            | Self::MemberCannotJoin
             | Self::MemberStarting
             | Self::MemberMisread
             | Self::MemberDenied
@@ -105,7 +107,7 @@ impl FindingCode {
             Self::RaftAddressUnreachable | Self::LinkDown => Hazard::BrokenLink,
             Self::CannotRestart => Hazard::CannotRestart,
             Self::ProductsDiffer => Hazard::OtherProduct,
-            Self::ClockSkew => Hazard::PoorLeader,
+            Self::ClockSkew | Self::DiskSlow => Hazard::PoorLeader,
             Self::BackendUnhealthy => Hazard::Unhealthy,
             // Alarms that Quorate knows declare their own hazard.
             Self::BackendAlarm
@@ -125,6 +127,7 @@ impl FindingCode {
             | Self::JointConfiguration
             | Self::RoleChangePending
             | Self::VersionsDiffer
+            | Self::DowngradeEnabled
             | Self::StoreNearlyFull
             | Self::MissingPermission
             | Self::CredentialEnded

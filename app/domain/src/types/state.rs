@@ -43,6 +43,8 @@ pub struct Registration {
     pub read_only: bool,
     /// The path of the private certificate authority, which printed commands need.
     pub ca_file: Option<String>,
+    /// The name in all members' certificates, if their addresses are not in them.
+    pub tls_server_name: Option<String>,
     pub hosts: HostCommands,
     pub policy: Option<Policy>,
     /// The absolute path of Quorate's configuration, unless commands find it by default.

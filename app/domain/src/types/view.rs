@@ -6,7 +6,7 @@ use crate::types::{
     Capability, ChangeId, ClusterName, Finding, FindingCode, GroupsView, Kind, LagSource, Leader,
     LeaderStatus, Level, MemberId, MemberState, OpenPlan, Participation, PictureMember,
     PolicyStatus, Quorum, Readiness, Reads, ReasonCode, Reservation, ResponseStatus, Revision,
-    Role, SnapshotStatus, StoreSize, Term, Thresholds, Timestamp, Verb, Verdict, Zone,
+    Role, SnapshotStatus, StoreSize, Term, Thresholds, Timestamp, Unseal, Verb, Verdict, Zone,
     ZoneRoundTrip, capability,
 };
 
@@ -54,6 +54,8 @@ pub struct MemberView {
     pub store: Option<StoreSize>,
     /// How its API responds; `None` if it was not polled, or something else responds.
     pub response: Option<ResponseStatus>,
+    /// What it waits for while it is sealed.
+    pub unseal: Option<Unseal>,
     pub participation: Participation,
     pub readiness: Readiness,
     pub reads: Reads,
@@ -106,6 +108,8 @@ pub struct ClusterView {
     pub policy: Option<PolicyStatus>,
     /// The backend removes a member by itself that stays away this long, in milliseconds.
     pub removes_after_ms: Option<u64>,
+    /// The older minor version that the cluster is prepared to go back to.
+    pub downgrade_to: Option<String>,
     pub thresholds: Thresholds,
     pub read_only: bool,
     /// (moment, failures tolerated) for the last 24 h, oldest first. `None` begins a gap.

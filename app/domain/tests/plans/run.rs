@@ -350,6 +350,7 @@ pub fn initial_state(cluster: &Cluster) -> ClusterState {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            tls_server_name: None,
             hosts: HostCommands::default(),
         },
         observation: None,

@@ -55,6 +55,7 @@ fn settings(directory: &Path, clusters: &[Cluster]) -> Settings {
                 thresholds: Thresholds::default(),
                 read_only: false,
                 ca_file: None,
+                tls_server_name: None,
                 hosts: HostCommands::default(),
             },
             driver: cluster.driver(),

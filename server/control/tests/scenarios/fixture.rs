@@ -239,6 +239,7 @@ pub fn settings_with(directory: &std::path::Path, driver: Arc<dyn Driver>) -> Se
                 thresholds: Thresholds::default(),
                 read_only: false,
                 ca_file: None,
+                tls_server_name: None,
                 hosts: HostCommands::default(),
             },
             driver,

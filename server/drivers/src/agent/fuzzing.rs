@@ -46,6 +46,7 @@ pub fn evaluate(identity: &[u8], view: &[u8]) -> bool {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        tls_server_name: None,
         hosts: HostCommands::default(),
     };
     let now = clock::now();

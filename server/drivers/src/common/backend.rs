@@ -38,6 +38,9 @@ use crate::{
 /// How long a poll waits for a connection to a former voter, whose machine is usually off.
 const CONNECTS_WITHIN: Duration = Duration::from_millis(250);
 
+/// The time that a poll has left after a request has timed out.
+const EXPLAINS_WITHIN: Duration = Duration::from_millis(200);
+
 /// The response of one node of backend `B`.
 pub(crate) type Node<B> = NodeResponse<<B as Backend>::Status>;
 
@@ -170,6 +173,11 @@ pub(crate) trait Backend: Sized + Send + Sync {
     /// Forgets its memory and its session, to continue with another cluster.
     fn forget(&self) {}
 
+    /// What other requests show about the members that are missing in `observation`.
+    async fn explain_absences(&self, _observation: &Observation, _wait: Duration) -> Vec<Note> {
+        Vec::new()
+    }
+
     /// Finds the ID of a node that answered without one.
     async fn identify(&self, _url: &Url, _wait: Duration) -> Option<MemberId> {
         None
@@ -278,6 +286,11 @@ impl<B: Backend> Driver for PolledDriver<B> {
         if depth > Depth::Pulse {
             self.backend.start_slow_readings();
         }
+        let notes = self
+            .backend
+            .explain_absences(&observation, EXPLAINS_WITHIN)
+            .await;
+        observation.notes.extend(notes);
         for address in listening {
             let is_it =
                 |it: &Note| matches!(it, Note::FormerVoter { address: at, .. } if *at == address);

@@ -138,6 +138,7 @@ fn without_credentials_for(connection: &Connection, catalogue: &Url) -> Connecti
             consul_token: None,
             ..connection.lookups.clone()
         },
+        tls_server_name: None,
         ..connection.clone()
     }
 }

@@ -30,6 +30,8 @@ pub(super) struct Header {
     /// The number of the last change to the data.
     #[prost(uint64, tag = "3")]
     pub revision: u64,
+    #[prost(uint64, tag = "4")]
+    pub term: u64,
 }
 
 impl Header {
@@ -68,6 +70,26 @@ pub(super) struct Status {
     /// 0 before etcd 3.6, negative without a quota.
     #[prost(int64, tag = "12")]
     pub quota_bytes: i64,
+    /// The version whose format the data has; empty before etcd 3.6.
+    #[prost(string, tag = "11")]
+    pub storage_version: String,
+    #[prost(message, optional, tag = "13")]
+    pub downgrade: Option<Downgrade>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(super) struct Downgrade {
+    #[prost(bool, tag = "1")]
+    pub is_enabled: bool,
+    #[prost(string, tag = "2")]
+    pub version: String,
+}
+
+/// Any response, without its content.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct AnyResponse {
+    #[prost(message, required, tag = "1")]
+    pub header: Header,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -240,6 +262,16 @@ pub(super) fn read_members(message: &[u8]) -> Result<Vec<MemberEntry>, HttpError
     Ok(members)
 }
 
+/// A gRPC proxy lists itself instead of the members, without IDs.
+pub(super) fn is_list_of_proxies(message: &[u8]) -> bool {
+    let is_proxy = |entry: &MemberEntry| {
+        entry.id == 0 && entry.peer_urls.is_empty() && !entry.client_urls.is_empty()
+    };
+    decode::<MemberCount>(message)
+        .is_ok_and(|list| (1..=MEMBERS.most_usize()).contains(&list.members.len()))
+        && decode::<MemberList>(message).is_ok_and(|list| list.members.iter().all(is_proxy))
+}
+
 fn unsafe_text() -> HttpError {
     HttpError::Shape("a text or a list is too long, or contains control characters".to_owned())
 }
@@ -329,6 +361,7 @@ mod tests {
                 cluster_id: 1,
                 member_id: 2,
                 revision: 3,
+                term: 2,
             },
             version: "3.6.14".to_owned(),
             term: 2,

@@ -31,6 +31,9 @@ pub(super) enum ApiError {
     Failed(EtcdError),
     /// The address is that of the peer port, which is only for traffic between members.
     PeerPort(u16),
+    /// The port serves only the pages of HTTP.
+    HttpPort,
+    GrpcProxy,
 }
 
 impl From<HttpError> for ApiError {
@@ -54,11 +57,15 @@ impl ApiError {
         matches!(self, Self::Failed(error) if error.asks_for_sign_in() || error.refuses_token())
     }
 
+    pub fn is_timeout(&self) -> bool {
+        self.response_status() == Some(ResponseStatus::Timeout)
+    }
+
     /// How the member responds; `None` if it is not a member's API.
     pub fn response_status(&self) -> Option<ResponseStatus> {
         match self {
             Self::Http(why) => why.response_status(),
-            Self::PeerPort(_) => None,
+            Self::PeerPort(_) | Self::HttpPort | Self::GrpcProxy => None,
             Self::Failed(_) => Some(match self.answer() {
                 Answer::Denied(_) => ResponseStatus::Unauthorized,
                 Answer::Silent(_) => ResponseStatus::Timeout,
@@ -71,7 +78,9 @@ impl ApiError {
     pub fn answer(&self) -> Answer {
         match self {
             Self::Http(why) => why.answer(),
-            Self::PeerPort(_) => Answer::InvalidResponse(self.to_string()),
+            Self::PeerPort(_) | Self::HttpPort | Self::GrpcProxy => {
+                Answer::InvalidResponse(self.to_string())
+            }
             Self::Failed(error) if error.asks_for_sign_in() => {
                 Answer::Denied("it requires a user name and password".to_owned())
             }
@@ -93,6 +102,12 @@ impl std::fmt::Display for ApiError {
         match self {
             Self::Http(why) => why.fmt(f),
             Self::Failed(error) => error.fmt(f),
+            Self::HttpPort => f.write_str(
+                "it serves the HTTP pages of etcd, but not its gRPC API; use an address from listen-client-urls",
+            ),
+            Self::GrpcProxy => f.write_str(
+                "it is a gRPC proxy, which hides the members; use the client address of a member",
+            ),
             Self::PeerPort(port) => write!(
                 f,
                 "{port} is the peer port; use the client port, usually 2379"
@@ -171,6 +186,11 @@ impl Api {
             close.url.take();
         }
         Ok(response?)
+    }
+
+    /// A read on a connection of its own, so that its failure does not close that of the polls.
+    pub async fn read_separately(&self, call: GrpcCall<'_>) -> Result<Bytes, ApiError> {
+        Ok(call.send(&self.http2.reads.separate()).await?)
     }
 
     fn connection(&self, url: &Url) -> Connections {

@@ -20,6 +20,7 @@ use super::{
     requests::{
         MEMBER_ADD, MEMBER_PROMOTE, MEMBER_REMOVE, MOVE_LEADER, MemberAddRequest, MemberRequest,
     },
+    survey,
 };
 use crate::{
     Applied, Exchange, SnapshotTarget,
@@ -68,7 +69,7 @@ impl Etcd {
                 None => leader_unknown(),
             };
         }
-        let request = match request(&step.action) {
+        let mut request = match request(&step.action) {
             Ok(request) => request,
             Err((code, text)) => return not_sent(code, text),
         };
@@ -81,13 +82,19 @@ impl Etcd {
             let text = "The leader has had no contact with this learner for some seconds. Nothing was sent.";
             return not_sent("learner-not-heard", text);
         }
+        request.deadline = request
+            .deadline
+            .max(survey::longest_change(&self.survey.value()));
         self.send(&leader, request).await
     }
 
     /// The token may have expired since the last poll, and a change must not fail because of that.
     pub(super) async fn renew_token(&self, url: &Url) {
         if self.session.has_login() {
-            let wait = self.cluster.status_timeout;
+            let wait = self
+                .cluster
+                .status_timeout
+                .max(survey::longest_change(&self.survey.value()));
             self.session.renew(&self.api, url, wait).await;
         }
     }

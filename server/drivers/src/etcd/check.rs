@@ -3,7 +3,7 @@
 use tonic::Code;
 use url::Url;
 
-use super::{Etcd, api::ApiError, pages::Version, session::AuthStatus};
+use super::{Etcd, api::ApiError, late_status::Polled, session::AuthStatus};
 use crate::{
     Diagnosis,
     common::{
@@ -31,7 +31,7 @@ impl Etcd {
     async fn seed_line(&self, seed: &Url) -> Diagnosis {
         let (address, wait) = (address_of(seed), self.cluster.status_timeout);
         match self.read_member(seed, wait).await {
-            Ok((status, _)) if status.is_learner => problem(
+            Ok((Polled { status, .. }, _)) if status.is_learner => problem(
                 "seed-is-learner",
                 format!(
                     "{address} is a learner (etcd {}). Learners do not report the members.",
@@ -39,37 +39,14 @@ impl Etcd {
                 ),
                 "Add a voter to the seeds.",
             ),
-            Ok((status, _)) => fine(
+            Ok((Polled { status, .. }, _)) => fine(
                 "seed-reached",
                 format!("{address} responds (etcd {}).", status.version),
             ),
             // Polls report this.
             Err(why) if why.needs_token() => fine("seed-reached", format!("{address} responds.")),
-            Err(why) => {
-                let may_be_http = matches!(
-                    why,
-                    ApiError::Http(
-                        HttpError::Broken | HttpError::NotGrpc | HttpError::Status { .. }
-                    )
-                );
-                if may_be_http && let Some(version) = self.read_version(seed).await {
-                    return problem(
-                        "not-grpc",
-                        format!(
-                            "{address} serves the HTTP pages of etcd {version}, but not its gRPC API."
-                        ),
-                        "Use an address from listen-client-urls, not from listen-client-http-urls. A proxy must forward TCP or gRPC.",
-                    );
-                }
-                not_reached(&address, &why)
-            }
+            Err(why) => not_reached(&address, &why),
         }
-    }
-
-    async fn read_version(&self, seed: &Url) -> Option<String> {
-        let wait = self.cluster.status_timeout;
-        let call = self.pages.get(seed, "version", wait).ok()?;
-        Some(call.json::<Version>().await.ok()?.etcdserver)
     }
 
     /// A credential that does not suffice is a finding.
@@ -101,6 +78,16 @@ impl Etcd {
 fn not_reached(address: &str, why: &ApiError) -> Diagnosis {
     let text = format!("{address}: {why}.");
     match why {
+        ApiError::HttpPort => problem(
+            "not-grpc",
+            text,
+            "Use an address from listen-client-urls, not from listen-client-http-urls. A proxy must forward TCP or gRPC.",
+        ),
+        ApiError::GrpcProxy => problem(
+            "grpc-proxy",
+            text,
+            "Use the addresses in the proxy's --endpoints as seeds.",
+        ),
         ApiError::PeerPort(_) => problem(
             "peer-port",
             text,

@@ -3,6 +3,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -13,6 +14,7 @@ use super::{
     Etcd,
     answers::{MemberEntry, Status, member_id, membership},
     contact::{LearnerContact, ReceivedBytes},
+    late_status::SLOW_CALL,
     pages::{Variables, is_not_offered},
     probe::NodeResponse,
     quota::Quotas,
@@ -91,7 +93,13 @@ impl Etcd {
         let Some(node) = own.iter().copied().find(signs_in) else {
             return Vec::new();
         };
-        let renewed = self.session.renew(&self.api, &node.url, wait);
+        // A sign-in is a write, so with a slow disk it ends after this poll.
+        let (session, api, url) = (
+            Arc::clone(&self.session),
+            Arc::clone(&self.api),
+            node.url.clone(),
+        );
+        let renewed = tokio::spawn(async move { session.renew(&api, &url, SLOW_CALL).await });
         if tokio::time::timeout(wait, renewed).await.is_err() {
             tracing::debug!(url = %node.url, "sign-in timed out");
         }
@@ -151,10 +159,10 @@ impl Etcd {
     /// the leader or does not report them.
     pub(super) async fn read_progress(&self, url: &Url, wait: Duration) -> Option<LeaderDetails> {
         let (status, variables) = tokio::join!(
-            self.read_status(url, wait),
+            self.read_status_or_raft(url, wait),
             self.pages.read_variables(url, wait)
         );
-        let status = status.ok()?;
+        let status = status.ok()?.status;
         let mut details = LeaderDetails::default();
         match variables {
             Ok(variables) => {
@@ -278,7 +286,7 @@ fn learn_contact(memory: &mut Memory, details: &LeaderDetails, membership: Optio
         memory.silent.learn(&leader, received, Instant::now());
         let learners = learners(membership);
         let mut received = received.clone();
-        received.retain(|id, _| learners.contains(id));
+        received.retain(|id, _| learners.contains(id) || memory.silent.watched.contains(id));
         memory.contact.learn(&leader, received, Instant::now());
     }
 }

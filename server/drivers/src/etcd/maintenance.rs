@@ -12,17 +12,21 @@ use super::{
     answers::member_id,
     change::Request,
     etcd_error::ALREADY_COMPACTED,
+    late_status::SLOW_CALL,
     requests::{ALARM, AlarmRequest, COMPACT, CompactionRequest, DEACTIVATE, DEFRAGMENT},
 };
 use crate::{
     Applied, Exchange, Receipt,
-    common::outcome::{accepted, not_sent},
+    common::outcome::{accepted, not_sent, refused},
 };
 
 /// How long a member may take to rewrite its store or to delete old revisions.
 pub(super) const REWRITE: Duration = Duration::from_secs(570);
 /// How long etcd may take to clear an alarm.
 const DISARM: Duration = Duration::from_secs(8);
+
+/// A defragmentation that fails so has not replaced the store.
+const DISK_FULL: [&str; 2] = ["no space left on device", "disk quota exceeded"];
 
 impl Etcd {
     /// Sent to the member itself, which answers no other request until it is done.
@@ -43,13 +47,25 @@ impl Etcd {
             deadline: REWRITE,
         };
         self.renew_token(&url).await;
-        self.send_once(&url, &request).await
+        // etcd 3.4 exits after a failure, so the size is read before.
+        let before = self
+            .read_status_or_raft(&url, self.cluster.status_timeout)
+            .await;
+        match self.send_once(&url, &request).await {
+            Applied::Unknown { exchange, text }
+                if DISK_FULL.iter().any(|error| text.contains(error)) =>
+            {
+                let bytes = before.map_or(0, |polled| polled.status.store_bytes_in_use);
+                refused(exchange, "no-space", lacks_space(bytes))
+            }
+            other => other,
+        }
     }
 
     /// Compacts up to the current revision. Ends when the leader has deleted the data.
     pub(super) async fn compact(&self, leader: &Url) -> Applied {
         self.renew_token(leader).await;
-        let status = match self.read_status(leader, self.cluster.status_timeout).await {
+        let status = match self.read_status(leader, SLOW_CALL).await {
             Ok(status) => status,
             Err(why) => return unreadable(&why.to_string()),
         };
@@ -79,7 +95,7 @@ impl Etcd {
     /// Clears each alarm with a request of its own, because etcd has none for all.
     pub(super) async fn disarm(&self, leader: &Url) -> Applied {
         self.renew_token(leader).await;
-        let status = match self.read_status(leader, self.cluster.status_timeout).await {
+        let status = match self.read_status(leader, SLOW_CALL).await {
             Ok(status) => status,
             Err(why) => return unreadable(&why.to_string()),
         };
@@ -117,4 +133,15 @@ impl Etcd {
 fn unreadable(why: &str) -> Applied {
     let text = format!("The leader does not report its status ({why}); nothing was sent.");
     not_sent("leader-unknown", text)
+}
+
+/// `bytes_in_use` is 0 if it is unknown.
+fn lacks_space(bytes_in_use: u64) -> String {
+    let needed = match bytes_in_use.div_ceil(1_000_000) {
+        0 => "room".to_owned(),
+        megabytes => format!("at least {megabytes} MB"),
+    };
+    format!(
+        "The member's disk is full. A defragmentation needs {needed} for a second copy of the data. Delete member/snap/db.tmp.* in its data directory, free that space, and try again."
+    )
 }

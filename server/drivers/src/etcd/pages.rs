@@ -75,6 +75,13 @@ impl Pages {
         }
     }
 
+    pub async fn is_etcd(&self, origin: &Url, wait: Duration) -> bool {
+        let call = self.client.get(&page(origin, "version")).within(wait);
+        call.json::<Version>()
+            .await
+            .is_ok_and(|version| !version.etcdserver.is_empty())
+    }
+
     /// Records that a page failed with `why` while the same address answered by gRPC.
     pub fn record_failure(&self, origin: &Url, why: &HttpError) {
         if is_not_http(why) {
@@ -137,10 +144,9 @@ pub(super) fn is_not_offered(why: &HttpError) -> bool {
 }
 
 /// `GET /version`
-#[derive(Clone, Debug, Deserialize)]
-pub(super) struct Version {
-    #[serde(deserialize_with = "identifier")]
-    pub etcdserver: String,
+#[derive(Deserialize)]
+struct Version {
+    etcdserver: String,
 }
 
 /// `GET /debug/vars`. Only this variable is read.

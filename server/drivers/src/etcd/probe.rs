@@ -5,20 +5,22 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_domain::{
     cluster::{MemberId, Membership, Revision},
-    observation::Answer,
+    observation::{Answer, Blockage, ResponseStatus},
 };
 use url::Url;
 
 use super::{
     Etcd,
-    answers::{MemberEntry, Status, member_id, membership, read_members},
+    answers::{MemberEntry, Status, is_list_of_proxies, member_id, membership, read_members},
     api::{ApiError, call},
+    late_status::{Polled, SLOW_CALL},
     requests::{MEMBER_LIST, STATUS},
     wrong_address::{cause, peer_port},
 };
 use crate::{
     clock,
     common::node::{self, NodeStatus, Position},
+    http::HttpError,
 };
 
 /// The response from one address.
@@ -90,11 +92,15 @@ impl Etcd {
     pub(super) async fn read_list(&self, url: &Url, wait: Duration) -> ListResult {
         let token = self.session.token();
         let list = call(url, MEMBER_LIST, Vec::new(), token.as_ref(), wait);
-        Ok(read_members(&self.api.read(list).await?)?)
+        let list = self.api.read(list).await?;
+        if is_list_of_proxies(&list) {
+            return Err(ApiError::GrpcProxy);
+        }
+        Ok(read_members(&list)?)
     }
 
     /// Reads the status in a poll. What else is due runs in the background, so that it delays no poll.
-    pub(super) async fn poll_status(&self, url: &Url, wait: Duration) -> Result<Status, ApiError> {
+    pub(super) async fn poll_status(&self, url: &Url, wait: Duration) -> Result<Polled, ApiError> {
         let timeout = self.cluster.status_timeout;
         if self.session.start_status_call(url) {
             let (session, api, url) = (
@@ -102,12 +108,14 @@ impl Etcd {
                 Arc::clone(&self.api),
                 url.clone(),
             );
-            tokio::spawn(async move { session.sign_in(&api, &url, timeout).await });
+            tokio::spawn(async move { session.sign_in(&api, &url, SLOW_CALL).await });
         }
-        let status = self.read_status(url, wait).await?;
-        self.session.record_status_response(url);
-        self.pages.read_clock_if_due(url, timeout);
-        Ok(status)
+        let polled = self.read_status_or_raft(url, wait).await?;
+        if polled.late_for.is_none() {
+            self.session.record_status_response(url);
+            self.pages.read_clock_if_due(url, timeout);
+        }
+        Ok(polled)
     }
 
     /// The status and the member list at `url`, or the cause of a failure. Polls and `quorate check` both
@@ -116,14 +124,46 @@ impl Etcd {
         &self,
         url: &Url,
         wait: Duration,
-    ) -> Result<(Status, ListResult), ApiError> {
-        let (status, list) = tokio::join!(self.poll_status(url, wait), self.read_list(url, wait));
+    ) -> Result<(Polled, ListResult), ApiError> {
+        // The status must still arrive in time if only the list is late.
+        let read = || async {
+            tokio::join!(
+                self.poll_status(url, wait),
+                self.read_list(url, wait * 9 / 10)
+            )
+        };
+        let is_not_grpc = |status: &Result<Polled, ApiError>| {
+            matches!(
+                status,
+                Err(ApiError::Http(
+                    HttpError::Broken
+                        | HttpError::NotGrpc
+                        | HttpError::Status {
+                            status: 400 | 404 | 405 | 415 | 505,
+                            ..
+                        }
+                ))
+            )
+        };
+        let (mut status, mut list) = read().await;
+        let has_pages = is_not_grpc(&status) && self.pages.is_etcd(url, wait / 4).await;
+        if has_pages {
+            // A connection also breaks once when the member restarts.
+            (status, list) = read().await;
+        }
+        let is_http_port = has_pages && is_not_grpc(&status);
+        if matches!(list, Err(ApiError::GrpcProxy)) {
+            return Err(ApiError::GrpcProxy);
+        }
         if let Some(why) = list.as_deref().ok().and_then(|list| peer_port(url, list)) {
             return Err(why);
         }
         match status {
             Ok(status) => Ok((status, list)),
-            Err(why) => Err(cause(&self.pages.client, url, why, wait / 2).await),
+            Err(why) => Err(match cause(&self.pages.client, url, why, wait / 2).await {
+                ApiError::Http(_) if is_http_port => ApiError::HttpPort,
+                why => why,
+            }),
         }
     }
 
@@ -136,7 +176,7 @@ impl Etcd {
     ) -> NodeResponse {
         let member = self.read_member(&url, wait).await;
         let mut response = NodeResponse::new(url, expected, Answer::Answered);
-        let (status, list) = match member {
+        let (polled, list) = match member {
             Ok(member) => member,
             Err(why) => {
                 record_error(&mut response, &why);
@@ -148,7 +188,10 @@ impl Etcd {
         };
         match list {
             Ok(list) => response.reported.list = Some(list),
-            Err(why) if status.is_learner => response.reported.needs_token = why.needs_token(),
+            Err(why) if why.is_timeout() => {}
+            Err(why) if polled.status.is_learner => {
+                response.reported.needs_token = why.needs_token()
+            }
             // A proxy denies access, so no finding about the credential would explain it.
             Err(why @ ApiError::Http(_)) if matches!(why.answer(), Answer::Denied(_)) => {
                 record_error(&mut response, &why);
@@ -156,9 +199,7 @@ impl Etcd {
             }
             Err(why) => record_error(&mut response, &why),
         }
-        response.confirmed_id = Some(member_id(status.header.member_id));
-        response.cluster_id = status.header.cluster();
-        response.reported.status = Some(status);
+        record_status(&mut response, polled);
         response
     }
 
@@ -172,6 +213,16 @@ impl Etcd {
     }
 }
 
+fn record_status(response: &mut NodeResponse, polled: Polled) {
+    response.confirmed_id = Some(member_id(polled.status.header.member_id));
+    response.cluster_id = polled.status.header.cluster();
+    response.response.blockage = polled.is_blocked().then_some(Blockage::Unknown);
+    if response.answered() {
+        response.response.status = polled.late_for.map(|_| ResponseStatus::Timeout);
+    }
+    response.reported.status = Some(polled.status);
+}
+
 fn record_error(response: &mut NodeResponse, why: &ApiError) {
     response.answer = why.answer();
     response.response.status = why.response_status();
@@ -179,17 +230,15 @@ fn record_error(response: &mut NodeResponse, why: &ApiError) {
 }
 
 /// The response of a member whose status alone was read again.
-pub(super) fn renew(last: &NodeResponse, status: Result<Status, ApiError>) -> NodeResponse {
+pub(super) fn renew(last: &NodeResponse, status: Result<Polled, ApiError>) -> NodeResponse {
     let mut response = last.clone();
     response.at = clock::now();
     match status {
-        Ok(status) => {
+        Ok(polled) => {
             if last.reported.status.is_none() {
                 response.answer = Answer::Answered;
             }
-            response.confirmed_id = Some(member_id(status.header.member_id));
-            response.cluster_id = status.header.cluster();
-            response.reported.status = Some(status);
+            record_status(&mut response, polled);
             response
         }
         Err(why) => {

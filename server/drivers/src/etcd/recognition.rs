@@ -12,11 +12,11 @@ use crate::{
 /// `etcd` has neither a password nor a token.
 pub(crate) async fn recognize(etcd: &Etcd, url: &Url) -> Result<RecognizedBackend, Miss> {
     let why = match etcd.read_member(url, WAIT).await {
-        Ok((status, _)) => {
+        Ok((polled, _)) => {
             // Some versions report their status to anybody.
             let access = without_password(&etcd.api, None, false, url, WAIT).await;
             let is_closed = matches!(access, Ok(AuthStatus::Needed));
-            let version = Some(status.version);
+            let version = Some(polled.status.version);
             return Ok(RecognizedBackend::new(Kind::Etcd, version, is_closed));
         }
         Err(why) => why,
@@ -29,6 +29,7 @@ pub(crate) async fn recognize(etcd: &Etcd, url: &Url) -> Result<RecognizedBacken
             Ok(RecognizedBackend::new(Kind::Etcd, None, is_closed))
         }
         ApiError::Failed(_) => Err(Miss::OtherProgram),
+        ApiError::HttpPort | ApiError::GrpcProxy => Err(Miss::WrongAddress(why.to_string())),
         ApiError::PeerPort(_) => Err(Miss::EtcdPeerPort),
         // The driver infers this from a closed connection, which proves it only for etcd.
         ApiError::Http(HttpError::NeedsTls) => Err(Miss::Http(HttpError::Broken)),

@@ -5,17 +5,63 @@
 use std::time::{Duration, Instant};
 
 use prost::Message;
-use quorate_domain::cluster::MemberId;
+use quorate_domain::{
+    cluster::MemberId,
+    observation::{Note, Observation},
+};
 use url::Url;
 
 use super::{
     Etcd,
     api::call,
-    requests::{ALARM, AlarmRequest},
+    late_status::{Polled, SLOW_CALL},
+    requests::{ALARM, AlarmRequest, RANGE, RangeRequest},
 };
 use crate::common::replication::applied_after;
 
 impl Etcd {
+    /// If most voters do not respond to Quorate, asks one that does for a linearizable read. That succeeds
+    /// only after a majority has confirmed the leader.
+    pub(super) async fn confirm_quorum(
+        &self,
+        observation: &Observation,
+        wait: Duration,
+    ) -> Option<Note> {
+        let voters: Vec<_> = observation.membership.as_ref()?.voters().collect();
+        let mut answering = observation
+            .nodes
+            .iter()
+            .filter(|node| node.answered() && voters.iter().any(|voter| voter.id == node.id));
+        if answering.clone().count() * 2 > voters.len() {
+            return None;
+        }
+        let node = answering.find(|node| {
+            node.says
+                .as_ref()
+                .is_some_and(|says| says.names_leader.is_some())
+        })?;
+        let url = self.cluster.state().url_of(&node.id)?;
+        let read = RangeRequest {
+            key: vec![0],
+            is_serializable: false,
+            is_count_only: true,
+        };
+        let token = self.session.token();
+        self.api
+            .read_separately(call(
+                &url,
+                RANGE,
+                read.encode_to_vec(),
+                token.as_ref(),
+                wait,
+            ))
+            .await
+            .ok()?;
+        Some(Note::QuorumConfirmed {
+            member: node.id.clone(),
+        })
+    }
+
     /// The members of `wanted` to which the leader replicated after this call began.
     pub(super) async fn confirm_replicated(
         &self,
@@ -30,7 +76,8 @@ impl Etcd {
         // etcd 3.4 reports its status without reading the token, so polls do not notice one that hangs.
         self.renew_token(&leader).await;
         let wait = self.cluster.status_timeout;
-        let Ok(before) = self.read_status(&leader, wait).await else {
+        let Ok(Polled { status: before, .. }) = self.read_status_or_raft(&leader, wait).await
+        else {
             return Vec::new();
         };
         let (token, list) = (
@@ -43,7 +90,12 @@ impl Etcd {
         }
         let members = self.cluster.state().addresses(wanted);
         let applied_at = |url: Url| async move {
-            let status = self.read_status(&url, wait).await.ok()?;
+            // Only a store that responds proves anything, however slow it is.
+            let left = until.saturating_duration_since(Instant::now());
+            let status = self
+                .read_status(&url, left.min(SLOW_CALL / 2).max(wait))
+                .await
+                .ok()?;
             Some(status.applied_index)
         };
         let applied = applied_after(before.commit_index, &members, until, applied_at).await;

@@ -64,6 +64,7 @@ pub(super) fn self_report(node: &NodeResponse, quota_bytes: Option<u64>) -> Opti
 /// Adds alarms and errors, the leader's progress data, and which members have never started.
 pub(super) fn complete(poll: &Poll<'_, Etcd>, observation: &mut Observation) {
     observation.notes.extend(alarms(poll.own));
+    observation.notes.extend(downgrade(poll.own));
     observation.notes.extend(other_errors(poll.own));
     observation.notes.extend(missing_evidence(poll));
     let list = membership_source(poll.own).and_then(|node| node.reported.list.as_deref());
@@ -121,6 +122,21 @@ fn alarms(own: &[&NodeResponse]) -> impl Iterator<Item = Note> {
     })
 }
 
+/// Members that run the older version already report nothing about it.
+fn downgrade(own: &[&NodeResponse]) -> Option<Note> {
+    let statuses = || own.iter().filter_map(|node| node.reported.status.as_ref());
+    let target = &statuses()
+        .flat_map(|status| &status.downgrade)
+        .find(|downgrade| downgrade.is_enabled)?
+        .version;
+    let mut numbers = target.split('.').map(|number| number.parse::<u16>().ok());
+    let version = format!("{}.{}", numbers.next()??, numbers.next()??);
+    let is_ready = statuses().all(|status| {
+        status.storage_version == *target || status.version.starts_with(&format!("{version}."))
+    });
+    Some(Note::DowngradeEnabled { version, is_ready })
+}
+
 /// Each error that Quorate does not know, once for each member that reports it.
 fn other_errors(own: &[&NodeResponse]) -> Vec<Note> {
     let mut reported: BTreeSet<(u64, &str)> = BTreeSet::new();
@@ -160,7 +176,12 @@ fn progress(poll: &Poll<'_, Etcd>, started: &BTreeSet<MemberId>) -> BTreeMap<Mem
     let contact = &poll.state.memory.contact;
     let learners = learners(poll.membership);
     let mut contact = contact.ages(poll.leader_id(), Instant::now());
-    contact.retain(|id, _| learners.contains(id));
+    let answers = |id: &MemberId| {
+        poll.own
+            .iter()
+            .any(|node| node.id() == Some(id) && node.answered())
+    };
+    contact.retain(|id, _| learners.contains(id) || !answers(id));
     let (silent, now) = (&poll.state.memory.silent, Instant::now());
     let is_lost = |id: &MemberId| silent.is_lost(id, poll.leader_id(), now);
     let rows = started

@@ -1,4 +1,4 @@
-//! What only each member's own pages show: which peers it reaches, and the options of its process.
+//! What only each member's own pages show: which peers it reaches, its disk, and the options of its process.
 //!
 //! Members keep a connection to every peer, also between elections. So their metrics show each link as
 //! they would use it, and Quorate needs no access to the peer ports.
@@ -11,13 +11,14 @@ use std::{
 use futures::future::join_all;
 use quorate_domain::{
     cluster::MemberId,
-    observation::{Note, Observation},
+    observation::{Blockage, Note, Observation, ResponseStatus},
 };
 use serde::Deserialize;
 use url::Url;
 
 use super::{
     Etcd,
+    disk::{Disk, Writes},
     pages::page,
     traffic::{label, series},
 };
@@ -37,12 +38,18 @@ pub(super) struct Reading {
     /// The start of the process whose options were read.
     options_of: Option<String>,
     forces_new_cluster: bool,
+    /// `None` unless it is set on the command line.
+    election_timeout_ms: Option<u64>,
+    disk: Disk,
+    is_defragmenting: bool,
 }
 
 #[derive(Debug)]
 struct Metrics {
     active_peers: BTreeSet<MemberId>,
     process_start: Option<String>,
+    writes: Option<Writes>,
+    is_defragmenting: bool,
 }
 
 type AllMetrics = BTreeMap<MemberId, Metrics>;
@@ -89,6 +96,13 @@ impl Surveyor {
             metrics = self.read_metrics().await;
         }
         update_links(&mut survey, &metrics, &suspected);
+        for (id, own) in &metrics {
+            let reading = survey.entry(id.clone()).or_default();
+            reading.is_defragmenting = own.is_defragmenting;
+            if let Some(writes) = own.writes {
+                reading.disk.update(writes);
+            }
+        }
         for (id, url) in &self.members {
             if let (Some(reading), Some(metrics)) = (survey.get_mut(id), metrics.get(id))
                 && reading.options_of != metrics.process_start
@@ -97,6 +111,7 @@ impl Surveyor {
                 if let Ok(CommandLine { cmdline }) = call.json().await {
                     reading.forces_new_cluster =
                         cmdline.iter().any(|option| is_force_option(option));
+                    reading.election_timeout_ms = election_timeout_ms(&cmdline);
                     reading.options_of.clone_from(&metrics.process_start);
                 }
             }
@@ -132,6 +147,10 @@ fn parse(page: &str, member: &MemberId) -> Option<Metrics> {
             .map(MemberId::from)
             .collect(),
         process_start: metrics_page::process_start(page),
+        writes: Writes::parse(page),
+        is_defragmenting: page
+            .lines()
+            .any(|line| line == "etcd_disk_defrag_inflight 1"),
     })
 }
 
@@ -176,12 +195,42 @@ fn is_force_option(option: &str) -> bool {
         && matches!(value, "1" | "t" | "T" | "true" | "True" | "TRUE")
 }
 
+fn election_timeout_ms(cmdline: &[String]) -> Option<u64> {
+    let mut words = cmdline.iter().flat_map(|option| option.splitn(2, '='));
+    words.find(|word| matches!(*word, "--election-timeout" | "-election-timeout"))?;
+    words.next()?.parse().ok()
+}
+
+/// How long this cluster may need for a change: an election, and some writes to its slowest disk.
+pub(super) fn longest_change(survey: &Survey) -> Duration {
+    let times = survey.values().map(|reading| {
+        let election = Duration::from_millis(reading.election_timeout_ms.unwrap_or(0));
+        election.saturating_add(
+            reading
+                .disk
+                .slow_write()
+                .unwrap_or_default()
+                .saturating_mul(6),
+        )
+    });
+    times.max().unwrap_or_default().min(Duration::from_secs(20))
+}
+
 pub(super) fn report(survey: &Survey, observation: &mut Observation) {
     for node in &mut observation.nodes {
         let (Some(reading), Some(says)) = (survey.get(&node.id), &mut node.says) else {
             continue;
         };
         says.cannot_reach = Some(reading.cannot_reach.iter().cloned().collect());
+        says.election_timeout_ms = reading.election_timeout_ms;
+        says.slow_disk_ms = reading
+            .disk
+            .slow_write()
+            .and_then(|time| time.as_millis().try_into().ok());
+        // The reading may be older than the end of the defragmentation.
+        if reading.is_defragmenting && node.response.status == Some(ResponseStatus::Timeout) {
+            node.response.blockage = Some(Blockage::Defragmentation);
+        }
         if reading.forces_new_cluster {
             let member = node.id.clone();
             observation.notes.push(Note::ForcesNewCluster { member });
@@ -221,6 +270,18 @@ mod tests {
         assert_eq!(broken_after(metrics(0), &suspected), 1);
         assert_eq!(broken_after(AllMetrics::new(), &none), 1);
         assert_eq!(broken_after(metrics(1), &none), 0);
+    }
+
+    #[test]
+    fn reads_election_timeout_in_both_forms() {
+        for (line, expected) in [
+            ("etcd --election-timeout=5000", Some(5_000)),
+            ("etcd -election-timeout 2500 --name a", Some(2_500)),
+            ("etcd --name 7", None),
+        ] {
+            let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+            assert_eq!(election_timeout_ms(&words), expected, "{line}");
+        }
     }
 
     #[test]

@@ -25,7 +25,7 @@ use super::{
     address_policy::{AddressPolicy, CheckedResolver, NotAllowed},
     call::Call,
     error::{HttpError, chain},
-    handshake::{connect, read_certificate_end},
+    handshake::{connect, read_certificate_at},
     rate_limits::RateLimits,
     servers::{KnownServers, ServerFacts, certificate_end},
     socket_url,
@@ -310,7 +310,12 @@ impl Connections {
     /// The end of the certificate at an address that the cluster reported, by a handshake without a
     /// request. `protocol` is offered by ALPN.
     pub(crate) async fn certificate_end_at(&self, url: &Url, protocol: &str) -> Option<Timestamp> {
-        let reading = read_certificate_end(self.resolver(), url, protocol);
+        certificate_end(&self.certificate_at(url, protocol).await?)
+    }
+
+    /// The whole certificate, in DER.
+    pub(crate) async fn certificate_at(&self, url: &Url, protocol: &str) -> Option<Vec<u8>> {
+        let reading = read_certificate_at(self.resolver(), url, protocol);
         timeout(CONNECT_TIMEOUT, reading).await.ok().flatten()
     }
 

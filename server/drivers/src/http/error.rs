@@ -5,6 +5,7 @@ use std::{error::Error, io, net::IpAddr, time::Duration};
 use quorate_domain::observation::{Answer, ResponseStatus};
 use quorate_limits::MEMBERS;
 use reqwest::StatusCode;
+use rustls::pki_types::DnsName;
 
 use super::address_policy::NotAllowed;
 use crate::common::wire_text::one_line;
@@ -192,7 +193,7 @@ impl HttpError {
             }
             Self::Broken => "Check the port, the scheme (http:// or https://) and the network.",
             Self::Untrusted(_) => {
-                "Set `ca_file` to the certificate of the authority that signed it. The host name must be in the certificate."
+                "Set `ca_file` to the certificate of the authority that signed it. The certificate must have the host name, or `tls_server_name`."
             }
             Self::NotTls => "Correct the scheme or the port in `seeds`.",
             Self::NeedsTls => "Correct the scheme in `seeds`.",
@@ -342,9 +343,8 @@ fn from_tls_error(error: &rustls::Error) -> HttpError {
     match error {
         Tls::InvalidCertificate(why) => HttpError::Untrusted(match why {
             Certificate::UnknownIssuer => HttpError::UNKNOWN_AUTHORITY.to_owned(),
-            Certificate::NotValidForName | Certificate::NotValidForNameContext { .. } => {
-                HttpError::OTHER_HOST_NAME.to_owned()
-            }
+            Certificate::NotValidForNameContext { presented, .. } => other_host_name(presented),
+            Certificate::NotValidForName => HttpError::OTHER_HOST_NAME.to_owned(),
             Certificate::Expired | Certificate::ExpiredContext { .. } => "expired".to_owned(),
             Certificate::NotValidYet | Certificate::NotValidYetContext { .. } => {
                 "not valid yet".to_owned()
@@ -357,6 +357,20 @@ fn from_tls_error(error: &rustls::Error) -> HttpError {
         }),
         Tls::InvalidMessage(_) => HttpError::NotTls,
         other => HttpError::Handshake(other.to_string()),
+    }
+}
+
+/// `presented`: the names in the certificate, as rustls prints them.
+fn other_host_name(presented: &[String]) -> String {
+    let mut names = presented
+        .iter()
+        .filter_map(|name| name.strip_prefix("DnsName(\"")?.strip_suffix("\")"));
+    let reason = HttpError::OTHER_HOST_NAME;
+    match names.find(|name| *name != "localhost" && DnsName::try_from(*name).is_ok()) {
+        Some(name) => {
+            format!("{reason}; if all members share this name, set tls_server_name = \"{name}\"")
+        }
+        None => reason.to_owned(),
     }
 }
 

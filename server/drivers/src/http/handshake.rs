@@ -8,7 +8,6 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use quorate_domain::timestamp::Timestamp;
 use reqwest::dns::Resolve;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme,
@@ -19,7 +18,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use url::Url;
 
-use super::{address_policy::CheckedResolver, servers::certificate_end, tls::PROVIDER};
+use super::{address_policy::CheckedResolver, tls::PROVIDER};
 
 /// A TCP connection to the host and port of `url`; `None` if it fails or the address is not allowed.
 pub(super) async fn connect(resolver: CheckedResolver, url: &Url) -> Option<TcpStream> {
@@ -40,16 +39,16 @@ pub(super) async fn connect(resolver: CheckedResolver, url: &Url) -> Option<TcpS
     TcpStream::connect(addresses.as_slice()).await.ok()
 }
 
-/// The end of the certificate at `url`; `None` if the port shows none or the address is not allowed.
+/// The certificate at `url`; `None` if the port shows none or the address is not allowed.
 /// `protocol` is offered by ALPN.
-pub(super) async fn read_certificate_end(
+pub(super) async fn read_certificate_at(
     resolver: CheckedResolver,
     url: &Url,
     protocol: &str,
-) -> Option<Timestamp> {
+) -> Option<Vec<u8>> {
     let host = url.host_str()?.trim_matches(['[', ']']);
     let stream = connect(resolver, url).await?;
-    certificate_end(&read_certificate(stream, host, protocol).await?)
+    read_certificate(stream, host, protocol).await
 }
 
 /// The certificate (DER) that the server at the other end of `stream` shows for `host`.

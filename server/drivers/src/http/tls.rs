@@ -10,7 +10,10 @@ use rustls::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
     crypto::{CryptoProvider, ring},
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem, pem::PemObject},
+    pki_types::{
+        CertificateDer, InvalidDnsNameError, PrivateKeyDer, ServerName, UnixTime, pem,
+        pem::PemObject,
+    },
 };
 
 use crate::Connection;
@@ -34,6 +37,8 @@ pub enum TlsError {
     Authorities(#[from] VerifierBuilderError),
     #[error(transparent)]
     Tls(#[from] Error),
+    #[error("tls_server_name is not a host name")]
+    ServerName(#[from] InvalidDnsNameError),
 }
 
 /// `protocol` is the version of HTTP, as in ALPN.
@@ -47,7 +52,12 @@ pub(super) fn client_config(
     let builder = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER));
     let builder = builder.with_safe_default_protocol_versions()?;
     let ca_pem = connection.ca_pem.as_deref().unwrap_or_default();
-    let builder = match verifier(ca_pem, SYSTEM.clone())? {
+    let name = connection
+        .tls_server_name
+        .clone()
+        .map(ServerName::try_from)
+        .transpose()?;
+    let builder = match verifier(ca_pem, SYSTEM.clone(), name)? {
         Some(verifier) => builder
             .dangerous()
             .with_custom_certificate_verifier(verifier),
@@ -69,17 +79,27 @@ pub(super) fn client_config(
 }
 
 /// Trusts the authorities of `system` and those in `ca_pem`; `None` if there are none at all.
-fn verifier(ca_pem: &[u8], system: Option<Verifier>) -> Result<Option<Verifier>, TlsError> {
+fn verifier(
+    ca_pem: &[u8],
+    system: Option<Verifier>,
+    name: Option<ServerName<'static>>,
+) -> Result<Option<Verifier>, TlsError> {
     let mut authorities = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(ca_pem) {
         authorities.add(certificate?)?;
     }
     if authorities.is_empty() {
-        return Ok(system);
+        return Ok(system.map(|own| -> Verifier {
+            Arc::new(OwnOrSystem {
+                own,
+                system: None,
+                name,
+            })
+        }));
     }
     let provider = Arc::clone(&PROVIDER);
     let own = WebPkiServerVerifier::builder_with_provider(authorities.into(), provider).build()?;
-    Ok(Some(Arc::new(OwnOrSystem { own, system })))
+    Ok(Some(Arc::new(OwnOrSystem { own, system, name })))
 }
 
 /// Verifies with the cluster's own authorities, and with the system's if the former did not issue the
@@ -88,6 +108,8 @@ fn verifier(ca_pem: &[u8], system: Option<Verifier>) -> Result<Option<Verifier>,
 struct OwnOrSystem {
     own: Verifier,
     system: Option<Verifier>,
+    /// Replaces the host of the address.
+    name: Option<ServerName<'static>>,
 }
 
 impl ServerCertVerifier for OwnOrSystem {
@@ -99,6 +121,7 @@ impl ServerCertVerifier for OwnOrSystem {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        let name = self.name.as_ref().unwrap_or(name);
         let verify = |verifier: &dyn ServerCertVerifier| {
             verifier.verify_server_cert(certificate, intermediates, name, ocsp_response, now)
         };
@@ -153,8 +176,10 @@ mod tests {
     #[test]
     fn trusts_only_own_and_system_authorities() {
         let [own, system, other] = ["own", "system", "other"].map(authority);
-        let of_system = verifier(system.pem().as_bytes(), None).unwrap();
-        let verifier = verifier(own.pem().as_bytes(), of_system).unwrap().unwrap();
+        let of_system = verifier(system.pem().as_bytes(), None, None).unwrap();
+        let verifier = verifier(own.pem().as_bytes(), of_system, None)
+            .unwrap()
+            .unwrap();
         let accepts = |issuer: &CertifiedIssuer<'_, KeyPair>, host: &str| {
             let params = CertificateParams::new([host.to_owned()]).unwrap();
             let issued = params.signed_by(&KeyPair::generate().unwrap(), issuer);

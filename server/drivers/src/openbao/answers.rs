@@ -195,12 +195,24 @@ pub(super) struct TokenInfo {
     pub ttl: u64,
     #[serde(default)]
     pub creation_ttl: u64,
+    /// In seconds; 0 unless each renewal gives this time again, without a maximum.
+    #[serde(default)]
+    pub period: u64,
+    #[serde(default)]
+    pub explicit_max_ttl: u64,
     /// 0 without a limit, -1 if this request was the last one.
     #[serde(default)]
     pub num_uses: i64,
 }
 
 impl TokenInfo {
+    /// By the server's clock.
+    pub fn created_at(&self) -> Option<Timestamp> {
+        Some(Timestamp::from_unix_ms(
+            self.creation_time?.saturating_mul(1_000),
+        ))
+    }
+
     /// When the token expires, by Quorate's clock. The server's clock may differ, so `expire_time`
     /// itself is not used.
     pub fn expires_at(&self, now: Timestamp) -> Option<Timestamp> {

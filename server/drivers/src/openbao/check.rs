@@ -9,7 +9,7 @@ use quorate_domain::{
 };
 use url::Url;
 
-use super::{Openbao, answers::SealStatus, login::TokenSource};
+use super::{Openbao, answers::SealStatus, login::TokenSource, token_end::TokenEnd};
 use crate::{
     Diagnosis,
     common::{
@@ -93,11 +93,18 @@ impl Openbao {
             ));
         }
         if let Some(at) = permissions.expires.filter(|_| !notes.iter().any(is_expiry)) {
-            let renewal = match permissions.is_renewable {
-                true => " Quorate renews it.",
-                false => " It cannot be renewed.",
+            let valid = format!("The token is valid until {}.", at.in_words());
+            let text = match permissions.end {
+                _ if !permissions.is_renewable => format!("{valid} It cannot be renewed."),
+                TokenEnd::Never => format!("{valid} Quorate renews it."),
+                TokenEnd::Unknown => format!(
+                    "{valid} It is not periodic, so renewals end at its maximum TTL, by default after 32 days."
+                ),
+                TokenEnd::At(end) => format!(
+                    "The token ends for good at its maximum TTL: {}. Use a periodic token, or let Quorate log in with [clusters.login].",
+                    end.in_words()
+                ),
             };
-            let text = format!("The token is valid until {}.{renewal}", at.in_words());
             lines.push(fine("token-expires", text));
         }
         lines

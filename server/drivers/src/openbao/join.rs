@@ -162,6 +162,9 @@ impl Openbao {
         if let (Some(authority), "https") = (authority, leader.scheme()) {
             body["leader_ca_cert"] = json!(authority);
         }
+        if let Some(name) = &self.tls_server_name {
+            body["leader_tls_servername"] = json!(name);
+        }
         body
     }
 

@@ -76,7 +76,15 @@ impl Openbao {
         if last.is_some_and(|at| at.elapsed() <= PERMISSIONS_TTL) {
             return;
         }
-        let found = permissions::query_permissions(self.node(url, wait)).await;
+        let end = self
+            .cluster
+            .state()
+            .memory
+            .permissions
+            .as_ref()
+            .map(|known| known.end);
+        let found =
+            permissions::query_permissions(self.node(url, wait), end.unwrap_or_default()).await;
         let mut state = self.cluster.state();
         let memory = &mut state.memory;
         memory.permissions_error = match found {

@@ -13,6 +13,7 @@ use super::{
     change::SNAPSHOT,
     probe::NodeClient,
     replies::{read_data, read_json},
+    token_end::{self, TokenEnd},
     unexpected::is_unexpected,
 };
 use crate::{clock, http::HttpError};
@@ -33,6 +34,8 @@ pub(super) struct Permissions {
     pub expires: Option<Timestamp>,
     /// Whether Quorate can renew the token.
     pub is_renewable: bool,
+    /// When renewals no longer help.
+    pub end: TokenEnd,
     /// How many more requests the token allows; `None` without a limit.
     pub uses_left: Option<u64>,
     /// The settings of autopilot; `None` if the token may not read them.
@@ -86,6 +89,7 @@ const ENDS_SOON_MS: u64 = 7 * 24 * 3_600_000;
 /// If the node does not answer these requests, or a rate limit rejects one.
 pub(super) async fn query_permissions(
     node: NodeClient<'_>,
+    known_end: TokenEnd,
 ) -> Result<(Permissions, Option<HttpError>), HttpError> {
     let (promote, demote, remove, allowed, autopilot, token_info) = tokio::join!(
         exists(node, "sys/storage/raft/promote"),
@@ -134,13 +138,14 @@ pub(super) async fn query_permissions(
         // A login replaces a token that ends, or that a restore removes.
         if node.token.session().is_none() {
             permissions.expires = token_info.expires_at(clock::now());
-            let created = token_info.creation_time;
-            permissions.created =
-                created.map(|it| Timestamp::from_unix_ms(it.saturating_mul(1_000)));
+            permissions.created = token_info.created_at();
+            if token_info.renewable {
+                permissions.end = token_end::read(node, &token_info, known_end).await;
+            }
             permissions.is_renewable = token_info.renewable;
-            permissions
-                .notes
-                .extend(expiry_note(&token_info, permissions.expires));
+            let note =
+                expiry_note(&token_info, permissions.expires).or_else(|| end_note(permissions.end));
+            permissions.notes.extend(note);
         }
     }
     Ok((permissions, error))
@@ -175,6 +180,11 @@ async fn token_info(node: NodeClient<'_>) -> Result<TokenInfo, HttpError> {
         Ok(reply) if reply.status == 200 => node.get_data("auth/token/lookup-self").await,
         _ => Ok(info),
     }
+}
+
+fn end_note(end: TokenEnd) -> Option<Note> {
+    let TokenEnd::At(at) = end else { return None };
+    (at.since(clock::now()) < ENDS_SOON_MS).then_some(Note::CredentialExpires { at })
 }
 
 fn expiry_note(token_info: &TokenInfo, expires: Option<Timestamp>) -> Option<Note> {

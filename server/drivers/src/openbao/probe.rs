@@ -49,6 +49,8 @@ pub(crate) struct ServerStatus {
     pub(super) health: Option<Health>,
     /// The HTTP status that came with `health`.
     pub(super) health_status: u16,
+    /// Why `health` is missing although its other responses count, in its own words.
+    pub(super) health_error: Option<String>,
     /// The API address to which it redirects, if its `sys/leader` hides the leader's addresses.
     pub(super) hidden_leader: Option<String>,
     /// Why it did not report its status.
@@ -187,7 +189,8 @@ impl NodeClient<'_> {
     async fn health(&self) -> Result<HealthReply, HttpError> {
         // A standby responds with 429 too, but with its health as the body.
         let call = self.get_without_token(HEALTH).expecting_429();
-        let reply = call.send().await?;
+        // The other responses must still arrive in time if only this one is late.
+        let reply = call.within(self.wait * 9 / 10).send().await?;
         let health = health_of(&reply);
         if health.as_ref().is_err_and(HttpError::is_rate_limit) {
             let url = api_url(self.url, HEALTH);
@@ -204,14 +207,28 @@ impl NodeClient<'_> {
         read_json(&self.get_without_token("sys/leader").send().await?)
     }
 
-    /// Adds how many keys a sealed node has received, if that can be read in the time left.
-    async fn add_unseal_progress(&self, response: &mut NodeResponse, began: Instant) {
+    /// Adds what a sealed node waits for, or why `sys/health` fails, if that can be read in the time left.
+    async fn add_seal_status(&self, response: &mut NodeResponse, began: Instant) {
         response.response.unseal = None;
-        if response.answer == Answer::Sealed {
-            let call = self.get_without_token("sys/seal-status");
-            let call = call.within(self.wait.saturating_sub(began.elapsed()) / 2);
-            let status = call.json::<SealStatus>().await.ok();
-            response.response.unseal = status.and_then(|status| status.unseal());
+        let is_sealed = response.answer == Answer::Sealed;
+        if !is_sealed && response.reported.health_error.is_none() {
+            return;
+        }
+        let call = self.get_without_token("sys/seal-status");
+        let call = call.within(self.wait.saturating_sub(began.elapsed()) / 2);
+        match (
+            call.json::<SealStatus>().await,
+            &mut response.reported.health_error,
+        ) {
+            (Ok(status), _) if is_sealed => response.response.unseal = status.unseal(),
+            (
+                Err(HttpError::Status {
+                    status: 500..,
+                    text,
+                }),
+                Some(error),
+            ) => *error = format!("sys/seal-status: {text}"),
+            _ => {}
         }
     }
 
@@ -249,6 +266,7 @@ pub(super) async fn probe_node(
         tokio::join!(node.health(), node.sys_leader(), configuration);
     let health = match health {
         Ok(health) => health,
+        Err(why) if sys_leader.is_ok() => HealthReply::missing(why),
         Err(why) => return NodeResponse::no_answer(node.url.clone(), expected, &why),
     };
     let silent = HttpError::Broken.answer();
@@ -262,7 +280,7 @@ pub(super) async fn probe_node(
     if response.id().is_none() {
         response.confirmed_id = response.id_from_leader_mark();
     }
-    node.add_unseal_progress(&mut response, began).await;
+    node.add_seal_status(&mut response, began).await;
     response
 }
 
@@ -272,6 +290,7 @@ pub(super) async fn pulse_node(node: NodeClient<'_>, last: &NodeResponse) -> Nod
     let (health, sys_leader) = tokio::join!(node.health(), node.sys_leader());
     let health = match health {
         Ok(health) => health,
+        Err(why) if sys_leader.is_ok() => HealthReply::missing(why),
         Err(why) => {
             return NodeResponse::no_answer(last.url.clone(), last.id().cloned(), &why);
         }
@@ -281,7 +300,7 @@ pub(super) async fn pulse_node(node: NodeClient<'_>, last: &NodeResponse) -> Nod
     response.confirmed_id = health.id.clone().or(response.confirmed_id);
     response.reported.is_configuration_old = true;
     let had_status = last.reported.sys_leader.is_some();
-    match read_own_status(&mut response, health, sys_leader) {
+    match read_own_status(&mut response, health, sys_leader, last.answered()) {
         Ok(None) if had_status => {}
         Ok(answer) => {
             response.answer = answer.unwrap_or(Answer::Answered);
@@ -290,27 +309,39 @@ pub(super) async fn pulse_node(node: NodeClient<'_>, last: &NodeResponse) -> Nod
         }
         Err(why) => response.fail(why),
     }
-    node.add_unseal_progress(&mut response, began).await;
+    node.add_seal_status(&mut response, began).await;
     response
 }
 
 /// Reads the node's own status. Returns an answer if it takes no part: a sealed node answers 503 to
-/// `sys/leader`.
+/// `sys/leader`. Only `sys/health` names the cluster, so a node counts without it only if it `is_known` otherwise.
 fn read_own_status(
     response: &mut NodeResponse,
     reply: HealthReply,
     sys_leader: Result<SysLeader, HttpError>,
+    is_known: bool,
 ) -> Result<Option<Answer>, HttpError> {
-    let health = reply.health?;
-    response.cluster_id.clone_from(&health.cluster_id);
-    response.reported.health = Some(health.clone());
+    let can_go_on = is_known && sys_leader.is_ok();
+    let (health, error) = match reply.health {
+        Ok(health) => (Some(health), None),
+        Err(why @ HttpError::Status { status: 500.., .. }) if can_go_on => {
+            (None, Some(format!("sys/health: {why}")))
+        }
+        Err(HttpError::TimedOut(_)) if can_go_on => (None, None),
+        Err(why) => return Err(why),
+    };
+    response.reported.health.clone_from(&health);
+    response.reported.health_error = error;
     response.reported.health_status = reply.status;
-    if !health.initialized {
-        return Ok(Some(Answer::NotStarted));
+    if let Some(health) = &health {
+        response.cluster_id.clone_from(&health.cluster_id);
+        if !health.initialized {
+            return Ok(Some(Answer::NotStarted));
+        }
     }
     // It may be sealed or unsealed between the two responses.
     let is_sealed = matches!(&sys_leader, Err(HttpError::Status { status: 503, text }) if text.contains("is sealed"));
-    if health.sealed || is_sealed {
+    if health.is_some_and(|health| health.sealed) || is_sealed {
         response.reported.sys_leader = None;
         return Ok(Some(Answer::Sealed));
     }
@@ -328,7 +359,7 @@ fn combine(
     sys_leader: Result<SysLeader, HttpError>,
     configuration: Result<ConfigurationReply, HttpError>,
 ) -> Result<Answer, HttpError> {
-    if let Some(answer) = read_own_status(response, health, sys_leader)? {
+    if let Some(answer) = read_own_status(response, health, sys_leader, configuration.is_ok())? {
         return Ok(answer);
     }
     match configuration {

@@ -19,6 +19,16 @@ pub(super) struct HealthReply {
     pub health: Result<Health, HttpError>,
 }
 
+impl HealthReply {
+    pub const fn missing(why: HttpError) -> Self {
+        Self {
+            id: None,
+            status: 0,
+            health: Err(why),
+        }
+    }
+}
+
 /// The response to the request for the Raft configuration.
 pub(super) enum ConfigurationReply {
     Received {

@@ -66,6 +66,9 @@ pub(super) fn notes(poll: &Poll<'_, Openbao>) -> Vec<Note> {
 
 fn of_node(node: &NodeResponse) -> Option<String> {
     let reported = &node.reported;
+    if reported.health_error.is_some() {
+        return reported.health_error.clone();
+    }
     // Without a health report, something else than OpenBao may have responded.
     let is_openbao = reported.health.is_some() || reported.relayed.is_some();
     let mut errors = reported.error.iter().chain(&reported.rejection);

@@ -2,6 +2,11 @@
 
 use std::net::IpAddr;
 
+use rustls::{
+    client::verify_server_name,
+    pki_types::{CertificateDer, ServerName},
+    server::ParsedCertificate,
+};
 use tokio::{net::TcpStream, time::timeout};
 use url::Url;
 use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
@@ -28,6 +33,14 @@ pub(super) async fn read(url: &Url) -> ServerCertificate {
         parse(&read_certificate(stream.ok()?, host, "http/1.1").await?)
     };
     timeout(WAIT, read).await.ok().flatten().unwrap_or_default()
+}
+
+/// The names in a certificate that is not valid for the host of `url`.
+pub(crate) fn names_unless_valid_for(der: &[u8], url: &Url) -> Option<Vec<String>> {
+    let host = ServerName::try_from(url.host_str()?.trim_matches(['[', ']'])).ok()?;
+    let certificate = CertificateDer::from(der);
+    verify_server_name(&ParsedCertificate::try_from(&certificate).ok()?, &host).err()?;
+    Some(parse(der)?.host_names)
 }
 
 fn parse(der: &[u8]) -> Option<ServerCertificate> {

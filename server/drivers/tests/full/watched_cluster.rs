@@ -44,6 +44,7 @@ impl WatchedCluster {
             thresholds,
             read_only: false,
             ca_file: None,
+            tls_server_name: None,
             hosts: HostCommands::default(),
         };
         let state = ClusterState {

@@ -23,6 +23,7 @@ fn commands_for(kind: Kind, method: CredentialMethod, name: &str) -> Vec<String>
         name,
         address: "https://member.example",
         ca_file: None,
+        tls_server_name: None,
         client_files: None,
         mount: None,
         stem: format!("/etc/quorate/{name}"),

@@ -57,6 +57,7 @@ pub fn lasting_view(observation: &Observation) -> ClusterView {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        tls_server_name: None,
         hosts: HostCommands::default(),
     };
     let (mut observation, mut memory) = (observation.clone(), Memory::default());

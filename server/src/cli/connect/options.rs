@@ -36,6 +36,9 @@ pub struct Connect {
     /// Certificate of the authority that signed the members' certificates
     #[arg(long, value_name = "FILE", value_parser = absolute)]
     pub(super) ca_file: Option<String>,
+    /// Name in all members' certificates, if their addresses are not in them
+    #[arg(long, value_name = "NAME")]
+    pub(super) tls_server_name: Option<String>,
     /// Backend, if Quorate cannot recognize it
     #[arg(long, value_parser = parser(real_kind, "expected openbao, vault, etcd, openziti, agent or raftadmin"))]
     pub(super) kind: Option<Kind>,
@@ -141,6 +144,7 @@ impl Connect {
         given(&[
             ("api_address_pattern", self.api_address_pattern.as_deref()),
             ("ca_file", self.ca_file.as_deref()),
+            ("tls_server_name", self.tls_server_name.as_deref()),
             ("cert_file", self.cert_file.as_deref()),
             ("key_file", self.key_file.as_deref()),
             ("token_file", self.token_file.as_deref()),
@@ -265,6 +269,7 @@ impl Connect {
         let key = read("key_file", self.key_file.as_deref(), "PRIVATE KEY")?;
         let pair = chain.zip(key);
         Ok(Transport {
+            tls_server_name: self.tls_server_name.clone(),
             ca_pem: read("ca_file", self.ca_file.as_deref(), "CERTIFICATE")?
                 .map(String::into_bytes),
             client_pem: pair.map(|(chain, key)| Secret::new(format!("{chain}\n{key}\n"))),

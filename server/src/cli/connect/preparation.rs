@@ -58,6 +58,7 @@ impl<'a> Preparation<'a> {
             name: self.name,
             address: &self.address,
             ca_file: options.ca_file.as_deref(),
+            tls_server_name: options.tls_server_name.as_deref(),
             client_files: options
                 .cert_file
                 .as_deref()

@@ -127,6 +127,7 @@ impl Connect {
                 let node = Endpoint {
                     address: &address,
                     ca_file: self.ca_file.as_deref(),
+                    tls_server_name: self.tls_server_name.as_deref(),
                 };
                 let step = match *has_keys {
                     true => GuideStep {
@@ -168,15 +169,22 @@ impl Connect {
                     .next(self.command(&address, &[("ca_file", "FILE".to_owned())]))
             }
             RecognitionFailure::WrongHostName(certificate) => {
-                let host = url.host_str().unwrap_or_default();
+                let host = self.tls_server_name.as_deref().or(url.host_str());
+                let host = host.unwrap_or_default();
                 let names = match certificate.host_names.as_slice() {
                     [] => String::new(),
                     names => format!(", only for {}", names.join(", ")),
                 };
                 let stop = wrong("wrong-host-name", format!("The certificate of {address} is not valid for {host}{names}."))
-                    .hint("Use a name from the certificate, or add this one to its subject alternative names.");
+                    .hint("Use a name from the certificate: in the address, or with --tls-server-name if all members share it.");
                 match with_certified_host(url, &certificate) {
-                    Some(url) => stop.next(at(&url)),
+                    Some(named) if self.tls_server_name.is_none() && is_same_server(url, &named) => {
+                        stop.next(at(&named))
+                    }
+                    Some(named) => {
+                        let name = named.host_str().unwrap_or_default().to_owned();
+                        stop.next(self.command(&address, &[("tls_server_name", name)]))
+                    }
                     None => stop,
                 }
             }
@@ -209,6 +217,9 @@ impl Connect {
                 let text = format!("Cannot connect to {address}: {why}.");
                 Stop::new(Exit::NobodyAnswered, why.code(), text).hint(hint)
             }
+            RecognitionFailure::WrongAddress(why) => {
+                wrong("wrong-address", format!("Cannot use {address}: {why}."))
+            }
             RecognitionFailure::UnknownProgram => {
                 wrong("unknown-backend", format!("No backend that Quorate knows responds at {address}."))
                     .hint("Use the port of the API, not that of Raft or of the metrics. If a proxy hides the backend's status pages, name the backend with --kind.")
@@ -228,4 +239,16 @@ fn with_certified_host(url: &Url, certificate: &ServerCertificate) -> Option<Url
     let mut changed = url.clone();
     changed.set_host(Some(name.as_str())).ok()?;
     Some(changed)
+}
+
+/// A name that all members share leads to a load balancer, to several machines, or nowhere.
+fn is_same_server(url: &Url, named: &Url) -> bool {
+    let resolve = |url: &Url| url.socket_addrs(|| None).unwrap_or_default();
+    let named = resolve(named);
+    resolve(url).iter().any(|own| {
+        named
+            .iter()
+            .filter(|other| other.is_ipv4() == own.is_ipv4())
+            .eq([own])
+    })
 }

@@ -73,6 +73,7 @@ fn cluster_setup(cluster: &supervisor::Demo, guide: &Guide) -> anyhow::Result<Cl
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            tls_server_name: None,
             config_file: None,
             // It only replaces failed voters, so it never disagrees with a manual change.
             policy: Some(Policy {

@@ -79,6 +79,7 @@ impl Console {
                 thresholds: Thresholds::default(),
                 read_only: false,
                 ca_file: None,
+                tls_server_name: None,
                 config_file: None,
                 policy: None,
                 hosts: HostCommands::default(),

@@ -36,6 +36,7 @@ fn state_of(observation: &Observation) -> ClusterState {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        tls_server_name: None,
         config_file: None,
         policy: None,
         hosts: HostCommands::default(),

@@ -306,6 +306,7 @@ fn member(seed: String) -> ClusterSetup {
             thresholds: Thresholds::default(),
             read_only: false,
             ca_file: None,
+            tls_server_name: None,
             config_file: None,
             policy: None,
             hosts: HostCommands::default(),

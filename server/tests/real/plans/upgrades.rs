@@ -38,6 +38,38 @@ async fn upgrade<M: Machines>(site: &mut Site<M>, restart: Restart, version: &st
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn etcd_goes_back_after_downgrade_is_enabled() {
+    let mut site = Site::start(Etcd::new(Version::V3_6).await).await;
+    let goal = json!({ "goal": "restart", "version": "3.5", "dry_run": true });
+    let refusal = site.post("/clusters/real/plans", &goal, 422).await["checks"].to_string();
+    let command: Vec<&str> = refusal
+        .split('`')
+        .nth(1)
+        .expect(&refusal)
+        .split(' ')
+        .collect();
+    site.hooks.machines.cluster.etcdctl(&command[1..]).await;
+    site.program
+        .wait_for_view("real", "the converted data", |view| {
+            view["downgrade_to"] == "3.5"
+        })
+        .await;
+
+    site.hooks.machines.installed = Version::V3_5;
+    upgrade(&mut site, Restart::Commands, "3.5").await;
+    for name in site.state().await.voters {
+        let status = site.hooks.machines.cluster.status(&name).await.unwrap();
+        assert_eq!(
+            status["version"],
+            version_of(&Version::V3_5.program()),
+            "{name}"
+        );
+    }
+    assert_eq!(site.wait_until_healthy().await["downgrade_to"], Value::Null);
+    site.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn etcd_is_upgraded_one_minor_version_at_a_time() {
     let mut site = Site::start(Etcd::new(Version::V3_5).await).await;
     let newest = version_of(&Version::V3_7.program());

@@ -3,7 +3,7 @@
 use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::text;
 use crate::types::{
-    Action, Answer, Divergence, Goal, MemberState, NextStep, NodeReport, Role, StoreSize, Unseal,
+    Action, Answer, Divergence, Goal, MemberState, NextStep, NodeReport, Role, StoreSize,
 };
 
 /// How to reach members that do not answer. Until one has reported the membership, the most likely
@@ -96,10 +96,10 @@ pub(super) fn endpoint<'a>(
     status: &ClusterStatus<'a>,
     node: &'a NodeReport,
 ) -> Option<text::Endpoint<'a>> {
-    Some(text::Endpoint {
-        address: node.asked.as_deref()?,
-        ca_file: status.registration.ca_file.as_deref(),
-    })
+    Some(text::Endpoint::new(
+        node.asked.as_deref()?,
+        status.registration,
+    ))
 }
 
 pub(super) fn leader_endpoint<'a>(status: &ClusterStatus<'a>) -> Option<text::Endpoint<'a>> {
@@ -215,18 +215,26 @@ pub(super) fn restore_data(status: &ClusterStatus<'_>, member: &MemberStatus<'_>
 
 /// How to unseal a member. The key goes to the member's own address.
 pub(super) fn unseal(status: &ClusterStatus<'_>, node: &NodeReport) -> NextStep {
-    let texts = text::of_backend(status.observation.kind);
-    let name = status.name(&node.id);
-    let (text, migrates) = match node.response.unseal {
-        Some(Unseal::Automatic) => return NextStep::manual(text::check_auto_unseal(name)),
-        Some(Unseal::Migration) => (text::unseal_to_migrate(name), true),
-        Some(Unseal::Keys(progress)) => (text::unseal(name, Some(progress)), false),
-        None => (text::unseal(name, None), false),
-    };
-    NextStep {
-        command: endpoint(status, node).and_then(|node| texts.unseal_command(node, migrates)),
-        ..NextStep::manual(text)
-    }
+    text::unseal_step(
+        status.observation.kind,
+        status.name(&node.id),
+        endpoint(status, node),
+        node.response.unseal,
+    )
+}
+
+/// Every write waits for the leader's disk, but only for the faster followers.
+pub(super) fn relieve_disk(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Vec<NextStep> {
+    let leads = status.leader.member.as_ref() == Some(&member.member.id);
+    let has_fast_voter = status.members.iter().any(|other| {
+        other.member.role.votes() && other.says().is_some_and(|says| says.slow_disk_ms.is_none())
+    });
+    let transfer =
+        move_leadership(status, text::move_from_slow_disk()).filter(|_| leads && has_fast_voter);
+    transfer
+        .into_iter()
+        .chain([NextStep::manual(text::speed_up_disk(&member.member.name))])
+        .collect()
 }
 
 /// How to find out whether a connected node is a member.

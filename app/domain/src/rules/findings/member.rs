@@ -2,7 +2,7 @@
 
 use super::{
     access::{cause, finding_about},
-    advice, finding, votes_and_answers,
+    advice, finding, joining, votes_and_answers,
 };
 use crate::rules::observe::participation::has_leader_contact;
 use crate::rules::observe::status::{ClusterStatus, MemberStatus};
@@ -29,6 +29,9 @@ pub(super) fn member_findings(
     let name = &member.member.name;
     let role = member.member.role;
     let absent = absence_severity(status, role);
+    if let Some((code, statement)) = joining::obstacle(status, member) {
+        return add(code, absent, statement);
+    }
     let cause = member.report.and_then(|report| cause(status, report));
     match member.report.map(|report| &report.answer) {
         // The cause has its own finding.
@@ -115,6 +118,17 @@ pub(super) fn member_findings(
             FindingCode::MemberNotServing,
             Severity::Critical,
             text::leader_applies_nothing(name, waiting),
+        );
+    }
+    if let Some(write_ms) = member.says().and_then(|says| says.slow_disk_ms) {
+        let statement = text::disk_slow(name, write_ms, advice::relieve_disk(status, member));
+        add(FindingCode::DiskSlow, Severity::Warning, statement);
+    }
+    if let Some(blockage) = member.report.and_then(|report| report.response.blockage) {
+        add(
+            FindingCode::MemberNotServing,
+            Severity::Warning,
+            text::member_blocked(name, blockage),
         );
     }
     if let Some(fault) = member.fault() {

@@ -189,6 +189,18 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
         ),
         // Only a maintenance warns of it.
         Note::RemovesSilentMembers { .. } => return,
+        // `joining` reads it.
+        Note::NotJoined { .. } => return,
+        Note::QuorumConfirmed { member } => cluster_finding(
+            FindingCode::MajorityUnreachable,
+            Severity::Critical,
+            text::majority_unreachable(status.name(member)),
+        ),
+        Note::DowngradeEnabled { version, is_ready } => cluster_finding(
+            FindingCode::DowngradeEnabled,
+            Severity::Info,
+            text::downgrade_enabled(status.observation.kind, version, *is_ready),
+        ),
         // Only a policy reads it.
         Note::Discovered { .. } => return,
         // `access` merges them.

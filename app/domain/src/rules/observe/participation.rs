@@ -133,14 +133,20 @@ impl<'a> Connection<'a> {
 /// A voter that lacks committed entries stores others within this time, in milliseconds.
 const NEW_ENTRIES_WITHIN_MS: u64 = 3_000;
 
-/// Since when the member has not stored any of the leader's new entries, if that was too long at `polled_at`.
+/// Since when the member has not stored any of the leader's new entries, if that is longer than the
+/// election timeout and its disk explain.
 pub(crate) fn stalled_since(
     memory: &Memory,
     id: &MemberId,
-    polled_at: Timestamp,
+    observation: &Observation,
 ) -> Option<Timestamp> {
     let (_, since) = memory.lacks_entries_since.get(id)?;
-    (polled_at.since(*since) > NEW_ENTRIES_WITHIN_MS).then_some(*since)
+    let node = observation.nodes.iter().find(|node| node.id == *id);
+    let write_ms = node
+        .and_then(|node| node.says.as_ref()?.slow_disk_ms)
+        .unwrap_or(0);
+    let limit = NEW_ENTRIES_WITHIN_MS.max(observation.election_timeout_ms());
+    (observation.taken_at.since(*since) > limit + write_ms.min(limit)).then_some(*since)
 }
 
 /// The last index that each voter has stored, if the leader has committed more. A voter whose disk is
@@ -170,6 +176,9 @@ fn is_other_term(reported: Option<Term>, agreed: Option<Term>) -> bool {
     reported.is_some() && agreed.is_some() && reported != agreed
 }
 
+/// The largest age of a working contact that a driver derives from counters, in milliseconds.
+const SAMPLED_CONTACT_MS: u64 = 7_000;
+
 /// Whether the leader still has contact with a member that Quorate has not reached for `silent_ms`. A
 /// report may be as old as the limit, so it counts only after a longer silence.
 pub(crate) fn has_leader_contact(
@@ -179,8 +188,12 @@ pub(crate) fn has_leader_contact(
 ) -> bool {
     let progress = observation.progress.get(member);
     let age = progress.and_then(|progress| progress.last_contact_ms);
-    age.zip(observation.kind.profile().contact_lost_ms)
-        .is_some_and(|(age, limit)| age <= limit && silent_ms > 2 * limit + 1_000)
+    let limit = observation
+        .kind
+        .profile()
+        .contact_lost_ms
+        .unwrap_or(SAMPLED_CONTACT_MS);
+    age.is_some_and(|age| age <= limit && silent_ms > 2 * limit + 1_000)
 }
 
 /// The members with a report of their own in the newest poll.

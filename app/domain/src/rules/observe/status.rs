@@ -135,8 +135,15 @@ impl<'a> ClusterStatus<'a> {
         let undetermined = u32::try_from(undetermined).unwrap_or(u32::MAX);
         let quorum = &self.quorum;
         self.is_hidden_by_rate_limit()
+            || self.is_quorum_confirmed()
             || (undetermined > 0
                 && quorum.participating.saturating_add(undetermined) >= quorum.majority)
+    }
+
+    /// A majority works, although Quorate does not reach it.
+    pub(crate) fn is_quorum_confirmed(&self) -> bool {
+        let mut notes = self.observation.notes.iter();
+        !self.is_stale() && notes.any(|note| matches!(note, Note::QuorumConfirmed { .. }))
     }
 
     /// No leader is agreed, but a rate limit hides voters that may lead a majority.
@@ -206,8 +213,8 @@ impl<'a> ClusterStatus<'a> {
             return participation::absent(member);
         };
         let connection = Connection::new(self.observation, member, status);
-        let polled_at = self.observation.taken_at;
-        let stalled = participation::stalled_since(self.memory, &member.id, polled_at).is_some();
+        let stalled =
+            participation::stalled_since(self.memory, &member.id, self.observation).is_some();
         let reason = connection.divergence(&self.leader);
         let reason = reason.or(stalled.then_some(Divergence::NoNewEntries));
         let is_starting = self.is_starting(&member.id);
@@ -248,7 +255,9 @@ impl<'a> ClusterStatus<'a> {
 
     /// No leader was agreed for longer than an election takes, so nothing replicates.
     fn is_leaderless(&self) -> bool {
-        self.leaderless_ms() > self.observation.kind.profile().election_ms
+        // A follower waits for up to twice its timeout, and then needs the votes.
+        let own_ms = self.observation.election_timeout_ms() * 5 / 2;
+        self.leaderless_ms() > self.observation.kind.profile().election_ms.max(own_ms)
     }
 
     /// How long no leader had been agreed at the newest poll.
@@ -353,6 +362,7 @@ impl<'a> ClusterStatus<'a> {
             Answer::NotAsked => MemberState::Unconfirmed,
             Answer::InvalidResponse(_) | Answer::Denied(_) => MemberState::Unknown,
             Answer::Answered if fault(report).is_some() => MemberState::Unreachable,
+            Answer::Answered if self.is_quorum_confirmed() => MemberState::Unknown,
             Answer::Answered if self.leader.member.is_none() && self.lacks_leader() => {
                 MemberState::NoLeader
             }

@@ -42,7 +42,7 @@ pub struct Situation<'a> {
     pub watch: &'a Watch,
     pub restraint: &'a Restraint,
     pub new_nodes: &'a [NewNode],
-    /// The open plan with the goal [`Goal::Reshape`].
+    /// The open plan with the goal [`Goal::Reshape`], or else one that [`is_chore`].
     pub own_plan: Option<&'a Plan>,
     /// The number of other clusters with a plan that [`is_repairing`].
     pub other_repairs: usize,
@@ -75,7 +75,10 @@ pub fn decide(situation: &Situation<'_>, now: Timestamp) -> Decision {
     let Some((plan, shape)) = situation.own_plan.and_then(|it| Some((it, shape_of(it)?))) else {
         return match hold(situation) {
             Some(Hold::Maintenance) => held_by_maintenance(situation, now),
-            Some(hold) => held(&hold),
+            Some(hold) => Decision {
+                order: displaced_chore(situation, now),
+                ..held(&hold)
+            },
             None => choose(situation, now),
         };
     };
@@ -108,6 +111,31 @@ pub fn decide(situation: &Situation<'_>, now: Timestamp) -> Decision {
     decision.order =
         is_obsolete(&situation, plan, shape, now).then(|| Order::Withdraw(Box::new(plan.clone())));
     decision
+}
+
+/// Whether the plan can end after any step without harm. It then holds up no repair.
+#[must_use]
+pub const fn is_chore(plan: &Plan) -> bool {
+    matches!(plan.goal, Goal::Defragment)
+}
+
+/// Cancels a chore if nothing else keeps the policy from replacing a failed voter.
+fn displaced_chore(situation: &Situation<'_>, now: Timestamp) -> Option<Order> {
+    let chore = situation.own_plan.filter(|plan| is_chore(plan))?;
+    let cluster = ClusterView {
+        plan: None,
+        ..situation.cluster.clone()
+    };
+    let without = Situation {
+        cluster: &cluster,
+        views: std::slice::from_ref(&cluster),
+        ..*situation
+    };
+    let is_due = |need: &Need| {
+        need.shape.purpose == Purpose::Replace && prepare(&without, need, now).is_ok()
+    };
+    (hold(&without).is_none() && Needs::new(&without, None, now).all().iter().any(is_due))
+        .then(|| Order::Withdraw(Box::new(chore.clone())))
 }
 
 /// The groups of a program that may need a repair, and have the members for one.

@@ -50,6 +50,7 @@ impl Checks<'_> {
             let text = text::needs_all_voters(backend, away);
             self.refuse(ReasonCode::ClusterUnhealthy, text);
         }
+        self.check_local_voters(address);
         if let Some(client_port) = rules.client_port {
             self.check_peer_port(address, client_port);
         }
@@ -91,6 +92,28 @@ impl Checks<'_> {
         let only_connected =
             self.view.kind.membership_rules().lists_connected_nodes && !member.votes();
         member.state == MemberState::Unconfirmed && (member.answering || only_connected)
+    }
+
+    /// A new member on another machine would dial itself instead of such a voter.
+    fn check_local_voters(&mut self, address: &str) {
+        let is_local = |address: &str| {
+            address
+                .split(',')
+                .all(|url| PeerAddress::of(url).is_local())
+        };
+        if address.is_empty() || is_local(address.trim()) {
+            return;
+        }
+        let view = self.view;
+        if let Some(voter) = view
+            .members
+            .iter()
+            .find(|member| member.votes() && is_local(&member.address))
+            && let Some(repair) = text::of_backend(view.kind).local_address_repair(voter)
+        {
+            let problem = text::local_raft_address(&voter.name, &voter.address, Vec::new()).text;
+            self.refuse(ReasonCode::LocalRaftAddress, format!("{problem} {repair}"));
+        }
     }
 
     /// etcd accepts any peer address. A learner with a wrong one never joins and blocks the only learner

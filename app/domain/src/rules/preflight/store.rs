@@ -16,6 +16,9 @@ impl Checks<'_> {
             self.refuse(ReasonCode::MemberNotSeen, text::not_taking_part(member));
             return;
         }
+        if let Some(blocked) = self.view.finding(FindingCode::MemberNotServing) {
+            self.refuse(ReasonCode::OpenIssue, blocked.text.clone());
+        }
         let meanwhile = projected_quorum::during_absence(self.view, id);
         if !meanwhile.holds() {
             let text = text::quorum_lost_meanwhile(&member.name, &meanwhile);

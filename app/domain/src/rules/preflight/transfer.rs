@@ -4,7 +4,7 @@
 use super::{Checks, ReasonCode, can_choose_leader, why_not_replicating};
 use crate::rules::{observe::links, preflight::projected_quorum};
 use crate::text;
-use crate::types::{MemberId, MemberView, Release, Role};
+use crate::types::{FindingCode, MemberId, MemberView, Release, Role};
 
 /// A voter that restarted this recently may lack the newest entries, in milliseconds.
 const RESTART_GRACE_MS: u64 = 10_000;
@@ -56,6 +56,7 @@ impl Checks<'_> {
             return;
         }
         self.check_target_in_sync(member);
+        self.check_target_disk(member);
         self.check_target_links(id);
     }
 
@@ -71,6 +72,26 @@ impl Checks<'_> {
             self.refuse(
                 ReasonCode::LinkDown,
                 text::target_not_connected(link, view.name_of(id)),
+            );
+        }
+    }
+
+    /// If all followers are slow, the issue only warns: the leader must still be able to stop.
+    fn check_target_disk(&mut self, target: &MemberView) {
+        let view = self.view;
+        let is_slow = |id: &MemberId| view.finding_about(FindingCode::DiskSlow, id).is_some();
+        let is_faster = |other: &&MemberView| {
+            other.votes()
+                && other.is_available()
+                && !view.is_led_by(&other.id)
+                && !is_slow(&other.id)
+        };
+        if is_slow(&target.id)
+            && let Some(faster) = view.members.iter().find(is_faster)
+        {
+            self.refuse(
+                ReasonCode::OpenIssue,
+                text::target_has_slow_disk(&target.name, &faster.name),
             );
         }
     }
@@ -118,7 +139,14 @@ impl Checks<'_> {
             .members
             .iter()
             .filter(|it| target.map_or(it.votes(), |id| it.id == *id));
-        let mut versions = candidates.filter_map(|it| Some((it, it.version.as_ref()?)));
+        let downgrade = view.downgrade_to.as_deref().and_then(Release::parse);
+        let mut versions = candidates
+            .filter_map(|it| Some((it, it.version.as_ref()?)))
+            .filter(|(_, version)| {
+                !downgrade
+                    .as_ref()
+                    .is_some_and(|older| older.includes(version))
+            });
         if let Some((older, version)) =
             versions.find(|(_, it)| Release::parse(it) < Release::parse(newest))
         {

@@ -92,6 +92,28 @@ impl super::BackendTexts for Etcd {
         Some(recovery::tool(facts))
     }
 
+    fn downgrade_command(&self, version: Option<&str>) -> Option<String> {
+        Some(match version {
+            Some(version) => format!("etcdctl downgrade enable {}", quoted(version)),
+            None => "etcdctl downgrade cancel".to_owned(),
+        })
+    }
+
+    fn local_address_repair(&self, member: &MemberView) -> Option<String> {
+        let api = member.api_address.as_deref().map(PeerAddress::of);
+        let host = api
+            .filter(|api| !api.is_local())
+            .map_or("ADDRESS", |api| api.host);
+        let local = member.address.split(',').next()?;
+        let url = local.replacen(first_url(local).host, host, 1);
+        Some(format!(
+            "First restart it with `--listen-peer-urls={}`, and run `etcdctl member update {:x} --peer-urls={}`.",
+            Reported::address(&listen_url(&url)),
+            u64::from_str_radix(member.id.as_str(), 16).ok()?,
+            Reported::address(&url)
+        ))
+    }
+
     fn can_bump_revision(&self, version: Option<&str>) -> bool {
         recovery::can_bump_revision(version)
     }

@@ -58,6 +58,21 @@ impl super::BackendTexts for Openbao {
 
     fn join_command(&self, leader: Endpoint<'_>, node: Option<&str>) -> Option<String> {
         let node = node.map(|it| format!("-address={} ", Reported::address(it)));
+        // `operator raft join` has no option for the name in the leader's certificate.
+        if let Some(name) = leader.tls_server_name {
+            let authority = leader
+                .ca_file
+                .map(|path| format!(" leader_ca_cert={}", quoted(&format!("@{path}"))));
+            return Some(format!(
+                "{} write {}{} sys/storage/raft/join leader_api_addr={} leader_tls_servername={}{}",
+                self.program,
+                node.unwrap_or_default(),
+                tls_options(leader).trim_start(),
+                Reported::address(leader.address),
+                quoted(name),
+                authority.unwrap_or_default()
+            ));
+        }
         let authority = leader.ca_file.map(|path| {
             let (file, content) = (quoted(path), quoted(&format!("@{path}")));
             format!("-ca-cert={file} -leader-ca-cert={content} ")
@@ -114,12 +129,21 @@ impl super::BackendTexts for Openbao {
 
 /// The options that send a command to this node.
 fn options(node: Endpoint<'_>) -> String {
-    let authority = node
-        .ca_file
-        .map(|path| format!(" -ca-cert={}", quoted(path)));
     format!(
         "-address={}{}",
         Reported::address(node.address),
-        authority.unwrap_or_default()
+        tls_options(node)
     )
+}
+
+/// Each option follows a space.
+fn tls_options(node: Endpoint<'_>) -> String {
+    let options = [
+        ("ca-cert", node.ca_file),
+        ("tls-server-name", node.tls_server_name),
+    ];
+    options
+        .into_iter()
+        .filter_map(|(name, value)| Some(format!(" -{name}={}", quoted(value?))))
+        .collect()
 }

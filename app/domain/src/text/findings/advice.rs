@@ -237,6 +237,16 @@ pub fn move_leadership() -> String {
 }
 
 #[must_use]
+pub fn move_from_slow_disk() -> String {
+    "Transfer leadership, because all writes wait for the leader's disk.".to_owned()
+}
+
+#[must_use]
+pub fn speed_up_disk(name: &str) -> String {
+    format!("Stop other programs that use the disk of {name}, or give it a faster one.")
+}
+
+#[must_use]
 pub fn remove_damaged(name: &str) -> String {
     format!("If the other members have the correct data, remove {name}.")
 }

@@ -26,6 +26,16 @@ pub fn rate_limited(command: Option<String>) -> Statement {
     )
 }
 
+#[must_use]
+pub fn majority_unreachable(through: &str) -> Statement {
+    say(
+        format!(
+            "Quorate cannot reach a majority of the voters, but the cluster works: a majority has just confirmed a read through {through}."
+        ),
+        "Check the network between Quorate and the other voters, and whether a client has used up their connections.",
+    )
+}
+
 /// A node that never answered, while no member reports the membership.
 #[must_use]
 pub fn never_answered(name: &str, why: &str) -> String {
@@ -76,7 +86,7 @@ pub fn credential_expires(left_ms: u64) -> Statement {
     }
     say(
         format!("Quorate's credential expires in {}.", duration(left_ms)),
-        "Renew it, or write a new credential to its file. Quorate loads it within seconds.",
+        "Write a new credential to its file. Quorate loads it within seconds.",
     )
 }
 

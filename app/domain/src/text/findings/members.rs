@@ -1,8 +1,8 @@
 //! What is wrong with one member.
 
-use super::say;
-use crate::text::{duration, entries, listed};
-use crate::types::{NextStep, Statement};
+use super::{check_auto_unseal, say, unseal, unseal_to_migrate};
+use crate::text::{Endpoint, duration, entries, listed, of_backend};
+use crate::types::{Blockage, Kind, NextStep, PeerAddress, Statement, Unseal};
 
 /// A member that does not answer.
 #[derive(Clone, Copy, Debug)]
@@ -66,6 +66,26 @@ pub fn member_sealed(names: &[&str], next_steps: Vec<NextStep>) -> Statement {
     Statement::new(text, next_steps)
 }
 
+/// The step that fits what a sealed node waits for, in issues and in plans.
+#[must_use]
+pub fn unseal_step(
+    kind: Kind,
+    name: &str,
+    node: Option<Endpoint<'_>>,
+    waits_for: Option<Unseal>,
+) -> NextStep {
+    let (text, migrates) = match waits_for {
+        Some(Unseal::Automatic) => return NextStep::manual(check_auto_unseal(name)),
+        Some(Unseal::Migration) => (unseal_to_migrate(name), true),
+        Some(Unseal::Keys(progress)) => (unseal(name, Some(progress)), false),
+        None => (unseal(name, None), false),
+    };
+    NextStep {
+        command: node.and_then(|node| of_backend(kind).unseal_command(node, migrates)),
+        ..NextStep::manual(text)
+    }
+}
+
 #[must_use]
 pub fn member_starting(name: &str) -> Statement {
     Statement::new(
@@ -80,6 +100,85 @@ pub fn member_never_ran(name: &str, next_steps: Vec<NextStep>) -> Statement {
         format!("{name} was added but has not started yet."),
         next_steps,
     )
+}
+
+#[must_use]
+pub fn runs_as_other_cluster(name: &str, next_steps: Vec<NextStep>) -> Statement {
+    Statement::new(
+        format!(
+            "{name} runs, but as another cluster. It was started as a new cluster, or with old data."
+        ),
+        next_steps,
+    )
+}
+
+#[must_use]
+pub fn wrong_peer_certificate(name: &str, address: &str, valid_for: &[String]) -> Statement {
+    let host = PeerAddress::host_of(address);
+    let only = match valid_for {
+        [] => String::new(),
+        names => format!(", only for {}", listed(names)),
+    };
+    say(
+        format!("{name} runs, but its peer certificate is not valid for {host}{only}."),
+        &format!("Give it a peer certificate for {host}, and restart it."),
+    )
+}
+
+#[must_use]
+pub fn wrong_peer_scheme(name: &str, address: &str) -> Statement {
+    say(
+        format!("{name} runs, but its peer port uses another scheme than {address}."),
+        "Restart it with this scheme, or remove it and add it with the other one.",
+    )
+}
+
+#[must_use]
+pub fn runs_without_joining(name: &str) -> Statement {
+    say(
+        format!("{name} runs, but has not joined yet."),
+        "If this lasts, read its log. It may run as another cluster, the members may reject its certificate, or a firewall may separate them.",
+    )
+}
+
+#[must_use]
+pub fn never_reached(name: &str, address: &str, next_steps: Vec<NextStep>) -> Statement {
+    Statement::new(
+        format!(
+            "The leader has had no contact with {name}. It cannot reach the Raft address {address}, or is still sending the first snapshot."
+        ),
+        next_steps,
+    )
+}
+
+#[must_use]
+pub fn disk_slow(name: &str, write_ms: u64, next_steps: Vec<NextStep>) -> Statement {
+    Statement::new(
+        format!(
+            "The disk of {name} is slow: a write takes {}.",
+            duration(write_ms)
+        ),
+        next_steps,
+    )
+}
+
+#[must_use]
+pub fn target_has_slow_disk(name: &str, faster: &str) -> String {
+    format!("All writes would wait for the slow disk of {name}. Choose {faster} instead.")
+}
+
+#[must_use]
+pub fn member_blocked(name: &str, blockage: Blockage) -> Statement {
+    match blockage {
+        Blockage::Defragmentation => say(
+            format!("{name} is defragmenting, and serves no clients meanwhile."),
+            "Wait until it has finished.",
+        ),
+        Blockage::Unknown => say(
+            format!("{name} runs, but serves no clients: requests to its store time out."),
+            "If it is defragmenting, wait. Otherwise check its disk and its log.",
+        ),
+    }
 }
 
 #[must_use]

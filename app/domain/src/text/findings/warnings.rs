@@ -1,8 +1,8 @@
 //! Findings that warn before something fails.
 
 use super::say;
-use crate::text::{duration, listed};
-use crate::types::{NextStep, Statement, Timestamp};
+use crate::text::{duration, listed, of_backend};
+use crate::types::{Goal, Kind, NextStep, Statement, Timestamp};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -172,5 +172,31 @@ pub fn local_raft_address(name: &str, address: &str, next_steps: Vec<NextStep>) 
     Statement::new(
         format!("The Raft address of {name} ({address}) can only be reached from its own machine."),
         next_steps,
+    )
+}
+
+#[must_use]
+pub fn downgrade_enabled(kind: Kind, version: &str, is_ready: bool) -> Statement {
+    let complete = if is_ready {
+        NextStep {
+            plan: Some(Goal::Restart {
+                version: Some(version.to_owned()),
+            }),
+            ..NextStep::manual(format!(
+                "To complete it, restart each member with {version}."
+            ))
+        }
+    } else {
+        NextStep::manual("Wait until all members have converted their data.")
+    };
+    let cancel = NextStep {
+        command: of_backend(kind).downgrade_command(None),
+        ..NextStep::manual("To keep the present version, cancel the downgrade.")
+    };
+    Statement::new(
+        format!(
+            "A downgrade to {version} is enabled. The cluster uses no features of newer versions."
+        ),
+        vec![complete, cancel],
     )
 }

@@ -1,6 +1,8 @@
 //! The text and the command of each step of a plan.
 
-use crate::text::{Endpoint, HostTemplates, StartOptions, alternatives, duration, of_backend};
+use crate::text::{
+    Endpoint, HostTemplates, StartOptions, alternatives, duration, of_backend, unseal_step,
+};
 use crate::types::{ClusterView, MemberId, PlanStep, Registration, Task};
 
 const EMPTY: &str = "Its data directory must be empty: move old data aside first.";
@@ -179,7 +181,7 @@ pub(crate) fn step_command(
                 .member(view.leader.member.as_ref()?)?
                 .api_address
                 .as_ref()?;
-            texts.join_command(endpoint(leader, registration), Some(address))?
+            texts.join_command(Endpoint::new(leader, registration), Some(address))?
         }
         Task::StopNode => fill("stop", &hosts.stop, name, None),
         Task::Restart => {
@@ -214,12 +216,13 @@ pub(crate) fn unseal_command(
     view: &ClusterView,
     registration: &Registration,
 ) -> Option<String> {
-    of_backend(view.kind).unseal_command(endpoint(address, registration), false)
-}
-
-fn endpoint<'a>(address: &'a str, registration: &'a Registration) -> Endpoint<'a> {
-    Endpoint {
+    let member = view.members.iter().find(|member| member.is_at(address));
+    let node = Some(Endpoint::new(address, registration));
+    unseal_step(
+        view.kind,
         address,
-        ca_file: registration.ca_file.as_deref(),
-    }
+        node,
+        member.and_then(|member| member.unseal),
+    )
+    .command
 }

@@ -162,10 +162,7 @@ fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
             (format!("Start {name} again"), String::new())
         }
         Step::Unseal => {
-            let node = Endpoint {
-                address: script.api_address(),
-                ca_file: facts.registration.ca_file.as_deref(),
-            };
+            let node = Endpoint::new(script.api_address(), facts.registration);
             script.line(texts.unseal_command(node, false).unwrap_or_default());
             let keys = match facts.origin.map(|it| (it.seal.as_deref(), it.seal_threshold)) {
                 Some((Some("shamir"), Some(1))) => "It asks for the original unseal key.".to_owned(),

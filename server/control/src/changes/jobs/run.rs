@@ -196,8 +196,7 @@ impl Job {
             }
             // An outcome is not judged again, so only the running change carries the instruction.
             let registration = self.monitor.registration();
-            let ca_file = registration.ca_file.as_deref();
-            let step = change::manual_step(&change.prepared, &change.before, &view, ca_file);
+            let step = change::manual_step(&change.prepared, &change.before, &view, &registration);
             self.edit(|change| change.waiting_for = step.or(Some(missing)));
             if fresh {
                 tokio::select! {

@@ -24,6 +24,7 @@ fn watch(group: &str) -> Arc<ClusterMonitor> {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        tls_server_name: None,
         hosts: Default::default(),
     };
     let client = || ClusterClient::new(Cluster::healthy(1, 0).driver());

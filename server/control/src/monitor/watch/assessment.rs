@@ -163,6 +163,7 @@ const fn is_problem(note: &Note) -> bool {
             | Note::CredentialExpires { .. }
             | Note::ClientCertificateExpires { .. }
             | Note::Alarm { .. }
+            | Note::DowngradeEnabled { .. }
             | Note::EvidenceMissing { .. }
             | Note::RemovesSilentMembers { .. }
             | Note::Discovered { .. }

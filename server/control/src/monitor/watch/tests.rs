@@ -23,6 +23,7 @@ fn monitor(driver: Arc<dyn Driver>) -> ClusterMonitor {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        tls_server_name: None,
         hosts: Default::default(),
     };
     ClusterMonitor::new(

@@ -203,7 +203,10 @@ impl Policies {
                 watch: &memory.watch,
                 restraint: &restraint,
                 new_nodes: memory.new_nodes.empty(),
-                own_plan: own.into_iter().find(|it| policy::shape_of(it).is_some()),
+                own_plan: own
+                    .into_iter()
+                    .filter(|plan| policy::shape_of(plan).is_some() || policy::is_chore(plan))
+                    .min_by_key(|plan| policy::is_chore(plan)),
                 other_repairs: others
                     .into_iter()
                     .filter(|it| policy::is_repairing(it))
@@ -276,7 +279,8 @@ impl Policies {
         if run.plan().state != seen.state {
             return Ok(());
         }
-        let gives_way = matches!(seen.state, PlanState::Waiting | PlanState::Paused);
+        let gives_way =
+            policy::is_chore(seen) || matches!(seen.state, PlanState::Waiting | PlanState::Paused);
         let outcome = match gives_way {
             true => "The policy has cancelled it, because a repair is more urgent.",
             false => "The policy has withdrawn it, because the situation has changed.",

@@ -83,6 +83,7 @@ pub fn view_of(observation: Observation) -> ClusterView {
         thresholds: Thresholds::default(),
         read_only: false,
         ca_file: None,
+        tls_server_name: None,
         hosts: HostCommands::default(),
     };
     let at = observation.taken_at;

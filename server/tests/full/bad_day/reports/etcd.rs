@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{Expected, explanation, list, offered_changes, wait_until_ok};
 
-fn shape(voters: usize) -> Shape {
+pub(super) fn shape(voters: usize) -> Shape {
     Shape {
         voters,
         has_peer_proxies: false,
@@ -18,7 +18,7 @@ fn shape(voters: usize) -> Shape {
 }
 
 /// Quorate with all nodes as seeds, including those that do not run yet.
-async fn watch(cluster: &Cluster) -> Console {
+pub(super) async fn watch(cluster: &Cluster) -> Console {
     let seeds = cluster.nodes.iter().map(|node| node.client.clone());
     Console::start(Kind::Etcd, driver(Kind::Etcd, seeds.collect(), "")).await
 }
@@ -31,7 +31,7 @@ async fn add_voter(cluster: &Cluster, peer: &str) {
 }
 
 /// The first command to start etcd in the next steps of all findings.
-async fn printed_start_command(console: &Console) -> String {
+pub(super) async fn printed_start_command(console: &Console) -> String {
     let view = console.view().await;
     let findings = list(&view["findings"]).iter();
     let steps = findings.flat_map(|finding| list(&finding["next_steps"]));

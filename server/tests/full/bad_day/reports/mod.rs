@@ -3,14 +3,17 @@
 
 mod etcd;
 mod hashicorp_raft;
+mod installations;
+mod new_members;
 mod openbao;
+mod partial_responses;
 mod stops;
 
 use std::time::Duration;
 
 use quorate_test_console::console::watching::Console;
-use quorate_test_support::wait;
-use serde_json::Value;
+use quorate_test_support::{process, tools, wait};
+use serde_json::{Value, json};
 
 /// Longer than every detection time in docs/detection.md while somebody views the cluster.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -104,4 +107,40 @@ fn is_one_of(value: &Value, alternatives: &str) -> bool {
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().unwrap()
+}
+
+async fn post_plan(console: &Console, goal: &Value) -> Value {
+    let request = console
+        .running
+        .call("POST", "/api/v1/clusters/real/plans")
+        .bearer_auth(&console.admin);
+    request
+        .json(goal)
+        .send()
+        .await
+        .unwrap()
+        .json()
+        .await
+        .unwrap()
+}
+
+/// Returns the path of the plan.
+async fn start_plan(console: &Console, mut goal: Value) -> String {
+    goal["dry_run"] = json!(true);
+    goal["digest"] = post_plan(console, &goal).await["digest"].clone();
+    goal["dry_run"] = json!(false);
+    goal["reason"] = json!("a report is staged");
+    let plan = post_plan(console, &goal).await;
+    assert!(plan["id"].is_string(), "{plan}");
+    format!("/plans/{}", super::text(&plan["id"]))
+}
+
+/// Runs a printed command with the backends' own programs. Returns whether it succeeded, and its output.
+async fn shell(line: &str) -> (bool, String) {
+    let mut shell = process::command("/bin/sh");
+    let tools = tools::path("bao").with_file_name("");
+    shell
+        .args(["-c", &format!("PATH={tools:?}:$PATH; {line}")])
+        .env("HOME", "/nonexistent");
+    process::run(shell).await
 }

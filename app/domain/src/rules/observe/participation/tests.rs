@@ -163,3 +163,28 @@ fn voter_that_stores_no_new_entries_does_not_count() {
     let catching_up = behind.later(3_500).indexes("n3", 110, 110).poll().view();
     assert_eq!(catching_up.quorum.tolerates, Some(1));
 }
+
+#[test]
+fn time_limits_follow_the_election_timeout() {
+    let patient = TestCluster::voters(3)
+        .says("n2", |says| says.election_timeout_ms = Some(5_000))
+        .poll();
+    let electing = patient
+        .clone()
+        .silent("n1")
+        .later(4_000)
+        .poll()
+        .later(4_000)
+        .poll();
+    assert!(electing.clone().view().quorum.holds());
+    assert!(!electing.later(5_000).view().quorum.holds());
+
+    let behind = patient
+        .indexes("n1", 9_000, 9_000)
+        .indexes("n2", 9_000, 9_000)
+        .poll()
+        .later(4_000)
+        .poll();
+    assert_eq!(behind.clone().view().quorum.participating, 3);
+    assert_eq!(behind.later(1_500).view().quorum.participating, 2);
+}

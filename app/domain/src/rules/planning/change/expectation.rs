@@ -6,7 +6,7 @@ use crate::rules::{observe::leader::CLAIM_HOLDS_MS, preflight};
 use crate::text;
 use crate::types::{
     Action, ClusterView, FindingCode, LeaderStatus, MemberId, MemberView, PeerAddress,
-    RecoveryOperation, Role,
+    RecoveryOperation, Registration, Role,
 };
 
 pub(super) fn of(view: &ClusterView, action: &Action) -> Expectation {
@@ -171,7 +171,7 @@ pub fn manual_step(
     prepared: &PreparedChange,
     before: &Picture,
     view: &ClusterView,
-    ca_file: Option<&str>,
+    registration: &Registration,
 ) -> Option<String> {
     let Expectation::MemberHasRole {
         member,
@@ -189,7 +189,7 @@ pub fn manual_step(
     if let Some(refusal) = preflight::refusal_while_running(view, &prepared.step.action) {
         return Some(text::do_not_unseal(address, &refusal.text));
     }
-    let node = text::Endpoint { address, ca_file };
+    let node = text::Endpoint::new(address, registration);
     let command = text::of_backend(view.kind).unseal_command(node, false)?;
     Some(text::unseal_new_member(address, &command))
 }

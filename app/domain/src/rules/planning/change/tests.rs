@@ -358,7 +358,8 @@ fn unreached_new_member_has_joined_without_success() {
         let waits = |view| progress(&expectation, &picture, view).expect_err("not done");
         // This text may become the outcome, which must not ask for anything.
         assert!(waits(&before).ends_with("is not in the Raft configuration yet."));
-        let step = |view| manual_step(&prepare(&before, &action), &picture, view, None);
+        let registration = TestCluster::voters(3).registration();
+        let step = |view| manual_step(&prepare(&before, &action), &picture, view, &registration);
         assert!(step(&before).is_some_and(|it| it.contains("Unseal it now")));
         assert_eq!(step(&joined), None);
         let text = waits(&joined);
@@ -376,7 +377,9 @@ fn unsealing_is_asked_only_while_checks_pass() {
     let openbao = |voters| TestCluster::voters(voters).openbao().running();
     let step = |view: ClusterView| {
         let before = preview(&view, &add).before;
-        manual_step(&prepare(&view, &add), &before, &view, Some("/ca.pem"))
+        let mut registration = TestCluster::voters(3).registration();
+        registration.ca_file = Some("/ca.pem".to_owned());
+        manual_step(&prepare(&view, &add), &before, &view, &registration)
     };
     let command = "seal: bao operator unseal -address=https://n9:8200 -ca-cert=/ca.pem";
     for view in [openbao(3).view(), openbao(5).silent("n5").view()] {

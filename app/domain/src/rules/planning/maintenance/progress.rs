@@ -103,8 +103,13 @@ pub fn is_back(id: &MemberId, view: &ClusterView, fleet: Option<&Fleet>) -> bool
         && match fleet {
             Some(fleet) => fleet.is_replicating(id),
             None => {
-                let is_in_sync =
-                    |it: &MemberView| it.takes_part() && it.state == MemberState::InStep;
+                let is_in_sync = |it: &MemberView| {
+                    it.takes_part()
+                        && it.state == MemberState::InStep
+                        && view
+                            .finding_about(FindingCode::MemberNotServing, id)
+                            .is_none()
+                };
                 view.leader.status == LeaderStatus::Agreed
                     && view.member(id).is_some_and(is_in_sync)
                     && view

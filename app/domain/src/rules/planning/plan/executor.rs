@@ -8,7 +8,7 @@ use crate::rules::preflight::{self, projected_quorum};
 use crate::types::{
     Action, ChangeState, Check, ClusterView, Deviation, Finding, FindingCode, Hazard, Level,
     Maintenance, MemberId, MemberState, MemberView, NodeProbe, Plan, PlanStep, Quorum, ReasonCode,
-    Registration, Role, StopReason, Task, Timestamp, Verb, WaitReason,
+    Registration, Role, StopReason, Task, Timestamp, Unseal, Verb, WaitReason,
 };
 
 mod membership;
@@ -251,7 +251,9 @@ impl Executor<'_> {
     }
 
     fn unseal(&self) -> Option<WaitReason> {
-        let sealed = self.member().filter(|it| it.state == MemberState::Sealed);
+        let sealed = self.member().filter(|member| {
+            member.state == MemberState::Sealed && member.unseal != Some(Unseal::Automatic)
+        });
         let address = sealed?.api_address.clone()?;
         Some(WaitReason::Unseal { address })
     }

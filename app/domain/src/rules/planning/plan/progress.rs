@@ -6,8 +6,8 @@ use super::{
 };
 use crate::text;
 use crate::types::{
-    ClusterView, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep, PlanStepKind, PlanStepState,
-    Role, Task, Timestamp, WaitReason,
+    ClusterView, FindingCode, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep, PlanStepKind,
+    PlanStepState, Role, Task, Timestamp, WaitReason,
 };
 
 /// Updates `plan` with the result of [`super::next`]. The caller starts the work.
@@ -45,7 +45,8 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
                     _ => None,
                 };
             }
-            plan.waiting_for = text::wait_reason(reason, step);
+            plan.waiting_for =
+                text::wait_reason(reason, step).map(|text| with_cause(text, step, view));
             if is_for_person {
                 plan.state = PlanState::Waiting;
             }
@@ -62,9 +63,21 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
             (plan.state, step.state) = (PlanState::Paused, PlanStepState::Failed);
         }
         Next::Stop(reason) => {
-            let outcome = text::stop_reason(reason, step);
+            let outcome = with_cause(text::stop_reason(reason, step), step, view);
             end(plan, PlanState::Stopped, outcome, Some(evidence), now);
         }
+    }
+}
+
+/// Adds why the new member of a step does not arrive. Its issue is muted while the plan runs.
+fn with_cause(text: String, step: &PlanStep, view: &ClusterView) -> String {
+    let issue = step
+        .member_id
+        .as_ref()
+        .and_then(|id| view.finding_about(FindingCode::MemberCannotJoin, id));
+    match issue.and_then(|issue| Some((&issue.text, &issue.next_steps.first()?.text))) {
+        Some((cause, repair)) => format!("{text} {cause} {repair}"),
+        None => text,
     }
 }
 

@@ -223,6 +223,9 @@ impl Choice<'_> {
                 text::no_recover_template(),
             );
         }
+        if let Some(issue) = view.finding(FindingCode::MajorityUnreachable) {
+            add(Level::Refuse, ReasonCode::WouldHeal, issue.text.clone());
+        }
         if view.read_only && self.situation.has_server {
             add(Level::Refuse, ReasonCode::ReadOnly, text::read_only());
         }

@@ -133,8 +133,28 @@ impl Draft<'_> {
             return Err(invalid(text::versions_unknown()));
         };
         let unsupported = |text| Err(refusal(ReasonCode::UnsupportedUpgrade, text));
+        if let Some(enabled) = &view.downgrade_to {
+            if Release::parse(enabled).is_some_and(|older| older.includes(version)) {
+                return Ok(target);
+            }
+            if target.series() != newest.series() {
+                return unsupported(text::other_downgrade(enabled));
+            }
+        }
         if *newest > target && !target.includes(newest_text) {
-            return unsupported(text::no_downgrade(newest_text, version));
+            let (major, minor) = target.series();
+            let can_prepare = newest.series() == (major, minor.saturating_add(1))
+                && view
+                    .kind
+                    .membership_rules()
+                    .downgrades_since
+                    .is_some_and(|first| newest.series() >= first);
+            let command =
+                text::of_backend(view.kind).downgrade_command(Some(&format!("{major}.{minor}")));
+            return unsupported(match command.filter(|_| can_prepare) {
+                Some(command) => text::enable_downgrade(newest_text, &command),
+                None => text::no_downgrade(newest_text, version),
+            });
         }
         if view.kind.membership_rules().upgrades_by_minor_version {
             let (major, minor) = oldest.series();

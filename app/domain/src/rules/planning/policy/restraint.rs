@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::shape_of;
+use super::{is_chore, shape_of};
 use crate::types::{
     ClusterView, Delay, MemberId, Plan, PlanState, Policy, PolicyPause, Purpose, Reshape, Timestamp,
 };
@@ -44,7 +44,7 @@ impl PastPlan {
         let shape = shape_of(plan);
         // A voter that fails again has waited for `replace_after` again.
         let is_own = shape.is_some_and(|it| !plan.is_withdrawn || it.purpose != Purpose::Replace);
-        let counts = is_own || plan.state == PlanState::Stopped;
+        let counts = is_own || (plan.state == PlanState::Stopped && !is_chore(plan));
         Some(Self {
             id: plan.id.clone(),
             ended_at: plan.ended_at.filter(|_| counts)?,

@@ -144,3 +144,18 @@ fn leadership_never_goes_to_an_older_version() {
     allowed(&cluster.clone().view(), &transfer("n3"));
     refused(&cluster.openbao().view(), &AWAY, ReasonCode::TargetOlder);
 }
+
+#[test]
+fn slow_disk_leads_only_without_a_faster_follower() {
+    let slow = |cluster: TestCluster, id| cluster.says(id, |says| says.slow_disk_ms = Some(300));
+    let to = |id: &str| Action::Transfer {
+        member: Some(id.into()),
+    };
+    let one = slow(TestCluster::voters(3), "n2");
+    assert_eq!(transfer_away(&one.clone().view()), to("n3"));
+    assert_eq!(worst(&check(&one.clone().view(), &to("n2"))), Level::Refuse);
+    assert_eq!(
+        worst(&check(&slow(one, "n3").view(), &to("n2"))),
+        Level::Warn
+    );
+}

@@ -61,6 +61,9 @@ impl Openbao {
             "export {prefix}_ADDR={}",
             Reported::address(script.api_address())
         ));
+        if let Some(name) = &facts.registration.tls_server_name {
+            script.line(format!("export {prefix}_TLS_SERVER_NAME={}", quoted(name)));
+        }
         if let Some(path) = &facts.registration.ca_file {
             script.line(format!("export {prefix}_CACERT={}", quoted(path)));
         }
@@ -116,12 +119,7 @@ impl Openbao {
         script: &Script<'_>,
     ) -> Option<String> {
         let (facts, bao) = (script.facts, self.program);
-        let at = |address| {
-            options(Endpoint {
-                address,
-                ca_file: facts.registration.ca_file.as_deref(),
-            })
-        };
+        let at = |address| options(Endpoint::new(address, facts.registration));
         match step {
             // An OpenBao standby would report success, restore nothing, and seal itself.
             RecoveryStep::Restore => {

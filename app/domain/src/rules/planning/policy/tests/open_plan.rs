@@ -97,3 +97,47 @@ fn advice_does_not_compete_with_the_plan() {
     assert!(!with_plan.iter().any(is_change), "{with_plan:?}");
     assert_eq!(with_plan.last(), Some(&crate::text::policy_has_plan()));
 }
+
+#[test]
+fn only_a_chore_gives_way_to_a_repair() {
+    let open = |case: Case, goal: Goal| {
+        let plan = Plan {
+            goal,
+            state: PlanState::Paused,
+            ..due().plan()
+        };
+        case.with(|case| {
+            case.cluster.work.plan = plan::summary(&plan);
+            case.own_plan = Some(plan);
+        })
+        .decision()
+        .order
+    };
+    assert!(matches!(
+        open(due(), Goal::Defragment),
+        Some(Order::Withdraw(_))
+    ));
+    assert_eq!(
+        open(due().returned("n3").after(MINUTE), Goal::Defragment),
+        None
+    );
+    assert_eq!(
+        open(
+            due(),
+            Goal::Replace {
+                member: "n3".to_owned(),
+                with: Vec::new()
+            }
+        ),
+        None
+    );
+
+    let chore = Plan {
+        goal: Goal::Defragment,
+        ..due().plan()
+    };
+    assert_eq!(
+        due().with_ended(chore, PlanState::Stopped).outcome(),
+        due().outcome()
+    );
+}

@@ -1,0 +1,79 @@
+//! When a stored token ends although Quorate renews it.
+
+use quorate_domain::timestamp::Timestamp;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::{answers::TokenInfo, probe::NodeClient};
+use crate::{clock, http::HttpError};
+
+/// More than any maximum that matters, in seconds.
+const TEN_YEARS: u64 = 10 * 365 * 24 * 3_600;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum TokenEnd {
+    #[default]
+    Unknown,
+    Never,
+    At(Timestamp),
+}
+
+#[derive(Deserialize)]
+struct Renewal {
+    auth: Lease,
+    warnings: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+struct Lease {
+    lease_duration: u64,
+}
+
+/// The end of a renewable token. A lookup does not show the maximum of its role or its auth method. So this
+/// asks once for more time than that, and then sets the former time again.
+pub(super) async fn read(node: NodeClient<'_>, token: &TokenInfo, known: TokenEnd) -> TokenEnd {
+    let after = |start: Timestamp, seconds: u64| start.plus_ms(seconds.saturating_mul(1_000));
+    if token.period > 0 {
+        let created = token.created_at().filter(|_| token.explicit_max_ttl > 0);
+        return created.map_or(TokenEnd::Never, |at| {
+            TokenEnd::At(after(at, token.explicit_max_ttl))
+        });
+    }
+    let is_known = match known {
+        TokenEnd::Unknown => false,
+        TokenEnd::Never => true,
+        // An administrator may raise the maximum.
+        TokenEnd::At(end) => after(clock::now(), token.ttl) <= after(end, 60),
+    };
+    if is_known || token.uses_left().is_some() {
+        return known;
+    }
+    let node = NodeClient {
+        wait: node.wait / 3,
+        ..node
+    };
+    let longest = renew(node, TEN_YEARS).await;
+    // A renewal without a response may have been made too.
+    if let Err(why) = renew(node, token.ttl).await {
+        tracing::debug!(%why, "cannot set the token's lifetime back");
+    }
+    match longest {
+        Ok(renewal)
+            if renewal
+                .warnings
+                .iter()
+                .flatten()
+                .any(|text| text.contains("max_ttl")) =>
+        {
+            TokenEnd::At(after(clock::now(), renewal.auth.lease_duration))
+        }
+        Ok(_) => TokenEnd::Never,
+        Err(_) => TokenEnd::Unknown,
+    }
+}
+
+async fn renew(node: NodeClient<'_>, seconds: u64) -> Result<Renewal, HttpError> {
+    node.read_post("auth/token/renew-self", &json!({ "increment": seconds }))
+        .json()
+        .await
+}

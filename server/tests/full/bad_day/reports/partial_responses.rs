@@ -1,0 +1,314 @@
+//! Members that respond to some requests late or not at all, while their Raft works.
+
+use std::time::{Duration, Instant};
+
+use quorate_domain::cluster::Kind;
+use quorate_test_console::console::watching::{Console, driver};
+use quorate_test_support::{etcd, openbao, process::Process, wait};
+use serde_json::{Value, json};
+use tokio::{io::AsyncWriteExt, net::TcpStream};
+
+use super::{
+    Expected,
+    etcd::{shape, watch},
+    explanation, list, post_plan, shell, start_plan, wait_until_ok,
+};
+use crate::bad_day::{self, codes, text};
+
+/// After the unseal with `-migrate`, `sys/health` of a standby fails until a new leader has migrated.
+#[tokio::test(flavor = "multi_thread")]
+async fn rolling_restart_migrates_the_seal() {
+    let mut cluster = openbao::Cluster::start(openbao::Shape {
+        learners: 0,
+        seal: openbao::Seal::Shamir,
+        ..Default::default()
+    })
+    .await;
+    let console = bad_day::watch(Kind::Openbao, &cluster).await;
+    let key = cluster.unseal_key.clone().unwrap();
+    let path = start_plan(&console, json!({ "goal": "restart" })).await;
+    let current = |plan: &Value| {
+        list(&plan["steps"])
+            .iter()
+            .find(|step| step["state"] == "current")
+            .cloned()
+            .unwrap_or_default()
+    };
+    let next_manual = async |task: &str| {
+        let is_due =
+            |plan: &Value| plan["state"] == "waiting" && current(plan)["task"]["task"] == task;
+        current(&wait::for_value(task, 60, || console.get(&path), is_due).await)
+    };
+    for is_standby in [true, true, false] {
+        let id = text(&next_manual("restart").await["member"]).to_owned();
+        if !is_standby {
+            // The guide says to wait for the migration before the former leader restarts.
+            let is_migrated = async |cluster: &openbao::Cluster| {
+                cluster
+                    .nodes
+                    .iter()
+                    .any(|node| node.log().contains("seal migration complete"))
+            };
+            cluster
+                .until("the new leader has migrated", 30, is_migrated)
+                .await;
+        }
+        let node = cluster.node_mut(&id);
+        node.stop().await;
+        node.options += &format!(
+            "seal \"static\" {{\ncurrent_key_id = \"a\"\ncurrent_key = \"{:064}\"\n}}\n",
+            1
+        );
+        node.start();
+        if is_standby {
+            let step = next_manual("await_return").await;
+            let (has_succeeded, output) = shell(&format!("{} {key}", text(&step["command"]))).await;
+            assert!(has_succeeded, "{step}: {output}");
+            let expected = Expected {
+                verdict: "at_risk",
+                code: "backend-error",
+                words: &[&id, "sys/seal-status", "seal type"],
+                wrong_words: &["unreachable", "Unexpected response"],
+            };
+            explanation(&console, expected).await;
+            assert_eq!(cluster.health(&id).await, Some(500));
+        }
+    }
+    wait::for_value(
+        "the end",
+        60,
+        || console.get(&path),
+        |plan| plan["state"] == "succeeded",
+    )
+    .await;
+    for node in &cluster.nodes {
+        let (_, seal) = cluster.get(&node.id, "sys/seal-status").await;
+        assert!(
+            seal["type"] == "static" && seal["sealed"] == false,
+            "{seal}"
+        );
+    }
+    console.running.stop().await;
+}
+
+/// A client has used up the connections of two members.
+///
+/// <https://github.com/etcd-io/etcd/issues/2928>
+#[tokio::test(flavor = "multi_thread")]
+async fn unreachable_majority_is_no_lost_quorum() {
+    let cluster = etcd::start(shape(3)).await;
+    let mut connections = Vec::new();
+    let set_limit = async |name: &str, files: u32| {
+        let pid = cluster.node(name).process.pid().unwrap();
+        let (has_succeeded, output) =
+            shell(&format!("prlimit --pid {pid} --nofile={files}:")).await;
+        assert!(has_succeeded, "{output}");
+    };
+    for name in ["n2", "n3"] {
+        set_limit(name, 100).await;
+        for _ in 0..130 {
+            let address = cluster.node(name).client.trim_start_matches("http://");
+            let mut connection = TcpStream::connect(address).await.unwrap();
+            connection
+                .write_all(b"GET /version HTTP/1.1\r\nHost: x\r\n\r\n")
+                .await
+                .unwrap();
+            connections.push(connection);
+        }
+    }
+    let driver = driver(Kind::Etcd, vec![cluster.node("n1").client.clone()], "");
+    let console = Console::start_without_waiting(Kind::Etcd, driver, |_| {}).await;
+    let expected = Expected {
+        verdict: "unknown",
+        code: "majority-unreachable",
+        words: &["the cluster works", "connections"],
+        wrong_words: &["recover", "remove it", "Writes fail"],
+    };
+    explanation(&console, expected).await;
+    assert_eq!(cluster.put("n1", "probe", 1).await.0, 200);
+    let refusal = post_plan(
+        &console,
+        &json!({ "goal": "recover", "from": "n1", "dry_run": true }),
+    )
+    .await;
+    let is_refusal = |check: &Value| {
+        check["level"] == "refuse" && text(&check["text"]).contains("the cluster works")
+    };
+    assert!(
+        refusal["checks"]
+            .as_array()
+            .is_some_and(|checks| checks.iter().any(is_refusal)),
+        "{refusal}"
+    );
+
+    drop(connections);
+    wait_until_ok(&console).await;
+
+    // The same silence, but now the quorum is lost.
+    cluster.node("n2").process.freeze();
+    cluster.node("n3").process.freeze();
+    let is_lost = |view: &Value| {
+        assert!(!codes(view).contains(&"majority-unreachable"), "{view}");
+        view["verdict"] == "no_quorum"
+    };
+    console.wait_for_view("the loss", 30, is_lost).await;
+    console.running.stop().await;
+}
+
+mod needs_root {
+    use quorate_test_console::console::watching::{act, finding};
+
+    use super::*;
+    use crate::{advice::wait_until_resolved, bad_day::reports::offered_changes};
+
+    /// Changes these system calls of a member until the result is stopped.
+    async fn inject(cluster: &etcd::Cluster, name: &str, calls: &str, effect: &str) -> Process {
+        let pid = cluster.node(name).process.pid().unwrap();
+        let mut tracer = Process::new("strace".as_ref(), cluster.dir().join("strace.log"));
+        let options =
+            format!("-f -o /dev/null -p {pid} -e trace={calls} -e inject={calls}:{effect}");
+        tracer.start_with(|command| command.args(options.split(' ')));
+        wait::until("it is traced", 10, async || {
+            tracer.log().contains("attached")
+        })
+        .await;
+        tracer
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn slow_leader_keeps_leading_and_hands_over() {
+        let options = ["--election-timeout=5000", "--heartbeat-interval=500"]
+            .map(str::to_owned)
+            .to_vec();
+        let cluster = etcd::start(etcd::Shape {
+            options,
+            ..shape(3)
+        })
+        .await;
+        let console = watch(&cluster).await;
+        let (slow, follower) = (cluster.settled_leader().await, cluster.follower().await);
+        let id = cluster.id(&slow);
+        let mut tracer = inject(&cluster, &slow, "fdatasync", "delay_enter=1500000").await;
+        let writes = async {
+            loop {
+                cluster.put(&follower, "probe", 1).await;
+                tokio::time::sleep(Duration::from_millis(200)).await;
+            }
+        };
+        let repair = async {
+            let began = Instant::now();
+            let is_named = |view: &Value| {
+                assert!(
+                    view["leader"]["member"] == id && view["quorum"]["participating"] == 3,
+                    "{view}"
+                );
+                began.elapsed().as_secs() >= 15 && codes(view) == ["disk-slow"]
+            };
+            let view = console.wait_for_view("the slow disk", 60, is_named).await;
+            let issue = finding(&view, "disk-slow", &id).unwrap();
+            let outcome = console.done(offered_changes(issue)[0]).await;
+            assert!(!outcome.contains("No response"), "{outcome}");
+            assert_ne!(cluster.settled_leader().await, slow);
+            assert!(
+                console
+                    .refused(&act("transfer", &id))
+                    .await
+                    .contains(&"open-issue".to_owned())
+            );
+
+            tracer.stop().await;
+            wait_until_resolved(&console, "disk-slow", None).await;
+        };
+        futures::future::select(Box::pin(repair), Box::pin(writes)).await;
+        console.running.stop().await;
+    }
+
+    /// <https://github.com/etcd-io/etcd/issues/8260>
+    #[tokio::test(flavor = "multi_thread")]
+    async fn defragmenting_member_is_not_unreachable() {
+        let cluster = etcd::start(shape(3)).await;
+        let console = watch(&cluster).await;
+        let (leader, busy) = (cluster.settled_leader().await, cluster.follower().await);
+        let mut tracer = inject(&cluster, &busy, "/^rename", "delay_enter=90000000").await;
+        let (has_finished, _) = shell(&format!(
+            "etcdctl --endpoints={} --command-timeout=2s defrag",
+            cluster.node(&busy).client
+        ))
+        .await;
+        assert!(!has_finished);
+        let expected = Expected {
+            verdict: "at_risk",
+            code: "member-not-serving",
+            words: &[&format!("{busy} is defragmenting")],
+            wrong_words: &["unreachable", "remove it"],
+        };
+        explanation(&console, expected).await;
+        console.refused(&act("transfer", &cluster.id(&busy))).await;
+        console
+            .refused(&act("defragment", &cluster.id(&leader)))
+            .await;
+
+        tracer.kill();
+        wait_until_ok(&console).await;
+        console.running.stop().await;
+    }
+
+    struct SmallDisk(tempfile::TempDir);
+
+    impl Drop for SmallDisk {
+        fn drop(&mut self) {
+            let _ = std::process::Command::new("umount")
+                .arg("-l")
+                .arg(self.0.path())
+                .status();
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn defragmentation_without_room_has_failed() {
+        let disk = SmallDisk(tempfile::tempdir().unwrap());
+        let folder = disk.0.path();
+        assert!(
+            shell(&format!("mount -t tmpfs -o size=500m tmpfs {folder:?}"))
+                .await
+                .0
+        );
+        let cluster = etcd::start(etcd::Shape {
+            disks: Some(folder.to_owned()),
+            ..shape(3)
+        })
+        .await;
+        cluster.fill(20, 200_000).await;
+        let console = watch(&cluster).await;
+        wait_until_ok(&console).await;
+        let on_disk = async |script: &str| {
+            assert!(
+                shell(&format!("cd {folder:?} && {script}")).await.0,
+                "{script}"
+            )
+        };
+        // The stores are written a moment after the log.
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        on_disk("fallocate -l $(($(df -B1 --output=avail . | tail -1) - 1000000)) other").await;
+
+        let path = start_plan(&console, json!({ "goal": "defragment" })).await;
+        let plan = wait::for_value(
+            "the end",
+            60,
+            || console.get(&path),
+            |plan| plan["state"] != "running",
+        )
+        .await;
+        assert_eq!(plan["state"], "stopped", "{plan}");
+        assert!(
+            text(&plan["outcome"]).contains("needs at least 5 MB"),
+            "{plan}"
+        );
+
+        on_disk("rm */data/member/snap/db.tmp.* && truncate -s -4000000 other").await;
+        console
+            .done(&act("defragment", &cluster.id(&cluster.follower().await)))
+            .await;
+        console.running.stop().await;
+    }
+}
