@@ -76,6 +76,8 @@ pub(super) struct SealStatus {
     pub seal: String,
     pub initialized: bool,
     pub storage_type: Option<String>,
+    /// Only while it is unsealed.
+    pub cluster_id: Option<String>,
     /// The number of keys that unseal it.
     #[serde(rename = "t")]
     pub threshold: Option<u32>,

@@ -200,6 +200,12 @@ impl Openbao {
                 "The new node does not use Raft storage.".to_owned(),
             ));
         }
+        if let (Some(own), Some(wanted)) = (&new_status.cluster_id, &leader_status.cluster_id)
+            && own != wanted
+        {
+            let text = "The new node belongs to another cluster. Check the address. If it has founded that cluster by mistake, stop it, remove the initialize block or the job that initializes it, and move its data aside.";
+            return Err(("newcomer-not-fresh", text.to_owned()));
+        }
         if new_status.seal != leader_status.seal {
             let text = "The new node has another seal type than the cluster.";
             return Err(("newcomer-seal-differs", text.to_owned()));

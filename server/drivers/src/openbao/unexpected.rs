@@ -6,7 +6,8 @@ use super::{Openbao, identity::identity, probe::NodeResponse};
 use crate::{common::observation::Poll, http::HttpError};
 
 /// Parts of the errors of an election, a seal or an audit device. If they last, they have other findings.
-const KNOWN_ERRORS: [&str; 7] = [
+const KNOWN_ERRORS: [&str; 8] = [
+    "forward to the active node",
     "node not active",
     "is sealed",
     "internal error",

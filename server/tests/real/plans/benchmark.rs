@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use quorate_test_support::{etcd::Version, openbao::Seal, tools};
+use quorate_test_support::{etcd::Version, openbao::Shape, tools};
 
 use super::{
     machines::{Etcd, Machines, Openbao},
@@ -39,7 +39,14 @@ async fn measure(machines: impl Machines, health: &str) -> String {
 #[ignore = "soak"]
 async fn soak_rolling_restart_next_to_a_script() {
     let etcd = measure(Etcd::new(Version::V3_6).await, "/health").await;
-    let machines = Openbao::new("bao", tools::path("bao"), Seal::Static).await;
+    // Without it, a person must confirm a restart between two polls: see docs/patch-and-reboot.md.
+    let options = "telemetry {\n  prometheus_retention_time = \"1m\"\n}\n".to_owned();
+    let shape = Shape {
+        options,
+        default_timing: true,
+        ..Shape::default()
+    };
+    let machines = Openbao::with_shape("bao", tools::path("bao"), shape).await;
     let openbao = measure(machines, "/v1/sys/health?standbyok=true").await;
     eprintln!(
         "\n| rolling restart of three members | Quorate | script | added for each member |\n\

@@ -48,6 +48,20 @@ pub(super) fn replace(status: &ClusterStatus<'_>, missing: &MemberStatus<'_>) ->
     let remove = Action::Remove {
         member: missing.member.id.clone(),
     };
+    // More voters than a usual size are listed, so its replacement has probably joined.
+    let (voters, working) = (status.quorum.voters, status.quorum.participating);
+    let is_surplus = matches!((working, voters), (3, 4) | (5, 6..) | (7, 8..));
+    if is_surplus && missing.member.role.votes() {
+        let shrink = NextStep {
+            plan: Some(Goal::Resize {
+                voters: voters - 1,
+                with: Vec::new(),
+                remove: vec![missing.member.id.to_string()],
+            }),
+            ..NextStep::change(text::remove_surplus(name, working), remove)
+        };
+        return vec![bring_back, shrink];
+    }
     let replace = NextStep {
         plan: Some(Goal::Replace {
             member: missing.member.id.to_string(),

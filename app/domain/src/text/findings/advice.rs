@@ -44,6 +44,14 @@ pub fn remove_if_gone(name: &str) -> String {
 }
 
 #[must_use]
+pub fn remove_surplus(name: &str, working: u32) -> String {
+    format!(
+        "{} {working} other voters replicate, so it needs no replacement.",
+        remove_if_gone(name)
+    )
+}
+
+#[must_use]
 pub fn then_add_replacement() -> String {
     "Then add a replacement as a learner and promote it.".to_owned()
 }

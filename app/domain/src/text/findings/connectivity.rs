@@ -131,7 +131,7 @@ pub fn two_clusters(addresses: &[String]) -> Statement {
             "The seeds belong to different clusters: {}.",
             listed(addresses)
         ),
-        "Create one [[clusters]] entry for each cluster, with only its own members as seeds.",
+        "Create one [[clusters]] entry for each cluster, with only its own members as seeds. If a new node has founded a cluster by mistake, stop it instead.",
     )
 }
 

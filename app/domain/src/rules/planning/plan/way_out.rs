@@ -54,7 +54,10 @@ pub(super) fn way_out(plan: &Plan, evidence: &Evidence<'_>) -> Vec<NextStep> {
     };
     let mut steps = Vec::new();
     let may_join = matches!(current.task, Task::AddLearner { .. } | Task::Join { .. })
-        && current.started_at.is_some();
+        && current.started_at.is_some()
+        && evidence
+            .change
+            .is_none_or(|change| change.state != ChangeState::Failed || change.is_unsent);
     if may_join
         && !remains.with.is_empty()
         && remains.learners.is_empty()
