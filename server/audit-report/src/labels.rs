@@ -88,7 +88,7 @@ fn capitalized(text: &str) -> String {
 }
 
 /// Recorded actions with their labels. Without an English label, the recorded name is readable.
-pub const ACTIONS: [(&str, &str, &str); 90] = [
+pub const ACTIONS: [(&str, &str, &str); 92] = [
     ("add_learner", "", "添加学习成员"),
     ("promote", "", "提升为投票成员"),
     ("demote", "", "降为学习成员"),
@@ -225,6 +225,8 @@ pub const ACTIONS: [(&str, &str, &str); 90] = [
     ("plan_ended", "Plan ended", "计划已结束"),
     ("plan_proposed", "Plan proposed", "提议计划"),
     ("plan_withdrawn", "Plan withdrawn", "撤回计划"),
+    ("work_unreadable", "Saved work unreadable", "记录无法读取"),
+    ("cluster_unblocked", "Cluster unblocked", "解除集群限制"),
     ("policy_paused", "Policy paused", "暂停策略"),
     ("policy_resumed", "Policy resumed", "恢复策略"),
 ];

@@ -88,6 +88,7 @@ pub use notify::{
 pub use plans::defragmentation::DefragmentSchedule;
 pub use plans::{
     Plans,
+    blocks::Blocks,
     maintenance::Maintenances,
     policies::{ClusterPolicy, Policies},
     recovery::recovery_without_server,
@@ -120,6 +121,7 @@ pub use snapshots::{
     data::{CopyState, Snapshot, SnapshotCopy},
     schedules::{Schedules, StartedRun},
 };
+pub use unreadable::unreadable_work;
 
 /// Quorate's services. Cheap to clone.
 #[derive(Clone)]
@@ -132,6 +134,7 @@ pub struct Services {
     pub audit_administration: AuditAdministration,
     pub audit_log: AuditLog,
     pub backups: Backups,
+    pub blocks: Blocks,
     pub changes: Changes,
     pub maintenance: Maintenances,
     pub monitor: Monitor,

@@ -93,6 +93,7 @@ impl Control {
         control.monitor.record_start(&control.version).await?;
         // Before the first poll, which would take the effect of an open change for one from outside.
         let awaiting_approval = jobs::resume(&control.changes).await?;
+        control.blocks.load().await?;
         control.maintenance.load().await?;
         control.plans.load().await?;
         control.policies.load().await?;
@@ -217,6 +218,7 @@ impl Control {
         let plans = Plans::new(&changes, &snapshots, &database);
         plans.defragmentation.set(settings.defragmentation);
         let services = Services {
+            blocks: plans.blocks.clone(),
             maintenance: plans.maintenance.clone(),
             policies: Policies::new(&plans, &database),
             plans,

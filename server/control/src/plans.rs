@@ -11,6 +11,7 @@ use quorate_audit_log::Draft;
 use quorate_domain::{
     audit::{EntryKind, Outcome},
     cluster::ClusterName,
+    maintenance::MaintenanceEnd,
     permission::{Permission, allows},
     plan::{self, Plan, PlanState},
     policy::Restraint,
@@ -19,12 +20,13 @@ use serde_json::json;
 use store::WorkTable;
 
 use crate::{
-    Changes, ControlError, Core, Current, Database, DefragmentSchedule, Maintenances, Monitor,
-    Operator, Page, Result, Snapshots,
+    Blocks, Changes, ControlError, Core, Current, Database, DefragmentSchedule, Maintenances,
+    Monitor, Operator, Page, Result, Snapshots,
     approvals::{ApprovalService, Requester, Subject},
 };
 
 mod activity;
+pub(crate) mod blocks;
 mod commands;
 pub(crate) mod defragmentation;
 pub(crate) mod maintenance;
@@ -45,6 +47,7 @@ pub struct Plans {
     approvals: ApprovalService,
     changes: Changes,
     snapshots: Snapshots,
+    pub(crate) blocks: Blocks,
     pub(crate) maintenance: Maintenances,
     pub(crate) defragmentation: Arc<Current<Vec<DefragmentSchedule>>>,
     table: WorkTable,
@@ -76,6 +79,7 @@ impl Plans {
             approvals: changes.approvals.clone(),
             changes: changes.clone(),
             snapshots: snapshots.clone(),
+            blocks: Blocks::new(&changes.monitor, database),
             maintenance: Maintenances::new(changes, WorkTable::of_maintenance(database.clone())),
             table: WorkTable::of_plans(database.clone()),
             defragmentation: Arc::default(),
@@ -136,6 +140,17 @@ impl Plans {
         for (mut plan, requester) in self.table.open::<Plan>().await? {
             self.apply_recorded_end(&mut plan, &requester).await?;
             self.add(plan, requester);
+        }
+        // The plan was unreadable, or Quorate stopped between its end and this release.
+        for maintenance in self.maintenance.all_open() {
+            if maintenance.plan.is_some_and(|plan| !self.is_open(&plan))
+                && let Err(error) = self
+                    .maintenance
+                    .release(None, &maintenance.id, MaintenanceEnd::default())
+                    .await
+            {
+                tracing::warn!(%error, "cannot release the maintenance of a plan that has ended");
+            }
         }
         Ok(())
     }

@@ -199,6 +199,7 @@ impl Control {
                 tracing::warn!(%error, cluster = %monitor.name(), "cannot read the activity of a cluster");
             }
             service.clusters.insert(Arc::clone(&monitor));
+            self.blocks.show_in(&monitor);
             self.maintenance.show_in(&monitor);
             service.start_polling(&monitor);
         }

@@ -211,6 +211,7 @@ async fn settle(
         "faults": report.faults(),
     });
     core.log.append(entry).await?;
+    crate::unreadable::set_aside(&control.database, &core.data_dir).await?;
     control.plans.load().await?;
     control.policies.load().await?;
     pause_work(control, has_policies).await

@@ -1,31 +1,40 @@
 //! Moves JSON documents that cannot be read from the store to a file next to it. One such row would
-//! fail every query that meets it, and an open change would keep its slot forever.
+//! fail every query that meets it, and an open change would keep its slot forever. A row that may have held
+//! something back leaves a block in its place.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::OpenOptions,
     io::{self, Write as _},
     os::unix::fs::OpenOptionsExt as _,
     path::Path,
 };
 
-use quorate_database::{FromValue as _, Query, Value as Stored, query, query_scalar};
+use quorate_database::{
+    Connection, FromValue as _, Query, Value as Stored, query, query_as, query_scalar,
+};
 use quorate_domain::{
-    cluster::Membership, event::Event, job::Change, maintenance::Maintenance, permission::Grant,
-    plan::Plan, snapshots::RestoreTest,
+    cluster::Membership,
+    event::Event,
+    health::{UnreadableKind, UnreadableWork},
+    job::Change,
+    maintenance::Maintenance,
+    permission::Grant,
+    plan::Plan,
+    snapshots::RestoreTest,
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use sqlx::AssertSqlSafe;
 
 use crate::{
-    ControlError, Database, Result, Snapshot,
+    ClusterSetup, ControlError, Database, Result, Snapshot,
     approvals::Requester,
-    base::data_files::UNREADABLE_FILE,
+    base::{data_files::UNREADABLE_FILE, database::read_only_connection},
     changes::{jobs::StepResponse, pending::ApprovalRequest},
     monitor::watch::{PollSummary, SavedAddresses},
     notify::ReceiverState,
-    plans::{policies::SavedPolicy, store::is_intact_plan},
+    plans::{blocks, policies::SavedPolicy, store::is_intact_plan},
     snapshots::ScheduleState,
 };
 
@@ -86,7 +95,79 @@ fn is_readable<T: DeserializeOwned>(text: &str) -> bool {
     serde_json::from_str::<T>(text).is_ok()
 }
 
+/// The unreadable work that blocks one of `setups` now, or would after the next start. Only reads the store.
+///
+/// # Errors
+/// If the store in `directory` cannot be read.
+pub async fn unreadable_work(
+    setups: &[ClusterSetup],
+    directory: &Path,
+) -> Result<BTreeSet<UnreadableWork>> {
+    let Some(mut connection) = read_only_connection(directory).await? else {
+        return Ok(BTreeSet::new());
+    };
+    let read = async {
+        let mut found = unreadable_open_work(&mut connection).await?;
+        found.extend(
+            blocks::read(&mut connection)
+                .await?
+                .into_iter()
+                .map(|(work, _)| work),
+        );
+        connection.close().await?;
+        Ok(found)
+    };
+    let mut found = read.await.map_err(ControlError::store(DOING))?;
+    found.retain(|work| {
+        setups
+            .iter()
+            .map(|setup| &setup.registration)
+            .any(|cluster| {
+                work.concerns(&cluster.name)
+                    && (work.kind != UnreadableKind::Policy || cluster.policy.is_some())
+            })
+    });
+    Ok(found)
+}
+
+async fn unreadable_open_work(
+    connection: &mut Connection,
+) -> sqlx::Result<BTreeSet<UnreadableWork>> {
+    let mut found = BTreeSet::new();
+    for column in COLUMNS {
+        let (kind, rows) = match column.table {
+            "maintenance" => (
+                UnreadableKind::Maintenance,
+                "id, cluster FROM maintenance WHERE open = 1",
+            ),
+            "plans" => (
+                UnreadableKind::Plan,
+                "id, cluster FROM plans WHERE open = 1",
+            ),
+            "policies" => (UnreadableKind::Policy, "name, name FROM policies"),
+            _ => continue,
+        };
+        let select = query_as(AssertSqlSafe(format!("SELECT {}, {rows}", column.name)));
+        let rows: Vec<(Stored, String, String)> = select.fetch_all(&mut *connection).await?;
+        for (value, id, cluster) in rows {
+            if !column.accepts(&value) {
+                found.insert(UnreadableWork {
+                    kind,
+                    id,
+                    cluster: cluster.into(),
+                });
+            }
+        }
+    }
+    Ok(found)
+}
+
 pub(crate) async fn set_aside(database: &Database, directory: &Path) -> Result<()> {
+    // The blocks come first, so that no crash can free anything.
+    let open_work = async { unreadable_open_work(&mut database.read.acquire().await?).await };
+    for work in open_work.await.map_err(ControlError::store(DOING))? {
+        blocks::save(database, &work, false).await?;
+    }
     let file = directory.join(UNREADABLE_FILE);
     for column in COLUMNS {
         let values = column.unreadable(database).await;
@@ -104,12 +185,16 @@ pub(crate) async fn set_aside(database: &Database, directory: &Path) -> Result<(
 }
 
 impl Column {
+    fn accepts(&self, value: &Stored) -> bool {
+        matches!(value, Stored::Text(Some(text)) if (self.is_readable)(text))
+    }
+
     async fn unreadable(&self, database: &Database) -> sqlx::Result<Vec<Stored>> {
         let (table, name) = (self.table, self.name);
         let select = format!("SELECT {name} FROM {table} WHERE {name} IS NOT NULL");
         let mut unreadable = Vec::new();
         let check = |value: Stored| {
-            if !matches!(&value, Stored::Text(Some(text)) if (self.is_readable)(text)) {
+            if !self.accepts(&value) {
                 unreadable.push(value);
             }
         };

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use clap::Args;
 use futures::future::join_all;
 use quorate_control::{
-    ClusterDiagnosis, ControlError, StorageSettings, diagnose, unusual_join_rules,
+    ClusterDiagnosis, ControlError, StorageSettings, diagnose, unreadable_work, unusual_join_rules,
 };
 use serde_json::json;
 
@@ -91,8 +91,14 @@ async fn check(configuration: &Configuration) -> anyhow::Result<Vec<Line>> {
             "That needs a copy in a file on another disk, or in object storage that Quorate can read.",
         )));
     }
-    let unreadable = diagnoses.saved_state_error;
-    lines.extend(unreadable.map(|error| saved_state_line(error, configuration)));
+    let unreadable = match diagnoses.saved_state_error {
+        Some(error) => Err(error),
+        None => unreadable_work(&setups, &configuration.data_dir).await,
+    };
+    match unreadable {
+        Ok(found) => lines.extend(found.iter().map(Line::of_unreadable)),
+        Err(error) => lines.push(saved_state_line(error, configuration)),
+    }
     for (cluster, diagnosis) in configuration.clusters.iter().zip(&diagnoses.clusters) {
         lines.extend(cluster_lines(cluster, diagnosis));
     }

@@ -12,6 +12,7 @@ mod policy;
 mod schedules;
 mod show;
 mod snapshots;
+mod unblock;
 mod wait;
 
 use clap::{Args, Subcommand};
@@ -126,6 +127,8 @@ enum Command {
     /// Show, pause or resume the policy of a cluster
     #[command(subcommand)]
     Policy(policy::PolicyCommand),
+    /// Confirm that no stop is pending, after a saved maintenance or plan was unreadable
+    Unblock(unblock::UnblockArgs),
     /// Add a non-voting member
     AddLearner {
         /// Name of the cluster
@@ -305,6 +308,7 @@ async fn execute(client: &Client, command: Command) -> Exit {
         Command::UploadSnapshot(args) => args.execute(client).await,
         Command::Plans { cluster, read } => plans::all(client, cluster, &read).await,
         Command::Plan(command) => command.execute(client).await,
+        Command::Unblock(args) => args.execute(client).await,
         Command::Policy(command) => command.execute(client).await,
         Command::Changes { cluster, read } => show::changes(client, cluster, &read).await,
         Command::Activity(args) => args.execute(client).await,

@@ -55,12 +55,19 @@ impl Program {
             token: String::new(),
         };
         program.configure(clusters).await;
-        let create = ["token", "create", "test", "--role", "admin", "--config"];
-        let config = program.path("quorate.toml");
-        let made = quorate(&[&create[..], &[&config]].concat(), &[]).await;
-        let made = String::from_utf8(made.stdout).unwrap();
-        program.token = made.lines().last().unwrap().to_owned();
+        program.token = program.create_token("test", "admin").await;
         program
+    }
+
+    pub async fn create_token(&self, name: &str, role: &str) -> String {
+        let config = self.path("quorate.toml");
+        let made = quorate(
+            &["token", "create", name, "--role", role, "--config", &config],
+            &[],
+        )
+        .await;
+        let made = String::from_utf8(made.stdout).unwrap();
+        made.lines().last().unwrap().to_owned()
     }
 
     pub fn path(&self, name: &str) -> String {

@@ -63,7 +63,7 @@ fn findings() -> Vec<String> {
         StoreNearlyFull, ClockSkew, ClockUnconfirmed, DataDiffers, VersionsDiffer, LeadershipUnstable,
         RemovalScheduled, RemovedAutomatically, LocalRaftAddress, CredentialEnded, LoginFailed,
         MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, RegisteredTwice, SourceFailed,
-        MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused, ApprovalNeeded,
+        MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused, ApprovalNeeded, WorkUnreadable,
         PolicyActs, PolicyWaits, PolicyConflict,
         CannotRestart, ProductsDiffer, RaftAddressUnreachable, LinkDown,
         SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, AuditRefuses,

@@ -6,11 +6,17 @@ use std::{
     process::Command,
 };
 
-use quorate_domain::{audit::Source, health::FindingCode, permission::AccessRole};
+use quorate_domain::{
+    audit::Source, health::FindingCode, permission::AccessRole, policy::PolicyMode,
+};
 use quorate_test_console::console::{Running, cookie};
 use quorate_test_support::wait;
 
-use crate::audit_log_replaced::change;
+use crate::{
+    audit_log_replaced::change,
+    plans::{until_state, with_admin},
+    policies::with_policy,
+};
 
 /// A file system in memory, unmounted when dropped.
 struct SmallDisk(PathBuf);
@@ -57,6 +63,42 @@ async fn sign_in(console: &Running, name: &str) -> String {
 
 mod needs_root {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn full_disk_allows_stopping_plans_and_policies() {
+        let mount_point = tempfile::tempdir().unwrap();
+        let disk = SmallDisk::mount(&mount_point.path().join("disk"));
+        let data = disk.0.join("data");
+        let console = Running::with(|settings| {
+            settings.data_dir.clone_from(&data);
+            with_policy(PolicyMode::Automatic)(settings);
+        });
+        let (console, ctl) = with_admin(console.await).await;
+        ctl.expect(0, "replace sim n3 --with n5=10.0.0.5:7000 --reason x --yes")
+            .await;
+        let id = until_state(&ctl, "waiting").await;
+        let reserve = std::fs::File::open(data.join("disk-reserve")).unwrap();
+        disk.fill();
+        drop(reserve);
+
+        ctl.expect(0, "policy pause --all").await;
+        ctl.expect(0, &format!("plan pause {id}")).await;
+        for start in [
+            "policy resume --all".to_owned(),
+            format!("plan resume {id}"),
+        ] {
+            let refused = ctl.spawn(&start).wait_with_output().await.unwrap();
+            assert!(
+                String::from_utf8_lossy(&refused.stderr).contains("is full"),
+                "{refused:?}"
+            );
+        }
+        ctl.expect(0, &format!("plan cancel {id}")).await;
+        until_state(&ctl, "cancelled").await;
+        assert_eq!(ctl.json("policy show sim").await["state"], "paused");
+        assert!(console.cluster.sent().is_empty());
+        console.stop().await;
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn full_disk_allows_sign_in_and_blocks_changes() {

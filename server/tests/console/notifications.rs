@@ -12,12 +12,15 @@ use axum::{
     http::{StatusCode, Uri},
 };
 use quorate::{configuration::Configuration, console::notifications::receivers};
+use quorate_domain::{
+    action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
+};
 use quorate_test_console::console::{CLUSTER, Running, client, json};
 use quorate_test_support::{tools, wait};
 use serde_json::Value;
 use url::Url;
 
-use crate::program::Site;
+use crate::{ctl::Ctl, program::Site};
 
 /// The paths and bodies of all requests.
 pub type Received = Arc<Mutex<Vec<(String, Value)>>>;
@@ -95,6 +98,50 @@ async fn test_command_prints_the_response_of_each_receiver() {
     assert_eq!(alerts, "/prefix/api/v2/alerts");
     assert_eq!(alert[0]["labels"]["severity"], "warning");
     assert_eq!(webhook["test"], true);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn notified_command_approves_change_and_plan() {
+    for request in ["promote sim n4", "replace sim n3 --with n4"] {
+        let received = Received::default();
+        let url = receiver(&received).await;
+        let hook = configured(&format!("name = \"hook\"\nto = \"webhook\"\nurl = {url:?}"));
+        let console = Running::with(|settings| {
+            settings.notify = vec![hook];
+            settings.approvals.rules = vec![Rule {
+                selector: ClusterSelector::all(),
+                actions: vec![Verb::Promote],
+                approvals: 1,
+                expires_after_ms: 3_600_000,
+                execute_within_ms: 3_600_000,
+            }];
+        })
+        .await;
+        let admin = Ctl::new(&console, AccessRole::Admin).await;
+        admin
+            .expect(8, &format!("{request} --reason x --yes"))
+            .await;
+        let issue = wait::for_some("the notification", wait::DEFAULT, async || {
+            let received = received.lock().unwrap();
+            let mut issues = received
+                .iter()
+                .flat_map(|(_, body)| body["issues"].as_array().unwrap());
+            issues
+                .find(|issue| issue["code"] == "approval-needed")
+                .cloned()
+        })
+        .await;
+        assert!(
+            issue["url"].as_str().unwrap().ends_with("/changes"),
+            "{issue}"
+        );
+        let approver = Ctl::new(&console, AccessRole::Approver).await;
+        approver
+            .expect(0, issue["next_steps"][0]["command"].as_str().unwrap())
+            .await;
+        let is_voter = async || console.cluster.members().contains(&("n4".to_owned(), true));
+        wait::until("n4 is a voter", wait::DEFAULT, is_voter).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

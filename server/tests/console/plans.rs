@@ -96,6 +96,8 @@ async fn printed_commands_resume_or_cancel_paused_plan() {
     let id = until_state(&ctl, "waiting").await;
     for (position, state) in ["waiting", "cancelled"].into_iter().enumerate() {
         ctl.expect(0, &format!("plan pause {id}")).await;
+        ctl.expect(2, &format!("plan resume {id} --digest 00"))
+            .await;
         let commands = ctl.advised_commands("plan-paused").await;
         ctl.expect(0, &commands[position]).await;
         until_state(&ctl, state).await;

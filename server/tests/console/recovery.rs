@@ -39,7 +39,7 @@ async fn console() -> Running {
 /// A signed-in browser.
 pub struct Browser<'a> {
     console: &'a Running,
-    cookie: String,
+    pub cookie: String,
 }
 
 impl<'a> Browser<'a> {

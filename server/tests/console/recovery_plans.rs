@@ -275,6 +275,16 @@ async fn recovery_waits_for_step_up_and_approval() {
         .await;
     assert_eq!(server.newest_plan().await, Value::Null);
 
+    let page = console
+        .get(&location(&asked))
+        .header("cookie", &browser.cookie);
+    let page = page.send().await.unwrap().text().await.unwrap();
+    for step in preview["steps"].as_array().unwrap() {
+        assert!(
+            page.contains(step["text"].as_str().unwrap()),
+            "{step}: {page}"
+        );
+    }
     let answer = [("method", "password"), ("password", PASSWORD)];
     let confirmed = browser.post_form(&location(&asked), &answer).await;
     let plan = server.newest_plan().await;

@@ -18,7 +18,7 @@ use crate::types::{
 pub use crate::types::{
     ClusterState, Finding, FindingCode, ForcedRecovery, History, Memory, OpenWork, Registration,
     RequestCounts, RequestReading, Severity, SnapshotStatus, Traffic, TrafficReport, Trends,
-    Verdict,
+    UnreadableKind, UnreadableWork, Verdict,
 };
 
 /// Time between two lag samples, in milliseconds.

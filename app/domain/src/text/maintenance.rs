@@ -3,7 +3,7 @@
 use super::{command::quoted, duration, grouped, listed};
 use crate::types::{
     ClusterView, MaintenanceTarget, MemberId, MemberState, MemberView, NextStep, Quorum,
-    Reservation, Statement, Timestamp,
+    Reservation, Statement, Timestamp, UnreadableKind, UnreadableWork,
 };
 
 /// How many groups a sentence names.
@@ -235,6 +235,39 @@ pub(crate) fn in_maintenance(name: &str, of: &Reservation, until: Timestamp) -> 
         format!("{name} is in maintenance until {until} ({by}: {reason})."),
         Vec::new(),
     )
+}
+
+#[must_use]
+pub fn work_unreadable(work: &UnreadableWork) -> Statement {
+    let (id, cluster) = (&work.id, quoted(work.cluster.as_str()));
+    let what = match work.kind {
+        UnreadableKind::Maintenance => format!("Quorate cannot read the open maintenance {id}"),
+        UnreadableKind::Plan => {
+            format!("The plan {id} has ended, because its saved state is damaged")
+        }
+        UnreadableKind::Policy => {
+            let (whose, target) = if work.is_for_all_policies() {
+                ("all policies", "--all".to_owned())
+            } else {
+                ("the policy", cluster)
+            };
+            let text =
+                format!("Quorate cannot read whether somebody has paused {whose}, and assumes so.");
+            let step = NextStep::command(
+                "Find the last pause in the audit log. If it is no longer needed, resume.",
+                format!("quorate ctl policy resume {target}"),
+            );
+            return Statement::new(text, vec![step]);
+        }
+    };
+    let text = format!(
+        "{what}. A member may be about to stop, so stops, changes of voters and the policy are blocked."
+    );
+    let step = NextStep::command(
+        "Find the work in the audit log, and make sure that no stop or restart is pending. Then unblock the cluster as an administrator.",
+        format!("quorate ctl unblock {cluster}"),
+    );
+    Statement::new(text, vec![step])
 }
 
 pub(crate) fn maintenance_overdue(name: &str, of: &Reservation, until: Timestamp) -> Statement {

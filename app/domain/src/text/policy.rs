@@ -115,6 +115,7 @@ pub(crate) fn policy_hold(hold: &Hold) -> String {
                 .unwrap_or_default();
             return format!("{who} until somebody resumes it ({}{reason}).", pause.by);
         }
+        Hold::UnreadableWork => "until an administrator unblocks the cluster".to_owned(),
         Hold::ReadOnly => "while Quorate is read-only".to_owned(),
         Hold::Maintenance => "until the maintenance has ended".to_owned(),
         Hold::OtherPlan(title) => format!("until the plan \"{title}\" has ended"),

@@ -110,6 +110,7 @@ pub enum FindingCode {
     PlanPaused,
     /// Only in notifications.
     ApprovalNeeded,
+    WorkUnreadable,
     PolicyActs,
     PolicyWaits,
     PolicyConflict,
@@ -205,6 +206,7 @@ impl FindingCode {
             Self::MaintenanceOverdue => "maintenance-overdue",
             Self::PlanPaused => "plan-paused",
             Self::ApprovalNeeded => "approval-needed",
+            Self::WorkUnreadable => "work-unreadable",
             Self::PolicyActs => "policy-acts",
             Self::PolicyWaits => "policy-waits",
             Self::PolicyConflict => "policy-conflict",
@@ -262,6 +264,7 @@ impl FindingCode {
                 | Self::InMaintenance
                 | Self::PlanPaused
                 | Self::ApprovalNeeded
+                | Self::WorkUnreadable
                 | Self::PolicyActs
                 | Self::PolicyWaits
                 | Self::PolicyConflict

@@ -168,6 +168,7 @@ pub struct PolicyPause {
 pub enum Hold {
     Paused(PolicyPause),
     ReadOnly,
+    UnreadableWork,
     Maintenance,
     /// With its title.
     OtherPlan(String),

@@ -51,6 +51,8 @@ pub enum Hazard {
     SeveralHistories,
     /// A change under another name could run at the same time.
     SeveralNames,
+    /// Any member may have been allowed to stop.
+    UnknownStops,
 }
 
 impl Hazard {
@@ -116,6 +118,7 @@ impl FindingCode {
             | Self::RateLimited
             | Self::TwoClusters => Hazard::Unexplained,
             Self::RegisteredTwice => Hazard::SeveralNames,
+            Self::WorkUnreadable => Hazard::UnknownStops,
             Self::EvidenceMissing => Hazard::MissingEvidence,
             Self::DataWentBack => Hazard::LostWrites,
             Self::FormerVoterRunning => Hazard::OldVoter,

@@ -29,6 +29,48 @@ pub struct OpenWork {
     pub policy: Option<PolicyStatus>,
     /// The newest, one for each member.
     pub policy_actions: Vec<PolicyAction>,
+    pub unreadable: Vec<UnreadableWork>,
+}
+
+/// Saved work that Quorate could not read. It holds things back until a person has checked.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct UnreadableWork {
+    pub kind: UnreadableKind,
+    /// Of a policy: the same as `cluster`.
+    pub id: String,
+    /// `*` for the switch of all policies.
+    pub cluster: ClusterName,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum UnreadableKind {
+    Maintenance,
+    Plan,
+    Policy,
+}
+
+impl UnreadableWork {
+    #[must_use]
+    pub fn is_for_all_policies(&self) -> bool {
+        self.cluster.as_str() == "*"
+    }
+
+    #[must_use]
+    pub fn concerns(&self, cluster: &ClusterName) -> bool {
+        self.cluster == *cluster || self.is_for_all_policies()
+    }
+}
+
+impl UnreadableKind {
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Maintenance => "maintenance",
+            Self::Plan => "plan",
+            Self::Policy => "policy",
+        }
+    }
 }
 
 /// The configuration of a cluster.

@@ -154,6 +154,13 @@ const TABLES: &str = "
      CREATE INDEX plans_by_cluster ON plans (cluster, id);
      CREATE INDEX open_plans ON plans (id) WHERE open = 1;
 
+     CREATE TABLE unreadable_work (
+        kind TEXT NOT NULL,
+        id TEXT NOT NULL,
+        cluster TEXT NOT NULL,
+        recorded INTEGER NOT NULL,
+        PRIMARY KEY (id, cluster)
+     ) STRICT;
      CREATE TABLE break_glass (
          hash TEXT PRIMARY KEY,
          reason TEXT NOT NULL,

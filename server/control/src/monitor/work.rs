@@ -5,7 +5,7 @@ use std::sync::PoisonError;
 
 use quorate_domain::{
     groups::Fleet,
-    health::OpenWork,
+    health::{OpenWork, UnreadableWork},
     maintenance::Reservation,
     plan::OpenPlan,
     policy::{PolicyAction, PolicyStatus},
@@ -28,6 +28,11 @@ impl ClusterMonitor {
             }
             (Some(group), None) => drop(self.groups.plans.lock().remove(group)),
         }
+        self.share_work();
+    }
+
+    pub(crate) fn set_unreadable(&self, work: Vec<UnreadableWork>) {
+        self.state.write().work.unreadable = work;
         self.share_work();
     }
 

@@ -10,6 +10,7 @@ use quorate_domain::{
     action::Verb,
     audit::{Actor, AuthMethod, EntryKind, Outcome, Source},
     cluster::ClusterName,
+    health::UnreadableKind,
     permission::{AccessRole, Permission},
     plan::{Plan, PlanStepState},
     policy::{Policy, PolicyAction, PolicyMode, PolicyPause, PolicyStatus},
@@ -211,6 +212,11 @@ impl Policies {
         {
             core.record_not_done(entry, seq, &error).await;
             return Err(error);
+        }
+        for work in self.plans.blocks.all() {
+            if work.kind == UnreadableKind::Policy && work.id == name {
+                self.plans.blocks.remove(&work).await?;
+            }
         }
         self.saved.lock().insert(name.to_owned(), row);
         Ok(())

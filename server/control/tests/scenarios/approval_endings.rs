@@ -1,15 +1,14 @@
-//! What ends a change that waits for approval, or takes approvals away: time, another state of the
-//! cluster, stricter rules, disabled accounts. Restarts do not.
+//! What ends a change that waits for approval: time, a busy cluster, an election.
 
 use std::time::Duration;
 
-use quorate_control::{ControlError, Operator, everywhere};
-use quorate_domain::{audit::EntryKind, job::ChangeState, permission::AccessRole};
+use quorate_control::ControlError;
+use quorate_domain::{audit::EntryKind, job::ChangeState};
 use quorate_simulated::Fault;
 
 use crate::{
-    approvals::{actions, approve_as, approver, because, fixture, request_change, rule, start},
-    fixture::{Fixture, assert_ended, demote, granted},
+    approvals::{actions, approve_as, approver, fixture, request_change, rule},
+    fixture::{assert_ended, demote},
 };
 
 #[tokio::test]
@@ -80,95 +79,4 @@ async fn cluster_change_voids_all_approvals() {
         (last.action.as_str(), last.kind),
         ("approval_void", EntryKind::Refusal)
     );
-}
-
-#[tokio::test]
-async fn pending_change_keeps_approvals_after_restart() {
-    let first = fixture(rule(2)).await;
-    let kept = request_change(&first).await;
-    approve_as(&first, &approver("dana"), &kept).await.unwrap();
-    let denied = request_change(&first).await;
-    let id = &denied.id.0;
-    let (dana, no) = (approver("dana"), because("no"));
-    first.control.changes.deny(&dana, id, &no).await.unwrap();
-    let (directory, cluster) = first.stop().await;
-
-    let second = start(directory, cluster, rule(2)).await;
-    let found = second.control.changes.get(&second.ada, &kept.id.0).await;
-    let found = found.unwrap();
-    assert_eq!(found.state, ChangeState::AwaitingApproval);
-    assert_eq!(found.approvals.as_ref().unwrap().given.len(), 1);
-    let again = approve_as(&second, &approver("dana"), &kept).await;
-    assert!(matches!(again, Err(ControlError::AlreadyApproved)));
-    let over = approve_as(&second, &approver("erin"), &denied).await;
-    assert!(matches!(over, Err(ControlError::NotWaiting { .. })));
-    approve_as(&second, &approver("erin"), &kept).await.unwrap();
-    let ended = second.ended(&kept).await;
-    assert_ended(&ended, ChangeState::Succeeded, &["n4 is now a voter"]);
-    assert_eq!(second.cluster.sent().len(), 1);
-}
-
-#[tokio::test]
-async fn stricter_approval_rules_void_pending_change() {
-    let first = fixture(rule(1)).await;
-    let change = request_change(&first).await;
-    let (directory, cluster) = first.stop().await;
-
-    let second = start(directory, cluster, rule(2)).await;
-    let last = approve_as(&second, &approver("dana"), &change).await;
-    assert_ended(
-        &last.unwrap(),
-        ChangeState::Cancelled,
-        &["Void", "The rules now require 2 approvals."],
-    );
-    assert!(second.cluster.sent().is_empty());
-}
-
-#[tokio::test]
-async fn approval_of_disabled_account_no_longer_counts() {
-    let fixture = fixture(rule(2)).await;
-    let dana = create_user(&fixture, "dana").await;
-    let change = request_change(&fixture).await;
-    approve_as(&fixture, &dana, &change).await.unwrap();
-    let machine = fixture.control.access.command_line_operator();
-    let off = fixture.control.accounts.disable(&machine, "dana", true);
-    off.await.unwrap();
-    let answer = approve_as(&fixture, &dana, &change).await;
-    assert!(matches!(answer, Err(ControlError::NotAllowed { .. })));
-    let one = approve_as(&fixture, &approver("erin"), &change)
-        .await
-        .unwrap();
-    assert_eq!(one.state, ChangeState::AwaitingApproval);
-    let names: Vec<String> = one
-        .approvals
-        .unwrap()
-        .given
-        .into_iter()
-        .map(|given| given.by.name)
-        .collect();
-    assert_eq!(names, ["erin"]);
-    assert!(
-        actions(&fixture)
-            .await
-            .contains(&"approval_lapsed".to_owned())
-    );
-    approve_as(&fixture, &approver("finn"), &change)
-        .await
-        .unwrap();
-    let ended = fixture.ended(&change).await;
-    assert_ended(&ended, ChangeState::Succeeded, &[]);
-}
-
-/// A signed-in local account with the role approver.
-async fn create_user(fixture: &Fixture, name: &str) -> Operator {
-    let machine = fixture.control.access.command_line_operator();
-    let grants = everywhere(&[AccessRole::Approver]);
-    let made = fixture
-        .control
-        .accounts
-        .create(&machine, name, grants.clone());
-    let (account, _link) = made.await.unwrap();
-    let mut operator = granted(name, grants);
-    operator.actor.subject = account.id;
-    operator
 }

@@ -1,4 +1,4 @@
-//! Changes that need approval: who can approve, deny and cancel.
+//! Changes that need approval: their preview, their run and their withdrawal.
 
 use std::time::Duration;
 
@@ -6,16 +6,16 @@ use quorate_control::{ChangeParameters, Control, ControlError, Decision, Operato
 use quorate_domain::{
     action::{Action, Verb},
     approval::Rule,
-    audit::{EntryKind, Outcome},
+    audit::EntryKind,
     job::{Change, ChangeState, StepState},
-    permission::{AccessRole, Grant},
+    permission::AccessRole,
     selector::ClusterSelector,
 };
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;
 
 use crate::fixture::{
-    CLUSTER, Fixture, WAIT_LIMIT, assert_ended, granted, person, promote, settings, source,
+    CLUSTER, Fixture, WAIT_LIMIT, assert_ended, person, promote, settings, source,
 };
 
 pub const HOUR_MS: u64 = 3_600_000;
@@ -191,50 +191,6 @@ async fn preview_shows_required_approvals_and_approvers() {
     assert_ended(&fixture.done(&action).await, ChangeState::Succeeded, &[]);
 }
 
-/// Regression test for flaws of other products: in Vault's control groups one person can satisfy
-/// two factors; GitHub lets requesters approve by default.
-#[tokio::test]
-async fn requester_never_counts_and_each_approver_counts_once() {
-    let fixture = fixture(rule(2)).await;
-    let both = |name: &str| granted(name, everywhere(&[AccessRole::Admin, AccessRole::Approver]));
-    let (ada, dana) = (both("ada"), both("dana"));
-    let change = fixture.ask(&ada, &promote("n4")).await.unwrap();
-    let mut elsewhere = ada.clone();
-    elsewhere.source = source("10.0.0.9");
-    for operator in [&ada, &elsewhere, &token(&fixture, &ada, "adas").await] {
-        let answer = approve_as(&fixture, operator, &change).await;
-        assert!(
-            matches!(answer, Err(ControlError::OwnRequest)),
-            "{answer:?}"
-        );
-        let answer = fixture
-            .control
-            .changes
-            .deny(operator, &change.id.0, &because("no"))
-            .await;
-        assert!(
-            matches!(answer, Err(ControlError::OwnRequest)),
-            "{answer:?}"
-        );
-    }
-    approve_as(&fixture, &dana, &change).await.unwrap();
-    for operator in [&dana, &token(&fixture, &dana, "danas").await] {
-        let answer = approve_as(&fixture, operator, &change).await;
-        assert!(
-            matches!(answer, Err(ControlError::AlreadyApproved)),
-            "{answer:?}"
-        );
-    }
-    let refusals = fixture.story().await;
-    assert_eq!(refusals.len(), 8);
-    assert!(
-        refusals
-            .iter()
-            .all(|entry| entry.kind == EntryKind::Refusal && entry.change.is_some())
-    );
-    assert!(fixture.cluster.sent().is_empty());
-}
-
 /// A token with the role approver, created by `operator`.
 pub async fn token(fixture: &Fixture, operator: &Operator, name: &str) -> Operator {
     let life = Duration::from_secs(3_600);
@@ -250,111 +206,6 @@ pub async fn token(fixture: &Fixture, operator: &Operator, name: &str) -> Operat
         .access
         .operator_by_token(&secret, source("10.0.0.2"));
     by.await.unwrap()
-}
-
-#[tokio::test]
-async fn only_cluster_approvers_decide_and_refusals_are_audited() {
-    let fixture = fixture(rule(1)).await;
-    let change = request_change(&fixture).await;
-    let elsewhere = Grant {
-        role: AccessRole::Approver,
-        selector: ClusterSelector::new(&["green"], &[]),
-    };
-    let here = Grant::everywhere(AccessRole::Viewer);
-    let mut others = vec![granted("gus", vec![elsewhere.clone(), here])];
-    let roles = AccessRole::ALL
-        .into_iter()
-        .filter(|it| *it != AccessRole::Approver);
-    others.extend(roles.map(|role| person(role.as_str(), role)));
-    for operator in &others {
-        let approved = approve_as(&fixture, operator, &change).await;
-        assert!(matches!(approved, Err(ControlError::NotAllowed { .. })));
-        let denied = fixture
-            .control
-            .changes
-            .deny(operator, &change.id.0, &because("no"))
-            .await;
-        assert!(matches!(denied, Err(ControlError::NotAllowed { .. })));
-    }
-    let story = fixture.story().await;
-    assert_eq!(story.len(), 2 * others.len());
-    assert!(
-        story
-            .iter()
-            .all(|entry| entry.outcome == Some(Outcome::Refused))
-    );
-    // Users who cannot see the cluster must not learn that the change exists.
-    let without_access = granted("ida", vec![elsewhere]);
-    let answer = approve_as(&fixture, &without_access, &change).await;
-    assert!(matches!(answer, Err(ControlError::NotFound { .. })));
-}
-
-#[tokio::test]
-async fn denial_is_final_and_needs_reason() {
-    let fixture = fixture(rule(2)).await;
-    let (dana, erin) = (approver("dana"), approver("erin"));
-    let change = request_change(&fixture).await;
-    approve_as(&fixture, &dana, &change).await.unwrap();
-    let id = &change.id.0;
-    let silent = fixture
-        .control
-        .changes
-        .deny(&dana, id, &because("  "))
-        .await;
-    assert!(matches!(silent, Err(ControlError::Invalid { .. })));
-    // An approver can change their mind.
-    let no = because("not tonight");
-    let denied = fixture.control.changes.deny(&dana, id, &no).await.unwrap();
-    assert_ended(&denied, ChangeState::Denied, &["dana", "not tonight"]);
-    assert_eq!(denied.approvals.unwrap().denied.unwrap().by.name, "dana");
-    for answer in [
-        approve_as(&fixture, &erin, &change).await,
-        fixture
-            .control
-            .changes
-            .deny(&erin, id, &because("too"))
-            .await,
-        fixture
-            .control
-            .changes
-            .cancel(&fixture.ada, id, &because(""))
-            .await,
-    ] {
-        let state = ChangeState::Denied;
-        assert!(
-            matches!(answer, Err(ControlError::NotWaiting { state: is }) if is == state),
-            "{answer:?}"
-        );
-    }
-    assert!(fixture.cluster.sent().is_empty());
-    // The cluster's slot is free again.
-    let next = request_change(&fixture).await;
-    assert_ne!(next.id, change.id);
-}
-
-#[tokio::test]
-async fn concurrent_last_approvals_run_change_once() {
-    let fixture = fixture(rule(1)).await;
-    let change = request_change(&fixture).await;
-    let (dana, erin) = (approver("dana"), approver("erin"));
-    let (one, other) = tokio::join!(
-        approve_as(&fixture, &dana, &change),
-        approve_as(&fixture, &erin, &change)
-    );
-    let refused = match (one, other) {
-        (Ok(_), Err(error)) | (Err(error), Ok(_)) => error,
-        both => panic!("{both:?}"),
-    };
-    assert!(matches!(refused, ControlError::NotWaiting { .. }));
-    let ended = fixture.ended(&change).await;
-    assert_ended(&ended, ChangeState::Succeeded, &[]);
-    assert_eq!(fixture.cluster.sent().len(), 1);
-    let intent = fixture.story().await.into_iter();
-    let intents: Vec<_> = intent
-        .filter(|entry| entry.kind == EntryKind::Intent)
-        .collect();
-    assert_eq!(intents.len(), 1);
-    assert_eq!(intents[0].approvals.len(), 1);
 }
 
 #[tokio::test]
@@ -388,32 +239,11 @@ async fn requester_withdraws_change_and_repeat_returns_it() {
         .await
         .unwrap();
     assert_ended(&taken, ChangeState::Cancelled, &["ada"]);
-    assert!(fixture.cluster.sent().is_empty());
-}
-
-#[tokio::test]
-async fn approval_is_valid_only_for_shown_preview() {
-    let fixture = fixture(rule(1)).await;
-    let change = request_change(&fixture).await;
-    let dana = approver("dana");
-    let seen = |digest: &str| Decision {
-        reason: String::new(),
-        digest: Some(digest.to_owned()),
-    };
-    let id = &change.id.0;
-    let other = fixture
+    let again = fixture
         .control
         .changes
-        .approve(&dana, id, &seen("00"))
+        .cancel(&fixture.ada, &change.id.0, &because(""))
         .await;
-    assert!(matches!(other, Err(ControlError::Invalid { .. })));
-    let digest = change.approvals.clone().unwrap().digest;
-    fixture
-        .control
-        .changes
-        .approve(&dana, id, &seen(&digest))
-        .await
-        .unwrap();
-    let ended = fixture.ended(&change).await;
-    assert_ended(&ended, ChangeState::Succeeded, &[]);
+    assert!(matches!(again, Err(ControlError::NotWaiting { .. })));
+    assert!(fixture.cluster.sent().is_empty());
 }

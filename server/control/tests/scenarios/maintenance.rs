@@ -37,7 +37,7 @@ fn request_in(cluster: &str, member: &str) -> MaintenanceRequest {
 }
 
 /// The host of `n3` in both clusters.
-fn host_request(wait_ms: Option<u64>) -> MaintenanceRequest {
+pub fn host_request(wait_ms: Option<u64>) -> MaintenanceRequest {
     let host = "10.0.0.3".to_owned();
     MaintenanceRequest {
         wait_ms,

@@ -48,6 +48,14 @@ impl Receiver {
         })
     }
 
+    pub fn of_warnings_in(cluster: &str) -> Arc<Self> {
+        let mut receiver = Arc::into_inner(Self::new()).unwrap();
+        cluster.clone_into(&mut receiver.settings.name);
+        receiver.settings.severity = Severity::Warning;
+        receiver.settings.selector = ClusterSelector::new(&[cluster], &[]);
+        Arc::new(receiver)
+    }
+
     /// How often it received the start and the end of this finding.
     pub fn reports_about(&self, subject: Subject) -> (usize, usize) {
         let (code, member) = subject;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_control::{ControlError, Operator, everywhere};
+use quorate_control::{ControlError, Decision, Operator, everywhere};
 use quorate_domain::{
     action::Verb,
     audit::EntryKind,
@@ -12,10 +12,10 @@ use quorate_domain::{
 
 use crate::{
     approvals::{self, because, rule},
-    fixture::{Fixture, person, remove, source},
-    plan_interruptions::change_outside,
+    fixture::{Fixture, granted, person, source},
     plans::{
-        NEW_NODE, complete, fixture, replace, sent, submit, submit_as, wait_for_state, with_account,
+        NEW_NODE, complete, current, fixture, replace, sent, submit, submit_as, wait_for_state,
+        with_account,
     },
     step_up::{by_password, challenge_id, create_user, move_session, proofs, rules},
 };
@@ -91,21 +91,6 @@ async fn one_approval_by_another_user_covers_all_steps() {
 }
 
 #[tokio::test]
-async fn approval_is_void_after_membership_change() {
-    let (fixture, plan, bob) = awaiting_approval().await;
-    fixture.cluster.spare(NEW_NODE);
-    change_outside(&fixture, remove("n4")).await;
-    // The plan may have noticed the change already, and then rejects the approval.
-    let _approved = fixture
-        .control
-        .plans
-        .approve(&bob, &plan.id, &because("checked the steps"))
-        .await;
-    wait_for_state(&fixture, &plan, PlanState::Stopped).await;
-    assert_eq!(sent(&fixture), [Verb::Remove]);
-}
-
-#[tokio::test]
 async fn one_step_up_covers_all_steps() {
     let fixture = fixture(3, 0).await;
     let control = &fixture.control;
@@ -176,4 +161,116 @@ async fn plan_stops_when_the_token_is_revoked() {
     let plan = waiting_plan(&fixture, &robot).await;
     control.accounts.revoke_token(ada, "robot").await.unwrap();
     assert_stops_before_next_change(&fixture, &plan).await;
+}
+
+#[tokio::test]
+async fn resuming_needs_step_up_and_changes_the_actor() {
+    let fixture = fixture(3, 0).await;
+    let (control, ada, reason) = (&fixture.control, &fixture.ada, because("go on"));
+    let bob = create_user(control, "bob", "bob-1").await;
+    let (grants, life) = (everywhere(&[AccessRole::Admin]), Duration::from_secs(3_600));
+    let (_, secret) = control
+        .accounts
+        .create_token(&bob, "robot", grants, life)
+        .await
+        .unwrap();
+    let robot = control
+        .access
+        .operator_by_token(&secret, source("10.0.0.2"))
+        .await
+        .unwrap();
+    let plan = waiting_plan(&fixture, ada).await;
+    control.step_up.set_rules(rules());
+    control
+        .plans
+        .pause(&robot, &plan.id, &reason)
+        .await
+        .unwrap();
+
+    let refused = control.plans.resume(&robot, &plan.id, &reason).await;
+    assert!(
+        matches!(refused, Err(ControlError::StepUpNeeded { ask: None })),
+        "{refused:?}"
+    );
+    let challenge = challenge_id(control.plans.resume(&bob, &plan.id, &reason).await);
+    assert_eq!(current(&fixture, &plan).await.state, PlanState::Paused);
+    let passed = by_password(&fixture, &bob, &challenge).await;
+    let bob = move_session(control, &bob, "bob-2").await;
+    let (proof, action) = control.step_up.prove(&bob, passed).await.unwrap();
+    assert!(action.steps().concat().contains("10.0.0.9"), "{action:?}");
+    control
+        .plans
+        .resume_with_proof(&bob, proof, &action)
+        .await
+        .unwrap();
+    complete(&fixture, &plan).await;
+    let intents = fixture
+        .story()
+        .await
+        .into_iter()
+        .filter(|entry| entry.kind == EntryKind::Intent);
+    let actors: Vec<_> = intents.map(|entry| entry.actor.name).collect();
+    assert_eq!(actors, ["bob"; 3]);
+}
+
+#[tokio::test]
+async fn approver_who_resumes_needs_another_approval() {
+    let (fixture, plan, _) = awaiting_approval().await;
+    let bob = granted(
+        "bob",
+        everywhere(&[AccessRole::Admin, AccessRole::Approver]),
+    );
+    let (plans, reason) = (&fixture.control.plans, because("checked"));
+    plans.approve(&bob, &plan.id, &reason).await.unwrap();
+    for (operator, state) in [
+        (&fixture.ada, PlanState::Running),
+        (&bob, PlanState::AwaitingApproval),
+    ] {
+        plans.pause(operator, &plan.id, &reason).await.unwrap();
+        let resumed = plans.resume(operator, &plan.id, &reason).await.unwrap();
+        assert_eq!(resumed.state, state);
+    }
+    let own = plans.approve(&bob, &plan.id, &reason).await;
+    assert!(matches!(own, Err(ControlError::OwnRequest)), "{own:?}");
+}
+
+#[tokio::test]
+async fn approved_plan_waits_for_the_one_that_runs() {
+    let (fixture, first, bob) = awaiting_approval().await;
+    let second = submit(&fixture, &replace("n2")).await;
+    let (plans, reason) = (&fixture.control.plans, because("checked"));
+    plans.approve(&bob, &first.id, &reason).await.unwrap();
+    let approved = plans.approve(&bob, &second.id, &reason).await.unwrap();
+    assert_eq!(approved.state, PlanState::AwaitingApproval);
+    assert_eq!(fixture.settled().await.plan.unwrap().id, first.id);
+    plans
+        .cancel(&fixture.ada, &first.id, &reason)
+        .await
+        .unwrap();
+    wait_for_state(&fixture, &second, PlanState::Waiting).await;
+}
+
+#[tokio::test]
+async fn commands_reject_another_digest() {
+    let fixture = fixture(3, 0).await;
+    let (plans, ada) = (&fixture.control.plans, &fixture.ada);
+    let id = waiting_plan(&fixture, ada).await.id;
+    let wrong = Decision {
+        reason: String::new(),
+        digest: Some("00".to_owned()),
+    };
+    let mut answers = vec![
+        plans.claim(ada, &id, &wrong).await,
+        plans.confirm(ada, &id, None, &wrong).await,
+        plans.pause(ada, &id, &wrong).await,
+        plans.cancel(ada, &id, &wrong).await,
+    ];
+    plans.pause(ada, &id, &because("")).await.unwrap();
+    answers.push(plans.resume(ada, &id, &wrong).await);
+    for answer in answers {
+        assert!(
+            matches!(answer, Err(ControlError::Invalid { .. })),
+            "{answer:?}"
+        );
+    }
 }

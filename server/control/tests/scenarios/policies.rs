@@ -30,7 +30,7 @@ fn set_policy(settings: &mut Settings, mode: PolicyMode) {
     }
 }
 
-fn set_automatic(settings: &mut Settings) {
+pub fn set_automatic(settings: &mut Settings) {
     set_policy(settings, PolicyMode::Automatic);
 }
 
@@ -57,7 +57,7 @@ async fn wait_for_newest(fixture: &Fixture, state: PlanState) -> Plan {
     .await
 }
 
-fn status(fixture: &Fixture) -> PolicyStatus {
+pub fn status(fixture: &Fixture) -> PolicyStatus {
     let policy = fixture.control.policies.get(&fixture.ada, CLUSTER);
     policy.unwrap().status
 }
@@ -269,4 +269,18 @@ async fn starting_a_proposal_needs_step_up() {
     let plan = wait_for_state(&fixture, &proposal, PlanState::Succeeded).await;
     assert_eq!(plan.requested_by.unwrap().name, "ada");
     assert_eq!(voters(&fixture), ["n1", "n2", "n4"]);
+}
+
+#[tokio::test]
+async fn request_for_a_plan_does_not_delay_a_repair() {
+    let fixture = Fixture::with(Cluster::healthy(3, 1), |settings| {
+        set_automatic(settings);
+        settings.approvals.rules = vec![rule(1)];
+        settings.approvals.rules[0].actions = vec![Verb::AddLearner];
+    })
+    .await;
+    let request = submit(&fixture, &replace("n2")).await;
+    assert_eq!(request.state, PlanState::AwaitingApproval);
+    fixture.cluster.kill("n3");
+    wait_for_newest(&fixture, PlanState::Succeeded).await;
 }

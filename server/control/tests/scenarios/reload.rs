@@ -18,11 +18,11 @@ use quorate_simulated::{Cluster, Fault};
 use quorate_test_support::wait;
 
 use crate::{
-    approvals::rule,
+    approvals::{approver, because, rule},
     fixture::{CLUSTER, Fixture, WAIT_LIMIT, granted, promote, settings_with},
     maintenance::{grant, request},
     notifications::{N2_SILENT, N4_SILENT, Receiver, notify},
-    plans::{complete, replace, submit, wait_for_state, with_account},
+    plans::{NEW_NODE, complete, replace, submit, wait_for_state, with_account},
     snapshots::{schedule, storage},
 };
 
@@ -274,14 +274,74 @@ async fn stricter_rule_cancels_plan_that_awaits_approval() {
     test.reload(|it| it.approvals.rules = vec![rule(2)])
         .await
         .unwrap();
-    let (bob, reason) = (
-        crate::approvals::approver("bob"),
-        crate::approvals::because("checked"),
-    );
-    let refused = fixture.control.plans.approve(&bob, &plan.id, &reason).await;
-    let refused = refused.unwrap_err().to_string();
-    assert!(refused.contains("require 2 approvals"), "{refused}");
-    wait_for_state(fixture, &plan, PlanState::Cancelled).await;
+    let (bob, reason) = (approver("bob"), because("checked"));
+    fixture
+        .control
+        .plans
+        .approve(&bob, &plan.id, &reason)
+        .await
+        .unwrap();
+    let outcome = wait_for_state(fixture, &plan, PlanState::Cancelled)
+        .await
+        .outcome
+        .unwrap();
+    assert!(outcome.contains("require 2 approvals"), "{outcome}");
+}
+
+#[tokio::test]
+async fn started_plan_waits_for_newly_required_approval() {
+    for is_paused in [false, true] {
+        let test = Reloading::start().await;
+        let (fixture, reason) = (&test.fixture, because("checked"));
+        let (plans, ada) = (&fixture.control.plans, &fixture.ada);
+        let plan = submit(fixture, &replace("n3")).await;
+        wait_for_state(fixture, &plan, PlanState::Waiting).await;
+        if is_paused {
+            plans.pause(ada, &plan.id, &reason).await.unwrap();
+        }
+        test.reload(|new| new.approvals.rules = vec![rule(1)])
+            .await
+            .unwrap();
+        fixture.cluster.spare(NEW_NODE);
+        if is_paused {
+            plans.resume(ada, &plan.id, &reason).await.unwrap();
+        }
+        wait_for_state(fixture, &plan, PlanState::AwaitingApproval).await;
+        assert!(fixture.cluster.sent().is_empty());
+        plans
+            .approve(&approver("bob"), &plan.id, &reason)
+            .await
+            .unwrap();
+        complete(fixture, &plan).await;
+        let story = fixture.story().await;
+        let removal = story.iter().find(|entry| entry.action == "remove").unwrap();
+        assert_eq!(removal.approvals[0].by.name, "bob");
+    }
+}
+
+#[tokio::test]
+async fn started_plan_pauses_if_no_approval_comes() {
+    let test = Reloading::start().await;
+    let (fixture, reason) = (&test.fixture, because("checked"));
+    let plan = submit(fixture, &replace("n3")).await;
+    wait_for_state(fixture, &plan, PlanState::Waiting).await;
+    let mut brief = rule(1);
+    brief.expires_after_ms = 500;
+    test.reload(|new| new.approvals.rules = vec![brief])
+        .await
+        .unwrap();
+    wait_for_state(fixture, &plan, PlanState::Paused).await;
+    test.reload(|new| new.approvals.rules = vec![rule(1)])
+        .await
+        .unwrap();
+    let plans = &fixture.control.plans;
+    plans.resume(&fixture.ada, &plan.id, &reason).await.unwrap();
+    let denied = plans
+        .deny(&approver("bob"), &plan.id, &reason)
+        .await
+        .unwrap();
+    assert_eq!(denied.state, PlanState::Denied);
+    assert!(!denied.next_steps.is_empty());
 }
 
 #[tokio::test]

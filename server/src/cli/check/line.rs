@@ -1,6 +1,9 @@
 //! One result of `quorate check`, for people and as JSON.
 
-use quorate_domain::health::{Finding, FindingCode, Severity};
+use quorate_domain::{
+    health::{Finding, FindingCode, Severity, UnreadableWork},
+    text::work_unreadable,
+};
 use serde::Serialize;
 
 use crate::cli::output;
@@ -39,6 +42,25 @@ impl Line {
             code: None,
             text: text.into(),
             next_steps: Vec::new(),
+        }
+    }
+
+    pub fn of_unreadable(work: &UnreadableWork) -> Self {
+        let statement = work_unreadable(work);
+        let subject = if work.is_for_all_policies() {
+            "policies"
+        } else {
+            work.cluster.as_str()
+        };
+        let steps = statement.next_steps.into_iter();
+        Self {
+            next_steps: steps
+                .map(|step| Advice {
+                    text: step.text,
+                    command: step.command,
+                })
+                .collect(),
+            ..Self::new(Mark::Problem, subject, statement.text)
         }
     }
 

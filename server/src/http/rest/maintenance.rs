@@ -111,6 +111,24 @@ pub async fn one(
     Ok(Json(console.control.maintenance.get(&operator, &id).await?))
 }
 
+pub async fn unblock(
+    State(console): State<Console>,
+    Extension(operator): Extension<Operator>,
+    Path(name): Path<String>,
+    request: Request,
+) -> Result<Response, HttpError> {
+    let mut fields = Fields::of(request).await?;
+    let reason = fields.text("reason")?.unwrap_or_default();
+    fields.end(&["reason"])?;
+    Ok(page::whole(
+        console
+            .control
+            .blocks
+            .unblock(&operator, &name, &reason)
+            .await?,
+    ))
+}
+
 pub async fn list(
     State(console): State<Console>,
     Extension(operator): Extension<Operator>,

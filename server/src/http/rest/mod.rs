@@ -83,6 +83,7 @@ fn authenticated_routes() -> Vec<Route> {
         Route::post("/plans/{id}/claim", plan(PlanCommand::Claim)),
         Route::post("/plans/{id}/approve", plan(PlanCommand::Approve)),
         Route::post("/plans/{id}/deny", plan(PlanCommand::Deny)),
+        Route::post("/clusters/{name}/unblock", post(maintenance::unblock)),
         Route::get("/policies", get(policies::list)),
         Route::post("/policies/pause", all_policies(Pause)),
         Route::post("/policies/resume", all_policies(Resume)),

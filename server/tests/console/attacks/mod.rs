@@ -9,4 +9,5 @@ mod restored_data;
 mod selectors;
 mod snapshots;
 mod two_names;
+mod unreadable_work;
 mod wrong_clock;

@@ -213,28 +213,72 @@ async fn restore_is_noticed_when_copy_returns() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restored_request_for_approval_never_starts() {
+    let change = body!({ "action": "promote", "member": "n4" });
+    let plan = body!({ "goal": "replace", "member": "n3", "with": ["n4"] });
+    for (kind, request) in [("changes", change), ("plans", plan)] {
+        let share = tempfile::tempdir().unwrap();
+        let file = share.path().join("copy");
+        let configure = copying(&file, CopyKind::Entries);
+        let console = Running::with(configure).await;
+        let admin = console.token(AccessRole::Admin).await;
+        let approver = console.token(AccessRole::Approver).await;
+        let path = request_approval(&console, &admin, kind, request).await;
+        let deny = async |console: &Running| {
+            let reason = body!({ "reason": "wrong member" });
+            post(console, &approver, &format!("{path}/deny"), &reason).await;
+        };
+        let console = restored(console, configure, deny, |_| {}).await;
+        acknowledge_on_server(&console, &["--reason", "a test"]);
+        let ended = post(&console, &approver, &format!("{path}/approve"), &body!({})).await;
+        let outcome = ended["outcome"].as_str().unwrap_or_default();
+        assert!(outcome.contains("restored"), "{ended}");
+        assert!(console.cluster.sent().is_empty());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restored_plan_resumes_only_with_new_approval() {
     let share = tempfile::tempdir().unwrap();
     let file = share.path().join("copy");
     let configure = copying(&file, CopyKind::Entries);
     let console = Running::with(configure).await;
-    let operator = console.token(AccessRole::Operator).await;
+    let admin = console.token(AccessRole::Admin).await;
     let approver = console.token(AccessRole::Approver).await;
-    let mut request = body!({ "action": "promote", "member": "n4" });
-    let preview = post(&console, &operator, "/clusters/sim/preview", &request).await;
-    request["fingerprint"] = preview["fingerprint"].clone();
-    request["reason"] = body!("capacity");
-    let waiting = post(&console, &operator, "/clusters/sim/changes", &request).await;
-    let path = format!("/changes/{}", waiting["id"].as_str().unwrap());
-    let deny = async |console: &Running| {
-        let reason = body!({ "reason": "wrong member" });
-        post(console, &approver, &format!("{path}/deny"), &reason).await;
+    let plan = body!({ "goal": "replace", "member": "n3", "with": ["n5=10.0.0.5:7000"] });
+    let path = request_approval(&console, &admin, "plans", plan).await;
+    let decide = async |console: &Running, token: &str, verb: &str| {
+        post(console, token, &format!("{path}/{verb}"), &body!({})).await["state"].clone()
     };
-    let console = restored(console, configure, deny, |_| {}).await;
+    decide(&console, &approver, "approve").await;
+    decide(&console, &admin, "pause").await;
+    let cancel = async |console: &Running| {
+        decide(console, &admin, "cancel").await;
+    };
+    let console = restored(console, configure, cancel, |_| {}).await;
     acknowledge_on_server(&console, &["--reason", "a test"]);
-    let ended = post(&console, &approver, &format!("{path}/approve"), &body!({})).await;
-    let outcome = ended["outcome"].as_str().unwrap_or_default();
-    assert!(outcome.contains("restored"), "{ended}");
-    assert!(console.cluster.sent().is_empty());
+    assert_eq!(
+        decide(&console, &admin, "resume").await,
+        "awaiting_approval"
+    );
+    assert_eq!(decide(&console, &approver, "approve").await, "running");
+}
+
+/// Returns the path of the new change or plan.
+async fn request_approval(
+    console: &Running,
+    token: &str,
+    kind: &str,
+    mut request: Value,
+) -> String {
+    let view = console
+        .get("/api/v1/clusters/sim")
+        .bearer_auth(token)
+        .send();
+    request["revision"] = json(view.await.unwrap()).await["revision"].clone();
+    request["reason"] = body!("capacity");
+    let waiting = post(console, token, &format!("/clusters/sim/{kind}"), &request).await;
+    assert_eq!(waiting["state"], "awaiting_approval");
+    format!("/{kind}/{}", waiting["id"].as_str().unwrap())
 }
 
 #[tokio::test(flavor = "multi_thread")]

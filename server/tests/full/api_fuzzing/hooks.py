@@ -36,6 +36,7 @@ REFUSALS = {
     "/snapshots/{id}/content": {"invalid"},
     # Results that contradict themselves, and texts with invisible characters.
     "/clusters/{name}/restore-tests": {"invalid"},
+    "/clusters/{name}/unblock": {"invalid"},
     # An intact log has nothing to acknowledge.
     "/audit/acknowledge": {"invalid"},
     # `size` must be that of a checkpoint.

@@ -1,5 +1,6 @@
 //! etcd: the cases with TLS and passwords, on the oldest version, and under a Kubernetes API server.
 
+mod approval;
 mod documented;
 mod rebuild;
 mod survivor;

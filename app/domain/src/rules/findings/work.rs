@@ -1,11 +1,13 @@
 //! What maintenance and plans mean for findings: they explain some, and have a few of their own.
 
 use super::finding;
-use crate::rules::observe::status::ClusterStatus;
-use crate::text;
-use crate::types::{
-    ClusterView, Finding, FindingCode, Hazard, MemberId, OpenWork, PlanState, Reservation,
-    Severity, Statement, Timestamp,
+use crate::{
+    rules::observe::status::ClusterStatus,
+    text,
+    types::{
+        ClusterView, Finding, FindingCode, Hazard, MemberId, OpenWork, PlanState, Reservation,
+        Severity, Statement, Timestamp, UnreadableKind,
+    },
 };
 
 /// How long a planned move of leadership explains a missing leader, in milliseconds.
@@ -31,6 +33,20 @@ pub(super) fn work_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>
         if let Some((code, severity, statement)) = own.and_then(|it| of(it, name, status.now)) {
             found.push(finding(status, code, Some(member), severity, statement));
         }
+    }
+    for work in &status.work.unreadable {
+        let code = match work.kind {
+            UnreadableKind::Policy if status.registration.policy.is_none() => continue,
+            UnreadableKind::Policy => FindingCode::PolicyWaits,
+            UnreadableKind::Maintenance | UnreadableKind::Plan => FindingCode::WorkUnreadable,
+        };
+        found.push(finding(
+            status,
+            code,
+            None,
+            Severity::Warning,
+            text::work_unreadable(work),
+        ));
     }
     let plan = status.work.plan.as_ref();
     if let Some(plan) = plan.filter(|it| it.state == PlanState::Paused) {

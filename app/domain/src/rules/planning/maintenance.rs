@@ -349,6 +349,7 @@ impl Judgement<'_> {
                     self.checks.insert(0, check);
                     continue;
                 }
+                Some(Hazard::UnknownStops) => Level::Refuse,
                 // The count of voters may be that of another cluster, or be decided on twice.
                 Some(Hazard::OtherHistory | Hazard::SeveralHistories | Hazard::SeveralNames) => {
                     Level::Refuse

@@ -214,6 +214,8 @@ fn hold(situation: &Situation<'_>) -> Option<Hold> {
         Some(Hold::OtherPlan(plan.title.clone()))
     } else if !cluster.maintenance.is_empty() {
         Some(Hold::Maintenance)
+    } else if cluster.finding(FindingCode::WorkUnreadable).is_some() {
+        Some(Hold::UnreadableWork)
     } else if is_in_doubt {
         Some(Hold::DoubtfulData)
     } else if is_unknown {

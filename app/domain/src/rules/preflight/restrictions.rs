@@ -89,6 +89,12 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
         ) => NEVER,
         (Hazard::SeveralNames, Snapshot | AcceptCluster) => ALWAYS,
 
+        (Hazard::UnknownStops, Promote | Demote | Remove | Transfer | Defragment) => NEVER,
+        (
+            Hazard::UnknownStops,
+            AddLearner | Snapshot | CheckIntegrity | Compact | Disarm | AcceptCluster | Recover,
+        ) => ALWAYS,
+
         (Hazard::Unavailable, Transfer | Promote) => [Refuse, Allow, Allow, Allow],
         (
             Hazard::Unavailable,
@@ -179,6 +185,7 @@ const fn reason(hazard: Hazard) -> ReasonCode {
         Hazard::OtherProduct => ReasonCode::ProductsDiffer,
         Hazard::Unhealthy => ReasonCode::BackendUnhealthy,
         Hazard::PoorLeader | Hazard::Unexplained | Hazard::SeveralNames => ReasonCode::OpenIssue,
+        Hazard::UnknownStops => ReasonCode::OpenIssue,
         Hazard::MissingEvidence => ReasonCode::EvidenceMissing,
         Hazard::LostWrites => ReasonCode::DataWentBack,
         Hazard::OldVoter => ReasonCode::FormerVoterRunning,

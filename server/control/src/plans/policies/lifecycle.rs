@@ -5,6 +5,7 @@ use std::sync::Arc;
 use quorate_database::query_as;
 use quorate_domain::{
     cluster::ClusterName,
+    health::UnreadableKind,
     plan::{Plan, PlanState},
     policy,
 };
@@ -27,6 +28,16 @@ impl Policies {
             .into_iter()
             .map(|(name, Json(it))| (name, it))
             .collect();
+        for work in self.plans.blocks.all() {
+            if work.kind == UnreadableKind::Policy {
+                let pause = policy::PolicyPause {
+                    by: "Quorate".to_owned(),
+                    reason: Some("its saved state was unreadable".to_owned()),
+                    is_for_all: work.is_for_all_policies(),
+                };
+                self.saved.lock().entry(work.id).or_default().pause = Some(pause);
+            }
+        }
         for cluster in self.without_task() {
             self.prepare(&cluster).await?;
         }

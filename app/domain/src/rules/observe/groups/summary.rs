@@ -99,6 +99,7 @@ const fn is_about_access(code: FindingCode) -> bool {
             | FindingCode::RegisteredTwice
             | FindingCode::SourceFailed
             | FindingCode::PlanPaused
+            | FindingCode::WorkUnreadable
             | FindingCode::PolicyActs
             | FindingCode::PolicyWaits
             | FindingCode::PolicyConflict

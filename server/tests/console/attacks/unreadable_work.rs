@@ -1,0 +1,78 @@
+//! The advice for an unreadable maintenance and for an unreadable pause of policies.
+
+use quorate_domain::{permission::AccessRole, policy::PolicyMode};
+use quorate_test_console::console::Running;
+use quorate_test_support::{stored::Part, wait};
+use tokio::process::Command;
+
+use crate::{
+    ctl::{Ctl, printed_command},
+    plans::with_admin,
+    policies::with_policy,
+    program::{ADMIN, Site},
+};
+
+fn ctl_at(address: &str, token: &str) -> Ctl {
+    let mut ctl = Ctl::at(address);
+    token.clone_into(&mut ctl.token);
+    ctl
+}
+
+async fn check(site: &Site, code: i32) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    command
+        .args(["check", "--config"])
+        .arg(site.configuration());
+    let output = command.output().await.unwrap();
+    assert_eq!(output.status.code(), Some(code), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unreadable_maintenance_blocks_until_printed_command() {
+    let site = Site::new("");
+    let token = site.account(ADMIN, AccessRole::Admin).await;
+    let row = "INSERT INTO maintenance VALUES ('m', 'sim', 1, '{', '{')";
+    Part::Store.execute(&site.data(), row).await;
+    let before_start = check(&site, 1).await;
+
+    let program = site.start("").await;
+    let ctl = ctl_at(&program.address, &token);
+    let commands = ctl.advised_commands("work-unreadable").await;
+    for printed in [before_start, check(&site, 1).await] {
+        assert_eq!(commands, [printed_command(&printed, "unblock")]);
+    }
+    let shown = ctl.expect(0, &format!("{} --dry-run", commands[0])).await;
+    assert!(shown.contains("maintenance m"), "{shown}");
+    let stop = "maintenance start sim n3 --reason x";
+    ctl.expect(3, stop).await;
+    ctl.expect(0, &commands[0]).await;
+    ctl.expect(0, stop).await;
+    check(&site, 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unreadable_pause_lasts_until_printed_command() {
+    for target in ["sim", "--all"] {
+        let automatic = || with_policy(PolicyMode::Automatic);
+        let (console, ctl) = with_admin(Running::with(automatic()).await).await;
+        ctl.expect(0, &format!("policy pause {target}")).await;
+        let stopped = console.stopped().await;
+        Part::Store
+            .execute(
+                &stopped.0.path().join("data"),
+                "UPDATE policies SET state = '{'",
+            )
+            .await;
+        let console = Running::on(stopped, automatic()).await;
+        let console = Running::on(console.stopped().await, automatic()).await;
+        let ctl = ctl_at(&console.address, &ctl.token);
+        let commands = ctl.advised_commands("policy-waits").await;
+        assert_eq!(ctl.json("policy show sim").await["state"], "paused");
+        ctl.expect(0, &commands[0]).await;
+        assert_eq!(ctl.finding("policy-waits").await, None);
+        console.cluster.kill("n3");
+        let repairs = async || !console.cluster.sent().is_empty();
+        wait::until("the policy repairs", wait::DEFAULT, repairs).await;
+    }
+}
