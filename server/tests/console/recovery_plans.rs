@@ -249,6 +249,36 @@ async fn recovery_needs_administrator_and_cluster_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn requested_recovery_is_void_after_members_change() {
+    let rule = Rule {
+        selector: ClusterSelector::all(),
+        actions: vec![Verb::Recover],
+        approvals: 1,
+        expires_after_ms: 3_600_000,
+        execute_within_ms: 3_600_000,
+    };
+    let server = Server::with_approvals(vec![rule]).await;
+    let snapshot = server.take_snapshot().await;
+    let revision = server.get("/clusters/sim").await["revision"].clone();
+    let request = json!({ "goal": "recover", "from_snapshot": snapshot, "revision": revision, "reason": "x" });
+    let call = server
+        .console
+        .call("POST", "/api/v1/clusters/sim/plans")
+        .json(&request);
+    let plan = body_of(call.bearer_auth(&server.admin.token).send().await.unwrap()).await;
+    assert_eq!(plan["state"], "awaiting_approval", "{plan}");
+    server
+        .admin
+        .expect(0, "remove sim n4 --reason x --yes --wait")
+        .await;
+    let approver = Ctl::new(&server.console, AccessRole::Approver).await;
+    approver
+        .expect(4, &format!("plan approve {}", plan["id"]))
+        .await;
+    assert_eq!(server.newest_plan().await["state"], "cancelled");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn recovery_waits_for_step_up_and_approval() {
     let rule = Rule {
         selector: ClusterSelector::all(),

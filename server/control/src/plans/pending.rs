@@ -1,13 +1,14 @@
 //! A plan that waits for approval: before its first step, or later if its approvals no longer meet the rules.
 //! They are bound to the list of steps, so an election does not void them; other members do.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use async_trait::async_trait;
 use quorate_audit_log::Draft;
 use quorate_domain::{
     approval::{Approvals, Stage},
     plan::{self, Plan, PlanState, PlanStepState},
+    view::ClusterView,
 };
 use serde_json::Value;
 
@@ -198,6 +199,21 @@ fn close_request(plan: &mut Plan, end: &RequestEnd) -> Option<PlanState> {
     }
 }
 
+fn has_other_members(plan: &Plan, view: &ClusterView) -> bool {
+    if plan.recovery.is_none() {
+        return plan::has_other_members(plan, view);
+    }
+    // A recovery would leave a member running that it does not know.
+    let then: BTreeSet<_> = plan
+        .before
+        .members
+        .iter()
+        .map(|member| &member.id)
+        .collect();
+    let now: BTreeSet<_> = view.members.iter().map(|member| &member.id).collect();
+    then != now
+}
+
 #[async_trait]
 impl Pending for PendingPlan<'_> {
     fn subject(&self) -> Subject<'_> {
@@ -214,21 +230,19 @@ impl Pending for PendingPlan<'_> {
         if plan.has_started() {
             return Ok(Vec::new());
         }
-        if plan.recovery.is_some() {
-            return Ok(plans.unannounced_endings(plan));
-        }
+        let mut moved = Vec::new();
         let group = plan.current().and_then(|(_, step)| step.group.as_deref());
-        let Some(monitor) = plans.monitor.monitor_of(&plan.cluster, group) else {
-            return Ok(Vec::new());
-        };
-        monitor.poll(POLL_WAIT).await;
-        let view = monitor.view(plans.core.now());
-        if view.leader.member.is_some() && plan::has_other_members(plan, &view) {
-            return Ok(vec![
-                "The members have changed since the plan was requested.".to_owned(),
-            ]);
+        if let Some(monitor) = plans.monitor.monitor_of(&plan.cluster, group) {
+            monitor.poll(POLL_WAIT).await;
+            let view = monitor.view(plans.core.now());
+            if view.leader.member.is_some() && has_other_members(plan, &view) {
+                moved.push("The members have changed since the plan was requested.".to_owned());
+            }
         }
-        Ok(Vec::new())
+        if plan.recovery.is_some() {
+            moved.extend(plans.unannounced_endings(plan));
+        }
+        Ok(moved)
     }
 
     fn cluster_state(&self) -> Value {
