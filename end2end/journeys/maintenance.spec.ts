@@ -40,6 +40,8 @@ test("one voter at a time is in maintenance, until it replicates again", { tag: 
   await test.step("another voter has to wait, and its request can be cancelled", async () => {
     await cluster.openDialog("Maintenance");
     await cluster.dialog.getByLabel("What to stop").selectOption({ label: `Member ${second}` });
+    await cluster.dialog.getByLabel("Kind of work").selectOption({ label: "Restart the process" });
+    await expect(cluster.dialog).toContainText("--expect restart");
     await expect(answer).toContainText(second);
     await expect(answer.getByText("Not now", { exact: true })).toBeVisible();
     await cluster.dialog.getByLabel(/^Reason/).fill("New disk");

@@ -9,11 +9,12 @@
 #   variable              default                meaning
 #   quorate_hosts         (required)             the hosts to reboot, as a pattern
 #   quorate_reason        Rolling reboot         the reason in the audit log
-#   quorate_host          ansible_host           the host as it is in the addresses of its members
+#   quorate_host          ansible_host           a name or an address of the host; see `quorate ctl hosts`
 #   quorate_duration      30m                    after this time, the maintenance of a host is overdue
 #   quorate_timeout       4h                     how long a host waits for its turn
 #   quorate_serial        100%                   hosts at once; Quorate keeps every quorum with any number
-#   quorate_reboot_tasks  a reboot               a file with your own tasks, which must restart the members
+#   quorate_reboot_tasks  a reboot               a file with your own tasks, which patch and reboot the host
+#   quorate_expect        reboot                 or restart, if your own tasks only restart the members
 #   quorate_program       quorate                the program on the controller
 
 - name: Reboot hosts without losing a quorum
@@ -27,12 +28,20 @@
     quorate_maintenance: ["{{ quorate_program | default('quorate') }}", ctl, maintenance]
     # In a delegated task, ansible_host would be that of the controller.
     quorate_address: "{{ hostvars[inventory_hostname].ansible_host | default(inventory_hostname) }}"
+    quorate_reboots: "{{ quorate_expect | default('reboot') == 'reboot' or quorate_reboot_tasks is not defined }}"
 
   tasks:
+    - name: Read the boot ID
+      ansible.builtin.command: cat /proc/sys/kernel/random/boot_id
+      changed_when: false
+      check_mode: false
+      register: quorate_old_boot
+
     - name: Wait until the host may stop
       ansible.builtin.command:
-        argv: "{{ quorate_maintenance + options }}"
+        argv: "{{ quorate_maintenance + options + (reboot if quorate_reboots | bool else ['--expect=restart']) }}"
       vars:
+        reboot: [--expect=reboot, "--boot-id={{ quorate_old_boot.stdout }}"]
         options:
           - start
           - --host={{ quorate_host | default(quorate_address) }}
@@ -40,7 +49,6 @@
           - --for={{ quorate_duration | default('30m') }}
           - --timeout={{ quorate_timeout | default('4h') }}
           - --wait
-          - --needs-restart
           - --json
       delegate_to: localhost
       become: false
@@ -50,7 +58,14 @@
       when: not ansible_check_mode
       vars:
         quorate_id: "{{ (quorate_granted.stdout | from_json).id }}"
+        quorate_warnings: "{{ (quorate_granted.stdout | from_json).warnings }}"
       block:
+        # Ansible shows nothing while a later task waits, for example for unseal keys.
+        - name: Show the warnings of Quorate
+          ansible.builtin.debug:
+            msg: "{{ quorate_warnings }}"
+          when: quorate_warnings | length > 0
+
         - name: Reboot
           ansible.builtin.reboot:
           become: true
@@ -60,9 +75,14 @@
           ansible.builtin.include_tasks: "{{ quorate_reboot_tasks }}"
           when: quorate_reboot_tasks is defined
 
-        - name: Wait until the members have restarted and replicate again
+        - name: Read the boot ID again
+          ansible.builtin.command: cat /proc/sys/kernel/random/boot_id
+          changed_when: false
+          register: quorate_new_boot
+
+        - name: Wait until the members replicate again (unseal those that need keys now)
           ansible.builtin.command:
-            argv: "{{ quorate_maintenance + ['end', quorate_id, '--wait'] }}"
+            argv: "{{ quorate_maintenance + ['end', quorate_id, '--wait', '--boot-id=' ~ quorate_new_boot.stdout] }}"
           delegate_to: localhost
           become: false
 

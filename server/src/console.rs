@@ -67,6 +67,8 @@ pub struct Settings {
     /// How long a page stays live before it reconnects through the sign-on proxy.
     pub streams_renewed: Duration,
     pub clusters: Vec<ClusterSetup>,
+    /// The DNS server for the names of hosts; `None`: the system's.
+    pub resolver: Option<std::net::SocketAddr>,
     /// Destinations of the audit log's copies.
     pub copies: Vec<Arc<dyn AuditSink>>,
     /// Scheduled reports of the audit log.
@@ -109,6 +111,7 @@ impl Settings {
             trusted_proxies: None,
             streams_renewed: events::RENEWED_EVERY,
             clusters: Vec::new(),
+            resolver: None,
             copies: Vec::new(),
             reports: Vec::new(),
             retention: None,
@@ -163,6 +166,7 @@ impl Application {
             lock: settings.lock,
             read_only: settings.read_only,
             clusters: settings.clusters,
+            resolver: settings.resolver,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             session_idle: settings.session_idle,
             session_absolute: settings.session_absolute,

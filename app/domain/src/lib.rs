@@ -14,7 +14,9 @@ mod types;
 pub use rules::{
     access::{approval, password, permission},
     activity, control_chars, health,
-    observe::{groups, identity, lag, leader, outside_change, participation, quorum, readiness},
+    observe::{
+        groups, hosts, identity, lag, leader, outside_change, participation, quorum, readiness,
+    },
     planning::{change, maintenance, plan, plan::recovery, policy},
     preflight, snapshots, urgency, view,
 };

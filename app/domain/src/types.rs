@@ -16,6 +16,7 @@ pub mod event;
 mod finding;
 mod group;
 mod history;
+mod host;
 pub mod job;
 mod leadership;
 mod maintenance;
@@ -45,10 +46,10 @@ mod zone;
 
 pub use self::{
     access::*, action::*, activity::*, actor::*, approval::*, capability::Capability, change::*,
-    check::*, cluster::*, event::*, finding::*, group::*, history::*, job::*, leadership::*,
-    maintenance::*, member::*, next_step::*, observation::*, picture::*, plan::*, policy::*,
-    quorum::*, recovery::*, response::*, restore_test::*, restriction::*, snapshot::*, state::*,
-    timestamp::*, traffic::*, view::*, zone::*,
+    check::*, cluster::*, event::*, finding::*, group::*, history::*, host::*, job::*,
+    leadership::*, maintenance::*, member::*, next_step::*, observation::*, picture::*, plan::*,
+    policy::*, quorum::*, recovery::*, response::*, restore_test::*, restriction::*, snapshot::*,
+    state::*, timestamp::*, traffic::*, view::*, zone::*,
 };
 pub(crate) use peer_address::{ETCD_CLIENT_PORT, PeerAddress};
 pub(crate) use release::Release;

@@ -1,7 +1,7 @@
 //! The preview and the start of a maintenance.
 
 use leptos::prelude::*;
-use quorate_domain::maintenance::{MaintenanceRequest, MaintenanceTarget, StopPreview};
+use quorate_domain::maintenance::{Expect, MaintenanceRequest, MaintenanceTarget, StopPreview};
 use server_fn::codec::Json;
 
 #[cfg(feature = "ssr")]
@@ -13,9 +13,12 @@ use super::Failure;
 /// # Errors
 /// If the target is unknown, or the caller may not see it.
 #[server(name = PreviewMaintenance, prefix = "/api/ui", endpoint = "maintenance-preview", input = Json)]
-pub async fn preview(target: MaintenanceTarget) -> Result<StopPreview, Failure> {
+pub async fn preview(target: MaintenanceTarget, expect: Expect) -> Result<StopPreview, Failure> {
     let Caller { control, operator } = Caller::from_context()?;
-    Ok(control.maintenance.preview(&operator, &target).await?)
+    Ok(control
+        .maintenance
+        .preview(&operator, &target, expect)
+        .await?)
 }
 
 /// Returns the ID once the maintenance is granted, or waits for its turn.

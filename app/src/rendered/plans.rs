@@ -44,7 +44,7 @@ pub fn restart(state: PlanState, done: usize, steps: usize) -> Plan {
         id: "0193-p".to_owned(),
         cluster: "demo".into(),
         group: None,
-        goal: Goal::Restart { version: None },
+        goal: Goal::restart(None),
         title: "Restart all members".to_owned(),
         state,
         waiting_for: None,

@@ -70,10 +70,7 @@ fn entries_lead_to_pages_and_dialogs() {
             "promote bao-us1-a",
             dialog(Subject::Change(Action::Promote { member })),
         ),
-        (
-            "upgrade",
-            dialog(Subject::Plan(Goal::Restart { version: None })),
-        ),
+        ("upgrade", dialog(Subject::Plan(Goal::restart(None)))),
         ("dark", Destination::Theme(Theme::Dark)),
     ];
     for (text, destination) in cases {

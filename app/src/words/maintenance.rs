@@ -1,7 +1,7 @@
 //! Text for maintenance: its dialog, its banner and its list.
 
 use quorate_domain::{
-    maintenance::{Maintenance, MaintenanceState},
+    maintenance::{Expect, Maintenance, MaintenanceState},
     timestamp::Timestamp,
 };
 
@@ -12,6 +12,7 @@ pub const MAINTENANCE: &str = "Maintenance";
 // The dialog.
 pub const TITLE: &str = "Start maintenance";
 pub const TARGET: &str = "What to stop";
+pub const WORK: &str = "Kind of work";
 pub const CLUSTERS: &str = "Affected clusters";
 pub const READY: &str = "Ready";
 pub const NOT_NOW: &str = "Not now";
@@ -26,6 +27,15 @@ pub const START_WHEN_SAFE: &str = "Start when safe";
 pub const START_BY_FORCE: &str = "Force start";
 pub const WHY_ROLE: &str = "You need the role maintainer, operator or admin.";
 pub const WHY_FINAL: &str = "Waiting cannot help. An administrator can force it.";
+
+#[must_use]
+pub const fn work(expect: Expect) -> &'static str {
+    match expect {
+        Expect::Reboot => "Reboot the machine",
+        Expect::Restart => "Restart the process",
+        Expect::Nothing => "Other work",
+    }
+}
 
 #[must_use]
 pub fn member(name: &str) -> String {
@@ -64,7 +74,7 @@ pub fn basis(members: usize, clusters: usize, age_ms: u64) -> String {
 // The banner and the list.
 pub const END: &str = "End maintenance";
 pub const CANCEL: &str = "Cancel request";
-pub const CONFIRM: &str = "Confirm that no restart is pending";
+pub const CONFIRM: &str = "Confirm that no restart or reboot is pending";
 pub const END_BY_FORCE: &str = "Force end";
 pub const FORCE_EFFECT: &str = "Quorate no longer waits for these members, so the next maintenance may start before they have restarted.";
 pub const UNTIL: &str = "Until (UTC)";

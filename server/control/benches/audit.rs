@@ -147,6 +147,7 @@ async fn main() {
         schedules: Vec::new(),
         defragmentation: Vec::new(),
         role_mapping: None,
+        resolver: None,
         configuration: None,
         lock: None,
     };

@@ -28,6 +28,7 @@ use crate::{
     monitor::{
         clusters,
         events::{self, EventLog},
+        hosts::HostAddresses,
         problems,
         states::StateLog,
         store::{ClusterTable, EventTable},
@@ -176,6 +177,7 @@ impl Control {
             core: Arc::clone(&core),
             access: access.clone(),
             clusters: Arc::new(clusters),
+            host_addresses: Arc::new(HostAddresses::new(settings.resolver)),
             events: Arc::new(events),
             states: Arc::new(StateLog::new(database.clone())),
             cluster_table,
@@ -271,6 +273,7 @@ impl Control {
             .spawn(self.notifications.clone().watch_findings());
         core.loops.spawn(housekeeping::run(self.clone()));
         core.loops.spawn(monitor.clone().save_states());
+        core.loops.spawn(monitor.clone().watch_hosts());
         core.loops.spawn(problems::watch(monitor.clone()));
         core.loops.spawn(refusals::summarize(Arc::clone(core)));
         core.loops.spawn(anchor::save_checkpoints(Arc::clone(core)));

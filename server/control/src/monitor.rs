@@ -14,6 +14,7 @@ pub(crate) mod clusters;
 pub(crate) mod diagnosis;
 pub(crate) mod events;
 mod groups;
+pub(crate) mod hosts;
 pub(crate) mod join_rules;
 pub(crate) mod member_names;
 pub(crate) mod problems;
@@ -37,6 +38,7 @@ pub struct Monitor {
     pub(crate) access: Access,
     /// The registry: all configured clusters.
     pub(crate) clusters: Arc<Registry>,
+    pub(crate) host_addresses: Arc<hosts::HostAddresses>,
     pub(crate) events: Arc<EventLog>,
     pub(crate) states: Arc<states::StateLog>,
     pub(crate) cluster_table: ClusterTable,

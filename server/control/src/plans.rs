@@ -34,6 +34,7 @@ mod pending;
 pub(crate) mod policies;
 mod preview;
 pub(crate) mod recovery;
+mod restart;
 mod run;
 mod start;
 pub(crate) mod store;

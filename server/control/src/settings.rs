@@ -15,6 +15,8 @@ pub struct Settings {
     pub lock: Option<ServerLock>,
     pub read_only: bool,
     pub clusters: Vec<ClusterSetup>,
+    /// The DNS server for the names of hosts; `None`: the system's.
+    pub resolver: Option<std::net::SocketAddr>,
     pub version: String,
     /// Idle and absolute lifetime of a session.
     pub session_idle: Duration,
@@ -47,6 +49,7 @@ impl Settings {
             schedules: Vec::new(),
             defragmentation: Vec::new(),
             role_mapping: None,
+            resolver: None,
             configuration: None,
         }
     }

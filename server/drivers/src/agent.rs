@@ -35,6 +35,7 @@ use quorate_domain::{
     cluster::{Kind, MemberId, Thresholds},
     groups::Fleet,
     health::{History, TrafficReport},
+    hosts::PortState,
     observation::Observation,
     recovery::{NodeProbe, RecoveryOperation},
 };
@@ -262,6 +263,13 @@ impl Driver for Agent {
         self.client
             .connections()
             .is_listening(address, deadline)
+            .await
+    }
+
+    async fn port_state(&self, address: &str, deadline: Duration) -> Option<PortState> {
+        self.client
+            .connections()
+            .port_state(address, deadline)
             .await
     }
 

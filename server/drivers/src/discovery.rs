@@ -26,6 +26,7 @@ use quorate_domain::{
     cluster::{Kind, MemberId},
     groups::Fleet,
     health::{History, TrafficReport},
+    hosts::PortState,
     observation::{Note, Observation},
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -43,6 +44,7 @@ use error::SourceError;
 use source::{Source, SourceAnswer};
 
 pub use member_addresses::MemberAddresses;
+pub use names::addresses_of;
 pub use seed::{Seed, SeedError};
 
 /// How long the first poll waits for the first answers of the sources.
@@ -305,6 +307,10 @@ impl Driver for DiscoveringDriver {
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
         self.driver.is_listening(address, deadline).await
+    }
+
+    async fn port_state(&self, address: &str, deadline: Duration) -> Option<PortState> {
+        self.driver.port_state(address, deadline).await
     }
 
     async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {

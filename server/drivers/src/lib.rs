@@ -16,6 +16,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
     health::{History, TrafficReport},
+    hosts::PortState,
     observation::Observation,
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -106,6 +107,12 @@ pub trait Driver: Send + Sync {
     /// are resolved, and addresses refused, as for members.
     async fn is_listening(&self, _address: &str, _deadline: Duration) -> bool {
         false
+    }
+
+    /// Like [`Driver::is_listening`], and distinguishes a stopped member from a host that is away. `None` if
+    /// no connection could be tried, for example because the name does not resolve.
+    async fn port_state(&self, _address: &str, _deadline: Duration) -> Option<PortState> {
+        None
     }
 
     /// What the node at `api_address` reports now, whichever cluster it belongs to. Addresses are refused

@@ -74,7 +74,7 @@ pub struct Openbao {
     ca_pem: Option<Vec<u8>>,
     tls_server_name: Option<String>,
     read_only: bool,
-    seal_test: Background<seal::UnusableSeal>,
+    seal_test: Background<Option<Note>>,
     cluster: Cluster<Memory>,
 }
 
@@ -291,10 +291,7 @@ impl Backend for Openbao {
 
     fn complete(&self, poll: &Poll<'_, Self>, observation: &mut Observation) {
         report::complete(poll, observation, &self.token);
-        let unusable = self.seal_test.value();
-        observation
-            .notes
-            .extend(unusable.map(|seal| Note::SealUnusable { seal }));
+        observation.notes.extend(self.seal_test.value());
     }
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
@@ -306,17 +303,17 @@ impl Backend for Openbao {
     }
 
     fn start_slow_readings(&self) {
-        if self.seal_test.value().is_some() {
+        if matches!(self.seal_test.value(), Some(Note::SealUnusable { .. })) {
             self.renew_seal_test(seal::RETRY_EVERY);
         }
     }
 
     async fn test_restart(&self, max_age: Duration) -> bool {
-        let had_failed = self.seal_test.value().is_some();
+        let before = self.seal_test.value();
         self.seal_test.finish().await;
         self.renew_seal_test(max_age);
         self.seal_test.finish().await;
-        had_failed || self.seal_test.value().is_some()
+        matches!(before, Some(Note::SealUnusable { .. })) || self.seal_test.value() != before
     }
 
     async fn process_start(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<String> {

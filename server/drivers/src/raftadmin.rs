@@ -34,6 +34,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
     health::History,
+    hosts::PortState,
     observation::Observation,
 };
 use url::Url;
@@ -190,6 +191,10 @@ impl Driver for Raftadmin {
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
         self.clients.reads.is_listening(address, deadline).await
+    }
+
+    async fn port_state(&self, address: &str, deadline: Duration) -> Option<PortState> {
+        self.clients.reads.port_state(address, deadline).await
     }
 
     async fn diagnose(&self) -> Vec<Diagnosis> {

@@ -25,6 +25,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Role},
     health::TrafficReport,
+    hosts::PortState,
     observation::Observation,
     recovery::{NodeProbe, NodeState},
 };
@@ -350,6 +351,10 @@ impl Driver for Simulated {
 
     async fn is_listening(&self, address: &str, _deadline: Duration) -> bool {
         poll::probe(&self.cluster.lock(), address).state != NodeState::Stopped
+    }
+
+    async fn port_state(&self, address: &str, _deadline: Duration) -> Option<PortState> {
+        poll::port_state(&self.cluster.lock(), address)
     }
 
     async fn probe(&self, api_address: &str, _deadline: Duration) -> NodeProbe {

@@ -6,6 +6,7 @@ use quorate_domain::{
     action::{Action, Verb},
     capability::Capability,
     cluster::{Kind, Member, MemberId, Membership, Role, Term},
+    hosts::PortState,
     observation::{
         Answer, NodeReport, Note, Observation, Progress, ResponseDetails, ResponseStatus,
         SelfReport,
@@ -58,6 +59,16 @@ pub(super) fn build_observation(world: &World) -> Observation {
 /// The instance that the member reports, if it answers.
 pub(super) fn instance(world: &World, id: &MemberId) -> Option<String> {
     report(world, id, world.nodes.get(id)?)?.says?.instance
+}
+
+pub(super) fn port_state(world: &World, address: &str) -> Option<PortState> {
+    let address = address.strip_prefix("http://").unwrap_or(address);
+    let node = world.nodes.values().find(|node| node.address == address)?;
+    Some(match node.running {
+        _ if node.hidden => PortState::HostAway,
+        Running::Killed => PortState::Closed,
+        _ => PortState::Open,
+    })
 }
 
 /// What the node at `address` reports, with or without `http://`.

@@ -5,6 +5,7 @@ mod approval;
 mod change;
 mod client;
 mod follow;
+mod hosts;
 mod maintenance;
 mod member_command;
 mod plans;
@@ -67,6 +68,8 @@ impl ServerArgs {
 enum Command {
     /// List clusters
     Clusters(ReadArgs),
+    /// List machines with their members, and whether each may stop now
+    Hosts(ReadArgs),
     /// Show the current state of a cluster
     Show {
         /// Name of the cluster
@@ -151,7 +154,7 @@ enum Command {
     Defragment {
         /// Name of the cluster
         cluster: String,
-        /// Name or ID of the member
+        /// Name, ID, host or pod of the member
         #[arg(required_unless_present = "all", conflicts_with = "all")]
         member: Option<String>,
         /// All members, one after another, as a plan
@@ -172,7 +175,7 @@ enum Command {
     Transfer {
         /// Name of the cluster
         cluster: String,
-        /// Name or ID of the new leader; without it, the best successor
+        /// Name, ID, host or pod of the new leader; without it, the best successor
         member: Option<String>,
         #[command(flatten)]
         args: change::ChangeArgs,
@@ -242,7 +245,7 @@ enum Command {
 struct MemberChange {
     /// Name of the cluster
     cluster: String,
-    /// Name or ID of the member
+    /// Name, ID, host or pod of the member
     member: String,
     #[command(flatten)]
     args: change::ChangeArgs,
@@ -289,6 +292,7 @@ impl Ctl {
 async fn execute(client: &Client, command: Command) -> Exit {
     let done = match command {
         Command::Clusters(read) => show::clusters(client, &read).await,
+        Command::Hosts(read) => hosts::all(client, &read).await,
         Command::Show {
             cluster,
             group,

@@ -173,6 +173,7 @@ fn settings(reloader: &mut Reloader) -> anyhow::Result<Settings> {
     settings.backup = configuration.backup;
     settings.schedules = configuration.schedules;
     let configured = configuration.clusters.into_iter();
+    settings.resolver = configuration.resolver;
     settings.defragmentation = configured.filter_map(|it| it.defragment).collect();
     Ok(settings)
 }

@@ -8,10 +8,11 @@ use toml::{Table, Value};
 use super::{Configuration, storage_recipient};
 
 /// The sections that a reload applies. A new section needs a restart until it is listed here.
-const RELOADED: [&str; 7] = [
+const RELOADED: [&str; 8] = [
     "approvals",
     "backup",
     "clusters",
+    "hosts",
     "notify",
     "polling",
     "snapshots",
@@ -19,8 +20,9 @@ const RELOADED: [&str; 7] = [
 ];
 
 /// The lists whose blocks have names, and the word for one block.
-const NAMED: [(&str, &str); 4] = [
+const NAMED: [(&str, &str); 5] = [
     ("clusters", "cluster"),
+    ("hosts", "host"),
     ("notify", "receiver"),
     ("snapshots.schedules", "schedule"),
     ("storage", "storage"),

@@ -1,9 +1,17 @@
 //! `[clusters.hosts]`: the shell commands that plans print for the machines of the members.
+//! `[[hosts]]`: the names of one machine.
 
-use quorate_domain::{cluster::Kind, control_chars::is_control_or_bidi, maintenance::HostCommands};
+use std::collections::BTreeMap;
+
+use quorate_domain::{
+    cluster::Kind,
+    control_chars::is_control_or_bidi,
+    hosts::{HostAliases, normalize_host},
+    maintenance::HostCommands,
+};
 use serde::Deserialize;
 
-use super::Problems;
+use super::{Problems, problems::ALSO_IN};
 
 const MEMBER_PLACEHOLDERS: &[&str] = &["name", "host"];
 
@@ -44,8 +52,49 @@ impl HostsSection {
             join: checked("join", self.join, &["name", "host", "options"]),
             recover: checked("recover", self.recover, MEMBER_PLACEHOLDERS),
             namespace: checked("namespace", self.namespace, &[]).or(preset.namespace),
+            aliases: HostAliases::default(),
         }
     }
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct MachineSection {
+    name: String,
+    aliases: Vec<String>,
+}
+
+pub fn aliases(sections: Vec<MachineSection>, problems: &mut Problems) -> HostAliases {
+    let hosts: Vec<Vec<String>> = sections
+        .into_iter()
+        .map(|host| [vec![host.name], host.aliases].concat())
+        .collect();
+    let mut owners = BTreeMap::new();
+    for (index, names) in hosts.iter().enumerate() {
+        for (position, name) in names.iter().map(|name| normalize_host(name)).enumerate() {
+            let key = format!(
+                "hosts[{index}].{}",
+                if position == 0 { "name" } else { "aliases" }
+            );
+            let is_name = name.starts_with(|first: char| first.is_ascii_alphanumeric())
+                && name
+                    .chars()
+                    .all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter));
+            let owner = *owners.entry(name.clone()).or_insert(index);
+            if !is_name && name.parse::<std::net::IpAddr>().is_err() {
+                problems.add(
+                    key,
+                    "expected a host name or an IP address, without a scheme or a port",
+                );
+            } else if owner != index {
+                problems.add(
+                    key,
+                    format!("\"{name}\" is listed twice{ALSO_IN}hosts[{owner}]"),
+                );
+            }
+        }
+    }
+    HostAliases::new(hosts)
 }
 
 fn preset(deployment: Option<&str>, kind: Kind) -> Result<HostCommands, String> {
@@ -59,6 +108,7 @@ fn preset(deployment: Option<&str>, kind: Kind) -> Result<HostCommands, String> 
             join: None,
             recover: None,
             namespace: Some("kube-system".to_owned()),
+            aliases: HostAliases::default(),
         }),
         Some("kubeadm") => Err(format!(
             "kubeadm does not run {}; set stop and start instead",

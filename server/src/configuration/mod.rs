@@ -119,6 +119,7 @@ struct Sections {
     snapshots: SnapshotsSection,
     polling: PollingSection,
     clusters: Vec<ClusterSection>,
+    hosts: Vec<hosts::MachineSection>,
     approvals: Vec<ApprovalSection>,
     notify: Vec<NotifySection>,
 }
@@ -266,6 +267,7 @@ impl Configuration {
             snapshots,
             polling,
             clusters,
+            hosts,
             approvals,
             notify,
         } = sections;
@@ -278,7 +280,9 @@ impl Configuration {
         let resolver = server.resolver(&mut problems);
         let polling = polling.intervals("polling", PollIntervals::default(), &mut problems);
         let mut clusters = clusters::read(clusters, resolver, polling, &mut problems);
+        let aliases = hosts::aliases(hosts, &mut problems);
         for cluster in &mut clusters {
+            cluster.registration.hosts.aliases = aliases.clone();
             cluster.is_server_read_only = read_only;
         }
         let mode = identity.mode(&clusters, &mut problems);

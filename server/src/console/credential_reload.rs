@@ -18,6 +18,7 @@ use quorate_domain::{
     cluster::{Kind, MemberId},
     groups::Fleet,
     health::{History, TrafficReport},
+    hosts::PortState,
     observation::Observation,
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -199,6 +200,10 @@ impl Driver for ReloadingDriver {
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
         self.current().is_listening(address, deadline).await
+    }
+
+    async fn port_state(&self, address: &str, deadline: Duration) -> Option<PortState> {
+        self.current().port_state(address, deadline).await
     }
 
     async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {

@@ -10,12 +10,13 @@ use clap::CommandFactory as _;
 use quorate::cli::Cli;
 
 /// The commands of `ctl` that only read. All others change something.
-const CTL_READS: [&str; 14] = [
+const CTL_READS: [&str; 15] = [
     "activity",
     "audit",
     "changes",
     "clusters",
     "groups",
+    "hosts",
     "maintenance list",
     "plan show",
     "plans",

@@ -21,6 +21,13 @@ pub fn review(pod: &str) -> Value {
     })
 }
 
+async fn in_namespace(namespace: &str) -> Running {
+    Running::with(|settings| {
+        settings.clusters[0].registration.hosts.namespace = Some(namespace.to_owned())
+    })
+    .await
+}
+
 /// The message of the denial; `None` if the eviction is allowed.
 async fn denial(console: &Running, ctl: &Ctl, review: &Value, timeout: &str) -> Option<String> {
     let path = format!("/api/v1/kubernetes/eviction?timeout={timeout}");
@@ -38,7 +45,7 @@ async fn denial(console: &Running, ctl: &Ctl, review: &Value, timeout: &str) -> 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn eviction_waits_while_another_voter_is_away() {
-    let console = Running::start().await;
+    let console = in_namespace("raft").await;
     let ctl = Ctl::new(&console, AccessRole::Maintainer).await;
     let ask = async |review: &Value| denial(&console, &ctl, review, "10s").await;
     let dry_runs = |pod: &str| {
@@ -62,7 +69,7 @@ async fn eviction_waits_while_another_voter_is_away() {
         assert_eq!(open.len(), 1);
         assert_eq!(open[0]["state"], "ending");
         assert_eq!(open[0]["holder"], "raft/n2");
-        assert_eq!(open[0]["needs_restart"], true);
+        assert_eq!(open[0]["expect"], "restart");
     }
     for review in dry_runs("n3").into_iter().chain([review("n3")]) {
         let message = ask(&review).await.unwrap();
@@ -72,7 +79,7 @@ async fn eviction_waits_while_another_voter_is_away() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_grant_is_delivered_to_a_retry() {
-    let console = Running::start().await;
+    let console = in_namespace("raft").await;
     let ctl = Ctl::new(&console, AccessRole::Maintainer).await;
     let leader = review("n1");
     let ask = async |timeout: &str| denial(&console, &ctl, &leader, timeout).await;
@@ -94,4 +101,24 @@ async fn slow_grant_is_delivered_to_a_retry() {
     assert_eq!(console.cluster.sent().len(), 1);
     let all = ctl.json("maintenance list --all").await;
     assert_eq!(all["items"].as_array().unwrap().len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pod_of_a_tenant_reserves_no_member() {
+    for (console, is_denied) in [
+        (Running::start().await, true),
+        (in_namespace("other").await, false),
+    ] {
+        let ctl = Ctl::new(&console, AccessRole::Maintainer).await;
+        let message = denial(&console, &ctl, &review("n2"), "10s").await;
+        assert_eq!(
+            message
+                .as_ref()
+                .map(|text| text.contains("Set `namespace`")),
+            is_denied.then_some(true),
+            "{message:?}"
+        );
+        assert_eq!(denial(&console, &ctl, &review("web-0"), "10s").await, None);
+        assert!(ctl.open_maintenance().await.is_empty());
+    }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_domain::{
-    maintenance::{MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
+    maintenance::{Expect, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
     permission::AccessRole,
     plan::{Goal, PlanRequest},
 };
@@ -109,8 +109,7 @@ async fn end_all_maintenance(console: &Running) {
     let actor = console.control.access.command_line_operator();
     let maintenance = &console.control.maintenance;
     for open in maintenance.open(&actor) {
-        let (confirm, force) = (false, true);
-        let end = maintenance.end(&actor, &open.id, MaintenanceEnd { confirm, force });
+        let end = maintenance.end(&actor, &open.id, MaintenanceEnd::FORCE);
         end.await.unwrap();
     }
 }
@@ -130,7 +129,8 @@ async fn active_maintenance(console: &Running) -> String {
         holder: None,
         wait_ms: None,
         force: true,
-        needs_restart: true,
+        expect: Expect::Restart,
+        boot_id: None,
     };
     let started = console.control.maintenance.start(&actor, &request).await;
     started.unwrap().id
@@ -238,12 +238,14 @@ pub async fn of(
             "cluster": CLUSTER, "action": promote, "fingerprint": stale, "reason": "test",
             "ticket": null, "key": format!("key-{unique}"),
         } })),
-        ("POST", "/api/ui/maintenance-preview") => Some(json!({ "target": learner })),
+        ("POST", "/api/ui/maintenance-preview") => {
+            Some(json!({ "target": learner, "expect": "nothing" }))
+        }
         ("POST", "/api/ui/maintenance-start") => {
             end_all_maintenance(console).await;
             Some(json!({ "request": {
                 "target": learner, "duration_ms": 600_000, "reason": "an example",
-                "force": false, "needs_restart": false,
+                "force": false, "expect": "nothing",
             } }))
         }
         ("POST", "/api/ui/plan-preview") => {

@@ -4,7 +4,7 @@
 use std::{net::Ipv4Addr, time::Duration};
 
 use quorate::configuration::Listen;
-use quorate_domain::permission::AccessRole;
+use quorate_domain::{hosts::HostAliases, permission::AccessRole};
 use quorate_simulated::Cluster;
 use quorate_test_console::console::Running;
 use quorate_test_support::{ports, wait};
@@ -33,6 +33,8 @@ async fn maintenance_exit_code_is_the_answer() {
     for (code, arguments) in [
         (2, "start sim --reason x"),
         (2, "start sim n2"),
+        (2, "run sim n2 --reason x -- true"),
+        (2, "start sim n2 --reason x --boot-id 1"),
         (2, "start sim n2 --host 10.0.0.2 --reason x"),
         (1, "start sim n9 --reason x"),
         (1, "start nowhere n2 --reason x"),
@@ -138,7 +140,7 @@ async fn run_succeeds_if_restart_follows_lost_connection() {
     let (console, ctl, _) = with_users(Running::start().await).await;
     let script = "echo \"ran $MEMBER_NAME $MEMBER_HOST ${QUORATE_TOKEN-no token}\"; exit 255";
     let run = ctl.spawn(&format!(
-        "maintenance run sim n2 --reason x -- sh -c '{script}'"
+        "maintenance run sim n2 --reason x --expect restart -- sh -c '{script}'"
     ));
     wait::until("the command has ended", wait::DEFAULT, async || {
         let open = ctl.open_maintenance().await;
@@ -156,7 +158,7 @@ async fn run_succeeds_if_restart_follows_lost_connection() {
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_run_keeps_reservation_until_confirmed() {
     let (_console, ctl, _) = with_users(Running::start().await).await;
-    let run = "maintenance run sim n2 --reason x -- false";
+    let run = "maintenance run sim n2 --reason x --expect restart -- false";
     let printed = ctl.expect(1, run).await;
     ctl.expect(3, "maintenance start sim n3 --dry-run").await;
     let confirmed = ctl.json(printed_command(&printed, "maintenance end")).await;
@@ -173,13 +175,59 @@ async fn wait_names_the_missing_voter_and_fails() {
     assert!(printed.contains("waiting for n3\n"), "{printed}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn host_is_accepted_by_each_of_its_names() {
+    // The learner n4 has the name of this host, and runs elsewhere.
+    let aliases = HostAliases::new([["db-2", "10.0.0.2", "n4"].map(str::to_owned).to_vec()]);
+    let console =
+        Running::with(|settings| settings.clusters[0].registration.hosts.aliases = aliases).await;
+    let (_console, ctl, admin) = with_users(console).await;
+    let preview = admin.expect(0, "demote sim db-2 --dry-run").await;
+    assert!(preview.contains("n2"), "{preview}");
+    let started = ctl.json("maintenance start sim db-2 --reason x").await;
+    let hosts = ctl.json("hosts").await;
+    let host = &hosts["items"][3];
+    assert!(
+        host["name"] == "db-2"
+            && host["members"][0]["id"] == "n2"
+            && host["maintenance"] == started["id"],
+        "{hosts:#}"
+    );
+    assert!(ctl.expect(0, "hosts").await.contains("sim/n2"));
+    ctl.expect(0, "maintenance end sim db-2 --wait").await;
+    assert!(ctl.open_maintenance().await.is_empty());
+
+    let run = "maintenance run --host n4 --expect nothing --reason x -- sh -c 'echo \"on [$MEMBER_HOST]\"'";
+    let printed = ctl.expect(0, run).await;
+    assert!(printed.contains("on [n4]"), "{printed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn run_fails_if_its_maintenance_is_ended_by_force() {
+    let (_console, ctl, admin) = with_users(Running::start().await).await;
+    let run = ctl.spawn("maintenance run sim n2 --expect reboot --reason x -- true");
+    let id = wait::for_some("the command has ended", wait::DEFAULT, async || {
+        let open = ctl
+            .open_maintenance()
+            .await
+            .pop()
+            .filter(|open| open["state"] == "ending")?;
+        open["id"].as_str().map(str::to_owned)
+    })
+    .await;
+    admin
+        .expect(0, &format!("maintenance end {id} --force"))
+        .await;
+    assert!(exits_with(1, run).await.contains("may not be back"));
+}
+
 mod full {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
     async fn printed_command_ends_overdue_maintenance() {
         let (_console, ctl, _) = with_users(Running::start().await).await;
-        let start = "maintenance start sim n2 --for 1m --needs-restart --reason x";
+        let start = "maintenance start sim n2 --for 1m --expect restart --reason x";
         ctl.expect(0, start).await;
         tokio::time::sleep(Duration::from_secs(60)).await;
         let commands = ctl.advised_commands("maintenance-overdue").await;
@@ -192,7 +240,7 @@ mod full {
     #[tokio::test(flavor = "multi_thread")]
     async fn run_without_restart_needs_no_proof() {
         let (_console, ctl, _) = with_users(Running::start().await).await;
-        let run = "maintenance run sim n2 --reason x --no-restart --timeout 1m -- true";
+        let run = "maintenance run sim n2 --reason x --expect nothing --timeout 1m -- true";
         ctl.expect(0, run).await;
         assert!(ctl.open_maintenance().await.is_empty());
     }

@@ -142,7 +142,7 @@ mod full {
     #[tokio::test(flavor = "multi_thread")]
     async fn printed_confirmation_counts_only_for_its_own_step() {
         let (_console, ctl) = with_admin(Running::start().await).await;
-        let mut restart = ctl.spawn("restart sim --reason x --yes --exec true");
+        let mut restart = ctl.spawn("restart sim --reason x --yes --expect restart --exec true");
         let mut lines = BufReader::new(restart.stderr.take().unwrap()).lines();
         let mut next_confirmation = async || loop {
             let line = lines.next_line().await.unwrap().unwrap();
@@ -161,13 +161,15 @@ mod full {
     #[tokio::test(flavor = "multi_thread")]
     async fn exec_pauses_on_failure_and_restarts_each_member_once() {
         let (console, ctl) = with_admin(Running::start().await).await;
-        let failed = "restart sim --reason x --yes --exec false";
+        let failed = "restart sim --reason x --yes --expect restart --exec false";
         let printed = ctl.expect(1, failed).await;
         until_state(&ctl, "paused").await;
 
         let log = console.data.path().join("executed");
         let script = format!("'echo $MEMBER_NAME >> {}'", log.display());
         let resume = printed_command(&printed, "plan resume").replace("COMMAND", &script);
+        ctl.expect(2, &resume.replace("--expect restart", "--expect reboot"))
+            .await;
         let resumed = ctl.spawn(&resume);
         // A second client must not run any command again.
         until_state(&ctl, "waiting").await;

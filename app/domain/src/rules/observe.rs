@@ -2,6 +2,7 @@
 
 pub mod groups;
 pub(crate) mod history;
+pub mod hosts;
 pub mod identity;
 pub mod lag;
 pub mod leader;

@@ -14,7 +14,7 @@ use crate::rules::{
 };
 use crate::text;
 use crate::types::{
-    Answer, ClusterName, ClusterState, Finding, FindingCode, Member, Memory, Observation,
+    Answer, ClusterName, ClusterState, Finding, FindingCode, Member, Memory, Note, Observation,
     PictureMember, Quorum, Registration, Timestamp, Unseal, Verdict,
 };
 
@@ -132,6 +132,7 @@ fn initial_view(state: &ClusterState) -> ClusterView {
         policy: state.work.policy.clone(),
         removes_after_ms: None,
         downgrade_to: None,
+        needs_unseal_keys: false,
         thresholds: *thresholds,
         read_only: *read_only,
         tolerance_history: state.memory.tolerance_history.clone(),
@@ -154,6 +155,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     view.revision = observation.revision();
     view.removes_after_ms = observation.removes_after_ms();
     view.downgrade_to = observation.downgrade_to();
+    view.needs_unseal_keys = observation.notes.contains(&Note::ManualUnseal);
     view.observed_at = Some(observation.taken_at);
     view.age_ms = Some(status.age_ms());
     view.quorum = findings::safe_quorum(status, &found);
@@ -289,6 +291,15 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding])
         name: member.name.clone(),
         address: member.address.clone(),
         api_address: member.api_address.clone(),
+        host_names: status
+            .registration
+            .hosts
+            .aliases
+            .of(member
+                .address
+                .split(',')
+                .chain(member.api_address.as_deref()))
+            .to_vec(),
         zone: status.zone(member).map(str::to_owned),
         role: member.role,
         wanted_role: member.wanted_role.filter(|wanted| *wanted != member.role),
@@ -324,7 +335,9 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding])
         names_leader: says.and_then(|says| says.names_leader.clone()),
         claims_leadership: says.is_some_and(|says| says.claims_leadership),
         instance: says.and_then(|says| says.instance.clone()),
-        version: says.and_then(|says| says.version.clone()),
+        version: says
+            .and_then(|says| says.version.clone())
+            .or_else(|| row.report?.response.sealed_version.clone()),
         findings: texts_about(member, found),
         actions: Vec::new(),
         lag_history: lag_history(memory, member),

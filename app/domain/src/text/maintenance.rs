@@ -2,7 +2,7 @@
 
 use super::{command::quoted, duration, grouped, listed};
 use crate::types::{
-    ClusterView, MaintenanceTarget, MemberId, MemberState, MemberView, NextStep, Quorum,
+Expect,    ClusterView, MaintenanceTarget, MemberId, MemberState, MemberView, NextStep, Quorum,
     Reservation, Statement, Timestamp, UnreadableKind, UnreadableWork,
 };
 
@@ -22,7 +22,7 @@ pub fn maintenance_title(target: &MaintenanceTarget) -> String {
 }
 
 #[must_use]
-pub fn maintenance_command(target: &MaintenanceTarget) -> String {
+pub fn maintenance_command(target: &MaintenanceTarget, expect: Expect) -> String {
     let words: Vec<&str> = match target {
         MaintenanceTarget::Members { cluster, members } => {
             let members = members.iter().map(String::as_str);
@@ -33,7 +33,10 @@ pub fn maintenance_command(target: &MaintenanceTarget) -> String {
             vec!["--host", name]
         }
     };
-    let words = [&["maintenance", "start"][..], &words, &["--for", "30m"]].concat();
+    let mut words = [&["maintenance", "start"][..], &words, &["--for", "30m"]].concat();
+    if expect != Expect::Nothing {
+        words.extend(["--expect", expect.as_str()]);
+    }
     super::command::with_placeholder(&words)
 }
 
@@ -61,10 +64,10 @@ pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize) -> String {
 /// "etcd-3 · leader"; only the names of several members.
 pub(crate) fn stop_label(view: &ClusterView, members: &[MemberId]) -> String {
     let label = |id: &MemberId| match view.member(id) {
-        Some(it) if members.len() > 1 => it.name.clone(),
-        Some(it) if view.is_led_by(id) => format!("{} · leader", it.name),
-        Some(it) if it.votes() => format!("{} · voter", it.name),
-        Some(it) => format!("{} · learner", it.name),
+        Some(it) if members.len() > 1 => it.label().to_owned(),
+        Some(it) if view.is_led_by(id) => format!("{} · leader", it.label()),
+        Some(it) if it.votes() => format!("{} · voter", it.label()),
+        Some(it) => format!("{} · learner", it.label()),
         None => id.to_string(),
     };
     members.iter().map(label).collect::<Vec<_>>().join(", ")
@@ -222,6 +225,12 @@ pub(crate) fn leader_stays(name: &str) -> String {
     )
 }
 
+pub(crate) fn restart_needs_keys(backend: &str) -> String {
+    format!(
+        "{backend} stays sealed after a restart. Have the unseal keys ready before you stop it."
+    )
+}
+
 pub(crate) fn removed_after(backend: &str, after_ms: u64) -> String {
     let after = duration(after_ms);
     format!(
@@ -296,6 +305,65 @@ pub fn waits_for_restart(name: &str, id: &str) -> String {
     format!(
         "{name} has not restarted yet. If no restart is pending, confirm that: quorate ctl maintenance end {id} --confirm"
     )
+}
+
+#[must_use]
+pub fn waits_for_reboot(host: &str, id: &str) -> String {
+    format!(
+        "There is no proof yet that {host} has rebooted; a restart of its members is none. If no reboot is pending, confirm that: quorate ctl maintenance end {id} --confirm"
+    )
+}
+
+#[must_use]
+pub fn waits_for_boot(host: &str) -> String {
+    format!("{host} has gone down. There is no proof yet that all its members have started again.")
+}
+
+pub(crate) fn waits_for_command(name: &str) -> String {
+    format!(
+        "The command for {name} has not returned yet. If its client has died and nothing is pending, confirm this step."
+    )
+}
+
+pub(crate) fn host_is_shared(host: &str) -> String {
+    format!(
+        "Other members also run on {host}, and this answer does not cover them. To stop the machine, start a maintenance of the host."
+    )
+}
+
+pub(crate) fn members_may_be_on_host() -> String {
+    "Quorate has not read the members of every cluster, so this host may run more than it has counted. Resolve the issue of that cluster first.".to_owned()
+}
+
+pub(crate) fn host_names_unresolved() -> String {
+    "Some host names do not resolve, so another cluster may use this machine under another name. Repair DNS, or list the names under [[hosts]] in the configuration.".to_owned()
+}
+
+#[must_use]
+pub fn stop_is_partly_checked() -> String {
+    "The known members on this host may stop, but it may have others. Read the warning first."
+        .to_owned()
+}
+
+/// For a plan, whose readers may not see the other cluster.
+#[must_use]
+pub fn host_is_needed(host: &str) -> String {
+    format!("Another cluster still needs {host}. `quorate ctl hosts` shows why.")
+}
+
+#[must_use]
+pub fn member_of_other_cluster() -> String {
+    "A member of another cluster on this host".to_owned()
+}
+
+#[must_use]
+pub fn reboot_stops_others() -> String {
+    "Other clusters have members on these hosts. Each reboot waits for them too, and reserves their members.".to_owned()
+}
+
+#[must_use]
+pub fn host_has_hidden_members() -> String {
+    "It has members of a cluster that you may not see.".to_owned()
 }
 
 #[must_use]

@@ -2,7 +2,7 @@
 
 use super::{command, duration};
 use crate::types::{
-    Action, ClusterName, ClusterView, Deviation, FindingCode, Goal, NextStep, OpenPlan, Plan,
+Expect,    Action, ClusterName, ClusterView, Deviation, FindingCode, Goal, NextStep, OpenPlan, Plan,
     PlanStep, Statement, StopReason, Task, WaitReason,
 };
 
@@ -22,9 +22,14 @@ pub(crate) fn plan_title(goal: &Goal, view: &ClusterView) -> String {
         Goal::Resize { voters: 1, .. } => "Resize to 1 voter".to_owned(),
         Goal::Resize { voters, .. } => format!("Resize to {voters} voters"),
         Goal::Evacuate { zone, .. } => format!("Evacuate zone {zone}"),
-        Goal::Restart { version: None } => "Restart all members".to_owned(),
+        Goal::Restart {
+            version: None,
+            expect: Expect::Reboot,
+        } => "Reboot the hosts of all members".to_owned(),
+        Goal::Restart { version: None, .. } => "Restart all members".to_owned(),
         Goal::Restart {
             version: Some(version),
+            ..
         } => format!("Upgrade to {version}"),
         Goal::Defragment => "Defragment all voters".to_owned(),
         Goal::Recover { .. } => format!("Recover {}", view.name),
@@ -52,9 +57,10 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
             words
         }
         Goal::Evacuate { zone, .. } => vec!["evacuate", cluster, "--zone", command::argument(zone)],
-        Goal::Restart { version: None } => vec!["restart", cluster],
+        Goal::Restart { version: None, .. } => vec!["restart", cluster],
         Goal::Restart {
             version: Some(version),
+            ..
         } => vec!["restart", cluster, "--version", version],
         // It is that of the proposal, once that has an ID.
         Goal::Reshape { .. } => return String::new(),
@@ -75,6 +81,9 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
                 .collect()
         }
     };
+    if goal.expect() != Expect::Restart {
+        words.extend(["--expect", goal.expect().as_str()]);
+    }
     words.extend(
         goal.with()
             .iter()
@@ -88,10 +97,28 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
     command::with_placeholder(&words)
 }
 
+pub(crate) const REBOOT_COMMAND: &str = "sudo reboot";
+
+/// The title and the detail of a restart step that reboots.
+pub(crate) fn reboot_step(host: &str, version: Option<&str>) -> (String, String) {
+    let title = match version {
+        Some(version) => format!("Install {version} on {host}, and reboot it"),
+        None => format!("Reboot {host}"),
+    };
+    let detail = "Continues by itself when Quorate has proof of the reboot. If it has missed the reboot, confirm this step.";
+    (title, detail.to_owned())
+}
+
 pub(crate) fn plan_notes(goal: &Goal, view: &ClusterView, steps: &[PlanStep]) -> Vec<String> {
     let first = "The plan stops before any step that would lose the majority. Nothing is rolled back: a plan that stops shows how to go on or back.";
     let mut notes = vec![first.to_owned()];
-    if matches!(goal, Goal::Restart { version: Some(_) }) {
+    if matches!(
+        goal,
+        Goal::Restart {
+            version: Some(_),
+            ..
+        }
+    ) {
         notes.push(
             "Once all members run the new version, the way back is the snapshot of step 1."
                 .to_owned(),

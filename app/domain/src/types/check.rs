@@ -116,6 +116,8 @@ pub enum ReasonCode {
     LeaderStays,
     /// The backend may remove the member during its maintenance.
     AutomaticRemoval,
+    /// Other members run on the same machine, or may do so.
+    SharedHost,
     LearnerLimit,
     /// The client port was probably entered instead of the peer port.
     UnusualPeerPort,

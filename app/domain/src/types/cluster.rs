@@ -158,15 +158,19 @@ impl Member {
 }
 
 impl MemberId {
-    /// The member's `name`, or the host and port of its `address` if that name is only a generated ID,
-    /// like that of an etcd member until it starts.
+    /// Whether `name` is only this ID, and generated: that of an etcd member until it starts, or a UUID.
+    pub(crate) fn is_generated(&self, name: &str) -> bool {
+        let is_random = name
+            .bytes()
+            .all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+        name == self.as_str() && is_random && name.split('-').any(|part| part.len() >= 12)
+    }
+
+    /// The member's `name`, or the host or pod of its `address` if that name is only a generated ID.
     #[must_use]
     pub fn label<'a>(&self, name: &'a str, address: &'a str) -> &'a str {
-        let is_generated = name.len() >= 12 && name.bytes().all(|it| it.is_ascii_hexdigit());
-        let first = address.split(',').next().unwrap_or_default();
-        let place = first.split_once("://").map_or(first, |(_, rest)| rest);
-        if is_generated && name == self.as_str() && !place.is_empty() {
-            place.trim_end_matches('/')
+        if self.is_generated(name) && !address.is_empty() {
+            super::PeerAddress::place_of(address)
         } else {
             name
         }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{Actor, Check, ClusterName, Level, MemberId, Picture, Timestamp};
+use crate::types::{Actor, Check, ClusterName, HostAliases, Level, MemberId, Picture, Timestamp};
 
 /// How long a member of a real cluster must replicate without a break before it counts as back, in milliseconds.
 pub const STABLE_MS: u64 = 10_000;
@@ -11,7 +11,7 @@ pub const STABLE_MS: u64 = 10_000;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum MaintenanceTarget {
-    /// By name or ID. In a program with many groups, these are its hosts.
+    /// By name, ID, host or pod. In a program with many groups, these are its hosts.
     Members {
         cluster: ClusterName,
         members: Vec<String>,
@@ -20,7 +20,7 @@ pub enum MaintenanceTarget {
         cluster: ClusterName,
         zone: String,
     },
-    /// The members of all clusters whose address has this host.
+    /// The members of all clusters on this machine, by any of its names.
     Host {
         host: String,
     },
@@ -29,6 +29,51 @@ pub enum MaintenanceTarget {
         namespace: String,
         name: String,
     },
+}
+
+impl MaintenanceTarget {
+    /// `None` for a target in all clusters.
+    #[must_use]
+    pub const fn cluster(&self) -> Option<&ClusterName> {
+        match self {
+            Self::Members { cluster, .. } | Self::Zone { cluster, .. } => Some(cluster),
+            Self::Host { .. } | Self::Pod { .. } => None,
+        }
+    }
+}
+
+/// What the caller's work does to the members, and so which proof ends it. Weakest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Expect {
+    Nothing,
+    /// Needs a [`RestartProof`].
+    Restart,
+    /// Needs a [`RebootProof`], and reserves all members on the machine.
+    Reboot,
+}
+
+impl Expect {
+    pub const ALL: [Self; 3] = [Self::Reboot, Self::Restart, Self::Nothing];
+
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Nothing => "nothing",
+            Self::Restart => "restart",
+            Self::Reboot => "reboot",
+        }
+    }
+
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|expect| expect.as_str() == text)
+    }
+
+    /// The default of a rolling restart.
+    pub(crate) const fn restart() -> Self {
+        Self::Restart
+    }
 }
 
 /// A request with the same caller, `target`, `reason` and `holder` as an open maintenance repeats
@@ -46,17 +91,33 @@ pub struct MaintenanceRequest {
     pub wait_ms: Option<u64>,
     /// Grants it whatever the checks report. For administrators.
     pub force: bool,
-    /// It ends only after proof that each member has restarted.
-    pub needs_restart: bool,
+    pub expect: Expect,
+    /// That of the host before its reboot.
+    pub boot_id: Option<String>,
 }
 
 /// How a maintenance ends.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MaintenanceEnd {
     /// The caller confirms that no restart is pending, in place of a proof.
     pub confirm: bool,
     /// It ends at once, even if the members are not back. For administrators.
     pub force: bool,
+    /// That of the host now.
+    pub boot_id: Option<String>,
+}
+
+impl MaintenanceEnd {
+    pub const CONFIRM: Self = Self {
+        confirm: true,
+        force: false,
+        boot_id: None,
+    };
+    pub const FORCE: Self = Self {
+        confirm: false,
+        force: true,
+        boot_id: None,
+    };
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,7 +153,12 @@ pub struct Maintenance {
     pub until: Option<Timestamp>,
     /// When the caller ended it.
     pub released_at: Option<Timestamp>,
+    /// The boot ID that the caller gave then.
+    pub end_boot_id: Option<String>,
     pub ended_at: Option<Timestamp>,
+    /// It has ended because its members were back, and not by force or by their removal.
+    #[serde(default)]
+    pub is_back: bool,
     /// Why it is not granted or not ended yet.
     pub waiting_for: Option<String>,
     /// How it ended.
@@ -101,28 +167,37 @@ pub struct Maintenance {
     pub warnings: Vec<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MaintainedMember {
     pub cluster: ClusterName,
     pub id: MemberId,
     pub name: String,
     /// The host of its address.
     pub host: String,
+    /// Equal for the members of this maintenance that share a machine.
+    pub machine: usize,
+    /// It was not named, and stops because its machine reboots.
+    pub is_neighbor: bool,
     /// Identifies its process when the maintenance was granted, if the backend reports that.
     pub instance: Option<String>,
-    /// Its state when the maintenance was granted.
+    /// The same when it last responded.
+    pub last_instance: Option<String>,
+    /// Its last known state.
     pub presence: Presence,
     pub restart: Option<RestartProof>,
+    pub reboot: Option<RebootProof>,
+    pub reboot_progress: RebootProgress,
     /// It is no longer a member.
     pub is_removed: bool,
 }
 
 /// What is known about the process of a member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Presence {
     Stopped,
     Sealed,
+    #[default]
     Running,
 }
 
@@ -131,9 +206,33 @@ pub enum Presence {
 pub enum RestartProof {
     /// The backend reports another start time.
     NewProcess,
-    /// Quorate observed that it did not run.
+    /// Quorate observed that it did not run, and that it has started since.
     Absence,
     Confirmation,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RebootProof {
+    /// The caller gave another boot ID at the end than at the start.
+    BootId,
+    /// After the caller's command, the host did not respond at all. Its members have started since.
+    HostAway,
+    /// After the caller's command, all its members ran, and were then down together. They have started since.
+    MembersDown,
+    Confirmation,
+}
+
+/// What was observed of a member since the caller's command has returned.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RebootProgress {
+    pub was_running: bool,
+    /// It was sealed before the outage, so being sealed after it shows no start.
+    pub was_sealed: bool,
+    /// It becomes the proof when the members have started again.
+    pub outage: Option<RebootProof>,
+    /// Its process has not survived that outage.
+    pub has_stopped: bool,
 }
 
 /// The maintenance of one member, as the rules of its cluster need it.
@@ -192,7 +291,30 @@ impl StopVerdict {
     }
 }
 
+impl MaintainedMember {
+    /// Its name for people.
+    #[must_use]
+    pub fn label(&self) -> &str {
+        if self.id.is_generated(&self.name) {
+            &self.host
+        } else {
+            &self.name
+        }
+    }
+}
+
 impl Maintenance {
+    /// The first member without the proof that the request expects.
+    #[must_use]
+    pub fn unproven(&self) -> Option<&MaintainedMember> {
+        let mut members = self.members.iter().filter(|member| !member.is_removed);
+        members.find(|member| match self.request.expect {
+            Expect::Nothing => false,
+            Expect::Restart => member.restart.is_none(),
+            Expect::Reboot => member.reboot.is_none(),
+        })
+    }
+
     /// The members may be stopped, or have been.
     #[must_use]
     pub const fn is_granted(&self) -> bool {
@@ -213,4 +335,7 @@ pub struct HostCommands {
     pub recover: Option<String>,
     /// The Kubernetes namespace of the members' pods.
     pub namespace: Option<String>,
+    /// The same for all clusters.
+    #[serde(skip)]
+    pub aliases: HostAliases,
 }

@@ -331,6 +331,8 @@ pub enum Note {
     RemovesSilentMembers { after_ms: u64 },
     /// The leader cannot use the key service of its seal, which has this type.
     SealUnusable { seal: String },
+    /// A member stays sealed after a restart until people enter their keys.
+    ManualUnseal,
     /// The member was started with an option that removes all other members at each start.
     ForcesNewCluster { member: MemberId },
     /// The seeds belong to different clusters.

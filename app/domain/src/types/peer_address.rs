@@ -33,6 +33,25 @@ impl<'a> PeerAddress<'a> {
         host.trim_matches(['[', ']'])
     }
 
+    /// The host or the pod of the first address; on loopback, where only the port differs, with the port.
+    pub(crate) fn place_of(addresses: &'a str) -> &'a str {
+        let first = addresses.split(',').next().unwrap_or_default();
+        if Self::of(first).is_local() {
+            return first
+                .split_once("://")
+                .map_or(first, |(_, rest)| rest)
+                .trim_end_matches('/');
+        }
+        let host = Self::host_of(first);
+        let is_service = |label: &str| {
+            label == "svc" || label.ends_with("-internal") || label.ends_with("-headless")
+        };
+        match host.split_once('.') {
+            Some((pod, rest)) if rest.split('.').any(is_service) => pod,
+            _ => host,
+        }
+    }
+
     /// Only the machine itself can use this address.
     pub(crate) fn is_local(&self) -> bool {
         let host = self.host.trim_start_matches('[').trim_end_matches(']');

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    Actor, Approvals, ChangeId, Check, ClusterName, MemberId, Mismatch, Needed, NextStep, Picture,
-    Recovery, RecoveryStep, Reshape, Role, Timestamp,
+    Actor, Approvals, ChangeId, Check, ClusterName, Expect, MemberId, Mismatch, Needed, NextStep,
+    Picture, Recovery, RecoveryStep, Reshape, Role, Timestamp,
 };
 
 /// What a plan achieves. Each entry of `with` is the address of a new member, `NAME=ADDRESS`, or a
@@ -38,6 +38,8 @@ pub enum Goal {
     Restart {
         #[serde(default)]
         version: Option<String>,
+        #[serde(default = "Expect::restart")]
+        expect: Expect,
     },
     Defragment,
     /// From a member, or from a snapshot by its ID or `latest`; with neither, from the best source.
@@ -191,7 +193,8 @@ pub struct PlanStep {
     pub command: Option<String>,
     /// Quorate cannot observe the end of this step, so a person must confirm it.
     pub needs_confirmation: bool,
-    /// A client runs the command of this step, so no other may. Resuming the plan frees it.
+    /// A client runs the command of this step, so no other may. It ends the maintenance of the step when the
+    /// command has returned. Resuming the plan frees it.
     pub claimed: bool,
     /// It runs only while the leader reports that it has lost the member.
     #[serde(default)]
@@ -247,7 +250,7 @@ pub enum Task {
     Defragment,
     /// Done when the maintenance of the member is granted.
     Reserve,
-    /// A person restarts the member. Done with proof of the restart.
+    /// A person restarts the member. Done with the expected proof, and the version of the plan.
     Restart,
     /// Done when the maintenance has ended, and the member has the plan's version.
     AwaitReturn,
@@ -301,6 +304,24 @@ impl Goal {
             voters,
             with,
             remove: Vec::new(),
+}
+}
+
+    /// A restart of each member's process.
+    #[must_use]
+    pub const fn restart(version: Option<String>) -> Self {
+        Self::Restart {
+            version,
+            expect: Expect::Restart,
+        }
+    }
+
+    /// What its steps [`Task::Restart`] do.
+    #[must_use]
+    pub const fn expect(&self) -> Expect {
+        match self {
+            Self::Restart { expect, .. } => *expect,
+            _ => Expect::Restart,
         }
     }
 

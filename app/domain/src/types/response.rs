@@ -49,6 +49,8 @@ pub struct ResponseDetails {
     pub clock_offset_ms: Option<i64>,
     /// `None` unless it is sealed and has reported what it waits for.
     pub unseal: Option<Unseal>,
+    /// The version of a sealed node, which has no other report.
+    pub sealed_version: Option<String>,
     pub blockage: Option<Blockage>,
 }
 

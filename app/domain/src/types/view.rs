@@ -8,6 +8,7 @@ use crate::types::{
     PolicyStatus, Quorum, Readiness, Reads, ReasonCode, Reservation, ResponseStatus, Revision,
     Role, SnapshotStatus, StoreSize, Term, Thresholds, Timestamp, Unseal, Verb, Verdict, Zone,
     ZoneRoundTrip, capability,
+is_at_host, is_same_host, normalize_host,
 };
 
 /// Whether an action on a member (or on the cluster) is allowed, and if not, why.
@@ -26,6 +27,9 @@ pub struct MemberView {
     pub name: String,
     pub address: String,
     pub api_address: Option<String>,
+    /// The name and the aliases of its machine in `[[hosts]]`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub host_names: Vec<String>,
     pub zone: Option<String>,
     pub role: Role,
     pub wanted_role: Option<Role>,
@@ -110,6 +114,9 @@ pub struct ClusterView {
     pub removes_after_ms: Option<u64>,
     /// The older minor version that the cluster is prepared to go back to.
     pub downgrade_to: Option<String>,
+    /// Known only after a stop was checked.
+    #[serde(skip)]
+    pub needs_unseal_keys: bool,
     pub thresholds: Thresholds,
     pub read_only: bool,
     /// (moment, failures tolerated) for the last 24 h, oldest first. `None` begins a gap.
@@ -185,7 +192,18 @@ impl MemberView {
     /// Its name for people, never for commands.
     #[must_use]
     pub fn label(&self) -> &str {
-        self.id.label(&self.name, &self.address)
+        self.id
+            .label(&self.name, self.host_names.first().unwrap_or(&self.address))
+    }
+
+    /// Whether it runs on this host or in this pod. DNS does not count: it must not choose whom to remove.
+    fn is_on(&self, host: &str) -> bool {
+        let mut addresses = self.address.split(',').chain(self.api_address.as_deref());
+        addresses.any(|address| is_at_host(address, host))
+            || self
+                .host_names
+                .iter()
+                .any(|name| is_same_host(name, &normalize_host(host)))
     }
 
     /// Age of its own last answer; `None` if it never answered or was not started, even if
@@ -254,7 +272,7 @@ impl ClusterView {
         self.findings.iter().any(|finding| finding.makes_unsafe(id))
     }
 
-    /// The members that match `text`: the one with this ID, or all with this name.
+    /// The members that match `text`: the one with this ID, or all with this name, or all on this host or pod.
     #[must_use]
     pub fn members_matching(&self, text: &str) -> Vec<&MemberView> {
         let find = |is_meant: fn(&MemberView, &str) -> bool| {
@@ -263,11 +281,15 @@ impl ClusterView {
                 .filter(|member| is_meant(member, text))
                 .collect::<Vec<_>>()
         };
-        let by_id = find(|member, text| member.id.as_str() == text);
-        match by_id.is_empty() {
-            true => find(|member, text| member.name == text || member.label() == text),
-            false => by_id,
-        }
+        let matches = [
+            find(|member, text| member.id.as_str() == text),
+            find(|member, text| member.name == text),
+            find(|member, text| member.label() == text || member.is_on(text)),
+        ];
+        matches
+            .into_iter()
+            .find(|members| !members.is_empty())
+            .unwrap_or_default()
     }
 
     /// The display name of a member; the ID for one that is not in the list.

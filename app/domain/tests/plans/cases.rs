@@ -172,8 +172,10 @@ impl Case {
         let has_all =
             |holds: fn(&Node) -> bool| cluster.count(|it| it.is_member && !holds(it)) == 0;
         let is_done = match &self.goal {
-            Goal::Restart { version: Some(_) } => has_all(|it| it.version == NEW_VERSION),
-            Goal::Restart { version: None } => has_all(|it| it.starts > 0),
+            Goal::Restart {
+                version: Some(_), ..
+            } => has_all(|it| it.version == NEW_VERSION),
+            Goal::Restart { version: None, .. } => has_all(|it| it.starts > 0),
             Goal::Defragment => has_all(|it| !it.votes || it.defragmentations == 1),
             _ => cluster.count(|it| !it.is_member && !it.is_removed) == 0,
         };
@@ -225,10 +227,8 @@ fn zones(cluster: &Cluster) -> Vec<Vec<usize>> {
 }
 
 pub fn cases(cluster: &Cluster) -> Vec<Case> {
-    let upgrade = Goal::Restart {
-        version: Some(NEW_VERSION.to_owned()),
-    };
-    let rolling = [Goal::Restart { version: None }, upgrade, Goal::Defragment];
+    let upgrade = Goal::restart(Some(NEW_VERSION.to_owned()));
+    let rolling = [Goal::restart(None), upgrade, Goal::Defragment];
     let mut cases = Vec::from(rolling.map(|goal| Case::rolling(cluster, goal)));
     let (voters, spares) = (cluster.count(Node::is_voter), cluster.count(is_spare));
     for difference in [1, 2] {

@@ -4,10 +4,12 @@
 use quorate_domain::{
     audit::{Actor, AuthMethod},
     cluster::MemberId,
+    hosts::PortState,
     maintenance::{
-        self, MaintainedMember, Maintenance, MaintenanceRequest, MaintenanceState,
-        MaintenanceTarget, Presence, Reservation, Stability,
+        self, Expect, MaintainedMember, Maintenance, MaintenanceRequest, MaintenanceState,
+        MaintenanceTarget, Presence, Reservation, Sighting, Stability,
     },
+    plan::{Plan, Task},
     timestamp::Timestamp,
     view::ClusterView,
 };
@@ -39,8 +41,7 @@ impl Reserved {
                 Process::Sealed => Presence::Sealed,
                 Process::Running => Presence::Running,
             },
-            restart: None,
-            is_removed: false,
+            ..MaintainedMember::default()
         };
         let maintenance = Maintenance {
             id: format!("restart-{id}"),
@@ -59,6 +60,8 @@ impl Reserved {
             granted_at: Some(now),
             until: Some(now.plus_ms(DURATION_MS)),
             released_at: None,
+            end_boot_id: None,
+            is_back: false,
             ended_at: None,
             waiting_for: None,
             outcome: None,
@@ -81,11 +84,26 @@ impl Reserved {
         })
     }
 
-    pub fn update(&mut self, cluster: &Cluster, view: &ClusterView, now: Timestamp) {
+    pub fn update(&mut self, cluster: &Cluster, view: &ClusterView, plan: &Plan, now: Timestamp) {
         let member = &mut self.maintenance.members[0];
-        let instance = poll::instance(cluster, &cluster.nodes[cluster.find(&member.id)]);
-        maintenance::observe(member, view, None, instance.as_deref());
-        let is_back = member.restart.is_some() && maintenance::is_back(&member.id, view, None);
+        let node = &cluster.nodes[cluster.find(&member.id)];
+        member.is_removed |= maintenance::is_removed(&member.id, view, None);
+        let sighting = Sighting {
+            presence: maintenance::presence(&member.id, view),
+            instance: poll::instance(cluster, node),
+            port: (node.process == Process::Stopped).then_some(PortState::Closed),
+        };
+        maintenance::observe(&mut self.maintenance, &[sighting]);
+        if plan
+            .current()
+            .is_some_and(|(_, step)| step.task == Task::AwaitReturn)
+        {
+            self.maintenance.released_at.get_or_insert(now);
+        }
+        let member = &self.maintenance.members[0];
+        let is_back = self.maintenance.released_at.is_some()
+            && member.restart.is_some()
+            && maintenance::is_back(&member.id, view, None);
         if self
             .stability
             .update(is_back, view.kind.profile().stable_ms, now)
@@ -108,6 +126,7 @@ fn request(member: &MaintainedMember) -> MaintenanceRequest {
         holder: None,
         wait_ms: None,
         force: false,
-        needs_restart: true,
+        expect: Expect::Restart,
+        boot_id: None,
     }
 }

@@ -158,7 +158,7 @@ impl Run {
         remember(&mut self.state, &self.cluster, self.now);
         let view = view::render(&self.state, self.now);
         if let Some(reserved) = &mut self.reserved {
-            reserved.update(&self.cluster, &view, self.now);
+            reserved.update(&self.cluster, &view, &self.plan, self.now);
         }
         let is_listening = match self.plan.current().map(|(_, step)| &step.task) {
             Some(Task::StartNode { address }) => {
@@ -309,7 +309,13 @@ impl Run {
     fn restart(&mut self, node: usize) -> Checked {
         self.stop(node)?;
         self.restarted.push(node);
-        if matches!(self.plan.goal, plan::Goal::Restart { version: Some(_) }) {
+        if matches!(
+            self.plan.goal,
+            plan::Goal::Restart {
+                version: Some(_),
+                ..
+            }
+        ) {
             self.cluster.nodes[node].version = NEW_VERSION;
         }
         // The hardest case for the proof: no poll observes the absence.

@@ -33,10 +33,7 @@ fn assert_caught(case: &Case, faults: Faults, expected: &str, sabotage: impl FnO
 
 #[test]
 fn catches_restart_that_ignores_a_new_failure() {
-    let case = Case::rolling(
-        &THREE_VOTERS.cluster(Kind::Agent),
-        Goal::Restart { version: None },
-    );
+    let case = Case::rolling(&THREE_VOTERS.cluster(Kind::Agent), Goal::restart(None));
     assert_caught(&case, Faults::One, "loses the majority", |run| {
         run.executor = |plan, evidence, now| {
             let restarts = plan

@@ -4,7 +4,9 @@
 use leptos::{ev, html, prelude::*, task::spawn_local};
 use quorate_domain::{
     cluster::MemberId,
-    maintenance::{MaintenanceRequest, MaintenanceTarget, StopPreview, StopVerdict, host_of},
+    maintenance::{
+        Expect, MaintenanceRequest, MaintenanceTarget, StopPreview, StopVerdict, host_of,
+    },
     permission::Permission,
     preflight::Level,
     view::ClusterView,
@@ -12,7 +14,7 @@ use quorate_domain::{
 
 use super::{
     draft::PreviewStatus,
-    request::{Request, footer, members, select, zones},
+    request::{Request, expect_field, footer, members, select, zones},
 };
 use crate::{
     api::{self, Failure},
@@ -32,6 +34,7 @@ const REFRESH_EVERY_MS: i64 = 2_000;
 /// How long "Start when safe" waits for its turn.
 const WAIT_MS: u64 = 3_600_000;
 
+type Question = (MaintenanceTarget, Expect);
 type Answer = Result<StopPreview, Failure>;
 
 /// All signals of one opened dialog.
@@ -39,6 +42,7 @@ type Answer = Result<StopPreview, Failure>;
 struct State {
     request: Request,
     target: Memo<Option<MaintenanceTarget>>,
+    expect: Memo<Expect>,
     /// `None` until the answer for `target` has arrived.
     answer: Memo<Option<Answer>>,
     /// In milliseconds.
@@ -98,7 +102,8 @@ impl State {
             holder: None,
             wait_ms,
             force,
-            needs_restart: false,
+            expect: self.expect.get(),
+            boot_id: None,
         };
         spawn_local(async move {
             let response = api::maintenance::start(request).await;
@@ -123,10 +128,14 @@ pub fn opened(
         session.is_some_and(|it| it.allows_on(permission, &view.name, &view.tags))
     };
     let (choice, target) = target_field(view, member);
+    let chosen = RwSignal::new(Expect::Nothing.as_str().to_owned());
+    let work = expect_field(&Expect::ALL, chosen);
+    let expect = memo(move || Expect::parse(&chosen.get()).unwrap_or(Expect::Nothing));
     let state = State {
         request: Request::new(),
         target,
-        answer: follow(target),
+        expect,
+        answer: follow(memo(move || Some((target.get()?, expect.get())))),
         duration: RwSignal::new(words::DURATIONS[0].to_string()),
         force: RwSignal::new(false),
         can_start: may(Permission::Maintain),
@@ -156,7 +165,7 @@ pub fn opened(
             <p class="dialog-basis">{move || based_on.get()}</p>
         </header>
         <div class="dialog-body">
-            <div class="aim">{choice}</div>
+            <div class="aim">{choice} {work}</div>
             {rejection}
             <div class="dialog-upper">{answer}</div>
             {form}
@@ -214,15 +223,15 @@ fn target_field(
 }
 
 /// The newest answer for `target`.
-fn follow(target: Memo<Option<MaintenanceTarget>>) -> Memo<Option<Answer>> {
+fn follow(target: Memo<Option<Question>>) -> Memo<Option<Answer>> {
     let now = use_live().now;
     let tick = memo(move || now.get().unix_ms() / REFRESH_EVERY_MS);
-    let received: RwSignal<Option<(MaintenanceTarget, Answer)>> = RwSignal::new(None);
+    let received: RwSignal<Option<(Question, Answer)>> = RwSignal::new(None);
     Effect::new(move |_| {
         tick.track();
         let Some(asked) = target.get() else { return };
         spawn_local(async move {
-            let answer = api::maintenance::preview(asked.clone()).await;
+            let answer = api::maintenance::preview(asked.0.clone(), asked.1).await;
             // Otherwise the dialog was closed, or another target was selected.
             if target.try_get_untracked().flatten().as_ref() == Some(&asked) {
                 received.set(Some((asked, answer)));

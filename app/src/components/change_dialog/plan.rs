@@ -3,6 +3,7 @@
 
 use leptos::{ev, html, prelude::*, task::spawn_local};
 use quorate_domain::{
+    maintenance::Expect,
     plan::{Goal, PlanRequest},
     preflight::Level,
     text,
@@ -13,7 +14,7 @@ use super::{
     checks::checks,
     draft::{PreviewStatus, non_empty},
     progress::notes,
-    request::{Request, footer, members, select, zones},
+    request::{Request, expect_field, footer, members, select, zones},
 };
 use crate::{
     api::{self, Failure, plan::PlanPreview},
@@ -221,7 +222,13 @@ fn goal(kind: &Goal, main: &str, with: &str, remove: &str) -> Option<Goal> {
             remove: remove.split([',', ' ']).filter_map(non_empty).collect(),
         },
         Goal::Evacuate { .. } => Goal::Evacuate { zone: main?, with },
-        Goal::Restart { .. } => Goal::Restart { version: main },
+        Goal::Restart { .. } => Goal::Restart {
+            version: main,
+            expect: with
+                .first()
+                .and_then(|text| Expect::parse(text))
+                .unwrap_or(Expect::Restart),
+        },
         Goal::Defragment => Goal::Defragment,
         // A recovery has a page of its own, and only a policy reshapes.
         Goal::Recover { .. } | Goal::Reshape { .. } => return None,
@@ -271,12 +278,16 @@ fn main_field(view: &ClusterView, goal: &Goal, value: RwSignal<String>) -> AnyVi
     }
 }
 
-/// The new members, for goals that have any.
+/// The new members, for goals that have any; for a restart, whether it reboots.
 fn with_field(view: &ClusterView, goal: &Goal, value: RwSignal<String>) -> AnyView {
     let label = match goal {
         Goal::Replace { .. } => words::WITH_ONE,
         Goal::Resize { .. } | Goal::Evacuate { .. } => words::WITH_MANY,
-        Goal::Restart { .. } | Goal::Defragment | Goal::Recover { .. } | Goal::Reshape { .. } => {
+        Goal::Restart { expect, .. } => {
+            value.set(expect.as_str().to_owned());
+            return expect_field(&[Expect::Restart, Expect::Reboot], value);
+        }
+        Goal::Defragment | Goal::Recover { .. } | Goal::Reshape { .. } => {
             return ().into_any();
         }
     };

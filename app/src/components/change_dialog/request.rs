@@ -1,7 +1,7 @@
 //! What the dialogs of a maintenance and of a plan share: reason and ticket, choices, the buttons.
 
 use leptos::{ev, html, prelude::*};
-use quorate_domain::{change, cluster::MemberId, view::ClusterView};
+use quorate_domain::{change, cluster::MemberId, maintenance::Expect, view::ClusterView};
 
 use super::{
     command::Command,
@@ -13,7 +13,10 @@ use crate::{
     api::Failure,
     components::{notice::problem_notice, text_field::TextField},
     reactive::{memo, reactive_view},
-    words::actions as words,
+    words::{
+        actions as words,
+        maintenance::{WORK, work},
+    },
 };
 
 /// The signals of one request.
@@ -203,4 +206,15 @@ pub fn zones(view: &ClusterView) -> Vec<String> {
         }
     }
     zones
+}
+
+/// What the user is going to do to the members.
+pub fn expect_field(choices: &[Expect], chosen: RwSignal<String>) -> AnyView {
+    let option = |expect: &Expect| (expect.as_str().to_owned(), work(*expect).to_owned());
+    select(
+        "dialog-expect",
+        WORK,
+        choices.iter().map(option).collect(),
+        chosen,
+    )
 }

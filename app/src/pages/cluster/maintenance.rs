@@ -130,10 +130,7 @@ fn form(maintenance: &Maintenance, access: &Access) -> AnyView {
     } else if maintenance.released_at.is_none() {
         buttons.push(button("end", words::END));
     } else {
-        let mut members = maintenance.members.iter();
-        if maintenance.request.needs_restart
-            && members.any(|it| it.restart.is_none() && !it.is_removed)
-        {
+        if maintenance.unproven().is_some() {
             buttons.push(button("confirm", words::CONFIRM));
         }
         if access.can_force {

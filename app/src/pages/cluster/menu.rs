@@ -51,7 +51,7 @@ pub fn cluster_menu(cluster: LiveCluster) -> AnyView {
 #[must_use]
 pub fn goals(view: &ClusterView) -> Vec<Goal> {
     let has_groups = view.groups.is_some();
-    let mut goals = vec![Goal::Restart { version: None }, replace(String::new())];
+    let mut goals = vec![Goal::restart(None), replace(String::new())];
     if !has_groups {
         goals.push(Goal::resize(view.quorum.voters, Vec::new()));
     }

@@ -52,7 +52,7 @@ fn long_plan_shows_the_steps_around_the_current_one() {
 fn stopped_plan_shows_how_to_go_on() {
     let mut stopped = restart(PlanState::Stopped, 1, 3);
     stopped.next_steps = vec![NextStep {
-        plan: Some(Goal::Restart { version: None }),
+        plan: Some(Goal::restart(None)),
         ..NextStep::manual("Start n1 again.")
     }];
     let texts = ["Start n1 again.", "Rolling restart or upgrade</button>"];

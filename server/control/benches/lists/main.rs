@@ -74,6 +74,7 @@ fn settings(directory: &Path, clusters: &[Cluster]) -> Settings {
         schedules: Vec::new(),
         defragmentation: Vec::new(),
         role_mapping: None,
+        resolver: None,
         configuration: None,
         lock: None,
     }

@@ -10,6 +10,7 @@ use quorate_domain::{
     cluster::MemberId,
     groups::Fleet,
     health::{History, TrafficReport},
+    hosts::PortState,
     observation::Observation,
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -123,6 +124,10 @@ impl ClusterClient {
 
     pub(crate) async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
         self.driver.is_listening(address, deadline).await
+    }
+
+    pub(crate) async fn port_state(&self, address: &str, deadline: Duration) -> Option<PortState> {
+        self.driver.port_state(address, deadline).await
     }
 
     pub(crate) async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {

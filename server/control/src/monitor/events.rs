@@ -370,6 +370,7 @@ mod tests {
             schedules: Vec::new(),
             defragmentation: Vec::new(),
             role_mapping: None,
+            resolver: None,
             configuration: None,
             lock: None,
         };

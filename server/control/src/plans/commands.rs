@@ -204,6 +204,20 @@ impl Plans {
                 let at = position(&plan);
                 let step = plan.steps.get_mut(at).filter(|it| !it.claimed);
                 step.ok_or_else(already_claimed)?.claimed = true;
+                if plan
+                    .current()
+                    .is_some_and(|(_, step)| step.task == Task::Restart)
+                {
+                    let own = self
+                        .read_facts(&mut plan)
+                        .await?
+                        .and_then(|facts| facts.maintenance);
+                    let id = own.map(|own| own.id).unwrap_or_default();
+                    self.maintenance.begin_command(&id).await?;
+                    if let Some(step) = plan.steps.get_mut(at) {
+                        step.maintenance = Some(id);
+                    }
+                }
                 entry(
                     "plan_step_claimed",
                     &format!("a client carries out step {}.", at + 1),

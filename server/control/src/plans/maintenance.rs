@@ -6,9 +6,10 @@ use std::{collections::BTreeMap, sync::Arc};
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_domain::{
+    action::Verb,
     audit::{EntryKind, Outcome},
     cluster::ClusterName,
-    maintenance::{self, Maintenance, MaintenanceEnd, Reservation, RestartProof},
+    maintenance::{self, Maintenance, MaintenanceEnd, Reservation},
     permission::Permission,
 };
 use serde_json::json;
@@ -21,10 +22,11 @@ use crate::{
 
 mod grant;
 mod leadership;
+mod members;
 mod request;
 mod watch;
 
-pub(super) use grant::is_failed_transfer;
+pub(super) use grant::{PREVIEW_TEST_HOLDS, is_failed_transfer, test_restart};
 
 /// Each failed move of leadership may cost an election, so a request is not repeated without end.
 pub(super) const MAX_FAILED_TRANSFERS: u32 = 4;
@@ -107,7 +109,7 @@ impl Maintenances {
     /// Ends a waiting request at once, and a granted one when its members are back. Can be repeated.
     ///
     /// # Errors
-    /// `NotFound`, `NotAllowed`, `WrongState` while its plan is open, `AuditUnavailable`, `Store`.
+    /// `NotFound`, `NotAllowed`, `Invalid`, `WrongState` for a confirmation while its plan is open, `AuditUnavailable`, `Store`.
     pub async fn end(
         &self,
         operator: &Operator,
@@ -136,11 +138,22 @@ impl Maintenances {
                     .id,
             )
         };
-        if !how.force && plan.is_some() && plan == clusters.first().and_then(open_plan) {
-            return Err(ControlError::WrongState {
-                what: "this maintenance is a step of a plan".to_owned(),
-                hint: "Confirm the step of the plan, or cancel the plan first.",
-            });
+        request::validate_boot_id(how.boot_id.as_deref())?;
+        if let Some(cluster) = clusters
+            .iter()
+            .find(|cluster| plan.is_some() && plan == open_plan(cluster))
+        {
+            if how.confirm && !how.force {
+                return Err(ControlError::WrongState {
+                    what: "this maintenance is a step of a plan".to_owned(),
+                    hint: "Confirm the step of the plan, or cancel the plan first.",
+                });
+            }
+            // It reports that the command of the step has returned, so it needs the right to run that step.
+            let needed = (Permission::Act(Verb::Transfer), Some(cluster));
+            self.monitor
+                .require_permission(operator, needed, "maintenance_end")
+                .await?;
         }
         let (service, caller, own_id) = (self.clone(), operator.clone(), id.to_owned());
         let release = async move { service.release(Some(&caller), &own_id, how).await };
@@ -149,11 +162,34 @@ impl Maintenances {
     }
 
     pub(super) async fn confirm_restart(&self, operator: &Operator, id: &str) -> Result<()> {
-        let how = MaintenanceEnd {
-            confirm: true,
-            force: false,
+        self.release(Some(operator), id, MaintenanceEnd::CONFIRM)
+            .await
+    }
+
+    /// A client is about to run the command of a plan's step. What has happened before proves nothing.
+    pub(super) async fn begin_command(&self, id: &str) -> Result<()> {
+        let ended = || ControlError::WrongState {
+            what: "the maintenance of this step has ended".to_owned(),
+            hint: "Do not stop the member. Read the plan again to see its state.",
         };
-        self.release(Some(operator), id, how).await
+        let lock = self.lock_of(id).ok_or_else(ended)?;
+        let requester = lock.lock().await;
+        let mut open = self.current(id).ok_or_else(ended)?;
+        self.begin_proof(&mut open).await;
+        self.update(open, &requester, None).await
+    }
+
+    /// The plan has accepted the restart, so its maintenance may end.
+    pub(super) async fn finish_step(&self, id: &str) -> Result<()> {
+        let Some(lock) = self.lock_of(id) else {
+            return Ok(());
+        };
+        let requester = lock.lock().await;
+        let Some(mut open) = self.current(id) else {
+            return Ok(());
+        };
+        open.released_at.get_or_insert(self.core.now());
+        self.update(open, &requester, None).await
     }
 
     /// Without a caller, a plan releases it.
@@ -171,13 +207,7 @@ impl Maintenances {
             return Ok(());
         };
         let (before, now) = (it.clone(), self.core.now());
-        it.released_at.get_or_insert(now);
-        for member in it.members.iter_mut().filter(|_| how.confirm) {
-            member.restart = member
-                .restart
-                .filter(|it| *it == RestartProof::NewProcess)
-                .or(Some(RestartProof::Confirmation));
-        }
+        maintenance::release(&mut it, &how, now);
         let (action, what) = match (it.is_granted(), how) {
             (false, _) => ("maintenance_ended", "It was withdrawn before its turn."),
             (true, MaintenanceEnd { force: true, .. }) => {
@@ -263,12 +293,13 @@ impl Maintenances {
     }
 
     fn shown(&self, operator: &Operator, mut it: Maintenance) -> Option<Maintenance> {
-        let all = it.members.len();
+        let (all, target) = (it.members.len(), members::shown_target(&it));
         it.members
             .retain(|member| self.monitor.sees(operator, &member.cluster));
         if it.members.len() < all {
             // They may name members of the other clusters.
             (it.waiting_for, it.warnings) = (None, Vec::new());
+            it.request.target = target;
         }
         it.state = maintenance::state_at(&it, self.core.now());
         (!it.members.is_empty()).then_some(it)
@@ -302,15 +333,12 @@ impl Maintenances {
         let cluster = clusters.next().unwrap_or_default();
         // The log of each cluster must be complete.
         for (other, draft) in clusters.zip(draft.iter().cycle()) {
-            let cluster = Some(other);
             self.core
                 .log
-                .append(Draft {
-                    cluster,
-                    ..draft.clone()
-                })
+                .append(for_cluster(draft.clone(), &it, &other))
                 .await?;
         }
+        let draft = draft.map(|draft| for_cluster(draft, &it, &cluster));
         let row = (it.id.as_str(), &cluster, it.ended_at.is_none());
         self.table
             .record_and_save(&self.core, draft, row, (&it, requester))
@@ -411,12 +439,30 @@ fn draft(operator: Option<&Operator>, action: &str, it: &Maintenance, what: &str
         None => Draft::console(action, text),
     };
     draft.outcome = Some(Outcome::Succeeded);
-    draft.cluster = clusters_of(it).into_iter().next();
-    if let [only] = it.members.as_slice() {
+    draft.ticket.clone_from(&it.request.ticket);
+    draft
+}
+
+/// The entry for the log of one cluster, whose readers may not see the others. `seen` of `draft` has a part
+/// for each cluster.
+fn for_cluster(mut draft: Draft, about: &Maintenance, cluster: &ClusterName) -> Draft {
+    let members: Vec<_> = about
+        .members
+        .iter()
+        .filter(|member| member.cluster == *cluster)
+        .collect();
+    draft.cluster = Some(cluster.clone());
+    if let [only] = members.as_slice() {
         draft.member = Some(only.id.clone());
     }
-    draft.ticket.clone_from(&it.request.ticket);
-    draft.sent =
-        json!({"maintenance": it.id, "members": it.members, "until": it.until, "plan": it.plan});
+    draft.seen = draft
+        .seen
+        .get(cluster.as_str())
+        .cloned()
+        .unwrap_or_default();
+    draft.sent = json!({
+        "maintenance": about.id, "members": members, "expect": about.request.expect, "until": about.until,
+        "plan": about.plan,
+    });
     draft
 }

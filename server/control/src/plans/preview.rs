@@ -8,7 +8,10 @@ use quorate_domain::{
     view::ClusterView,
 };
 
-use super::Plans;
+use super::{
+    Plans,
+    maintenance::{PREVIEW_TEST_HOLDS, test_restart},
+};
 use crate::{ControlError, Operator, Result, changes::actions::request, monitor::ClusterMonitor};
 
 /// More new members than any Raft cluster has.
@@ -36,8 +39,13 @@ impl Plans {
                 "Read the plan that it proposes.",
             ));
         }
+        if matches!(goal, Goal::Restart { .. }) {
+            // For the warnings. Each grant tests again.
+            test_restart(&monitor, PREVIEW_TEST_HOLDS).await;
+        }
         let view = self.monitor.view_for_change(&monitor).await;
         let mut plan = self.propose(&monitor, view, goal).await?;
+        self.check_reboots(operator, &mut plan).await?;
         plan.needs_approval = self
             .approvals
             .preview(operator, &plan.cluster, &plan::verbs(&plan))
@@ -113,7 +121,7 @@ impl Plans {
 pub(super) fn validate_goal(goal: &Goal) -> Result<()> {
     let name = match goal {
         Goal::Replace { member: name, .. } | Goal::Evacuate { zone: name, .. } => Some(name),
-        Goal::Restart { version } => version.as_ref(),
+        Goal::Restart { version, .. } => version.as_ref(),
         Goal::Recover {
             from,
             from_snapshot,

@@ -250,13 +250,9 @@ impl Plans {
                 }
             }
         }
-        let by_force = MaintenanceEnd {
-            confirm: false,
-            force: true,
-        };
         for maintenance in self.maintenance_ended_by(recovery) {
             self.maintenance
-                .release(Some(operator), &maintenance.id, by_force)
+                .release(Some(operator), &maintenance.id, MaintenanceEnd::FORCE)
                 .await?;
         }
         Ok(())

@@ -129,6 +129,9 @@ impl Plans {
                 .await?;
             return Ok(Duration::ZERO);
         };
+        if let Some(own) = &facts.maintenance {
+            next = self.follow_maintenance(&plan, own, next, &operator).await?;
+        }
         let mut pause = match next {
             // Each probe signs in again.
             Next::Wait(_) if plan.recovery.is_some() => CHECK_EVERY * 2,
@@ -290,7 +293,9 @@ impl Plans {
         }
         self.update(run, plan.clone(), requester, entry(&plan))
             .await?;
-        if let Some(own) = facts.and_then(|it| it.maintenance) {
+        // The client releases it when its command has returned.
+        let is_claimed = plan.current().is_some_and(|(_, step)| step.claimed);
+        if let Some(own) = facts.and_then(|it| it.maintenance).filter(|_| !is_claimed) {
             self.maintenance
                 .release(None, &own.id, MaintenanceEnd::default())
                 .await?;
@@ -300,17 +305,23 @@ impl Plans {
 }
 
 fn after_refusal(plan: &mut Plan, error: &ControlError, now: Timestamp) -> Next {
+    let sentence = match error {
+        ControlError::Blocked { preview } => {
+            super::restart::refusal(plan, preview).unwrap_or_default()
+        }
+        _ => error.sentence(),
+    };
     let at = plan.current().map_or(0, |(at, _)| at);
     if let (ControlError::Blocked { preview }, Some(step)) = (error, plan.steps.get_mut(at)) {
         step.attempt += u32::from(is_failed_transfer(preview));
         if step.attempt >= MAX_FAILED_TRANSFERS {
-            return Next::Stop(StopReason::ChangeFailed(error.sentence()));
+            return Next::Stop(StopReason::ChangeFailed(sentence));
         }
     }
     let reason = match error {
         // A poll came between the decision and the request. The next decision is based on it.
         ControlError::Moved { .. } => WaitReason::Progress(None),
-        _ => WaitReason::Refused(error.sentence()),
+        _ => WaitReason::Refused(sentence),
     };
     plan::within_time(plan, Next::Wait(reason), now)
 }

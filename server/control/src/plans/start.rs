@@ -85,7 +85,8 @@ fn maintenance_request(
         holder: Some(holder(&plan.id, reserving_step(plan, at).unwrap_or(at))),
         wait_ms: None,
         force: false,
-        needs_restart: true,
+        expect: plan.goal.expect(),
+        boot_id: None,
     }
 }
 

@@ -133,6 +133,7 @@ impl Plans {
             Err(error) => return Err(self.refused(&operator, &cluster, error).await),
         };
         self.require_permissions(&operator, &plan).await?;
+        self.check_reboots(&operator, &mut plan).await?;
         // A proof is for the steps that its page has shown.
         request.digest = Some(plan.digest.clone());
         let protected_action = ProtectedAction::Plan {

@@ -254,6 +254,7 @@ pub fn settings_with(directory: &std::path::Path, driver: Arc<dyn Driver>) -> Se
         schedules: Vec::new(),
         defragmentation: Vec::new(),
         role_mapping: None,
+        resolver: None,
         configuration: None,
         lock: None,
     }

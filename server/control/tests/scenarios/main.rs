@@ -23,6 +23,7 @@ mod audit_signed;
 mod change_requests;
 mod changes;
 mod fixture;
+mod hosts;
 mod maintenance;
 mod maintenance_endings;
 mod monitoring;

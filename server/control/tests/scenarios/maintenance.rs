@@ -6,8 +6,8 @@ use quorate_domain::{
     action::Action,
     health::{FindingCode, Severity},
     maintenance::{
-        Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceState, MaintenanceTarget,
-        StopPreview,
+        Expect, Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceState,
+        MaintenanceTarget, StopPreview,
     },
     permission::{AccessRole, Grant},
     preflight::{Level, ReasonCode},
@@ -54,7 +54,8 @@ fn request_for(target: MaintenanceTarget) -> MaintenanceRequest {
         holder: None,
         wait_ms: None,
         force: false,
-        needs_restart: false,
+        expect: Expect::Nothing,
+        boot_id: None,
     }
 }
 
@@ -100,10 +101,7 @@ pub async fn end(fixture: &Fixture, maintenance: &Maintenance, how: MaintenanceE
 
 /// Saves the wait of an ordinary end.
 pub async fn end_at_once(fixture: &Fixture, maintenance: &Maintenance) {
-    let how = MaintenanceEnd {
-        confirm: false,
-        force: true,
-    };
+    let how = MaintenanceEnd::FORCE;
     assert_eq!(
         end(fixture, maintenance, how).await.state,
         MaintenanceState::Ended
@@ -343,10 +341,7 @@ async fn only_administrators_force_and_it_is_audited() {
     let entries = fixture.entries().await;
     assert!(entries.iter().any(|it| it.action == "maintenance_forced"));
 
-    let how = MaintenanceEnd {
-        confirm: false,
-        force: true,
-    };
+    let how = MaintenanceEnd::FORCE;
     let refused = fixture
         .control
         .maintenance

@@ -8,7 +8,7 @@ use quorate_domain::{
     health::FindingCode,
     job::ChangeState,
     maintenance::{
-        Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceState, RestartProof,
+        Expect, Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceState, RestartProof,
     },
     preflight::ReasonCode,
 };
@@ -31,7 +31,8 @@ async fn let_stable_time_pass() {
 /// Starts and ends a maintenance of `n2` that needs a restart, as a caller of `ssh HOST reboot` does.
 async fn release_before_restart(fixture: &Fixture) -> Maintenance {
     let request = MaintenanceRequest {
-        needs_restart: true,
+        expect: Expect::Restart,
+        boot_id: None,
         ..request("n2")
     };
     let maintenance = grant(fixture, &request).await;
@@ -57,10 +58,7 @@ async fn ends_once_the_returned_member_is_stable() {
 async fn confirmation_replaces_proof_of_restart() {
     let fixture = Fixture::small().await;
     let maintenance = release_before_restart(&fixture).await;
-    let how = MaintenanceEnd {
-        confirm: true,
-        force: false,
-    };
+    let how = MaintenanceEnd::CONFIRM;
     end(&fixture, &maintenance, how).await;
     let ended = wait_for_state(&fixture, &maintenance, MaintenanceState::Ended).await;
     assert_eq!(ended.members[0].restart, Some(RestartProof::Confirmation));

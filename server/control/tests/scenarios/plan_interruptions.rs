@@ -173,7 +173,7 @@ async fn cancelled_plan_sends_nothing_and_cannot_resume() {
 #[tokio::test]
 async fn cancelling_a_restart_keeps_its_member_reserved() {
     let fixture = fixture(3, 0).await;
-    let plan = submit(&fixture, &Goal::Restart { version: None }).await;
+    let plan = submit(&fixture, &Goal::restart(None)).await;
     wait_for_state(&fixture, &plan, PlanState::Waiting).await;
     let reason = because("not tonight");
     fixture

@@ -125,6 +125,7 @@ pub async fn complete(fixture: &Fixture, plan: &Plan) -> Plan {
                 assert_ne!(cluster.leader(), Some(member.into()));
                 if let Goal::Restart {
                     version: Some(version),
+                    ..
                 } = &plan.goal
                 {
                     cluster.set_version(member, version);
@@ -250,9 +251,7 @@ async fn evacuation_promotes_learner_of_another_zone() {
 async fn upgrade_orders_snapshot_broken_learner_follower_leader() {
     let fixture = with_release(3, 1).await;
     kill(&fixture, "n3").await;
-    let goal = Goal::Restart {
-        version: Some("1.1".to_owned()),
-    };
+    let goal = Goal::restart(Some("1.1".to_owned()));
     let plan = preview(&fixture, &goal).await.unwrap();
     assert_eq!(plan.steps[0].task, Task::Snapshot);
     assert_eq!(restart_order(&plan), ["n3", "n4", "n2", "n1"]);
@@ -280,7 +279,7 @@ mod full {
     async fn upgrade_takes_one_member_at_a_time() {
         let fixture = with_release(3, 0).await;
         let version = Some("1.1".to_owned());
-        let plan = submit(&fixture, &Goal::Restart { version }).await;
+        let plan = submit(&fixture, &Goal::restart(version)).await;
         let plan = complete(&fixture, &plan).await;
         assert_eq!(restart_order(&plan).last(), Some(&"n1"));
         assert_eq!(sent(&fixture), [Verb::Snapshot, Verb::Transfer]);

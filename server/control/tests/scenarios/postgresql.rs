@@ -99,10 +99,7 @@ async fn everything_continues_after_the_move() {
     let id = open.id;
     let still_open = control.maintenance.get(ada, &id).await.unwrap();
     assert_eq!(still_open.state, MaintenanceState::Active);
-    let at_once = MaintenanceEnd {
-        confirm: true,
-        force: true,
-    };
+    let at_once = MaintenanceEnd::FORCE;
     control.maintenance.end(ada, &id, at_once).await.unwrap();
     let promoted = fixture.done(&promote("n4")).await;
     assert_eq!(promoted.state, ChangeState::Succeeded);

@@ -124,6 +124,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "changes.list",
             "changes.running",
             "maintenance.preview",
+            "maintenance.hosts",
             "maintenance.get",
             "maintenance.open",
             "maintenance.list",

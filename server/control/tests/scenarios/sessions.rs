@@ -55,6 +55,7 @@ async fn console(data_dir: PathBuf, idle_ms: u64, absolute_ms: u64) -> Control {
         schedules: Vec::new(),
         defragmentation: Vec::new(),
         role_mapping: None,
+        resolver: None,
         configuration: None,
         lock: None,
     })

@@ -10,6 +10,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
     health::{History, TrafficReport},
+    hosts::PortState,
     observation::{Note, Observation, SelfReport},
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -361,6 +362,13 @@ impl<B: Backend> Driver for PolledDriver<B> {
         self.backend
             .connections()
             .is_listening(address, deadline)
+            .await
+    }
+
+    async fn port_state(&self, address: &str, deadline: Duration) -> Option<PortState> {
+        self.backend
+            .connections()
+            .port_state(address, deadline)
             .await
     }
 

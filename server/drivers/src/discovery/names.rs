@@ -1,6 +1,6 @@
 //! DNS resolvers: the system's, or one server from the configuration.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use hickory_resolver::{
     ResolverBuilder, TokioResolver,
@@ -24,6 +24,27 @@ pub(super) fn uncached_resolver(server: Option<SocketAddr>) -> Result<TokioResol
     options.timeout = TIMEOUT;
     options.attempts = ATTEMPTS;
     builder.build()
+}
+
+/// The addresses of a host, from `server` or as the system resolves it. Empty if the lookup fails.
+pub async fn addresses_of(host: &str, server: Option<SocketAddr>) -> Vec<IpAddr> {
+    let lookup = async {
+        Some(if server.is_some() {
+            let resolver = uncached_resolver(server).ok()?;
+            resolver.lookup_ip(host).await.ok()?.iter().collect()
+        } else {
+            tokio::net::lookup_host((host, 0))
+                .await
+                .ok()?
+                .map(|address| address.ip())
+                .collect()
+        })
+    };
+    tokio::time::timeout(TIMEOUT, lookup)
+        .await
+        .ok()
+        .flatten()
+        .unwrap_or_default()
 }
 
 fn resolver_builder(server: SocketAddr) -> ResolverBuilder<TokioRuntimeProvider> {

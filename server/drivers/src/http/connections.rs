@@ -3,11 +3,13 @@
 
 use std::{
     collections::HashMap,
+    io::ErrorKind,
     sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
-use quorate_domain::timestamp::Timestamp;
+use futures::future::join_all;
+use quorate_domain::{hosts::PortState, timestamp::Timestamp};
 use quorate_limits::{IDLE_CONNECTIONS, LARGE_RESPONSES, MEMBER_REQUESTS};
 use reqwest::{ClientBuilder, Method, Request, Response, StatusCode, header::HeaderMap};
 use rustls::{
@@ -15,6 +17,7 @@ use rustls::{
     pki_types::{CertificateDer, pem::PemObject},
 };
 use tokio::{
+    net::TcpStream,
     sync::{Semaphore, SemaphorePermit},
     time::timeout,
 };
@@ -25,7 +28,7 @@ use super::{
     address_policy::{AddressPolicy, CheckedResolver, NotAllowed},
     call::Call,
     error::{HttpError, chain},
-    handshake::{connect, read_certificate_at},
+    handshake::{allowed_addresses, connect, read_certificate_at},
     rate_limits::RateLimits,
     servers::{KnownServers, ServerFacts, certificate_end},
     socket_url,
@@ -326,6 +329,32 @@ impl Connections {
         };
         let connected = timeout(wait, connect(self.resolver(), &url)).await;
         matches!(connected, Ok(Some(_)))
+    }
+
+    /// As [`Driver::port_state`](crate::Driver::port_state).
+    pub(crate) async fn port_state(&self, address: &str, wait: Duration) -> Option<PortState> {
+        let url = socket_url(address)?;
+        let addresses = timeout(wait, allowed_addresses(self.resolver(), &url))
+            .await
+            .ok()??;
+        let state_of = |address| async move {
+            match timeout(wait, TcpStream::connect(address))
+                .await
+                .map(|result| result.map_err(|error| error.kind()))
+            {
+                Ok(Ok(_)) => Some(PortState::Open),
+                Ok(Err(ErrorKind::ConnectionRefused)) => Some(PortState::Closed),
+                Ok(Err(ErrorKind::HostUnreachable | ErrorKind::TimedOut)) | Err(_) => {
+                    Some(PortState::HostAway)
+                }
+                Ok(Err(_)) => None,
+            }
+        };
+        let states = join_all(addresses.into_iter().map(state_of)).await;
+        // A host that responds at any of its addresses is not away.
+        [PortState::Open, PortState::Closed, PortState::HostAway]
+            .into_iter()
+            .find(|state| states.contains(&Some(*state)))
     }
 
     fn resolver(&self) -> CheckedResolver {

@@ -22,6 +22,15 @@ use super::{address_policy::CheckedResolver, tls::PROVIDER};
 
 /// A TCP connection to the host and port of `url`; `None` if it fails or the address is not allowed.
 pub(super) async fn connect(resolver: CheckedResolver, url: &Url) -> Option<TcpStream> {
+    TcpStream::connect(allowed_addresses(resolver, url).await?.as_slice())
+        .await
+        .ok()
+}
+
+pub(super) async fn allowed_addresses(
+    resolver: CheckedResolver,
+    url: &Url,
+) -> Option<Vec<SocketAddr>> {
     let host = url.host_str()?.trim_matches(['[', ']']);
     let port = url.port_or_known_default()?;
     let addresses: Vec<SocketAddr> = match host.parse::<IpAddr>() {
@@ -36,7 +45,7 @@ pub(super) async fn connect(resolver: CheckedResolver, url: &Url) -> Option<TcpS
             found.map(|it| SocketAddr::new(it.ip(), port)).collect()
         }
     };
-    TcpStream::connect(addresses.as_slice()).await.ok()
+    Some(addresses)
 }
 
 /// The certificate at `url`; `None` if the port shows none or the address is not allowed.

@@ -78,6 +78,8 @@ pub(super) struct SealStatus {
     pub storage_type: Option<String>,
     /// Only while it is unsealed.
     pub cluster_id: Option<String>,
+    #[serde(default, deserialize_with = "unless_blank")]
+    pub version: Option<String>,
     /// The number of keys that unseal it.
     #[serde(rename = "t")]
     pub threshold: Option<u32>,

@@ -210,6 +210,7 @@ impl NodeClient<'_> {
     /// Adds what a sealed node waits for, or why `sys/health` fails, if that can be read in the time left.
     async fn add_seal_status(&self, response: &mut NodeResponse, began: Instant) {
         response.response.unseal = None;
+        response.response.sealed_version = None;
         let is_sealed = response.answer == Answer::Sealed;
         if !is_sealed && response.reported.health_error.is_none() {
             return;
@@ -220,7 +221,7 @@ impl NodeClient<'_> {
             call.json::<SealStatus>().await,
             &mut response.reported.health_error,
         ) {
-            (Ok(status), _) if is_sealed => response.response.unseal = status.unseal(),
+            (Ok(status), _) if is_sealed => { response.response.unseal = status.unseal(); response.response.sealed_version = status.version; }
             (
                 Err(HttpError::Status {
                     status: 500..,

@@ -8,6 +8,7 @@ use std::{
 };
 
 use flate2::write::GzDecoder;
+use quorate_domain::observation::Note;
 use quorate_limits::{SNAPSHOT_BYTES, SNAPSHOT_UNPACKED};
 
 use super::{
@@ -27,9 +28,6 @@ const HOLDS_TIMES: u32 = 5;
 /// A trial that ends sooner is repeated whenever it is needed.
 const CHEAP: Duration = Duration::from_secs(2);
 const MOST_TYPE_CHARACTERS: usize = 32;
-
-/// The type of the seal, if its last conclusive test has failed.
-pub(super) type UnusableSeal = Option<String>;
 
 impl Openbao {
     pub(super) fn renew_seal_test(&self, max_age: Duration) {
@@ -51,10 +49,13 @@ impl Openbao {
 }
 
 /// An error shows nothing about the seal.
-async fn test(status: Call, snapshot: Call, role: Call) -> Result<UnusableSeal, HttpError> {
+async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, HttpError> {
     let status: SealStatus = status.json().await?;
+    if !status.is_automatic() {
+        return Ok(Some(Note::ManualUnseal));
+    }
     // A static seal has its key in memory.
-    if !status.is_automatic() || status.seal == "static" {
+    if status.seal == "static" {
         return Ok(None);
     }
     match is_complete(snapshot).await {
@@ -68,7 +69,9 @@ async fn test(status: Call, snapshot: Call, role: Call) -> Result<UnusableSeal, 
     if !role.is_self {
         return Err(HttpError::Broken);
     }
-    Ok(Some(one_line(&status.seal, MOST_TYPE_CHARACTERS)))
+    Ok(Some(Note::SealUnusable {
+        seal: one_line(&status.seal, MOST_TYPE_CHARACTERS),
+    }))
 }
 
 /// Whether the gzip stream ends with its checksum, which the leader writes last.

@@ -5,12 +5,14 @@ mod end;
 mod run;
 
 use clap::{Args, Subcommand};
+use quorate_domain::maintenance::Expect;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::{
     ReadArgs,
     client::{Client, Failure},
+    member_command::expect_parser,
     show::{self, list, text},
     wait::Waiter,
 };
@@ -25,13 +27,16 @@ pub enum MaintenanceCommand {
     Start {
         #[command(flatten)]
         args: StartArgs,
-        /// End the maintenance only after proof that each member has restarted
-        #[arg(long)]
-        needs_restart: bool,
+        /// What you are going to do; the maintenance ends only with the proof of it
+        #[arg(long, value_parser = expect_parser(), default_value = "nothing")]
+        expect: Expect,
+        /// With --expect reboot: /proc/sys/kernel/random/boot_id of the host; give the new one to `end`
+        #[arg(long, value_name = "ID", requires = "expect")]
+        boot_id: Option<String>,
     },
     /// End a maintenance, by its ID or by the target of `start`
     End(end::EndArgs),
-    /// Wait for the turn of members, run a command that restarts them, and wait until they are back
+    /// Wait for the turn of members, run your command, and wait until they are back
     Run(run::RunArgs),
     /// List open maintenance, oldest first
     List {
@@ -52,13 +57,13 @@ struct Target {
     /// Name of the cluster; for `end`, the ID of a maintenance also works
     #[arg(required_unless_present = "host", conflicts_with = "host")]
     cluster: Option<String>,
-    /// Names or IDs of members
+    /// Names, IDs, hosts or pods of members
     #[arg(value_name = "MEMBER")]
     members: Vec<String>,
     /// All members of the cluster in this zone
     #[arg(long, conflicts_with_all = ["members", "host"])]
     zone: Option<String>,
-    /// The members of all clusters on this host
+    /// The members of all clusters on this machine, by any of its names or addresses
     #[arg(long)]
     host: Option<String>,
     /// Distinguishes callers that may name the same target; use the same text to start and to end
@@ -83,8 +88,9 @@ impl Target {
     }
 
     /// Asks whether the members may stop, and reserves nothing.
-    async fn preview(&self, client: &Client) -> Result<Value, Failure> {
+    async fn preview(&self, client: &Client, expect: Expect) -> Result<Value, Failure> {
         let mut body = self.body();
+        body["expect"] = json!(expect);
         body["dry_run"] = json!(true);
         client.post(&["maintenance"], &body, None).await
     }
@@ -127,8 +133,9 @@ impl MaintenanceCommand {
         match self {
             Self::Start {
                 args,
-                needs_restart,
-            } => args.start(client, needs_restart).await,
+                expect,
+                boot_id,
+            } => args.start(client, expect, boot_id).await,
             Self::End(args) => args.execute(client).await,
             Self::Run(args) => args.execute(client).await,
             Self::List { cluster, all, read } => {
@@ -142,11 +149,17 @@ impl MaintenanceCommand {
 }
 
 impl StartArgs {
-    async fn start(&self, client: &Client, needs_restart: bool) -> Result<Exit, Failure> {
+    async fn start(
+        &self,
+        client: &Client,
+        expect: Expect,
+        boot_id: Option<String>,
+    ) -> Result<Exit, Failure> {
         if self.dry_run {
-            return self.ask(client).await;
+            return self.ask(client, expect).await;
         }
-        let body = self.body(needs_restart)?;
+        let mut body = self.body(expect)?;
+        body["boot_id"] = json!(boot_id);
         let granted = match self.wait {
             true => self.await_turn(client, body, &stop_signals()?).await?,
             false => client.post(&["maintenance"], &body, None).await?,
@@ -163,20 +176,20 @@ impl StartArgs {
         }
     }
 
-    fn body(&self, needs_restart: bool) -> Result<Value, Failure> {
+    fn body(&self, expect: Expect) -> Result<Value, Failure> {
         self.require_target()?;
         let mut body = self.target.body();
         body["duration_ms"] = json!(self.duration.ms);
         body["reason"] = json!(self.reason);
         body["ticket"] = json!(self.ticket);
         body["force"] = json!(self.force);
-        body["needs_restart"] = json!(needs_restart);
+        body["expect"] = json!(expect);
         Ok(body)
     }
 
-    async fn ask(&self, client: &Client) -> Result<Exit, Failure> {
+    async fn ask(&self, client: &Client, expect: Expect) -> Result<Exit, Failure> {
         self.require_target()?;
-        let preview = self.target.preview(client).await?;
+        let preview = self.target.preview(client, expect).await?;
         Ok(show::print(&self.read, &preview, print_preview))
     }
 

@@ -1,12 +1,23 @@
 //! The caller's own command, which restarts members. It runs on the caller's machine.
 
-use std::{process::ExitStatus, time::Duration};
+use std::{
+    process::ExitStatus,
+    time::{Duration, Instant},
+};
 
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use quorate_domain::maintenance::{Expect, Maintenance};
 use rustix::process::{Pid, Signal, kill_process};
+use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
 
+use super::{
+    client::Failure,
+    show::{list, text},
+    wait::Waiter,
+};
 use crate::cli::output;
 
 /// The exit code of `ssh` when it loses its connection, as it often does to a host that reboots.
@@ -66,12 +77,51 @@ pub async fn run(
     child.wait().await.map_err(failed)
 }
 
-/// How long to wait for the proof of a restart after the command has failed.
-pub fn proof_timeout(status: ExitStatus) -> Duration {
-    match status.code() {
-        Some(CONNECTION_LOST) => Duration::from_secs(300),
-        _ => Duration::from_secs(5),
+/// The values of `--expect`.
+pub fn expect_parser() -> impl TypedValueParser<Value = Expect> {
+    let values = Expect::ALL.map(|expect| {
+        PossibleValue::new(expect.as_str()).help(match expect {
+            Expect::Reboot => {
+                "The machine reboots. All members on it are reserved, and their restart is no proof"
+            }
+            Expect::Restart => "The members restart, and nothing is pending after that",
+            Expect::Nothing => "No proof is needed",
+        })
+    });
+    PossibleValuesParser::new(values).try_map(|text| Expect::parse(&text).ok_or("unknown value"))
+}
+
+/// Whether a command that has failed had the expected effect anyway, in the maintenance `id`.
+pub async fn has_had_effect(
+    waiter: &mut Waiter<'_>,
+    id: &str,
+    status: ExitStatus,
+) -> Result<bool, Failure> {
+    let is_disconnected = status.code() == Some(CONNECTION_LOST);
+    let deadline = Instant::now() + Duration::from_secs(if is_disconnected { 300 } else { 5 });
+    loop {
+        let maintenance = waiter.get(&["maintenance", id]).await?;
+        // A machine may take longer to boot.
+        let is_booting = is_disconnected
+            && list(&maintenance, "/members")
+                .iter()
+                .all(|member| member["reboot_progress"]["outage"].is_string());
+        if is_booting || !lacks_proof(&maintenance) {
+            return Ok(true);
+        }
+        waiter.report(&format!(
+            "waiting for the proof of a {}",
+            text(&maintenance, "/expect")
+        ));
+        if Instant::now() >= deadline || !waiter.pause().await {
+            return Ok(false);
+        }
     }
+}
+
+pub fn lacks_proof(maintenance: &Value) -> bool {
+    Maintenance::deserialize(maintenance)
+        .map_or(true, |maintenance| maintenance.unproven().is_some())
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ pub mod recovery;
 pub mod runbook;
 
 use clap::{Args, Subcommand};
+use quorate_domain::maintenance::Expect;
 use quorate_domain::plan::Goal;
 use quorate_domain::preflight::ReasonCode;
 use serde_json::{Value, json};
@@ -16,6 +17,7 @@ use super::{
     ReadArgs,
     change::{self, ChangeArgs},
     client::{Client, Failure},
+    member_command::expect_parser,
     show::{self, list, text},
     wait::{Repetition, WaitLimit},
 };
@@ -28,7 +30,7 @@ pub enum GoalCommand {
     Replace {
         /// Name of the cluster
         cluster: String,
-        /// Name or ID of the member
+        /// Name, ID, host or pod of the member
         member: String,
         /// Address of the new member, NAME=ADDRESS, or a member that has joined already
         #[arg(long, value_name = "ADDRESS|MEMBER", required = true)]
@@ -75,8 +77,11 @@ pub enum GoalCommand {
         version: Option<String>,
         /// Shell command that restarts one member; implies --wait. Runs on this machine, with
         /// MEMBER_NAME and MEMBER_HOST set
-        #[arg(long, value_name = "COMMAND")]
+        #[arg(long, value_name = "COMMAND", requires = "expect")]
         exec: Option<String>,
+        /// What happens to each member in its turn; without --exec, the default is restart
+        #[arg(long, value_parser = expect_parser())]
+        expect: Option<Expect>,
         #[command(flatten)]
         args: ChangeArgs,
     },
@@ -117,8 +122,17 @@ impl GoalCommand {
                 cluster,
                 version,
                 exec,
+                expect,
                 args,
-            } => (cluster, Goal::Restart { version }, args, exec),
+            } => (
+                cluster,
+                Goal::Restart {
+                    version,
+                    expect: expect.unwrap_or(Expect::Restart),
+                },
+                args,
+                exec,
+            ),
         };
         request(client, &cluster, &goal, &args, exec.as_deref()).await
     }
@@ -223,8 +237,11 @@ pub enum PlanCommand {
         #[command(flatten)]
         decision: PlanDecision,
         /// Shell command that restarts one member, as for `restart`; implies --wait
-        #[arg(long, value_name = "COMMAND")]
+        #[arg(long, value_name = "COMMAND", requires = "expect")]
         exec: Option<String>,
+        /// What the command does; it must be what the plan expects
+        #[arg(long, value_parser = expect_parser(), requires = "exec")]
+        expect: Option<Expect>,
     },
     /// End a plan, or dismiss a proposed one; completed steps are not undone
     Cancel(PlanDecision),
@@ -285,7 +302,16 @@ impl PlanCommand {
                 return Ok(show::print(&read, &plan, print_details));
             }
             Self::Pause(decision) => ("pause", decision, None),
-            Self::Resume { decision, exec } => ("resume", decision, exec),
+            Self::Resume {
+                decision,
+                exec,
+                expect,
+            } => {
+                if let Some(expect) = expect {
+                    require_expected(client, &decision.id, expect).await?;
+                }
+                ("resume", decision, exec)
+            }
             Self::Cancel(decision) => ("cancel", decision, None),
             Self::Confirm { decision, step } => {
                 body["step"] = json!(step);
@@ -335,6 +361,22 @@ impl PlanCommand {
             _ => Exit::Done,
         })
     }
+}
+
+/// A reboot stops other members than a restart, so it needs its own preview and approval.
+async fn require_expected(client: &Client, id: &str, expect: Expect) -> Result<(), Failure> {
+    let (plan, given) = (client.get(&["plans", id], &[]).await?, expect.as_str());
+    if plan["expect"]
+        .as_str()
+        .is_none_or(|planned| planned == given)
+    {
+        return Ok(());
+    }
+    let planned = text(&plan, "/expect");
+    let text = format!(
+        "this plan was checked for --expect {planned}. Cancel it, and start another one with --expect {given}"
+    );
+    Err(Failure::Ended(Exit::Usage, text))
 }
 
 pub async fn all(

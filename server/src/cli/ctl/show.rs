@@ -104,7 +104,7 @@ fn zones(view: &Value) {
     }
 }
 
-fn yes_or_no(value: &Value, pointer: &str) -> String {
+pub fn yes_or_no(value: &Value, pointer: &str) -> String {
     match value.pointer(pointer).and_then(Value::as_bool) {
         Some(true) => "yes".to_owned(),
         Some(false) => "no".to_owned(),
@@ -230,7 +230,8 @@ fn member_name(view: &Value, id: &Value) -> String {
 pub fn label(member: &Value) -> String {
     let [id, name, address] =
         ["id", "name", "address"].map(|it| member[it].as_str().unwrap_or_default());
-    output::plain(MemberId::from(id).label(name, address))
+    let host = member["host_names"][0].as_str().unwrap_or(address);
+    output::plain(MemberId::from(id).label(name, host))
 }
 
 /// Prints the hosts and group counts of a multi-group program.

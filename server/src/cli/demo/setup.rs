@@ -86,8 +86,7 @@ fn cluster_setup(cluster: &supervisor::Demo, guide: &Guide) -> anyhow::Result<Cl
                 start: Some(guide.command(Request::Start, "{name}")),
                 join: Some(guide.command(Request::Start, ANY_SPARE)),
                 data_dir: Some(format!("{}/{{name}}", cluster.folder().display())),
-                recover: None,
-                namespace: None,
+                ..HostCommands::default()
             },
         },
         driver: quorate_drivers::connect(connection)?,

@@ -8,6 +8,7 @@ use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
     health::TrafficReport,
+    hosts::PortState,
     observation::Observation,
     recovery::NodeProbe,
     timestamp::Timestamp,
@@ -115,6 +116,10 @@ impl Driver for GroupDriver {
 
     async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
         self.driver().is_listening(address, deadline).await
+    }
+
+    async fn port_state(&self, address: &str, deadline: Duration) -> Option<PortState> {
+        self.driver().port_state(address, deadline).await
     }
 
     async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {

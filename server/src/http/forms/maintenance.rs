@@ -51,6 +51,7 @@ pub async fn by_form(
     let end = MaintenanceEnd {
         confirm: form.how == How::Confirm,
         force: form.how == How::Force,
+        boot_id: None,
     };
     let ended = console.control.maintenance.end(&operator, &id, end).await;
     Ok(match ended {

@@ -11,7 +11,7 @@ use axum::{
 use parking_lot::Mutex;
 use quorate_control::{ControlError, Operator};
 use quorate_domain::{
-    maintenance::{MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
+    maintenance::{Expect, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
     preflight::Level,
 };
 use serde::Deserialize;
@@ -62,7 +62,8 @@ impl Eviction {
             holder: Some(pod),
             wait_ms: None,
             force: false,
-            needs_restart: true,
+            expect: Expect::Restart,
+            boot_id: None,
         }
     }
 }
@@ -119,7 +120,10 @@ pub async fn review(
 
 async fn decide(console: &Console, operator: &Operator, eviction: &Eviction) -> Result<(), String> {
     let (maintenance, request) = (&console.control.maintenance, eviction.maintenance());
-    let preview = match maintenance.preview(operator, &request.target).await {
+    let preview = match maintenance
+        .preview(operator, &request.target, request.expect)
+        .await
+    {
         Err(ControlError::NotFound { .. }) => return Ok(()),
         other => Box::new(other.map_err(denial)?),
     };
@@ -169,8 +173,7 @@ fn begin(
             && let Ok(id) = granted
             && earlier.iter().all(|it| it.id != id)
         {
-            let (confirm, force) = (true, false);
-            let end = maintenance.end(&operator, &id, MaintenanceEnd { confirm, force });
+            let end = maintenance.end(&operator, &id, MaintenanceEnd::CONFIRM);
             if let Err(error) = end.await {
                 tracing::warn!(id, "cannot end the maintenance of a pod: {error}");
             }

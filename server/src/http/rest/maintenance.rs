@@ -9,7 +9,7 @@ use axum::{
 use quorate_control::{ControlError, Operator};
 use quorate_domain::{
     cluster::ClusterName,
-    maintenance::{Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
+    maintenance::{Expect, Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
 };
 
 use super::{
@@ -34,7 +34,8 @@ const FIELDS: &[&str] = &[
     "wait",
     "wait_timeout_ms",
     "force",
-    "needs_restart",
+    "expect",
+    "boot_id",
     "dry_run",
 ];
 
@@ -53,13 +54,18 @@ pub async fn start(
         holder: fields.text("holder")?,
         wait_ms: fields.flag("wait")?.then_some(wait_ms),
         force: fields.flag("force")?,
-        needs_restart: fields.flag("needs_restart")?,
+        expect: expect(&mut fields)?.unwrap_or(Expect::Nothing),
+        boot_id: fields.text("boot_id")?,
     };
     let is_dry_run = fields.flag("dry_run")?;
     fields.end(FIELDS)?;
     if is_dry_run {
         let maintenance = &console.control.maintenance;
-        let preview = Box::new(maintenance.preview(&operator, &request.target).await?);
+        let preview = Box::new(
+            maintenance
+                .preview(&operator, &request.target, request.expect)
+                .await?,
+        );
         return match preview.ready {
             true => Ok(Json(preview).into_response()),
             false => Err(ControlError::Blocked { preview }.into()),
@@ -67,6 +73,30 @@ pub async fn start(
     }
     let start = async move { console.control.maintenance.start(&operator, &request).await };
     Ok((StatusCode::CREATED, Json(uninterrupted(start).await?)).into_response())
+}
+
+pub fn expect(fields: &mut Fields) -> Result<Option<Expect>, HttpError> {
+    let unknown = || {
+        HttpError::malformed(
+            "`expect` has an unknown value.",
+            "Use reboot, restart or nothing.",
+        )
+    };
+    fields
+        .text("expect")?
+        .map(|text| Expect::parse(&text).ok_or_else(unknown))
+        .transpose()
+}
+
+pub async fn hosts(
+    State(console): State<Console>,
+    Extension(operator): Extension<Operator>,
+    request: Request,
+) -> Result<Response, HttpError> {
+    Query::of(&request, &[])?;
+    Ok(page::whole(
+        console.control.maintenance.hosts(&operator).await,
+    ))
 }
 
 fn target(fields: &mut Fields) -> Result<MaintenanceTarget, HttpError> {
@@ -95,8 +125,9 @@ pub async fn end(
     let how = MaintenanceEnd {
         confirm: fields.flag("confirm")?,
         force: fields.flag("force")?,
+        boot_id: fields.text("boot_id")?,
     };
-    fields.end(&["confirm", "force"])?;
+    fields.end(&["confirm", "force", "boot_id"])?;
     let end = async move { console.control.maintenance.end(&operator, &id, how).await };
     Ok(Json(uninterrupted(end).await?))
 }

@@ -69,6 +69,7 @@ fn authenticated_routes() -> Vec<Route> {
         Route::post("/changes/{id}/approve", decide(DecisionKind::Approve)),
         Route::post("/changes/{id}/deny", decide(DecisionKind::Deny)),
         Route::post("/changes/{id}/cancel", decide(DecisionKind::Cancel)),
+        Route::get("/hosts", get(maintenance::hosts)),
         Route::get("/maintenance", get(maintenance::list)),
         Route::post("/maintenance", post(maintenance::start)),
         Route::get("/maintenance/{id}", get(maintenance::one)),

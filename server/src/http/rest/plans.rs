@@ -7,7 +7,10 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use quorate_control::Operator;
-use quorate_domain::plan::{Goal, Plan, PlanRequest};
+use quorate_domain::{
+    maintenance::Expect,
+    plan::{Goal, Plan, PlanRequest},
+};
 
 use super::{
     body::Fields,
@@ -24,6 +27,7 @@ const GOAL_FIELDS: &[&str] = &[
     "remove",
     "zone",
     "version",
+    "expect",
     "from",
     "from_snapshot",
 ];
@@ -104,6 +108,7 @@ fn goal(fields: &mut Fields) -> Result<Goal, HttpError> {
         },
         "restart" => Goal::Restart {
             version: fields.text("version")?,
+            expect: super::maintenance::expect(fields)?.unwrap_or(Expect::Restart),
         },
         "defragment" => Goal::Defragment,
         "recover" => recover(fields)?,

@@ -69,3 +69,19 @@ fn invalid_keys_name_the_expected_value() {
         assert_eq!(found, [format!("clusters[0].{expected}")]);
     }
 }
+
+#[test]
+fn each_host_name_belongs_to_one_machine() {
+    let first = "[[hosts]]\nname = \"DB-1\"\naliases = [\"fd00::1\"]\n";
+    let configuration = Configuration::parse(&cluster("etcd", first), []).unwrap();
+    let aliases = &configuration.clusters[0].registration.hosts.aliases;
+    assert_eq!(aliases.hosts().next().unwrap(), &["db-1", "fd00::1"]);
+    let second = "[[hosts]]\nname = \"db-2:22\"\naliases = [\"db-1\"]\n";
+    assert_eq!(
+        problems(&format!("{first}{second}")),
+        [
+            "hosts[1].name: expected a host name or an IP address, without a scheme or a port",
+            "hosts[1].aliases: \"db-1\" is listed twice, also in hosts[0]",
+        ]
+    );
+}

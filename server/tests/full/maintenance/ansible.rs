@@ -1,6 +1,6 @@
 //! The shipped playbook with the real Ansible. All hosts start at once, and only Quorate makes them take turns.
 
-use std::{fs, process::Command};
+use std::{fs, os::unix::fs::PermissionsExt as _, process::Command};
 
 use futures::future::join_all;
 use quorate_test_console::program::Program;
@@ -31,6 +31,10 @@ fn playbook(program: &Program, caller: &Caller, hosts: &str, script: &str) -> Co
         "ansible_connection": "local",
         "ansible_python_interpreter": "{{ ansible_playbook_python }}",
     });
+    // All hosts are this machine, which does not reboot. So each read of the boot ID gets a new one.
+    let cat = "#!/bin/sh\ncase $1 in */boot_id) set -- /proc/sys/kernel/random/uuid; esac\nexec /bin/cat \"$@\"\n";
+    fs::write(program.path("cat"), cat).unwrap();
+    fs::set_permissions(program.path("cat"), fs::Permissions::from_mode(0o700)).unwrap();
     let installed = tools::path("ansible");
     let mut command = caller.command("python3");
     command
@@ -39,6 +43,10 @@ fn playbook(program: &Program, caller: &Caller, hosts: &str, script: &str) -> Co
         .args(["--inventory", &program.path("inventory")])
         .args(["--extra-vars", &variables.to_string()])
         .current_dir(program.dir.path())
+        .env(
+            "PATH",
+            format!("{}:{}", program.path(""), std::env::var("PATH").unwrap()),
+        )
         .env("PYTHONPATH", &installed)
         .env("PYTHONDONTWRITEBYTECODE", "1")
         .env("LC_ALL", "C.UTF-8")
@@ -71,4 +79,9 @@ async fn playbook_restarts_hosts_in_turn_after_a_failure() {
     tokio::join!(succeed(all), join_all(restarts));
     let open = caller.open_maintenance().await;
     assert!(open.is_empty(), "{open:#?}");
+    let ended = caller.get("/maintenance").await;
+    assert_eq!(
+        ended["items"][0]["members"][0]["reboot"], "boot_id",
+        "{ended:#}"
+    );
 }

@@ -83,7 +83,7 @@ impl Round {
         };
         request["reason"] = json!("patch night");
         request["wait"] = json!(true);
-        request["needs_restart"] = json!(late_ms.is_some());
+        request["expect"] = json!(late_ms.map(|_| "restart"));
         let (status, requested) = caller.post("/maintenance", &request).await;
         assert_eq!(status, 201, "{request}: {requested}");
         let path = format!("/maintenance/{}", requested["id"].as_str().unwrap());
@@ -111,7 +111,15 @@ impl Round {
         let file = self.program.dir.path().join(format!("restart-{number}"));
         let first = target.members[0];
         let mut ctl = caller.command(QUORATE);
-        ctl.args(["ctl", "maintenance", "run", "--reason", "patch night"]);
+        ctl.args([
+            "ctl",
+            "maintenance",
+            "run",
+            "--expect",
+            "restart",
+            "--reason",
+            "patch night",
+        ]);
         ctl.args(match target.is_host {
             true => ["--host".to_owned(), host_address(first.host)],
             false => [cluster_name(first.cluster), first.name()],

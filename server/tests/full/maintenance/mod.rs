@@ -6,6 +6,8 @@ mod crowd;
 mod drain;
 mod fleet;
 mod killed;
+mod needs_namespaces;
+mod reboot;
 mod reloaded;
 
 use std::{process::Command, time::Duration};

@@ -305,7 +305,14 @@ impl<M: Machines> Site<M> {
 
     async fn restart_with_exec(&mut self, title: &str, version: Option<&str>) -> Value {
         let (start, command) = (Instant::now(), self.hooks.restart_command());
-        let mut arguments = vec!["restart", "real", "--exec", command.as_str()];
+        let mut arguments = vec![
+            "restart",
+            "real",
+            "--expect",
+            "restart",
+            "--exec",
+            command.as_str(),
+        ];
         arguments.extend(["--reason", "patch night", "--yes", "--wait"]);
         arguments.extend(version.into_iter().flat_map(|it| ["--version", it]));
         let (code, output) = self.hooks.serve(self.program.ctl(&arguments)).await;

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::{
     machines::{Etcd, Machines, Openbao},
-    site::{Restart, Site},
+    site::{Restart, Site, current},
 };
 
 /// The version that a program reports, like `3.6.14`.
@@ -125,4 +125,42 @@ async fn openbao_upgrade_never_returns_to_an_older_leader() {
     }
     site.finish().await;
     assert_eq!(*versions.lock().unwrap(), expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn crash_before_its_turn_is_no_upgrade() {
+    let (old, new) = (tools::path("bao-2.6"), tools::path("bao"));
+    let version = version_of(&new);
+    let mut site = Site::start(Openbao::new("bao", old, Seal::Shamir).await).await;
+    let state = site.state().await;
+    let crashed = state
+        .voters
+        .iter()
+        .find(|name| **name != state.leader)
+        .unwrap();
+    site.kill(crashed).await;
+    let mut plan = site
+        .submit(json!({ "goal": "restart", "version": version }))
+        .await;
+    while plan["state"] == "running" {
+        plan = site.next(&plan).await;
+    }
+    // Its service manager starts the old program again.
+    site.hooks.machines.start(crashed).await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let plan = site
+        .get(&format!("/plans/{}", plan["id"].as_str().unwrap()))
+        .await;
+    let (position, step) = current(&plan).unwrap();
+    assert!(
+        step["task"]["task"] == "restart" && step["member"] == *crashed,
+        "{plan:#}"
+    );
+
+    site.hooks.machines.installed = new;
+    site.act(&plan).await.unwrap();
+    let plan = site.next(&plan).await;
+    assert_eq!(plan["steps"][position]["state"], "done", "{plan:#}");
+    let (_, health) = site.hooks.machines.cluster.get(crashed, "sys/health").await;
+    assert_eq!(health["version"], version);
 }

@@ -188,7 +188,7 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             text::source_failed(source, why, hint, *kept),
         ),
         // Only a maintenance warns of it.
-        Note::RemovesSilentMembers { .. } => return,
+        Note::RemovesSilentMembers { .. } | Note::ManualUnseal => return,
         // `joining` reads it.
         Note::NotJoined { .. } => return,
         Note::QuorumConfirmed { member } => cluster_finding(

@@ -12,19 +12,21 @@ use crate::types::{
 };
 
 pub use crate::types::{
-    HostCommands, MaintainedMember, Maintenance, MaintenanceEnd, MaintenanceRequest,
-    MaintenanceState, MaintenanceTarget, Presence, Reservation, RestartProof, STABLE_MS,
-    StopPreview, StopVerdict,
+    Expect, HostCommands, MaintainedMember, Maintenance, MaintenanceEnd, MaintenanceRequest,
+    MaintenanceState, MaintenanceTarget, Presence, RebootProof, Reservation, RestartProof,
+    STABLE_MS, StopPreview, StopVerdict,
 };
 
 mod hosts;
 mod progress;
+mod proof;
 mod queue;
 mod target;
 
-pub use progress::{Stability, is_back, observe, state_at};
+pub use progress::{Stability, is_back, is_removed, state_at};
+pub use proof::{Sighting, begin_proof, observe, presence, release};
 pub use queue::{Queued, is_overtaken, is_queueing, must_yield};
-pub use target::{host_of, is_at_host, members_of};
+pub use target::{Coverage, Uncounted, coverage, host_of, member_zones};
 
 /// etcd closes a peer connection after 5 s without data (`--raft-read-timeout`).
 const LINK_TIMEOUT_MS: u64 = 5_500;
@@ -68,7 +70,12 @@ pub fn check(view: &ClusterView, fleet: Option<&Fleet>, stop: &Stop<'_>) -> Stop
 
 /// The answer for all clusters of a request.
 #[must_use]
-pub fn preview(target: &MaintenanceTarget, clusters: Vec<StopVerdict>, age_ms: u64) -> StopPreview {
+pub fn preview(
+    request: &MaintenanceRequest,
+    clusters: Vec<StopVerdict>,
+    age_ms: u64,
+) -> StopPreview {
+    let target = &request.target;
     let blocked = clusters.iter().filter(|it| !it.ready).count();
     StopPreview {
         title: text::maintenance_title(target),
@@ -76,7 +83,7 @@ pub fn preview(target: &MaintenanceTarget, clusters: Vec<StopVerdict>, age_ms: u
         sentence: text::stop_sentence(target, blocked),
         clusters,
         age_ms,
-        command: text::maintenance_command(target),
+        command: text::maintenance_command(target, request.expect),
     }
 }
 
@@ -206,6 +213,13 @@ impl Judgement<'_> {
             self.check_leadership();
         }
         self.check_automatic_removal();
+        if view.needs_unseal_keys {
+            self.add(
+                Level::Warn,
+                ReasonCode::NeedsKeys,
+                text::restart_needs_keys(view.backend()),
+            );
+        }
         let members = view.members.iter().map(|member| PictureMember {
             in_maintenance: member.maintenance.is_some() || self.stops(&member.id),
             ..PictureMember::of(member, false)

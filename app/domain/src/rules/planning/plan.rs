@@ -90,7 +90,7 @@ pub fn plan(goal: &Goal, subject: &Subject<'_>) -> Result<Plan, Vec<Check>> {
             }
             let mut draft = Draft::new(view, subject.registration);
             match goal {
-                Goal::Restart { version } => draft.restart(version.as_deref())?,
+                Goal::Restart { version, expect } => draft.restart(version.as_deref(), *expect)?,
                 Goal::Defragment => draft.defragment()?,
                 Goal::Reshape { shape } => draft.reshape(shape)?,
                 _ => draft.change_members(goal)?,
@@ -108,9 +108,9 @@ fn plan_program<'a>(
 ) -> Result<Vec<Draft<'a>>, Vec<Check>> {
     let leaving = leaving_hosts(goal, subject.view, subject.registration);
     match goal {
-        Goal::Restart { version: None } => {
+        Goal::Restart { version: None, .. } => {
             let mut draft = Draft::new(subject.view, subject.registration);
-            draft.restart_hosts(fleet)?;
+            draft.restart_hosts(fleet, goal.expect())?;
             Ok(vec![draft])
         }
         Goal::Restart { .. } => Err(invalid(text::versions_unknown())),

@@ -31,6 +31,7 @@ pub(super) fn project(view: &mut ClusterView, edit: &Edit<'_>) {
                 name: id.to_string(),
                 address: address.to_owned(),
                 api_address: None,
+                host_names: Vec::new(),
                 zone: None,
                 role: Role::Learner,
                 wanted_role: None,

@@ -400,7 +400,7 @@ fn members_are_listed_by_name() {
 }
 
 #[test]
-fn member_without_name_is_shown_by_host_and_port() {
+fn member_without_name_is_shown_by_host() {
     const ID: &str = "92eb067c17223c8f";
     let view = TestCluster::voters(3)
         .learner(ID)
@@ -410,8 +410,8 @@ fn member_without_name_is_shown_by_host_and_port() {
         })
         .view();
     assert_eq!(view.name_of(&ID.into()), ID);
-    assert_eq!(summary(&view).name_of(&ID.into()), "10.0.0.4:2380");
-    for text in [ID, "10.0.0.4:2380"] {
+    assert_eq!(summary(&view).name_of(&ID.into()), "10.0.0.4");
+    for text in [ID, "10.0.0.4"] {
         assert_eq!(view.members_matching(text).len(), 1, "{text}");
     }
 }

@@ -179,9 +179,7 @@ pub fn local_raft_address(name: &str, address: &str, next_steps: Vec<NextStep>) 
 pub fn downgrade_enabled(kind: Kind, version: &str, is_ready: bool) -> Statement {
     let complete = if is_ready {
         NextStep {
-            plan: Some(Goal::Restart {
-                version: Some(version.to_owned()),
-            }),
+            plan: Some(Goal::restart(Some(version.to_owned()))),
             ..NextStep::manual(format!(
                 "To complete it, restart each member with {version}."
             ))

@@ -92,9 +92,11 @@ pub(crate) fn step_text(
                 Some(version) => format!("Install {version} on {host}, and restart {name}"),
                 None => format!("Restart {name} on {host}"),
             };
+            let with_version = version.map(|version| format!(", and {name} reports {version}"));
+            let with_version = with_version.unwrap_or_default();
             (
                 text,
-                "Continues by itself when Quorate has proof of the restart.".to_owned(),
+                format!("Continues by itself when Quorate has proof of the restart{with_version}."),
             )
         }
         Task::AwaitReturn => (

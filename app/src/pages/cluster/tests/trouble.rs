@@ -139,7 +139,7 @@ fn maintenance_is_one_neutral_banner() {
         json!({
             "id": "0193-m", "state": stage, "title": title, "members": [], "warnings": [],
             "target": { "kind": "host", "host": title }, "duration_ms": 60_000,
-            "reason": "Kernel update", "force": false, "needs_restart": false,
+            "reason": "Kernel update", "force": false, "expect": "nothing",
             "requested_by": rendered::person("ada"), "created_at": rendered::at(0),
         })
     };

@@ -11,13 +11,18 @@ use quorate_audit_log::Draft;
 use quorate_domain::{
     action::{Action, Verb},
     cluster::{ClusterName, MemberId},
-    maintenance::{self, Maintenance, MaintenanceTarget, Queued, Stop, StopPreview, StopVerdict},
+    maintenance::{
+        self, Expect, Maintenance, MaintenanceTarget, Queued, Stop, StopPreview, StopVerdict,
+    },
     preflight::{Check, Level, ReasonCode},
     text,
 };
 use serde_json::json;
 
-use super::{Maintenances, clusters_of, draft};
+use super::{
+    Maintenances, clusters_of, draft,
+    members::{has_member, shown_target},
+};
 use crate::{
     ControlError, Operator, Result,
     approvals::Requester,
@@ -26,11 +31,9 @@ use crate::{
     monitor::{ClusterMonitor, POLL_WAIT},
 };
 
-pub(super) const INSTANCE_WITHIN: Duration = Duration::from_secs(2);
-
 const TEST_WITHIN: Duration = Duration::from_secs(10);
 /// Any viewer can ask for previews, and a test may download a snapshot.
-pub(super) const PREVIEW_TEST_HOLDS: Duration = Duration::from_secs(10);
+pub(in crate::plans) const PREVIEW_TEST_HOLDS: Duration = Duration::from_secs(10);
 
 /// The voters of each cluster to which its leader has just replicated.
 type Proofs = BTreeMap<ClusterName, Vec<MemberId>>;
@@ -56,15 +59,10 @@ impl Maintenances {
         requester: &Requester,
         operator: &Operator,
     ) -> Result<()> {
-        if matches!(
-            it.request.target,
-            MaintenanceTarget::Host { .. } | MaintenanceTarget::Pod { .. }
-        ) {
-            self.update_members(&mut it, self.monitor.clusters.values().as_slice());
-        }
-        let polled = self.monitors_of(&it);
-        poll(&polled).await;
-        self.update_members(&mut it, &polled);
+        self.look_up(&it.request).await;
+        self.update_members(&mut it)?;
+        poll(&self.monitors_of(&it)).await;
+        self.update_members(&mut it)?;
         let (monitors, force) = (self.monitors_of(&it), it.request.force);
         self.require_permission(operator, &clusters_of(&it), force, "maintenance_start")
             .await?;
@@ -89,8 +87,14 @@ impl Maintenances {
                 entry.is_reserved = true;
                 // Those of a granted maintenance have their evidence of a restart.
                 if !entry.maintenance.is_granted() {
-                    entry.maintenance.members.clone_from(&it.members);
+                    entry.maintenance.members.clear();
                 }
+                for member in &it.members {
+                    if !has_member(&entry.maintenance, &member.cluster, &member.id) {
+                        entry.maintenance.members.push(member.clone());
+                    }
+                }
+                entry.maintenance.title.clone_from(&it.title);
             });
         }
         let moves = monitors
@@ -99,12 +103,7 @@ impl Maintenances {
         let failures: Vec<Option<String>> = join_all(moves).await;
         let proofs = join_all(monitors.iter().map(|monitor| self.prove(monitor, &it))).await;
         let proofs: Proofs = proofs.into_iter().flatten().collect();
-        let mut instances = Vec::new();
-        for member in &it.members {
-            let monitor = monitors.iter().find(|it| *it.name() == member.cluster);
-            instances.extend(monitor.map(|it| it.client.instance(&member.id, INSTANCE_WITHIN)));
-        }
-        let instances = join_all(instances).await;
+        self.begin_proof(&mut it).await;
         poll(&monitors).await;
         let mut verdicts = self.verdicts(&it, operator, Some(&proofs));
         for ((verdict, failure), monitor) in verdicts.iter_mut().zip(failures).zip(&monitors) {
@@ -120,9 +119,6 @@ impl Maintenances {
             }
         }
         let preview = require(self.preview_of(&it, verdicts))?;
-        for (member, instance) in it.members.iter_mut().zip(instances) {
-            member.instance = instance;
-        }
         self.record_grant(it, requester, operator, &preview).await
     }
 
@@ -156,38 +152,28 @@ impl Maintenances {
             until.in_words()
         );
         let monitors = self.monitors_of(&it);
-        let states: BTreeMap<_, _> = monitors
-            .iter()
-            .map(|it| (it.name(), audited_state(&it.view(now), &[])))
-            .collect();
-        let codes: Vec<_> = checks()
-            .map(|it| json!({"code": it.code, "level": it.level}))
-            .collect();
+        let mut seen = BTreeMap::new();
+        for monitor in &monitors {
+            let verdicts = preview
+                .clusters
+                .iter()
+                .filter(|verdict| verdict.cluster == *monitor.name());
+            let checks = verdicts.flat_map(|verdict| &verdict.checks);
+            let codes: Vec<_> = checks
+                .map(|check| json!({"code": check.code, "level": check.level}))
+                .collect();
+            let (name, state) = (
+                monitor.name().as_str(),
+                audited_state(&monitor.view(now), &[]),
+            );
+            seen.insert(name, json!({"clusters": {name: state}, "checks": codes}));
+        }
         let entry = Draft {
             reason: Some(it.request.reason.clone()),
-            seen: json!({"clusters": states, "checks": codes}),
+            seen: json!(seen),
             ..draft(Some(operator), action, &it, &what)
         };
         self.update(it, requester, Some(entry)).await
-    }
-
-    /// A zone or a host may have other members than when the request arrived.
-    pub(super) fn update_members<'a>(
-        &self,
-        it: &mut Maintenance,
-        monitors: impl IntoIterator<Item = &'a Arc<ClusterMonitor>>,
-    ) {
-        for monitor in monitors {
-            let view = monitor.overview(self.core.now());
-            let members =
-                maintenance::members_of(&it.request.target, &view, &monitor.registration());
-            let has_others = it.members.iter().any(|member| member.cluster != view.name);
-            // Otherwise the check refuses the members that are gone.
-            if !members.is_empty() || (has_others && view.leader.member.is_some()) {
-                it.members.retain(|member| member.cluster != view.name);
-                it.members.extend(members);
-            }
-        }
     }
 
     async fn prove(
@@ -235,7 +221,11 @@ impl Maintenances {
     }
 
     /// The answer by the last polls, with regard to older requests.
-    pub(super) fn judge_in_turn(&self, it: &Maintenance, operator: &Operator) -> StopPreview {
+    pub(in crate::plans) fn judge_in_turn(
+        &self,
+        it: &Maintenance,
+        operator: &Operator,
+    ) -> StopPreview {
         let mut verdicts = self.verdicts(it, operator, None);
         let has_turn = it.is_granted() || it.plan.is_some() || verdicts.iter().any(|it| !it.ready);
         if !has_turn && maintenance::must_yield(&self.older(it, operator), &clusters_of(it)) {
@@ -280,7 +270,7 @@ impl Maintenances {
             let view = monitor.with_work_of_groups(monitor.view(self.core.now()));
             let stop = Stop {
                 members: &members_in(it, monitor),
-                is_one_unit: !matches!(it.request.target, MaintenanceTarget::Members { .. }),
+                is_one_unit: !matches!(&it.request.target, MaintenanceTarget::Members { members, .. } if members.len() > 1),
                 maintenance: Some(&it.id),
                 plan: it.plan.as_deref(),
                 may_transfer: self.may_transfer(monitor, it, operator),
@@ -294,24 +284,37 @@ impl Maintenances {
         self.monitors_of(it).iter().map(verdict).collect()
     }
 
-    fn preview_of(&self, it: &Maintenance, verdicts: Vec<StopVerdict>) -> StopPreview {
+    fn preview_of(&self, it: &Maintenance, mut verdicts: Vec<StopVerdict>) -> StopPreview {
+        // Until the grant, these are only the warnings about the host.
+        if let Some(verdict) = verdicts.first_mut() {
+            let mut warnings = it.warnings.clone();
+            warnings.retain(|text| verdict.checks.iter().all(|check| check.text != *text));
+            verdict.checks.extend(
+                warnings
+                    .into_iter()
+                    .map(|text| Check::new(Level::Warn, ReasonCode::SharedHost, text)),
+            );
+            verdict
+                .checks
+                .sort_by_key(|check| std::cmp::Reverse(check.level));
+        }
         let monitors = self.monitors_of(it);
         let ages = monitors.iter().filter_map(|it| it.age(self.core.now()));
-        let mut preview =
-            maintenance::preview(&it.request.target, verdicts, ages.max().unwrap_or(0));
-        if let MaintenanceTarget::Members { cluster, .. } = &it.request.target {
-            let members = it.members.iter().map(|it| it.name.clone()).collect();
-            let named = MaintenanceTarget::Members {
-                cluster: cluster.clone(),
-                members,
-            };
-            preview.sentence = text::stop_sentence(&named, usize::from(!preview.ready));
-        }
+        let mut preview = maintenance::preview(&it.request, verdicts, ages.max().unwrap_or(0));
+        let stops_machine =
+            it.request.expect == Expect::Reboot || it.request.target.cluster().is_none();
+        preview.sentence = if preview.ready && stops_machine && !it.warnings.is_empty() {
+            text::stop_is_partly_checked()
+        } else {
+            let blocked = preview.clusters.iter().filter(|verdict| !verdict.ready);
+            text::stop_sentence(&shown_target(it), blocked.count())
+        };
         preview.title.clone_from(&it.title);
         preview
     }
 
-    /// A maintenance must not get around the approval or the step-up of a transfer. A plan has both.
+    /// A maintenance must not get around the approval or the step-up of a transfer. A plan has both, for its
+    /// own cluster.
     pub(super) fn may_transfer(
         &self,
         monitor: &ClusterMonitor,
@@ -329,7 +332,7 @@ impl Maintenances {
             .requirement(monitor.name(), &[Verb::Transfer])
             .is_some()
             || self.changes.step_up.is_needed(operator, &transfer);
-        it.plan.is_some() || !is_guarded
+        (it.plan.is_some() && it.request.target.cluster() == Some(monitor.name())) || !is_guarded
     }
 
     pub(super) fn monitors_of(&self, it: &Maintenance) -> Vec<Arc<ClusterMonitor>> {
@@ -342,7 +345,7 @@ impl Maintenances {
 }
 
 /// Returns whether the test has ended, and the cluster's view has its result.
-async fn test_restart(monitor: &ClusterMonitor, max_age: Duration) -> bool {
+pub(in crate::plans) async fn test_restart(monitor: &ClusterMonitor, max_age: Duration) -> bool {
     match tokio::time::timeout(TEST_WITHIN, monitor.client.test_restart(max_age)).await {
         Ok(has_news) => !has_news || monitor.poll(TEST_WITHIN).await,
         Err(_late) => false,

@@ -4,27 +4,25 @@ use std::sync::Arc;
 
 use quorate_audit_log::Draft;
 use quorate_domain::{
-    cluster::MemberId,
     maintenance::{
-        self, MaintainedMember, Maintenance, MaintenanceRequest, MaintenanceState,
-        MaintenanceTarget, StopPreview,
+        Expect, Maintenance, MaintenanceRequest, MaintenanceState, MaintenanceTarget, StopPreview,
     },
     text,
 };
 use quorate_limits::OPEN_MAINTENANCE;
 
-use super::{Entry, LONGEST_MS, Maintenances, SHORTEST_MS, clusters_of, draft, hidden_cluster};
+use super::{
+    Entry, LONGEST_MS, Maintenances, SHORTEST_MS, clusters_of, draft, for_cluster, hidden_cluster,
+};
 use crate::{
     ControlError, Operator, Result,
     approvals::Requester,
     base::{detached, new_id},
     changes::actions::request,
-    monitor::{ClusterMonitor, member_names},
 };
 
 /// The action of audit entries about refused requests.
 const REFUSAL: &str = "maintenance_start";
-const MAX_MEMBERS: usize = 64;
 
 impl Maintenances {
     /// Whether `target` may stop now, based on a fresh poll. Reserves nothing.
@@ -36,22 +34,11 @@ impl Maintenances {
         &self,
         operator: &Operator,
         target: &MaintenanceTarget,
+        expect: Expect,
     ) -> Result<StopPreview> {
-        let request = MaintenanceRequest {
-            target: target.clone(),
-            duration_ms: 0,
-            reason: String::new(),
-            ticket: None,
-            holder: None,
-            wait_ms: None,
-            force: false,
-            needs_restart: false,
-        };
-        let it = self.describe(operator, request, None).await?;
-        if !clusters_of(&it)
-            .iter()
-            .all(|it| self.monitor.sees(operator, it))
-        {
+        let mut it = self.new_maintenance(operator, question(target.clone(), expect));
+        self.find_members(operator, &mut it).await?;
+        if !self.sees_all(operator, &it) {
             return Err(hidden_cluster());
         }
         let monitors = self.monitors_of(&it);
@@ -79,9 +66,7 @@ impl Maintenances {
         mut request: MaintenanceRequest,
         plan: Option<String>,
     ) -> Result<Maintenance> {
-        if let MaintenanceTarget::Members { cluster, .. }
-        | MaintenanceTarget::Zone { cluster, .. } = &request.target
-        {
+        if let Some(cluster) = request.target.cluster() {
             let cluster = self
                 .monitor
                 .visible(operator, cluster.as_str())?
@@ -91,7 +76,20 @@ impl Maintenances {
                 .await?;
         }
         validate(&mut request)?;
-        let it = self.describe(operator, request, plan).await?;
+        let mut it = Maintenance {
+            plan,
+            ..self.new_maintenance(operator, request)
+        };
+        self.find_members(operator, &mut it).await?;
+        // The names of one host may lead to several machines, of which only one reboots.
+        let has_several = it.request.target.cluster().is_some()
+            && it.members.iter().any(|member| member.machine > 0);
+        if it.request.boot_id.is_some() && (it.request.expect != Expect::Reboot || has_several) {
+            return Err(ControlError::invalid(
+                "a boot ID proves only the reboot of one host",
+                "Name one host and expect a reboot, or leave out the boot ID.",
+            ));
+        }
         self.require_permission(operator, &clusters_of(&it), it.request.force, REFUSAL)
             .await?;
         let (service, caller) = (self.clone(), operator.clone());
@@ -123,7 +121,14 @@ impl Maintenances {
                 continue;
             };
             let is_first = id == new.id;
-            it.request = new.request.clone();
+            let earlier = std::mem::replace(&mut it.request, new.request.clone());
+            // An extension must not weaken the proof: the reboot may be under way.
+            it.request.expect = it.request.expect.max(earlier.expect);
+            if it.request.boot_id.is_none()
+                && it.members.iter().all(|member| member.restart.is_none())
+            {
+                it.request.boot_id = earlier.boot_id;
+            }
             let admitted = match it.request.wait_ms {
                 Some(_) if !it.is_granted() && !it.request.force => {
                     self.queue(it, &requester, is_first).await
@@ -207,154 +212,84 @@ impl Maintenances {
 
     /// The texts of checks are left out: they may name other people, which an erasure would not find.
     async fn record_refusal(&self, operator: &Operator, it: &Maintenance, preview: &StopPreview) {
-        let blocked = preview.clusters.iter().filter(|it| !it.ready);
-        let mut causes: Vec<&str> = blocked
-            .filter_map(|it| Some(text::reason(it.checks.first()?.code)))
-            .collect();
-        causes.dedup();
-        let text = format!(
-            "Maintenance of {} was refused: {}.",
-            it.title,
-            text::listed(&causes)
-        );
-        let about = draft(Some(operator), REFUSAL, it, "");
-        let mut refusal = Draft::refusal(operator, REFUSAL, text);
-        (refusal.cluster, refusal.member, refusal.ticket) =
-            (about.cluster, about.member, about.ticket);
-        refusal.reason = Some(it.request.reason.clone());
-        self.core.refused(refusal).await;
+        for verdict in preview.clusters.iter().filter(|verdict| !verdict.ready) {
+            let cause = verdict.checks.first().map(|check| text::reason(check.code));
+            let text = format!(
+                "Maintenance of {} was refused: {}.",
+                it.title,
+                cause.unwrap_or_default()
+            );
+            let about = for_cluster(draft(Some(operator), REFUSAL, it, ""), it, &verdict.cluster);
+            let mut refusal = Draft::refusal(operator, REFUSAL, text);
+            (refusal.cluster, refusal.member, refusal.ticket) =
+                (about.cluster, about.member, about.ticket);
+            refusal.reason = Some(it.request.reason.clone());
+            self.core.refused(refusal).await;
+        }
     }
 
-    /// The maintenance that `request` asks for, with its members.
-    async fn describe(
+    /// Without its members and its title yet.
+    pub(super) fn new_maintenance(
         &self,
         operator: &Operator,
         request: MaintenanceRequest,
-        plan: Option<String>,
-    ) -> Result<Maintenance> {
-        let members = self.find_members(operator, &request.target).await?;
-        let title = match &request.target {
-            MaintenanceTarget::Members { cluster, .. } => {
-                text::maintenance_title(&MaintenanceTarget::Members {
-                    cluster: cluster.clone(),
-                    members: members.iter().map(|it| it.name.clone()).collect(),
-                })
-            }
-            other => text::maintenance_title(other),
-        };
-        Ok(Maintenance {
+    ) -> Maintenance {
+        Maintenance {
             id: new_id(),
             state: MaintenanceState::Waiting,
-            title,
+            title: String::new(),
             request,
-            members,
+            members: Vec::new(),
             requested_by: operator.actor.clone(),
-            plan,
+            plan: None,
             created_at: self.core.now(),
             granted_at: None,
             until: None,
             released_at: None,
+            end_boot_id: None,
             ended_at: None,
+            is_back: false,
             waiting_for: None,
             outcome: None,
             warnings: Vec::new(),
-        })
-    }
-
-    async fn find_members(
-        &self,
-        operator: &Operator,
-        target: &MaintenanceTarget,
-    ) -> Result<Vec<MaintainedMember>> {
-        let (what, names, cluster) = match target {
-            MaintenanceTarget::Members { cluster, members } => {
-                ("member", members.clone(), Some(cluster))
-            }
-            MaintenanceTarget::Zone { cluster, zone } => {
-                ("zone", vec![zone.clone()], Some(cluster))
-            }
-            MaintenanceTarget::Host { host } => ("host", vec![host.clone()], None),
-            MaintenanceTarget::Pod { namespace, name } => {
-                ("pod", vec![name.clone(), namespace.clone()], None)
-            }
-        };
-        if !(1..=MAX_MEMBERS).contains(&names.len()) {
-            return Err(ControlError::invalid(
-                format!("a maintenance has 1 to {MAX_MEMBERS} members"),
-                "Name the members, a zone or a host.",
-            ));
         }
-        names.iter().try_for_each(|it| request::validate_name(it))?;
-        let name = names.first().cloned().unwrap_or_default();
-        let members = match cluster {
-            Some(cluster) => {
-                let monitor = self.monitor.visible(operator, cluster.as_str())?;
-                self.members_in(&monitor, target).await?
-            }
-            None => self.members_everywhere(target, &name).await?,
-        };
-        match members.is_empty() {
-            true => Err(ControlError::not_found(what, &name)),
-            false => Ok(members),
-        }
-    }
-
-    /// An unknown name is an error: a typing mistake must never get the answer "you may stop it".
-    async fn members_in(
-        &self,
-        monitor: &ClusterMonitor,
-        target: &MaintenanceTarget,
-    ) -> Result<Vec<MaintainedMember>> {
-        let view = self.monitor.fresh(monitor).await;
-        let members = maintenance::members_of(target, &view, &monitor.registration());
-        if let MaintenanceTarget::Members { members: names, .. } = target {
-            for name in names {
-                let id = member_names::member_id(&view, MemberId::from(name.as_str()))?;
-                if members.iter().all(|it| it.id != id) {
-                    return Err(member_names::no_member(&view, &id));
-                }
-            }
-        }
-        Ok(members)
-    }
-
-    /// Also in clusters that the caller may not see: they need the host just as much.
-    async fn members_everywhere(
-        &self,
-        target: &MaintenanceTarget,
-        host: &str,
-    ) -> Result<Vec<MaintainedMember>> {
-        let monitors = || self.monitor.clusters.values();
-        let unpolled = monitors().filter(|it| it.age(self.core.now()).is_none());
-        futures::future::join_all(unpolled.map(async |it| self.monitor.fresh(&it).await)).await;
-        let mut members = Vec::new();
-        for monitor in monitors() {
-            let view = monitor.overview(self.core.now());
-            let is_unknown =
-                view.members.is_empty() && view.groups.iter().all(|it| it.hosts.is_empty());
-            if is_unknown
-                && monitor
-                    .client
-                    .seeds()
-                    .iter()
-                    .any(|it| maintenance::is_at_host(it, host))
-            {
-                return Err(ControlError::WrongState {
-                    what: format!("a cluster has a seed on {host}, and its members are unknown"),
-                    hint: "Resolve the issue of that cluster first, or name the members in each other cluster.",
-                });
-            }
-            members.extend(maintenance::members_of(
-                target,
-                &view,
-                &monitor.registration(),
-            ));
-        }
-        Ok(members)
     }
 }
 
+/// A request that is only judged.
+pub(super) const fn question(target: MaintenanceTarget, expect: Expect) -> MaintenanceRequest {
+    MaintenanceRequest {
+        target,
+        duration_ms: 0,
+        reason: String::new(),
+        ticket: None,
+        holder: None,
+        wait_ms: None,
+        force: false,
+        expect,
+        boot_id: None,
+    }
+}
+
+/// The empty output or the message of a failed `ssh` would differ from every boot ID.
+pub(super) fn validate_boot_id(id: Option<&str>) -> Result<()> {
+    let is_valid = |id: &str| {
+        (1..=64).contains(&id.len())
+            && id
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+    };
+    if id.is_none_or(is_valid) {
+        return Ok(());
+    }
+    Err(ControlError::invalid(
+        "this is not a boot ID",
+        "Give the content of /proc/sys/kernel/random/boot_id on the host.",
+    ))
+}
+
 fn validate(request: &mut MaintenanceRequest) -> Result<()> {
+    validate_boot_id(request.boot_id.as_deref())?;
     request::validate_reason(&mut request.reason, &mut request.ticket)?;
     request
         .holder

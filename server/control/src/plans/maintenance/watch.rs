@@ -5,14 +5,17 @@ use std::time::Duration;
 use futures::future::join_all;
 use quorate_domain::{
     health::FindingCode,
-    maintenance::{self, Maintenance, MaintenanceState, RestartProof, Stability, StopPreview},
+    hosts::PortState,
+    maintenance::{
+        self, Expect, MaintainedMember, Maintenance, MaintenanceState, Presence, RestartProof,
+        Sighting, Stability, StopPreview,
+    },
+    observation::ResponseStatus,
     text,
     view::MemberState,
 };
 
-use super::{
-    MAX_FAILED_TRANSFERS, Maintenances, draft, grant::INSTANCE_WITHIN, is_failed_transfer,
-};
+use super::{MAX_FAILED_TRANSFERS, Maintenances, draft, is_failed_transfer};
 use crate::{ControlError, Result, approvals::Requester, monitor::watch::POLL_TIMEOUT};
 
 /// Short enough to see a quick restart as an absence.
@@ -21,6 +24,9 @@ const CHECK_EVERY: Duration = Duration::from_millis(300);
 const CHECK_RARELY: Duration = Duration::from_millis(500);
 /// The pause after an attempt that has failed although its checks had passed, and after an error.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
+const INSTANCE_WITHIN: Duration = Duration::from_secs(2);
+/// Long enough for one lost packet to be sent again.
+const CONNECT_WITHIN: Duration = Duration::from_millis(1_500);
 
 impl Maintenances {
     pub(super) async fn watch(self, id: String) {
@@ -57,15 +63,26 @@ impl Maintenances {
         }
         self.set_retrying(&it.id, false);
         monitors.iter().for_each(|it| it.mark_viewed());
-        self.update_members(&mut it, &monitors);
-        let preview = self.judge_in_turn(&it, &operator);
+        let mut preview = self.judge_in_turn(&it, &operator);
+        // What blocks it may no longer be on this host.
+        let is_blocked = preview
+            .clusters
+            .iter()
+            .any(|verdict| !verdict.ready && !maintenance::is_queueing(verdict));
+        if is_blocked && self.update_members(&mut it).is_ok() {
+            preview = self.judge_in_turn(&it, &operator);
+        }
         let (preview, pause) = match preview.ready {
             false => (preview, CHECK_RARELY),
             true => match self.grant(it.clone(), requester, &operator).await {
                 Ok(()) => return Ok(CHECK_EVERY),
                 Err(ControlError::Blocked { preview }) if self.is_last_try(&it.id, &preview) => {
-                    let outcome =
-                        format!("It was given up. {}", blocker(&preview).unwrap_or_default());
+                    // All its clusters show the outcome.
+                    let cause = blocker(&preview).filter(|_| preview.clusters.len() == 1);
+                    let cause = cause
+                        .as_deref()
+                        .unwrap_or("Leadership did not move away in one of its clusters.");
+                    let outcome = format!("It was given up. {cause}");
                     return self.finish(it, requester, &outcome).await;
                 }
                 Err(ControlError::Blocked { preview }) => {
@@ -90,6 +107,9 @@ impl Maintenances {
                 }
                 Err(error) => {
                     self.set_retrying(&it.id, true);
+                    self.edit(&it.id, |entry| {
+                        entry.maintenance.waiting_for = Some(error.sentence())
+                    });
                     return Err(error);
                 }
             },
@@ -108,72 +128,75 @@ impl Maintenances {
         stability: &mut Stability,
     ) -> Result<Duration> {
         let mut it = before.clone();
-        let needs_restart = it.request.needs_restart;
-        let is_eager = needs_restart
-            && it.state != MaintenanceState::Overdue
-            && it.members.iter().any(|it| it.restart.is_none());
+        let is_eager = it.unproven().is_some() && it.state != MaintenanceState::Overdue;
         let monitors = self.monitors_of(&it);
         monitors.iter().for_each(|it| it.mark_viewed());
-        join_all(
-            monitors
+        let is_certain = it.unproven().is_none()
+            && it
+                .members
                 .iter()
-                .filter(|_| is_eager)
-                .map(|it| it.refresh(POLL_TIMEOUT)),
-        )
-        .await;
-        let (mut restarting, mut absent) = (None, None);
+                .all(|member| member.restart == Some(RestartProof::NewProcess));
+        if it.request.expect != Expect::Nothing && (!is_certain || it.released_at.is_some()) {
+            let sightings = self.read_processes(&it).await;
+            maintenance::observe(&mut it, &sightings);
+        }
+        // In a crash loop, each poll may find the member replicating.
+        let has_new_process = it
+            .members
+            .iter()
+            .zip(&before.members)
+            .any(|(now, before)| now.last_instance != before.last_instance);
+        let mut absent = None;
         for member in &mut it.members {
             let Some(monitor) = self.monitor.clusters.get(&member.cluster) else {
                 // The cluster is no longer configured.
                 member.is_removed = true;
                 continue;
             };
-            let is_open = matches!(member.restart, None | Some(RestartProof::Absence));
-            let instance = match needs_restart && is_open && member.instance.is_some() {
-                true => monitor.client.instance(&member.id, INSTANCE_WITHIN).await,
-                false => None,
-            };
             let view = monitor.view(self.core.now());
             let is_back = monitor.with_fleet(|fleet| {
-                maintenance::observe(member, &view, fleet, instance.as_deref());
+                member.is_removed |= maintenance::is_removed(&member.id, &view, fleet);
                 maintenance::is_back(&member.id, &view, fleet)
             });
-            if !member.is_removed && needs_restart && member.restart.is_none() {
-                restarting = restarting.or(Some(member.name.clone()));
-            } else if !member.is_removed && !is_back {
+            if !member.is_removed && !is_back {
                 let is_sealed = view
                     .member(&member.id)
                     .is_some_and(|it| it.state == MemberState::Sealed);
-                let moved = view.finding_about(FindingCode::RaftAddressUnreachable, &member.id);
-                absent = absent.or(moved.map(|finding| finding.text.clone()));
-                absent = absent.or_else(|| Some(text::waits_for_return(&member.name, is_sealed)));
+                // A plan shows this text to the readers of its own cluster.
+                let name = if it.plan.is_some()
+                    && it.request.target.cluster() != Some(&member.cluster)
+                {
+                    text::member_of_other_cluster()
+                } else {
+                    let moved = view.finding_about(FindingCode::RaftAddressUnreachable, &member.id);
+                    absent = absent.or(moved.map(|finding| finding.text.clone()));
+                    member.label().to_owned()
+                };
+                absent = absent.or_else(|| Some(text::waits_for_return(&name, is_sealed)));
             }
         }
+        let missing = missing_proof(&it).or(absent);
         let now = self.core.now();
         if it.members.iter().all(|it| it.is_removed) {
             return self
                 .finish(it, requester, "The members were removed.")
                 .await;
         }
-        // A plan has nothing to add after the restart, and may have ended by then.
-        if it.plan.is_some() && restarting.is_none() {
-            it.released_at.get_or_insert(now);
-        }
-        let is_returning = it.released_at.is_some() && restarting.is_none() && absent.is_none();
+        let is_returning = it.released_at.is_some() && missing.is_none() && !has_new_process;
         let kinds = monitors.iter().map(|monitor| monitor.registration().kind);
         let stable_ms = kinds
             .map(|kind| kind.profile().stable_ms)
             .max()
             .unwrap_or(maintenance::STABLE_MS);
         if stability.update(is_returning, stable_ms, now) {
+            it.is_back = true;
             return self.finish(it, requester, "The members are back.").await;
         }
-        it.waiting_for = it.released_at.map(|_| match (restarting, absent) {
-            (Some(name), _) => text::waits_for_restart(&name, &it.id),
-            (None, absent) => absent.unwrap_or_else(|| text::waits_for_stability(stable_ms)),
-        });
+        it.waiting_for = it
+            .released_at
+            .map(|_| missing.unwrap_or_else(|| text::waits_for_stability(stable_ms)));
         it.state = maintenance::state_at(&it, now);
-        if (&it.members, it.released_at) != (&before.members, before.released_at) {
+        if it.members != before.members {
             self.update(it, requester, None).await?;
         } else if it != before {
             self.show(it);
@@ -183,6 +206,63 @@ impl Maintenances {
         } else {
             CHECK_RARELY
         })
+    }
+
+    /// Only what happens to the members from now on counts as proof.
+    pub(super) async fn begin_proof(&self, open: &mut Maintenance) {
+        (open.released_at, open.end_boot_id, open.waiting_for) = (None, None, None);
+        let sightings = self.read_processes(open).await;
+        for (member, sighting) in open.members.iter_mut().zip(sightings) {
+            maintenance::begin_proof(member, sighting);
+        }
+    }
+
+    async fn read_processes(&self, open: &Maintenance) -> Vec<Sighting> {
+        join_all(open.members.iter().map(|member| self.read_process(member))).await
+    }
+
+    async fn read_process(&self, member: &MaintainedMember) -> Sighting {
+        let Some(monitor) = self.monitor.clusters.get(&member.cluster) else {
+            return Sighting::default();
+        };
+        let poll = async {
+            let is_polled = monitor.refresh(POLL_TIMEOUT).await;
+            let view = monitor.view(self.core.now());
+            let listed = view.member(&member.id);
+            let response = listed
+                .and_then(|listed| listed.response)
+                .filter(|_| is_polled);
+            let mut hosts = view.groups.iter().flat_map(|groups| &groups.hosts);
+            let address = match listed {
+                Some(listed) => listed
+                    .api_address
+                    .as_deref()
+                    .or(listed.address.split(',').next()),
+                None => hosts
+                    .find(|host| host.id == member.id)
+                    .map(|host| host.address.as_str()),
+            };
+            let port = match (response, address) {
+                // Servers with TLS log each connection that sends nothing.
+                (Some(ResponseStatus::Ok | ResponseStatus::Sealed), _) => Some(PortState::Open),
+                (_, Some(address)) => monitor.client.port_state(address, CONNECT_WITHIN).await,
+                (_, None) => None,
+            };
+            (maintenance::presence(&member.id, &view), port)
+        };
+        let (instance, (presence, port)) =
+            futures::join!(monitor.client.instance(&member.id, INSTANCE_WITHIN), poll);
+        // It may have stopped or started between the two reads. The next ones show which.
+        let port = if instance.is_some() {
+            Some(PortState::Open)
+        } else {
+            port
+        };
+        Sighting {
+            presence,
+            instance,
+            port,
+        }
     }
 
     async fn finish(
@@ -210,6 +290,19 @@ impl Maintenances {
             entry.is_retrying = is_retrying;
         }
     }
+}
+
+fn missing_proof(open: &Maintenance) -> Option<String> {
+    let member = open.unproven()?;
+    Some(match open.request.expect {
+        Expect::Reboot
+            if member.reboot_progress.outage.is_some() && member.presence == Presence::Stopped =>
+        {
+            text::waits_for_boot(&member.host)
+        }
+        Expect::Reboot => text::waits_for_reboot(&member.host, &open.id),
+        Expect::Restart | Expect::Nothing => text::waits_for_restart(member.label(), &open.id),
+    })
 }
 
 /// The first reason why a request waits.

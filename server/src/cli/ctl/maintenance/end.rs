@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use quorate_domain::maintenance::Expect;
 use serde_json::{Value, json};
 
 use super::{Target, print_state, report, state_line};
@@ -11,6 +12,7 @@ use crate::{
         ctl::{
             ReadArgs,
             client::{Client, Failure},
+            member_command::lacks_proof,
             show::{self, list, text},
             wait::Waiter,
         },
@@ -30,7 +32,10 @@ pub struct EndArgs {
     /// Give up waiting after this time
     #[arg(long, value_name = "DURATION", default_value = "1h")]
     timeout: TimeSpan,
-    /// Confirm that no restart is pending, in place of the proof of a restart
+    /// The boot ID of the host now; it proves the reboot if `start` got another one
+    #[arg(long, value_name = "ID")]
+    boot_id: Option<String>,
+    /// Confirm that no restart or reboot is pending, in place of the proof
     #[arg(long)]
     confirm: bool,
     /// End it at once, even if the members are not back; for administrators
@@ -58,12 +63,13 @@ impl EndArgs {
         let mut waiter = Waiter::new(client, timeout);
         let mut all = self.find(client, &mut waiter).await?;
         if !self.dry_run {
-            let body = json!({ "confirm": self.confirm, "force": self.force });
+            let body =
+                json!({ "confirm": self.confirm, "force": self.force, "boot_id": self.boot_id });
             for maintenance in &mut all {
                 let id = text(maintenance, "/id");
                 *maintenance = waiter.post(&["maintenance", &id, "end"], &body).await?;
             }
-            for maintenance in all.iter_mut().filter(|_| self.wait) {
+            for maintenance in all.iter_mut().filter(|_| self.wait && !self.force) {
                 *maintenance = await_end(&mut waiter, &text(maintenance, "/id")).await?;
             }
         }
@@ -89,19 +95,21 @@ impl EndArgs {
         let requested = waiter.retry(async || client.get(&["maintenance"], &query).await);
         let requested = requested.await?;
         let is_requested = |id: &Value| list(&requested, "/items").iter().any(|it| it["id"] == *id);
+        let mut meant = Vec::new();
+        if !list(&requested, "/items")
+            .iter()
+            .any(|open| target.owns(open, &[]))
+        {
+            meant = target.resolve(client, waiter).await?;
+        }
         let (mut own, others): (Vec<&Value>, Vec<&Value>) = open
-            .filter(|it| target.overlaps(it))
-            .partition(|it| target.owns(it) && is_requested(&it["id"]));
+            .filter(|it| target.overlaps(it, &meant))
+            .partition(|it| target.owns(it, &meant) && is_requested(&it["id"]));
         // A request that waits for the same members is the next caller's.
         if own.iter().any(|it| it["state"] != "waiting") {
             own.retain(|it| it["state"] != "waiting");
         }
         if own.is_empty() {
-            // A wrong name must not pass for success. Any answer about the members shows that they exist.
-            match waiter.retry(async || target.preview(client).await).await {
-                Err(Failure::Problem(problem)) if problem.status == 422 => {}
-                other => drop(other?),
-            }
             output::print_error(
                 "quorate: no maintenance is open for this target, token and holder",
             );
@@ -115,7 +123,36 @@ impl EndArgs {
 }
 
 impl Target {
-    fn names(&self, member: &Value) -> bool {
+    /// The cluster and the ID of its members, which `start` may have got by other names. A wrong name fails,
+    /// so that it does not pass for success.
+    async fn resolve(
+        &self,
+        client: &Client,
+        waiter: &mut Waiter<'_>,
+    ) -> Result<Vec<(Value, Value)>, Failure> {
+        let verdicts = match waiter
+            .retry(async || self.preview(client, Expect::Nothing).await)
+            .await
+        {
+            // Members in maintenance block their own cluster.
+            Err(Failure::Problem(problem)) if problem.status == 422 => json!(problem.blocking),
+            other => other?["clusters"].take(),
+        };
+        let members = list(&verdicts, "").iter().flat_map(|verdict| {
+            list(verdict, "/members")
+                .iter()
+                .map(|id| (verdict["cluster"].clone(), id.clone()))
+        });
+        Ok(members.collect())
+    }
+
+    fn names(&self, member: &Value, meant: &[(Value, Value)]) -> bool {
+        if meant
+            .iter()
+            .any(|(cluster, id)| member["cluster"] == *cluster && member["id"] == *id)
+        {
+            return true;
+        }
         let is_named = |it: &String| member["name"] == *it || member["id"] == *it;
         let is_in_cluster = member["cluster"].as_str() == self.cluster.as_deref();
         let is_on_host = self.host.as_ref().is_some_and(|it| member["host"] == *it);
@@ -129,17 +166,18 @@ impl Target {
         self.members.is_empty() && ["cluster", "zone", "host"].into_iter().all(is_same)
     }
 
-    fn overlaps(&self, maintenance: &Value) -> bool {
+    fn overlaps(&self, maintenance: &Value, meant: &[(Value, Value)]) -> bool {
         let mut members = list(maintenance, "/members").iter();
-        self.is_place_of(maintenance) || members.any(|it| self.names(it))
+        self.is_place_of(maintenance) || members.any(|it| self.names(it, meant))
     }
 
     /// Ending it releases nothing that another holder or a plan relies on.
-    fn owns(&self, maintenance: &Value) -> bool {
+    fn owns(&self, maintenance: &Value, meant: &[(Value, Value)]) -> bool {
         let mut members = list(maintenance, "/members").iter();
         maintenance["holder"].as_str() == self.holder.as_deref()
             && maintenance["plan"].is_null()
-            && (self.is_place_of(maintenance) || members.all(|it| self.names(it)))
+            && (self.is_place_of(maintenance)
+                || members.all(|member| member["is_neighbor"] == true || self.names(member, meant)))
     }
 }
 
@@ -148,6 +186,10 @@ pub async fn await_end(waiter: &mut Waiter<'_>, id: &str) -> Result<Value, Failu
     loop {
         let maintenance = waiter.get(&["maintenance", id]).await?;
         if maintenance["state"] == "ended" {
+            if maintenance["is_back"] == false && maintenance["granted_at"].is_string() {
+                let text = format!("the members may not be back: {}", state_line(&maintenance));
+                return Err(Failure::Ended(Exit::Failed, text));
+            }
             return Ok(maintenance);
         }
         report(waiter, &maintenance);
@@ -157,19 +199,12 @@ pub async fn await_end(waiter: &mut Waiter<'_>, id: &str) -> Result<Value, Failu
     }
 }
 
-pub fn awaits_restart(maintenance: &Value) -> bool {
-    let mut members = list(maintenance, "/members").iter();
-    maintenance["needs_restart"] == true
-        && maintenance["state"] != "ended"
-        && members.any(|it| it["restart"].is_null() && it["is_removed"] != true)
-}
-
 /// The failure of a wait that is over, with the way to go on.
 pub fn not_ended(maintenance: &Value) -> Failure {
-    let id = text(maintenance, "/id");
-    let text = match awaits_restart(maintenance) {
+    let (id, expected) = (text(maintenance, "/id"), text(maintenance, "/expect"));
+    let text = match lacks_proof(maintenance) {
         true => format!(
-            "Quorate has seen no restart, so the members still count as stopped. If no restart is pending, run:\n  quorate ctl maintenance end {id} --confirm"
+            "Quorate has seen no {expected}, so the members still count as stopped. If no {expected} is pending, run:\n  quorate ctl maintenance end {id} --confirm"
         ),
         false => format!(
             "the members are not back yet; the maintenance ends by itself when they are. To wait for that, run:\n  quorate ctl maintenance end {id} --wait"

@@ -1,12 +1,13 @@
 //! `quorate ctl maintenance run`: a maintenance around the caller's command.
 
 use clap::Args;
+use quorate_domain::maintenance::Expect;
 use serde_json::json;
 use tokio::process::Command;
 
 use super::{
     StartArgs,
-    end::{await_end, awaits_restart, not_ended},
+    end::{await_end, not_ended},
     print_state, print_warnings, state_line, stop_signals, withdraw,
 };
 use crate::cli::{
@@ -24,9 +25,9 @@ use crate::cli::{
 pub struct RunArgs {
     #[command(flatten)]
     start: StartArgs,
-    /// The command restarts nothing, so do not wait for the proof of a restart
-    #[arg(long)]
-    no_restart: bool,
+    /// What the command does; the next turn begins only after the proof of it
+    #[arg(long, value_parser = member_command::expect_parser())]
+    expect: Expect,
     /// Runs on this machine, with MEMBER_NAME and MEMBER_HOST set
     #[arg(last = true, required = true)]
     command: Vec<String>,
@@ -36,26 +37,33 @@ impl RunArgs {
     pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
         let (start, timeout) = (&self.start, self.start.timeout.duration());
         if start.dry_run {
-            return start.ask(client).await;
+            return start.ask(client, self.expect).await;
         }
-        let mut body = start.body(!self.no_restart)?;
+        let mut body = start.body(self.expect)?;
         if start.target.holder.is_none() {
             // Two runs of the same script must not share one maintenance.
             body["holder"] = json!(format!("run-{:016x}", rand::random::<u64>()));
         }
         let stop = stop_signals()?;
-        let new_waiter = |timeout| Waiter::new(client, timeout).or_until(&stop);
         let granted = start.await_turn(client, body, &stop).await?;
         let id = text(&granted, "/id");
         print_warnings(&granted);
         output::print_error(format!("quorate: {}", state_line(&granted)));
 
-        let members = (list(&granted, "/members"), "name");
+        let mut members = list(&granted, "/members").to_vec();
+        members.retain(|member| member["is_neighbor"] != true);
+        // The command goes to the machine that the user has named, whatever its members report.
+        if let Some(host) = &start.target.host {
+            for member in &mut members {
+                member["host"] = json!(host);
+            }
+        }
+        let members = (members.as_slice(), "name");
         let ran = match stop.is_cancelled() {
             true => Err("interrupted before the command ran".to_owned()),
             false => member_command::run(self.process(), members, start.read.json, &stop).await,
         };
-        let mut waiter = new_waiter(timeout);
+        let mut waiter = Waiter::new(client, timeout).or_until(&stop);
         let status = match ran {
             Ok(status) => status,
             Err(text) => {
@@ -65,23 +73,18 @@ impl RunArgs {
         };
         let (path, body) = (["maintenance", id.as_str(), "end"], json!({}));
         let released = waiter.post(&path, &body).await;
-        let mut maintenance = released.inspect_err(|_| {
+        let maintenance = released.inspect_err(|_| {
             output::print_error(format!(
                 "quorate: the maintenance is still open. To end it, run:\n  quorate ctl maintenance end {id}"
             ));
         })?;
         if !status.success() {
             output::print_error(format!("quorate: the command failed ({status})"));
-            if self.no_restart {
+            if self.expect == Expect::Nothing {
                 return Ok(Exit::Failed);
             }
-            let mut proof = new_waiter(member_command::proof_timeout(status).min(timeout));
-            while awaits_restart(&maintenance) {
-                waiter.report("waiting for the proof of a restart");
-                if !proof.pause().await {
-                    return Err(not_ended(&maintenance));
-                }
-                maintenance = waiter.get(&["maintenance", &id]).await?;
+            if !member_command::has_had_effect(&mut waiter, &id, status).await? {
+                return Err(not_ended(&maintenance));
             }
         }
         let ended = await_end(&mut waiter, &id).await?;

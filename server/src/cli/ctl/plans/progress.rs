@@ -75,7 +75,7 @@ pub async fn follow(
         };
         if !goes_on {
             let command = match exec {
-                Some(_) => format!("resume {id} --exec COMMAND"),
+                Some(_) => format!("resume {id} {}", exec_options(&plan)),
                 None => format!("show {id} --wait"),
             };
             let text = format!(
@@ -95,9 +95,17 @@ fn exit_of(plan: &Value) -> Option<Exit> {
     }
 }
 
+fn exec_options(plan: &Value) -> String {
+    format!("--expect {} --exec COMMAND", text(plan, "/expect"))
+}
+
 fn print_way_on(plan: &Value, has_exec: bool) {
     let id = text(plan, "/id");
-    let option = if has_exec { "--exec COMMAND" } else { "--wait" };
+    let option = if has_exec {
+        exec_options(plan)
+    } else {
+        "--wait".to_owned()
+    };
     let resume = format!("quorate ctl plan resume {id} {option}");
     if plan["state"] == "paused" {
         output::print_error(format!("quorate: to continue, run: {resume}"));
@@ -126,17 +134,20 @@ async fn claim_and_restart(
     else {
         return Ok(None);
     };
-    match restart(waiter, id, script, (position, step), is_json).await? {
+    match restart(waiter, &plan, step, script, is_json).await? {
         Some(failure) => {
             output::print_error(format!("quorate: {failure}"));
             let body = json!({ "reason": "The restart command failed." });
             waiter.post(&["plans", id, "pause"], &body).await?;
         }
         None => {
-            let now = waiter.get(&["plans", id]).await?;
-            if current(&now).is_some_and(|it| it.0 == position) {
+            let maintenance = waiter
+                .get(&["maintenance", &text(step, "/maintenance")])
+                .await?;
+            if member_command::lacks_proof(&maintenance) {
                 output::print_error(format!(
-                    "quorate: waiting for the proof of the restart; if Quorate has missed it, run: {}",
+                    "quorate: waiting for the proof of the {}; if Quorate has missed it, run: {}",
+                    text(&plan, "/expect"),
                     super::confirm_command(&plan)
                 ));
             }
@@ -148,9 +159,9 @@ async fn claim_and_restart(
 /// Runs the command for one step. Returns its failure, unless the member has restarted anyway.
 async fn restart(
     waiter: &mut Waiter<'_>,
-    id: &str,
+    plan: &Value,
+    step: &Value,
     script: &str,
-    (position, step): (usize, &Value),
     is_json: bool,
 ) -> Result<Option<String>, Failure> {
     waiter.hide_spinner();
@@ -159,7 +170,6 @@ async fn restart(
     let member = (std::slice::from_ref(step), "member");
     let status =
         match member_command::run(command, member, is_json, &CancellationToken::new()).await {
-            Ok(status) if status.success() => return Ok(None),
             Ok(status) => status,
             Err(failure) => return Ok(Some(failure)),
         };
@@ -167,18 +177,20 @@ async fn restart(
         "the command failed for {} ({status})",
         text(step, "/member")
     );
-    let mut proof = Waiter::new(waiter.client(), member_command::proof_timeout(status));
-    proof.report(&format!("{failure}; waiting for the proof of a restart"));
-    loop {
-        let is_over = !proof.pause().await;
-        let plan = waiter.get(&["plans", id]).await?;
-        if plan["state"] != "waiting" || current(&plan).is_none_or(|it| it.0 != position) {
-            return Ok(None);
-        }
-        if is_over {
-            return Ok(Some(format!("{failure}, and Quorate has seen no restart")));
-        }
+    if !status.success() && plan["expect"] == "nothing" {
+        return Ok(Some(failure));
     }
+    let maintenance = text(step, "/maintenance");
+    waiter
+        .post(&["maintenance", &maintenance, "end"], &json!({}))
+        .await?;
+    if status.success() || member_command::has_had_effect(waiter, &maintenance, status).await? {
+        return Ok(None);
+    }
+    Ok(Some(format!(
+        "{failure}, and Quorate has seen no {}",
+        text(plan, "/expect")
+    )))
 }
 
 /// What has been printed, so that nothing is printed twice.

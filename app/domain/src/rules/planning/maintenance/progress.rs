@@ -1,4 +1,4 @@
-//! From the grant to the end: proof of a restart, and whether a member is back.
+//! From the grant to the end: whether a member is back.
 
 use crate::rules::observe::{
     groups::{Class, Fleet},
@@ -6,9 +6,8 @@ use crate::rules::observe::{
     status::ANSWER_HOLDS_MS,
 };
 use crate::types::{
-    ClusterView, FindingCode, HostState, LeaderStatus, MaintainedMember, Maintenance,
-    MaintenanceState, MemberId, MemberState, MemberView, Presence, ResponseStatus, RestartProof,
-    Timestamp,
+    ClusterView, FindingCode, LeaderStatus, Maintenance, MaintenanceState, MemberId, MemberState,
+    MemberView, Timestamp,
 };
 
 #[must_use]
@@ -22,70 +21,12 @@ pub fn state_at(maintenance: &Maintenance, now: Timestamp) -> MaintenanceState {
     }
 }
 
-/// Adds what `view` and the present `instance` of its process prove about a member.
-pub fn observe(
-    member: &mut MaintainedMember,
-    view: &ClusterView,
-    fleet: Option<&Fleet>,
-    instance: Option<&str>,
-) {
-    if view.age_ms.is_none_or(|age| age > CLAIM_HOLDS_MS) {
-        return;
-    }
-    member.is_removed |= is_removed(&member.id, view, fleet);
-    if member.restart == Some(RestartProof::Confirmation) {
-        return;
-    }
-    if let Some((before, now)) = member.instance.as_deref().zip(instance) {
-        // The same process again shows that an absence was only one of the network.
-        member.restart = (before != now).then_some(RestartProof::NewProcess);
-        return;
-    }
-    let mut hosts = view.groups.iter().flat_map(|it| &it.hosts);
-    let of_host = hosts.find(|it| it.id == member.id).and_then(|host| {
-        let is_long = host
-            .age_ms
-            .is_none_or(|age| age >= view.thresholds.silent_after_ms);
-        match host.state {
-            HostState::Answering => Some(Presence::Running),
-            HostState::Unreachable if is_long => Some(Presence::Stopped),
-            _ => None,
-        }
-    });
-    let of_member = view.member(&member.id).and_then(|it| presence(view, it));
-    let Some(now) = of_member.or(of_host).filter(|_| member.restart.is_none()) else {
-        return;
-    };
-    // A silence may be one of the network, so it counts only where no start time can show more.
-    let is_refused = view
-        .member(&member.id)
-        .is_some_and(|it| it.response == Some(ResponseStatus::Refused));
-    if now == Presence::Stopped && !is_refused && member.instance.is_some() {
-        return;
-    }
-    if now < member.presence || (member.presence == Presence::Stopped && now > Presence::Stopped) {
-        member.restart = Some(RestartProof::Absence);
-    } else {
-        // Unsealing is no restart.
-        member.presence = now;
-    }
-}
-
-/// `None` while the poll proves nothing: one late response is no absence.
-pub(super) fn presence(view: &ClusterView, member: &MemberView) -> Option<Presence> {
-    let is_long = member
-        .age_ms
-        .is_none_or(|age| age >= view.thresholds.silent_after_ms);
-    let is_refused = member.response == Some(ResponseStatus::Refused);
-    match member.state {
-        MemberState::Sealed => Some(Presence::Sealed),
-        MemberState::Unreachable if is_long || is_refused => Some(Presence::Stopped),
-        _ => member.answering.then_some(Presence::Running),
-    }
-}
-
 /// Only a cluster that works can show that it no longer has the member.
-fn is_removed(id: &MemberId, view: &ClusterView, fleet: Option<&Fleet>) -> bool {
+#[must_use]
+pub fn is_removed(id: &MemberId, view: &ClusterView, fleet: Option<&Fleet>) -> bool {
+    if view.age_ms.is_none_or(|age| age > CLAIM_HOLDS_MS) {
+        return false;
+    }
     match fleet {
         Some(fleet) => {
             let is_complete = fleet.total() > 0 && fleet.count(Class::Ok) == fleet.total();

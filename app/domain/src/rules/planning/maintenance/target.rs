@@ -1,83 +1,194 @@
-//! Which members of a cluster a request is about.
+//! Which members a stop takes down: those that it names, and everything else on their machines.
 
+use std::collections::BTreeSet;
+
+use crate::rules::observe::hosts::{ClusterPlacements, HostMap, KnownHost, Placement, overlaps};
+use crate::text;
 use crate::types::{
-    ClusterView, HostState, MaintainedMember, MaintenanceTarget, MemberId, PeerAddress, Presence,
-    Registration,
+    ClusterName, ClusterView, Expect, MaintainedMember, MaintenanceTarget, MemberId, PeerAddress,
+    Registration, is_at_host, normalize_host,
 };
 
-/// A member, or a host of a program with many groups.
-struct Candidate<'a> {
-    id: &'a MemberId,
-    name: &'a str,
-    /// The Raft address first.
-    addresses: Vec<&'a str>,
-    zone: Option<&'a str>,
-    presence: Presence,
+/// The members that a maintenance must reserve.
+#[derive(Clone, Debug, Default)]
+pub struct Coverage {
+    pub members: Vec<MaintainedMember>,
+    /// A cluster that probably has a member there, which Quorate cannot identify.
+    pub obstacle: Option<(ClusterName, Uncounted)>,
+    /// What else may run there. They name no cluster, because the caller may not see it.
+    pub warnings: Vec<String>,
 }
 
-/// The members of `view` that belong to `target`. A name that matches no member yields nothing.
+/// Why the members on a host or in a pod cannot be counted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Uncounted {
+    MembersUnknown,
+    NamespaceUnknown,
+}
+
+/// `named`: the members of its cluster, for a target that names members or a zone.
 #[must_use]
-pub fn members_of(
+pub fn coverage(
+    map: &HostMap,
     target: &MaintenanceTarget,
-    view: &ClusterView,
-    registration: &Registration,
-) -> Vec<MaintainedMember> {
-    let is_meant = |it: &Candidate<'_>| match target {
-        MaintenanceTarget::Members { cluster, members } => {
-            let is_named = |name: &String| name == it.id.as_str() || name == it.name;
-            *cluster == view.name && members.iter().any(is_named)
+    named: &[MemberId],
+    expect: Expect,
+) -> Coverage {
+    let mut names = BTreeSet::new();
+    let meant: Vec<&Placement> = match target {
+        MaintenanceTarget::Pod { namespace, name } => return pod_coverage(map, namespace, name),
+        MaintenanceTarget::Members { cluster, .. } | MaintenanceTarget::Zone { cluster, .. } => {
+            let members = map.clusters.iter().flat_map(|cluster| &cluster.members);
+            members
+                .filter(|member| member.cluster == *cluster && named.contains(&member.id))
+                .collect()
         }
-        MaintenanceTarget::Zone { cluster, zone } => *cluster == view.name && it.zone == Some(zone),
         MaintenanceTarget::Host { host } => {
-            it.name.eq_ignore_ascii_case(host)
-                || it.addresses.iter().any(|address| is_at_host(address, host))
-        }
-        MaintenanceTarget::Pod { namespace, name } => {
-            let configured = registration.hosts.namespace.as_deref();
-            let known = configured.or_else(|| it.addresses.iter().copied().find_map(namespace_of));
-            let is_named =
-                it.name == name || it.addresses.iter().any(|address| is_at_host(address, name));
-            is_named && known.is_none_or(|known| known == namespace)
+            names = map.with_addresses(&normalize_host(host));
+            let mut members = Vec::new();
+            for (host, member) in map.named(host) {
+                if let Some(member) = member.filter(|_| host.is_local()) {
+                    members.push(member);
+                } else {
+                    names.extend(host.names.iter().cloned());
+                    members.extend(&host.members);
+                }
+            }
+            members
         }
     };
-    let candidates = candidates(view, registration).into_iter().filter(is_meant);
-    let member = |it: Candidate<'_>| MaintainedMember {
-        cluster: view.name.clone(),
-        id: it.id.clone(),
-        name: it.name.to_owned(),
-        host: PeerAddress::host_of(it.addresses.first().unwrap_or(&"")).to_owned(),
-        instance: None,
-        presence: it.presence,
-        restart: None,
-        is_removed: false,
+    let stops_machines = expect == Expect::Reboot || target.cluster().is_none();
+    let (hosts, others): (Vec<&KnownHost>, Vec<&KnownHost>) = map
+        .hosts
+        .iter()
+        .partition(|host| host.members.iter().any(|member| meant.contains(&member)));
+    let mut coverage = Coverage::default();
+    for (machine, host) in hosts.iter().enumerate() {
+        let (own, mut neighbors): (Vec<&Placement>, Vec<&Placement>) = host
+            .members
+            .iter()
+            .partition(|member| meant.contains(member));
+        if host.is_local() {
+            neighbors.clear();
+        } else {
+            names.extend(host.names.iter().cloned());
+        }
+        coverage
+            .members
+            .extend(own.iter().map(|member| reserved(member, machine)));
+        if stops_machines {
+            coverage
+                .members
+                .extend(neighbors.iter().map(|member| MaintainedMember {
+                    is_neighbor: true,
+                    ..reserved(member, machine)
+                }));
+        } else if expect == Expect::Nothing && !neighbors.is_empty() {
+            let warning = own
+                .first()
+                .map(|member| text::host_is_shared(&host_of(&member.address)));
+            coverage.warnings.extend(warning);
+        }
+    }
+    if !stops_machines {
+        return coverage;
+    }
+    let mut unread = map
+        .clusters
+        .iter()
+        .filter(|cluster| cluster.members.is_empty())
+        .peekable();
+    if unread.peek().is_some() {
+        coverage.warnings.push(text::members_may_be_on_host());
+    }
+    let seeded = unread.find(|cluster| {
+        cluster
+            .seeds
+            .iter()
+            .any(|seed| overlaps(&map.names_at(seed), &names))
+    });
+    coverage.obstacle =
+        seeded.map(|cluster| (cluster.registration.name.clone(), Uncounted::MembersUnknown));
+    // Another name within a cluster that is counted already is another machine.
+    let is_uncounted = |other: &Placement| {
+        coverage
+            .members
+            .iter()
+            .all(|member| member.cluster != other.cluster)
     };
-    candidates.map(member).collect()
+    let is_unresolved = hosts.iter().any(|host| host.is_unresolved(&map.resolved));
+    let may_be_same = |other: &&KnownHost| {
+        (is_unresolved || other.is_unresolved(&map.resolved))
+            && other.members.iter().any(is_uncounted)
+    };
+    if others.iter().any(may_be_same) {
+        coverage.warnings.push(text::host_names_unresolved());
+    }
+    coverage
 }
 
-fn candidates<'a>(view: &'a ClusterView, registration: &'a Registration) -> Vec<Candidate<'a>> {
-    let members = view.members.iter().map(|it| Candidate {
-        id: &it.id,
-        name: &it.name,
-        addresses: it
-            .address
-            .split(',')
-            .chain(it.api_address.as_deref())
-            .collect(),
-        zone: it.zone.as_deref(),
-        presence: super::progress::presence(view, it).unwrap_or(Presence::Running),
-    });
-    let hosts = view.groups.iter().flat_map(|it| &it.hosts);
-    let hosts = hosts.map(|it| Candidate {
-        id: &it.id,
-        name: it.id.as_str(),
-        addresses: vec![&it.address],
-        zone: registration.zone_of(&[it.id.as_str()], &[it.address.as_str()]),
-        presence: match it.state {
-            HostState::Unreachable => Presence::Stopped,
-            _ => Presence::Running,
-        },
-    });
-    members.chain(hosts).collect()
+/// Anybody who may create pods can choose their names, so only a known namespace makes a pod a member.
+fn pod_coverage(map: &HostMap, namespace: &str, pod: &str) -> Coverage {
+    let mut coverage = Coverage::default();
+    for ClusterPlacements {
+        registration,
+        seeds,
+        members,
+    } in &map.clusters
+    {
+        let configured = registration.hosts.namespace.as_deref();
+        let leads_there = |seed: &String| {
+            namespace_of(seed).map_or_else(|| is_at_host(seed, pod), |known| known == namespace)
+        };
+        if members.is_empty()
+            && configured.map_or_else(|| seeds.iter().any(leads_there), |known| known == namespace)
+        {
+            coverage.obstacle = Some((registration.name.clone(), Uncounted::MembersUnknown));
+        }
+        let is_named = |member: &&Placement| {
+            member.name == pod || member.addresses().any(|address| is_at_host(address, pod))
+        };
+        for member in members.iter().filter(is_named) {
+            match configured.or_else(|| member.addresses().find_map(namespace_of)) {
+                Some(known) if known == namespace => coverage.members.push(reserved(member, 0)),
+                Some(_) => {}
+                None => {
+                    coverage.obstacle =
+                        Some((registration.name.clone(), Uncounted::NamespaceUnknown))
+                }
+            }
+        }
+    }
+    coverage
+}
+
+fn reserved(member: &Placement, machine: usize) -> MaintainedMember {
+    MaintainedMember {
+        cluster: member.cluster.clone(),
+        id: member.id.clone(),
+        name: member.name.clone(),
+        host: host_of(&member.address),
+        machine,
+        ..MaintainedMember::default()
+    }
+}
+
+/// Each member with its zone; in a program with many groups, each host.
+pub fn member_zones<'a>(
+    view: &'a ClusterView,
+    registration: &'a Registration,
+) -> impl Iterator<Item = (&'a MemberId, Option<&'a str>)> {
+    let members = view
+        .members
+        .iter()
+        .map(|member| (&member.id, member.zone.as_deref()));
+    let hosts = view.groups.iter().flat_map(|groups| &groups.hosts);
+    members.chain(hosts.map(|host| {
+        (
+            &host.id,
+            registration.zone_of(&[host.id.as_str()], &[host.address.as_str()]),
+        )
+    }))
 }
 
 /// The host of a member's address.
@@ -86,22 +197,12 @@ pub fn host_of(address: &str) -> String {
     PeerAddress::host_of(address).to_owned()
 }
 
-/// Whether `address` is on `host`. A short name matches each full name that begins with it, in both
-/// directions: missing a member would be worse than reserving one too many.
-#[must_use]
-pub fn is_at_host(address: &str, host: &str) -> bool {
-    let plain = |text: &str| text.trim_matches(['[', ']', '.']).to_ascii_lowercase();
-    let (own, host) = (plain(PeerAddress::host_of(address)), plain(host));
-    let extends = |long: &str, short: &str| {
-        let rest = long.strip_prefix(short);
-        rest.is_some_and(|rest| rest.starts_with('.')) && long.parse::<std::net::IpAddr>().is_err()
-    };
-    !host.is_empty() && (own == host || extends(&own, &host) || extends(&host, &own))
-}
-
 /// `vault` of `vault-0.vault-internal.vault.svc.cluster.local`.
 fn namespace_of(address: &str) -> Option<&str> {
     let labels: Vec<&str> = PeerAddress::host_of(address).split('.').collect();
-    let service = labels.iter().skip(1).position(|it| *it == "svc")?;
+    let service = labels.iter().skip(1).position(|label| *label == "svc")?;
     labels.get(service).copied()
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,6 +1,6 @@
 use super::*;
 use crate::test_cluster::{FIRST_POLL, TestCluster};
-use crate::types::{Answer, ResponseStatus};
+use crate::types::is_at_host;
 
 fn judge(cluster: TestCluster, members: &str, is_one_unit: bool) -> StopVerdict {
     let members: Vec<MemberId> = members.split(' ').map(MemberId::from).collect();
@@ -82,50 +82,6 @@ fn newer_leader_may_not_stop_before_older_voters() {
         judge(cluster, "n1", false).checks[0].code,
         ReasonCode::TargetOlder
     );
-}
-
-#[test]
-fn restart_is_proven_by_new_process_or_absence() {
-    let running = TestCluster::voters(3);
-    let refused = running.clone().silent("n2");
-    let refused = refused.response("n2", |it| it.status = Some(ResponseStatus::Refused));
-    let late = running.clone().poll().later(1_000).silent("n2");
-    let sealed = running.clone().answer("n2", Answer::Sealed);
-    let proof =
-        |first: &TestCluster, instance: Option<&str>, later: &[(&TestCluster, Option<&str>)]| {
-            let target = MaintenanceTarget::Host {
-                host: "n2".to_owned(),
-            };
-            let mut member =
-                members_of(&target, &first.clone().view(), &first.registration()).remove(0);
-            member.instance = instance.map(str::to_owned);
-            for (cluster, instance) in later {
-                observe(&mut member, &(*cluster).clone().view(), None, *instance);
-            }
-            member.restart
-        };
-    let (absence, new) = (Some(RestartProof::Absence), Some(RestartProof::NewProcess));
-    assert_eq!(proof(&running, Some("a"), &[(&running, Some("b"))]), new);
-    assert_eq!(
-        proof(
-            &running,
-            Some("a"),
-            &[(&refused, None), (&running, Some("a"))]
-        ),
-        None
-    );
-    assert_eq!(
-        proof(&running, None, &[(&refused, None), (&running, None)]),
-        absence
-    );
-    assert_eq!(
-        proof(&running, None, &[(&late, None), (&running, None)]),
-        None
-    );
-    assert_eq!(proof(&running, None, &[(&sealed, None)]), absence);
-    assert_eq!(proof(&sealed, None, &[(&running, None)]), None);
-    assert_eq!(proof(&refused, None, &[(&refused, None)]), None);
-    assert_eq!(proof(&refused, None, &[(&running, None)]), absence);
 }
 
 #[test]

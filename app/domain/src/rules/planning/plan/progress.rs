@@ -6,7 +6,7 @@ use super::{
 };
 use crate::text;
 use crate::types::{
-    ClusterView, FindingCode, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep, PlanStepKind,
+Expect,    ClusterView, FindingCode, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep, PlanStepKind,
     PlanStepState, Role, Task, Timestamp, WaitReason,
 };
 
@@ -38,6 +38,9 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
             // The commands of a recovery are fixed: the members that they name are no longer polled.
             if plan.recovery.is_none() {
                 step.command = match reason {
+                    WaitReason::Person if plan.goal.expect() == Expect::Reboot => {
+                        Some(text::REBOOT_COMMAND.to_owned())
+                    }
                     WaitReason::Person => text::step_command(step, view, evidence.registration),
                     WaitReason::Unseal { address } => {
                         text::unseal_command(address, view, evidence.registration)

@@ -12,11 +12,12 @@ use crate::rules::planning::{
 };
 use crate::text;
 use crate::types::{
-    Action, Check, HostState, Level, MemberId, MemberState, MemberView, ReasonCode, Release, Task,
+    Action, Check, Expect, HostState, Level, MemberId, MemberState, MemberView, ReasonCode,
+    Release, Task,
 };
 
 impl Draft<'_> {
-    pub(super) fn restart(&mut self, version: Option<&str>) -> Planned {
+    pub(super) fn restart(&mut self, version: Option<&str>, expect: Expect) -> Planned {
         let mut members = self.in_order();
         if let Some(version) = version {
             let target = self.check_upgrade(version)?;
@@ -36,10 +37,10 @@ impl Draft<'_> {
                 ));
             }
             self.accept(verdict.checks, &verdict.during.quorum)?;
-            self.push_restart(&self.who(id), version);
+            self.push_restart(&self.who(id), version, expect);
             if let Some(step) = self.steps.iter_mut().rfind(|it| it.task == Task::Restart) {
                 // Without its address, Quorate cannot see it stop.
-                step.needs_confirmation = member.state == MemberState::Unconfirmed;
+                step.needs_confirmation |= member.state == MemberState::Unconfirmed;
             }
             if self.view.is_led_by(id) {
                 self.lead_elsewhere(id, None);
@@ -49,7 +50,7 @@ impl Draft<'_> {
         Ok(())
     }
 
-    pub(super) fn restart_hosts(&mut self, fleet: &Fleet) -> Planned {
+    pub(super) fn restart_hosts(&mut self, fleet: &Fleet, expect: Expect) -> Planned {
         let mut hosts: Vec<_> = self.origin.groups.iter().flat_map(|it| &it.hosts).collect();
         hosts.retain(|it| !fleet.groups_of(&it.id).is_empty());
         hosts.sort_by_key(|it| it.state == HostState::Answering);
@@ -67,7 +68,7 @@ impl Draft<'_> {
                 address: host.address.clone(),
                 ..self.who(&host.id)
             };
-            self.push_restart(&who, None);
+            self.push_restart(&who, None, expect);
         }
         self.lowest = self.lowest.max(0);
         Ok(())
@@ -97,9 +98,21 @@ impl Draft<'_> {
         }
     }
 
-    fn push_restart(&mut self, who: &Who, version: Option<&str>) {
+    fn push_restart(&mut self, who: &Who, version: Option<&str>, expect: Expect) {
         for task in [Task::Reserve, Task::Restart, Task::AwaitReturn] {
             self.push(task, who, version);
+        }
+        if let Some(step) = self
+            .steps
+            .iter_mut()
+            .rfind(|step| step.task == Task::Restart)
+        {
+            step.needs_confirmation = expect == Expect::Nothing;
+            if expect == Expect::Reboot {
+                (step.text, step.detail) =
+                    text::reboot_step(step.host.as_deref().unwrap_or_default(), version);
+                step.command = Some(text::REBOOT_COMMAND.to_owned());
+            }
         }
     }
 

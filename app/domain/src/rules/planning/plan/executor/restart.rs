@@ -2,21 +2,28 @@
 
 use super::{Executor, Next, Work};
 use crate::rules::planning::maintenance::{self, Stop};
-use crate::types::{Goal, Maintenance, MemberView, Quorum, Release, StopReason, Task, WaitReason};
+use crate::text;
+use crate::types::{
+    Expect, Goal, Maintenance, MemberView, Quorum, Release, StopReason, Task, WaitReason,
+};
 
 impl Executor<'_> {
     pub(super) fn restart(&self) -> Next {
         let id = self.id();
         let own = self.evidence.maintenance;
         let own = own.filter(|it| it.members.iter().any(|member| member.id == id));
-        let has_restarted = own.is_some_and(|it| it.members.iter().all(|it| it.restart.is_some()));
         let is_granted = own.is_some_and(Maintenance::is_granted);
         let is_reserving = self.step.task == Task::Reserve;
-        if has_restarted || (is_reserving && is_granted) {
+        if is_reserving && is_granted {
             return Next::Finish(None);
         }
-        if !is_reserving && !is_granted {
-            return Next::Stop(StopReason::MaintenanceEnded);
+        if !is_reserving {
+            if let Some(next) = own.and_then(|own| self.after_proof(own)) {
+                return next;
+            }
+            if !is_granted {
+                return Next::Stop(StopReason::MaintenanceEnded);
+            }
         }
         let stop = Stop {
             members: std::slice::from_ref(&id),
@@ -36,11 +43,38 @@ impl Executor<'_> {
         };
         match obstacle {
             Some(reason) => Next::Wait(reason),
+            // A new grant would discard the proof of the running command.
+            None if self.step.claimed => Next::Wait(WaitReason::Person),
             // After an election, repeating the request moves leadership away again.
             None if is_reserving || maintenance::transfer(self.view, stop.members).is_some() => {
                 Next::Start(Work::Maintenance(id))
             }
             None => Next::Wait(WaitReason::Person),
+        }
+    }
+
+    /// `None` while the member still has to be restarted.
+    fn after_proof(&self, own: &Maintenance) -> Option<Next> {
+        let is_released = own.released_at.is_some();
+        if own.unproven().is_some() || (own.request.expect == Expect::Nothing && !is_released) {
+            return None;
+        }
+        if self.step.claimed && !is_released {
+            // The command may restart it once more.
+            let text = text::waits_for_command(self.view.label_of(&self.id()));
+            let progress = WaitReason::Progress(Some(text));
+            return Some(Next::Wait(progress));
+        }
+        match self.judge_version() {
+            // A crash is no upgrade.
+            Next::Stop(_) if !is_released => None,
+            // The poll may be older than the restart.
+            Next::Stop(_) if own.is_granted() => {
+                Some(Next::Wait(self.unseal().unwrap_or(WaitReason::NotInSync)))
+            }
+            // It may have crashed again, and be waiting for the new version.
+            Next::Wait(WaitReason::NotInSync) if !is_released => None,
+            next => Some(next),
         }
     }
 
@@ -58,8 +92,17 @@ impl Executor<'_> {
             let progress = WaitReason::Progress(open.waiting_for.clone());
             return Next::Wait(self.unseal().unwrap_or(progress));
         }
+        // A maintenance also ends by force.
+        if !maintenance::is_back(&self.id(), self.view, self.evidence.fleet) {
+            return Next::Wait(self.unseal().unwrap_or(WaitReason::NotInSync));
+        }
+        self.judge_version()
+    }
+
+    fn judge_version(&self) -> Next {
         let Goal::Restart {
             version: Some(wanted),
+            ..
         } = &self.plan.goal
         else {
             return Next::Finish(None);
@@ -68,7 +111,7 @@ impl Executor<'_> {
         match self.member().and_then(|it| it.version.as_deref()) {
             Some(version) if is_wanted(version) => Next::Finish(None),
             Some(version) => Next::Stop(StopReason::OtherVersion(version.to_owned())),
-            None => Next::Wait(WaitReason::NotInSync),
+            None => Next::Wait(self.unseal().unwrap_or(WaitReason::NotInSync)),
         }
     }
 }

@@ -1,0 +1,305 @@
+//! The members that a maintenance covers, and the list of hosts.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use futures::future::join_all;
+use quorate_domain::{
+    cluster::{ClusterName, MemberId},
+    hosts::{HostMap, HostSummary, HostedMember, KnownHost},
+    maintenance::{
+        self, Coverage, Expect, Maintenance, MaintenanceRequest, MaintenanceTarget, Uncounted,
+    },
+    text,
+};
+
+use super::{Maintenances, request::question, test_restart, watch::blocker};
+use crate::{
+    ControlError, Operator, Result,
+    changes::actions::request,
+    monitor::{ClusterMonitor, member_names},
+};
+
+const MAX_MEMBERS: usize = 64;
+/// How many hosts the error about an unknown one lists.
+const LISTED_HOSTS: usize = 30;
+/// The list of hosts tests all clusters, and a test may download a snapshot.
+const LIST_TEST_HOLDS: Duration = Duration::from_secs(60);
+
+impl Maintenances {
+    /// The hosts of the clusters that `operator` may see, and whether each may stop. Reserves nothing.
+    pub async fn hosts(&self, operator: &Operator) -> Vec<HostSummary> {
+        self.monitor.refresh(operator, None).await;
+        let monitors: Vec<_> = self.monitor.visible_clusters(operator).collect();
+        let tests = monitors
+            .iter()
+            .map(|monitor| test_restart(monitor, LIST_TEST_HOLDS));
+        futures::join!(join_all(tests), self.monitor.resolve_hosts(&[]));
+        // The checks refuse an old poll.
+        self.monitor.refresh(operator, None).await;
+        let (all, open) = (self.monitor.host_map(|_| true), self.open(operator));
+        let hosts = self.visible_hosts(operator).into_iter();
+        hosts
+            .map(|host| self.summarize(operator, &host, &all, &open))
+            .collect()
+    }
+
+    fn visible_hosts(&self, operator: &Operator) -> Vec<KnownHost> {
+        let mut hosts = self
+            .monitor
+            .host_map(|cluster| self.monitor.sees(operator, cluster))
+            .hosts;
+        hosts.retain(|host| !host.members.is_empty());
+        hosts
+    }
+
+    fn summarize(
+        &self,
+        operator: &Operator,
+        host: &KnownHost,
+        all: &HostMap,
+        open: &[Maintenance],
+    ) -> HostSummary {
+        let target = MaintenanceTarget::Host {
+            host: host.name.clone(),
+        };
+        let coverage = maintenance::coverage(all, &target, &[], Expect::Reboot);
+        let mut stop = self.new_maintenance(operator, question(target, Expect::Reboot));
+        let refusal = match cover(&mut stop, coverage) {
+            Err(error) => Some(error.problem().with_hint()),
+            Ok(()) if !self.sees_all(operator, &stop) => Some(text::host_has_hidden_members()),
+            Ok(()) => blocker(&self.judge_in_turn(&stop, operator)),
+        };
+        let (mut members, mut zones) = (Vec::new(), BTreeSet::new());
+        for placed in &host.members {
+            let Some(monitor) = self.monitor.clusters.get(&placed.cluster) else {
+                continue;
+            };
+            let (view, registration) = (monitor.overview(self.core.now()), monitor.registration());
+            let zone =
+                maintenance::member_zones(&view, &registration).find(|(id, _)| **id == placed.id);
+            zones.extend(zone.and_then(|(_, zone)| zone).map(str::to_owned));
+            members.push(HostedMember {
+                cluster: placed.cluster.clone(),
+                id: placed.id.clone(),
+                name: view.label_of(&placed.id).to_owned(),
+                role: view.member(&placed.id).map(|member| member.role),
+            });
+        }
+        let granted = open.iter().find(|other| {
+            other.is_granted()
+                && members
+                    .iter()
+                    .any(|member| has_member(other, &member.cluster, &member.id))
+        });
+        HostSummary {
+            name: host.name.clone(),
+            aliases: host
+                .names
+                .iter()
+                .filter(|name| **name != host.name)
+                .cloned()
+                .collect(),
+            zone: zones.pop_first().filter(|_| zones.is_empty()),
+            may_stop: refusal.is_none(),
+            reason: refusal.or(stop.warnings.into_iter().next()),
+            maintenance: granted.map(|granted| granted.id.clone()),
+            members,
+        }
+    }
+
+    pub(super) fn sees_all(&self, operator: &Operator, stop: &Maintenance) -> bool {
+        stop.members
+            .iter()
+            .all(|member| self.monitor.sees(operator, &member.cluster))
+    }
+
+    /// Gives a new request its members, also those of clusters that the caller may not see: they need the
+    /// host just as much. An unknown name is an error: a typing mistake must never get the answer "you may stop it".
+    pub(super) async fn find_members(
+        &self,
+        operator: &Operator,
+        new: &mut Maintenance,
+    ) -> Result<()> {
+        let target = &new.request.target;
+        let (what, names) = match target {
+            MaintenanceTarget::Members { members, .. } => ("member", members.clone()),
+            MaintenanceTarget::Zone { zone, .. } => ("zone", vec![zone.clone()]),
+            MaintenanceTarget::Host { host } => ("host", vec![host.clone()]),
+            MaintenanceTarget::Pod { namespace, name } => {
+                ("pod", vec![name.clone(), namespace.clone()])
+            }
+        };
+        if !(1..=MAX_MEMBERS).contains(&names.len()) {
+            return Err(ControlError::invalid(
+                format!("a maintenance has 1 to {MAX_MEMBERS} members"),
+                "Name the members, a zone or a host.",
+            ));
+        }
+        names
+            .iter()
+            .try_for_each(|name| request::validate_name(name))?;
+        let name = names.into_iter().next().unwrap_or_default();
+        if let Some(cluster) = target.cluster() {
+            let monitor = self.monitor.visible(operator, cluster.as_str())?;
+            self.monitor.fresh(&monitor).await;
+        }
+        self.look_up(&new.request).await;
+        let coverage = self.coverage(&new.request)?;
+        let clusters = coverage.members.iter().map(|member| &member.cluster);
+        let mut clusters = clusters.chain(coverage.obstacle.as_ref().map(|(cluster, _)| cluster));
+        // A hidden host looks like one that does not exist. A hidden pod must not: its eviction would be allowed.
+        if matches!(target, MaintenanceTarget::Host { .. })
+            && !clusters.any(|cluster| self.monitor.sees(operator, cluster))
+        {
+            let mut candidates: Vec<String> = self
+                .visible_hosts(operator)
+                .into_iter()
+                .map(|host| host.name)
+                .collect();
+            if candidates.len() > LISTED_HOSTS {
+                candidates.truncate(LISTED_HOSTS);
+                candidates.push("or another one of `quorate ctl hosts`".to_owned());
+            }
+            return Err(ControlError::NotFound {
+                what,
+                name,
+                candidates,
+            });
+        }
+        cover(new, coverage)?;
+        if new.members.is_empty() {
+            return Err(ControlError::not_found(what, &name));
+        }
+        Ok(())
+    }
+
+    /// Reads what [`Maintenances::update_members`] needs to know about other clusters and from DNS.
+    pub(super) async fn look_up(&self, request: &MaintenanceRequest) {
+        let is_reboot = request.expect == Expect::Reboot;
+        if is_reboot || request.target.cluster().is_none() {
+            let unpolled = self
+                .monitor
+                .clusters
+                .values()
+                .filter(|monitor| monitor.age(self.core.now()).is_none());
+            join_all(unpolled.map(async |monitor| self.monitor.fresh(&monitor).await)).await;
+        }
+        match &request.target {
+            MaintenanceTarget::Host { host } => {
+                self.monitor.resolve_hosts(std::slice::from_ref(host)).await
+            }
+            MaintenanceTarget::Members { members, .. } if self.coverage(request).is_err() => {
+                self.monitor.resolve_hosts(members).await;
+            }
+            _ if is_reboot => self.monitor.resolve_hosts(&[]).await,
+            _ => {}
+        }
+    }
+
+    /// A zone or a host may have other members than when the request arrived.
+    ///
+    /// # Errors
+    /// `WrongState` if they cannot be counted.
+    pub(super) fn update_members(&self, open: &mut Maintenance) -> Result<()> {
+        // The checks refuse members that are gone.
+        self.coverage(&open.request)
+            .map_or(Ok(()), |coverage| cover(open, coverage))
+    }
+
+    fn coverage(&self, request: &MaintenanceRequest) -> Result<Coverage> {
+        let (map, target) = (self.monitor.host_map(|_| true), &request.target);
+        let named = match target
+            .cluster()
+            .and_then(|cluster| self.monitor.clusters.get(cluster))
+        {
+            Some(monitor) => self.named_members(&monitor, target, &map)?,
+            None => Vec::new(),
+        };
+        Ok(maintenance::coverage(&map, target, &named, request.expect))
+    }
+
+    fn named_members(
+        &self,
+        monitor: &ClusterMonitor,
+        target: &MaintenanceTarget,
+        map: &HostMap,
+    ) -> Result<Vec<MemberId>> {
+        let (view, registration) = (monitor.overview(self.core.now()), monitor.registration());
+        let listed = || maintenance::member_zones(&view, &registration);
+        let find = |name: &String| {
+            let id = member_names::member_id(&view, MemberId::from(name.as_str()))?;
+            if listed().any(|(listed, _)| *listed == id) {
+                return Ok(id);
+            }
+            let mut on_host = map.members_on(&view.name, name);
+            let only = on_host.pop_first().filter(|_| on_host.is_empty());
+            only.ok_or_else(|| member_names::no_member(&view, &id))
+        };
+        match target {
+            MaintenanceTarget::Members { members, .. } => members.iter().map(find).collect(),
+            MaintenanceTarget::Zone { zone, .. } => {
+                let inside = listed().filter(|(_, own)| *own == Some(zone.as_str()));
+                Ok(inside.map(|(id, _)| id.clone()).collect())
+            }
+            MaintenanceTarget::Host { .. } | MaintenanceTarget::Pod { .. } => Ok(Vec::new()),
+        }
+    }
+}
+
+/// Sets the members, the title and the warnings about the host. A grant loses no member, whatever DNS reports later.
+fn cover(stop: &mut Maintenance, coverage: Coverage) -> Result<()> {
+    match coverage.obstacle.filter(|_| !stop.request.force) {
+        Some((_, Uncounted::MembersUnknown)) => {
+            return Err(ControlError::WrongState {
+                what: "a cluster runs there whose members Quorate has never read".to_owned(),
+                hint: "Nothing was reserved. Resolve the issue of that cluster first.",
+            });
+        }
+        Some((_, Uncounted::NamespaceUnknown)) => {
+            return Err(ControlError::WrongState {
+                what: "a member has the name of this pod, and Quorate does not know the namespace of its cluster".to_owned(),
+                hint: "Nothing was reserved. Set `namespace` under [clusters.hosts], and reload Quorate.",
+            });
+        }
+        None => {}
+    }
+    if !stop.is_granted() && !coverage.members.is_empty() {
+        stop.members.clear();
+    }
+    for member in coverage.members {
+        if !has_member(stop, &member.cluster, &member.id) {
+            stop.members.push(member);
+        }
+    }
+    stop.warnings = coverage.warnings;
+    stop.title = text::maintenance_title(&shown_target(stop));
+    Ok(())
+}
+
+/// The target for people. One that reaches into other clusters is shown by its hosts, because their readers
+/// may not see the cluster that it names.
+pub(super) fn shown_target(stop: &Maintenance) -> MaintenanceTarget {
+    let named = stop.members.iter().filter(|member| !member.is_neighbor);
+    match &stop.request.target {
+        target
+            if target.cluster().is_some()
+                && stop.members.iter().any(|member| member.is_neighbor) =>
+        {
+            let hosts: BTreeSet<&str> = named.map(|member| member.host.as_str()).collect();
+            MaintenanceTarget::Host {
+                host: Vec::from_iter(hosts).join(", "),
+            }
+        }
+        MaintenanceTarget::Members { cluster, .. } => MaintenanceTarget::Members {
+            cluster: cluster.clone(),
+            members: named.map(|member| member.label().to_owned()).collect(),
+        },
+        other => other.clone(),
+    }
+}
+
+pub(super) fn has_member(stop: &Maintenance, cluster: &ClusterName, id: &MemberId) -> bool {
+    stop.members
+        .iter()
+        .any(|member| member.cluster == *cluster && member.id == *id)
+}
