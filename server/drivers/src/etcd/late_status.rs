@@ -90,7 +90,7 @@ impl Etcd {
     ) -> Result<Polled, ApiError> {
         let substitute = async {
             tokio::time::sleep(wait * 3 / 10).await;
-            Box::pin(self.read_without_store(url, wait / 2)).await
+            Box::pin(self.read_without_store(url, wait * 6 / 10)).await
         };
         let status = tokio::select! {
             biased;

@@ -188,7 +188,7 @@ impl Etcd {
         };
         match list {
             Ok(list) => response.reported.list = Some(list),
-            Err(why) if why.is_timeout() => {}
+            Err(ApiError::Http(HttpError::TimedOut(_))) => {}
             Err(why) if polled.status.is_learner => {
                 response.reported.needs_token = why.needs_token()
             }

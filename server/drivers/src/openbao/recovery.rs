@@ -61,6 +61,10 @@ impl Openbao {
 
     pub(super) async fn inspect_node(&self, url: &Url, wait: Duration) -> Option<NodeProbe> {
         let response = probe_node(self.node(url, wait), None, true).await;
+        // A recovery must know the cluster of a node, and only its health names that.
+        if response.answered() && response.reported.health.is_none() {
+            return None;
+        }
         let mut probe = recovery::node_probe(&response)?;
         let has_failed = self.token.session().is_some_and(|it| it.has_failed());
         if self.awaits_login(&response) && !has_failed {

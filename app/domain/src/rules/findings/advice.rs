@@ -198,7 +198,7 @@ pub(super) fn start(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Ve
 /// findings of a missing member.
 pub(super) fn dissolve(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Vec<NextStep> {
     let mut steps = vec![NextStep::manual(text::stop_own_cluster(
-        &member.member.name,
+        member.member.label(),
     ))];
     if member.has_never_run() {
         steps.extend(start(status, member));

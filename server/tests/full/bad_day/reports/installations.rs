@@ -257,7 +257,10 @@ async fn server_name_is_in_the_join_request() {
         "--yes",
         "--wait",
     ];
-    let ((code, output), ()) = tokio::join!(program.ctl(&add), cluster.unseal("n2"));
-    assert_eq!(code, 0, "{output}");
+    let added = async {
+        let (code, output) = program.ctl(&add).await;
+        assert_eq!(code, 0, "{output}");
+    };
+    tokio::join!(added, cluster.unseal("n2"));
     assert_eq!(cluster.members("n1").await.len(), 2);
 }

@@ -127,7 +127,14 @@ async fn post_plan(console: &Console, goal: &Value) -> Value {
 /// Returns the path of the plan.
 async fn start_plan(console: &Console, mut goal: Value) -> String {
     goal["dry_run"] = json!(true);
-    goal["digest"] = post_plan(console, &goal).await["digest"].clone();
+    let preview = wait::for_value(
+        "the preview",
+        30,
+        || post_plan(console, &goal),
+        |plan| plan["digest"].is_string(),
+    )
+    .await;
+    goal["digest"] = preview["digest"].clone();
     goal["dry_run"] = json!(false);
     goal["reason"] = json!("a report is staged");
     let plan = post_plan(console, &goal).await;
@@ -138,7 +145,7 @@ async fn start_plan(console: &Console, mut goal: Value) -> String {
 /// Runs a printed command with the backends' own programs. Returns whether it succeeded, and its output.
 async fn shell(line: &str) -> (bool, String) {
     let mut shell = process::command("/bin/sh");
-    let tools = tools::path("bao").with_file_name("");
+    let tools = tools::path(".");
     shell
         .args(["-c", &format!("PATH={tools:?}:$PATH; {line}")])
         .env("HOME", "/nonexistent");

@@ -84,7 +84,7 @@ async fn plan_names_learner_started_as_new_cluster() {
     next_steps(&console, "member-not-started", None, "Start etcd").await;
     let command = printed_start_command(&console).await;
     cluster.start_manually("n4", &command.replace("existing", "new"));
-    explanation(
+    let issue = explanation(
         &console,
         cannot_join(&["another cluster", "data directory"]),
     )
@@ -92,7 +92,7 @@ async fn plan_names_learner_started_as_new_cluster() {
     let names_cause = |plan: &Value| plan["waiting_for"].to_string().contains("another cluster");
     wait::for_value("the cause", 30, || console.get(&path), names_cause).await;
 
-    start_empty(&mut cluster, "n4", &printed_start_command(&console).await).await;
+    start_empty(&mut cluster, "n4", text(&issue["next_steps"][1]["command"])).await;
     wait::for_value(
         "the end",
         90,

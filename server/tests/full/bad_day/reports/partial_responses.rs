@@ -96,16 +96,25 @@ async fn rolling_restart_migrates_the_seal() {
 /// <https://github.com/etcd-io/etcd/issues/2928>
 #[tokio::test(flavor = "multi_thread")]
 async fn unreachable_majority_is_no_lost_quorum() {
-    let cluster = etcd::start(shape(3)).await;
-    let mut connections = Vec::new();
-    let set_limit = async |name: &str, files: u32| {
-        let pid = cluster.node(name).process.pid().unwrap();
-        let (has_succeeded, output) =
-            shell(&format!("prlimit --pid {pid} --nofile={files}:")).await;
-        assert!(has_succeeded, "{output}");
-    };
+    let mut cluster = etcd::start(shape(3)).await;
+    // etcd keeps 150 of its files for itself, and gives clients the rest.
+    let limited = cluster.dir().join("limited-etcd");
+    let program = cluster.shape.version.program();
+    std::fs::write(
+        &limited,
+        format!("#!/bin/sh\nulimit -n 256\nexec {program:?} \"$@\"\n"),
+    )
+    .unwrap();
+    assert!(shell(&format!("chmod +x {limited:?}")).await.0);
     for name in ["n2", "n3"] {
-        set_limit(name, 100).await;
+        let node = cluster.node_mut(name);
+        node.process.stop().await;
+        node.process = Process::new(&limited, limited.with_extension(name));
+        cluster.restart(name);
+        cluster.settled_leader().await;
+    }
+    let mut connections = Vec::new();
+    for name in ["n2", "n3"] {
         for _ in 0..130 {
             let address = cluster.node(name).client.trim_start_matches("http://");
             let mut connection = TcpStream::connect(address).await.unwrap();
