@@ -161,6 +161,16 @@ impl<M: Machines> Site<M> {
         self.program.wait_for_view("real", what, is_ok).await
     }
 
+    pub async fn wait_until_in_sync(&self, name: &str) {
+        let is_in_sync = |view: &Value| {
+            let mut members = view["members"].as_array().unwrap().iter();
+            members.any(|member| member["name"] == name && member["state"] == "in_step")
+        };
+        self.program
+            .wait_for_view("real", "it is in sync", is_in_sync)
+            .await;
+    }
+
     /// The address of an unused machine. The next `machine join` starts it.
     pub fn spare(&mut self) -> String {
         let spare = self.spares.pop_front().unwrap();

@@ -103,14 +103,7 @@ impl<M: Machines> Site<M> {
         let joins_by_itself = self.hooks.machines.configure_as_learner(&spare.name);
         self.hooks.machines.start(&spare.name).await;
         if joins_by_itself {
-            let has_joined = |view: &Value| {
-                let mut members = view["members"].as_array().unwrap().iter();
-                members.any(|member| member["name"] == spare.name && member["state"] == "in_step")
-            };
-            self.program
-                .wait_for_view("real", "it has joined", has_joined)
-                .await;
-            return;
+            return self.wait_until_in_sync(&spare.name).await;
         }
         let add = json!({ "action": "add_learner", "address": spare.address });
         self.change_manually(&add).await;

@@ -158,7 +158,12 @@ impl<M: Machines> Administrator<M> {
     pub async fn add_learner(&mut self) -> String {
         let address = self.site.spare();
         let name = self.site.hooks.joining.pop_back().unwrap();
+        let joins_by_itself = self.machines().configure_as_learner(&name);
         self.machines().start(&name).await;
+        if joins_by_itself {
+            self.site.wait_until_in_sync(&name).await;
+            return name;
+        }
         for group in self.groups().await {
             let mut arguments = vec!["add-learner", "real", address.as_str(), "--yes"];
             arguments.extend(group.iter().flat_map(|it| ["--group", it.as_str()]));
