@@ -148,7 +148,7 @@ fn in_turn(statuses: &'static [u16], calls: &Arc<AtomicUsize>) -> MethodRouter {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn failover_repeats_only_requests_that_are_safe() {
+async fn failover_repeats_previews_changes_and_plans() {
     let [previews, changes, plans] = [(); 3].map(|()| Arc::new(AtomicUsize::new(0)));
     let proxy = Router::new()
         .route(
@@ -162,14 +162,14 @@ async fn failover_repeats_only_requests_that_are_safe() {
         // The first is the preview.
         .route(
             "/api/v1/clusters/sim/plans",
-            in_turn(&[200, 503, 502], &plans),
+            in_turn(&[200, 503, 502, 200], &plans),
         )
         .fallback(|| std::future::ready(Json(json!({ "state": "succeeded" }))));
     let ctl = client_of(proxy).await;
     ctl.expect(0, PROMOTE).await;
-    ctl.expect(5, "restart sim --reason x --yes --wait").await;
+    ctl.expect(0, "restart sim --reason x --yes --wait").await;
     let calls = [previews, changes, plans].map(|it| it.load(Ordering::Relaxed));
-    assert_eq!(calls, [3, 3, 3]);
+    assert_eq!(calls, [3, 3, 4]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
