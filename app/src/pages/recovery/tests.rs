@@ -74,7 +74,11 @@ fn refusal_or_missing_role_leaves_only_the_runbook() {
         let html = body(&page);
         assert_contains(&html, &["aria-disabled=\"true\"", "systemctl restart n3"]);
         assert_contains(html.split_once("id=\"why-not\"").unwrap().1, &[why]);
-        assert!(!html.contains("<form"), "{html}");
+        // The form for a new address only changes the preview.
+        assert!(
+            !html.replace("<form method=\"get\"", "").contains("<form"),
+            "{html}"
+        );
     }
 }
 

@@ -7,6 +7,7 @@ use std::{
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use quorate_domain::maintenance::{Expect, Maintenance};
+use quorate_domain::text::Reported;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -24,10 +25,9 @@ use crate::cli::output;
 const CONNECTION_LOST: i32 = 255;
 
 /// Names and hosts come from the cluster. A command passes them to `ssh` or to a remote shell, so
-/// they must not be readable as an option or as shell syntax.
+/// they must not be readable as an option, a path or shell syntax.
 fn is_harmless(value: &str) -> bool {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "-_.:@/[]".contains(letter);
-    !value.starts_with('-') && value.chars().all(is_plain)
+    value.is_empty() || !Reported::name(value).is_placeholder()
 }
 
 /// The distinct values of a field, separated by spaces.
@@ -135,7 +135,7 @@ mod tests {
         let hosts = ["db-1.example", "fd00::1", "db-1.example"].map(|it| json!({ "host": it }));
         let joined = variable(&hosts, "host");
         assert_eq!(joined.as_deref(), Ok("db-1.example fd00::1"));
-        for host in ["-oProxyCommand", "a;b", "$(id)", "a b", "a\u{1b}"] {
+        for host in ["-oProxyCommand", "a;b", "../etc", "$(id)", "a b", "a\u{1b}"] {
             let members = [json!({ "host": host })];
             assert!(variable(&members, "host").is_err(), "{host}");
         }

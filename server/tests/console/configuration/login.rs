@@ -56,7 +56,14 @@ fn rejects_wrong_combinations_of_login_keys() {
             text(BAO, "method = \"approle\"\nrole_id_file = \"f\""),
             "login.secret_id_file: missing",
         ),
-        (text(BAO, "method = \"kubernetes\""), "login.role: missing"),
+        (
+            text(BAO, "method = \"kubernetes\"\njwt_file = \"f\""),
+            "login.role: missing",
+        ),
+        (
+            text(BAO, "method = \"kubernetes\"\nrole = \"r\""),
+            "login.jwt_file: missing",
+        ),
         (
             text(BAO, "method = \"jwt\"\nrole = \"r\""),
             "login.jwt_file: missing",

@@ -135,7 +135,9 @@ fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
                 Some(Role::Learner) => "With its data, it would serve old values.",
                 _ => "With their data, former voters would form a second cluster.",
             };
-            let until = if facts.view.kind.membership_rules().joins_sealed {
+            let until = if is_loaded {
+                ", and keep the service from starting until the rebuilt node has restarted: a node that joins earlier may never get a vote"
+            } else if facts.view.kind.membership_rules().joins_sealed {
                 ". Once it is empty, it may start and join by itself"
             } else {
                 ", and keep the service from starting until this plan has ended"

@@ -25,6 +25,13 @@ enum Stage {
     Restarted,
 }
 
+impl Stage {
+    /// A sealed or silent node shows neither that it is empty nor that it has joined.
+    fn shows_its_way(self) -> bool {
+        !matches!(self, Self::Off | Self::Joining | Self::Restarted)
+    }
+}
+
 #[derive(Clone)]
 struct World {
     run: Run,
@@ -101,6 +108,7 @@ impl World {
         self.run.poll()
     }
 
+    /// Every stage leads to every other one, so only what it has shown matters.
     fn key(&self) -> String {
         let (run, plan) = (&self.run, &self.run.plan);
         let observed = &plan.recovery.as_ref().unwrap().observed;
@@ -112,7 +120,7 @@ impl World {
                 run.change.is_some(),
                 own,
                 observed,
-                self.stages,
+                self.stages.map(Stage::shows_its_way),
                 self.was_watched
             )
         )
@@ -121,13 +129,8 @@ impl World {
     /// With its former ID, a node that votes or leads before any poll has shown its way there looks exactly
     /// like a former voter. Only then may the plan stop.
     fn is_ambiguous(&self, before: [Stage; 2]) -> bool {
-        let has_jumped = (0..2).any(|at| {
-            self.stages[at] == Stage::Leader
-                && !matches!(
-                    before[at],
-                    Stage::Empty | Stage::Learner | Stage::Voter | Stage::Leader
-                )
-        });
+        let has_jumped =
+            (0..2).any(|at| self.stages[at] == Stage::Leader && !before[at].shows_its_way());
         !self.has_random_ids && (!self.was_watched || has_jumped)
     }
 
@@ -157,7 +160,10 @@ fn start(run: Run, has_random_ids: bool) -> World {
 #[test]
 fn nodes_that_join_by_themselves_are_never_emptied() {
     let scene = Scene::new(Kind::Openbao, &MAJORITY_LOST, &[]);
-    for (goal, has_random_ids) in both_goals().into_iter().zip([false, true]) {
+    for (goal, has_random_ids) in both_goals()
+        .into_iter()
+        .flat_map(|goal| [(goal.clone(), false), (goal, true)])
+    {
         let mut open = vec![start(Run::new(scene.clone(), &goal), has_random_ids)];
         let (mut seen, mut successes) = (BTreeSet::new(), 0);
         while let Some(before) = open.pop() {
@@ -169,7 +175,7 @@ fn nodes_that_join_by_themselves_are_never_emptied() {
                 let next = world.poll();
                 assert!(
                     !matches!(next, Next::Reopen(_)),
-                    "{next:?}: {} after {}",
+                    "{next:?} at {stages:?}: {} after {}",
                     world.key(),
                     before.key()
                 );
@@ -187,7 +193,7 @@ fn nodes_that_join_by_themselves_are_never_emptied() {
                 if is_held_up || (before.is_recovered() && is_unproven) {
                     assert!(
                         world.is_ambiguous(before.stages),
-                        "{next:?}: {} after {}",
+                        "{next:?} at {stages:?}: {} after {}",
                         world.key(),
                         before.key()
                     );

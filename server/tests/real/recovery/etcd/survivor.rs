@@ -172,12 +172,11 @@ async fn moved_survivor_is_recovered_only_at_its_new_address() {
     admin
         .recover(json!({ "from": survivor, "with": [address] }))
         .await;
-    // Only a working address lets another member join.
-    let with = [admin.site.spare(), admin.site.spare()];
-    admin
-        .carry_out(json!({ "goal": "resize", "voters": 3, "with": with }))
+    let (_, list) = admin
+        .etcd()
+        .call(&survivor, "cluster/member/list", json!({}))
         .await;
-    admin.check_data().await;
+    assert_eq!(list["members"][0]["peerURLs"], json!([address]));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -112,16 +112,17 @@ async fn vault_recovers_to_full_size() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_may_join_while_the_snapshot_is_loaded() {
+async fn nodes_join_a_rebuilt_node_after_its_restart() {
     let mut admin = start("bao", Seal::Static, false).await;
     admin.write_past_snapshot().await;
     admin.lose_all_machines().await;
     admin
         .submit(recovery(json!({ "from_snapshot": "latest" })))
         .await;
-    admin.retire_and_restart().await;
-    admin.follow_to_end("succeeded").await;
-    admin.check_recovered().await;
-    admin.wait_for_three_voters().await;
-    admin.site.wait_until_healthy().await;
+    admin.follow_to("start").await;
+    admin.act().await;
+    for machine in ["n1", "n2", "n3"] {
+        admin.machines().start(machine).await;
+    }
+    admin.finish_at_full_size().await;
 }
