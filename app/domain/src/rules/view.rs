@@ -173,7 +173,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
         text::sentence_all_sealed()
     } else {
         let reserved = status.members.iter().filter(|it| it.maintenance.is_some());
-        let names: Vec<&str> = reserved.map(|it| it.member.name.as_str()).collect();
+        let names: Vec<&str> = reserved.map(|it| it.member.label()).collect();
         text::with_maintenance(text::cluster_sentence(&view.quorum), &names)
     };
     view.leader_sentence = leader_sentence(status, &found);

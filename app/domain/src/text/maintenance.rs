@@ -2,7 +2,7 @@
 
 use super::{command::quoted, duration, grouped, listed};
 use crate::types::{
-Expect,    ClusterView, MaintenanceTarget, MemberId, MemberState, MemberView, NextStep, Quorum,
+    ClusterView, Expect, MaintenanceTarget, MemberId, MemberState, MemberView, NextStep, Quorum,
     Reservation, Statement, Timestamp, UnreadableKind, UnreadableWork,
 };
 
@@ -138,19 +138,23 @@ pub(crate) fn stop_loses_quorum(
     names: &[&str],
 ) -> String {
     let cause = |it: &&MemberView| match (it.state, it.lag) {
-        _ if it.maintenance.is_some() => format!("{} is in maintenance.", it.name),
+        _ if it.maintenance.is_some() => format!("{} is in maintenance.", it.label()),
         (MemberState::CatchingUp, Some(lag)) => {
-            format!("{} is still catching up (lag {}).", it.name, grouped(lag))
+            format!(
+                "{} is still catching up (lag {}).",
+                it.label(),
+                grouped(lag)
+            )
         }
-        (MemberState::Sealed, _) => format!("{} is sealed.", it.name),
-        (MemberState::Unreachable, _) => format!("{} is unreachable.", it.name),
+        (MemberState::Sealed, _) => format!("{} is sealed.", it.label()),
+        (MemberState::Unreachable, _) => format!("{} is unreachable.", it.label()),
         _ => match view
             .findings
             .iter()
             .find(|finding| finding.makes_unsafe(&it.id))
         {
             Some(finding) => finding.text.clone(),
-            None => format!("There is no proof that {} replicates.", it.name),
+            None => format!("There is no proof that {} replicates.", it.label()),
         },
     };
     let mut causes: Vec<String> = missing.iter().map(cause).collect();

@@ -17,7 +17,7 @@ fn missing<'s, 'a>(status: &'s ClusterStatus<'a>) -> impl Iterator<Item = &'s Me
 pub(super) fn causes<'a>(status: &'a ClusterStatus<'_>) -> Vec<(Absent, Vec<&'a str>)> {
     let mut causes: Vec<(Absent, Vec<&str>)> = Vec::new();
     for member in missing(status) {
-        let (cause, name) = (cause(member), member.member.name.as_str());
+        let (cause, name) = (cause(member), member.member.label());
         match causes.iter_mut().find(|(other, _)| *other == cause) {
             Some((_, names)) => names.push(name),
             None => causes.push((cause, vec![name])),
@@ -64,7 +64,7 @@ pub(super) fn repair(status: &ClusterStatus<'_>) -> Vec<NextStep> {
 }
 
 fn names<'a>(members: &[&MemberStatus<'a>]) -> Vec<&'a str> {
-    members.iter().map(|it| it.member.name.as_str()).collect()
+    members.iter().map(|it| it.member.label()).collect()
 }
 
 fn cause(member: &MemberStatus<'_>) -> Absent {

@@ -26,7 +26,7 @@ pub(super) fn member_findings(
     let mut add = |code, severity, statement| {
         found.push(finding(status, code, Some(member), severity, statement));
     };
-    let name = &member.member.name;
+    let name = member.member.label();
     let role = member.member.role;
     let absent = absence_severity(status, role);
     if let Some((code, statement)) = joining::obstacle(status, member) {

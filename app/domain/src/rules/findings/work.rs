@@ -28,7 +28,7 @@ pub(super) fn work_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>
         }
     }
     for member in &status.members {
-        let name = &member.member.name;
+        let name = member.member.label();
         let own = member.maintenance;
         if let Some((code, severity, statement)) = own.and_then(|it| of(it, name, status.now)) {
             found.push(finding(status, code, Some(member), severity, statement));

@@ -176,7 +176,7 @@ impl Judgement<'_> {
             .iter()
             .filter(|it| self.stops(&it.id))
             .collect();
-        let names: Vec<&str> = stopping.iter().map(|it| it.name.as_str()).collect();
+        let names: Vec<&str> = stopping.iter().map(|it| it.label()).collect();
         let voters: Vec<&MemberView> = stopping.iter().copied().filter(|it| it.votes()).collect();
         let remains = |id: &MemberId| {
             let is_proven = view.is_led_by(id) || stop.proven.is_none_or(|it| it.contains(id));
@@ -248,7 +248,7 @@ impl Judgement<'_> {
         let same = view.maintenance.iter().find(|it| self.stops(&it.member));
         let is_over_limit = own > 0 && own + others.len() > limit;
         if let Some(other) = same.or(others.first().copied().filter(|_| is_over_limit)) {
-            let text = text::other_maintenance(view.name_of(&other.member), other);
+            let text = text::other_maintenance(view.label_of(&other.member), other);
             self.blocking.push(other.member.clone());
             self.refuse(ReasonCode::InMaintenance, text);
         }
@@ -262,7 +262,7 @@ impl Judgement<'_> {
         let connected = links::connected_quorum(&view.quorum.configs, &broken, &remains);
         if let Some(link) = broken.first().filter(|_| !connected.holds()) {
             self.blocking.extend([link.from.clone(), link.to.clone()]);
-            let text = text::no_election([view.name_of(link.from), view.name_of(link.to)]);
+            let text = text::no_election([view.label_of(link.from), view.label_of(link.to)]);
             self.refuse(ReasonCode::LinkDown, text);
         }
     }
@@ -320,7 +320,7 @@ impl Judgement<'_> {
             Some(_) if !self.checks.is_empty() => {}
             Some(it) => self.refuse(it.code, text::leadership_cannot_move(&it.text)),
             None if action.is_none() => {
-                let text = text::leader_stays(view.name_of(leader));
+                let text = text::leader_stays(view.label_of(leader));
                 self.add(Level::Warn, ReasonCode::LeaderStays, text);
             }
             None => {}

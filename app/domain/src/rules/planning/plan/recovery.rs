@@ -159,7 +159,12 @@ fn choose<'a>(
             survivors.iter().filter(|it| is_meant(&it.member)).collect()
         };
         let by_id = with(&|it| it.id.as_str() == name);
-        match (by_id.as_slice(), with(&|it| it.name == name).as_slice()) {
+        let mut named = with(&|member| member.name == name);
+        if named.is_empty() {
+            let on_host = situation.view.members_matching(name);
+            named = with(&|member| on_host.iter().any(|listed| listed.id == member.id));
+        }
+        match (by_id.as_slice(), named.as_slice()) {
             ([one], _) | ([], [one]) => Ok(Source::Member(one)),
             (_, named) => Err(invalid(text::not_one_member(name, named.len()))),
         }
