@@ -14,7 +14,7 @@ use quorate_domain::{
     selector::ClusterSelector,
 };
 use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_test_support::{dns::Dns, wait};
 
 use crate::{
     fixture::{CLUSTER, Fixture, WAIT_LIMIT, granted, settings},
@@ -293,4 +293,40 @@ async fn forced_end_is_no_return() {
     let_stable_time_pass().await;
     let plan = plans::current(&fixture, &plan).await;
     assert_eq!(plan.current().unwrap().1.task, Task::AwaitReturn);
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test]
+    async fn changed_or_failed_lookup_frees_no_member() {
+        let dns = Dns::start().await;
+        let fixture = Fixture::with(Cluster::healthy(3, 1), |settings| {
+            settings.resolver = Some(dns.address)
+        })
+        .await;
+        let target = MaintenanceTarget::Host {
+            host: "db.lab.test".to_owned(),
+        };
+        let request = MaintenanceRequest {
+            target,
+            ..request("")
+        };
+        let let_answer_expire = || tokio::time::sleep(Duration::from_secs(6));
+        dns.host_at("db.lab.test.", [10, 0, 0, 2].into());
+        grant(&fixture, &request).await;
+        dns.host_at("db.lab.test.", [10, 0, 0, 4].into());
+        let_answer_expire().await;
+        let extended = grant(&fixture, &request).await;
+        let names: Vec<&str> = extended
+            .members
+            .iter()
+            .map(|member| member.label())
+            .collect();
+        assert_eq!(names, ["n2", "n4"]);
+        end_at_once(&fixture, &extended).await;
+        drop(dns);
+        let_answer_expire().await;
+        assert_eq!(grant(&fixture, &request).await.members[0].name, "n4");
+    }
 }

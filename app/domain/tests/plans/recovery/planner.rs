@@ -313,14 +313,7 @@ fn survivor_takes_one_valid_new_address() {
 #[test]
 fn survivor_is_named_by_its_host() {
     let scene = Scene::new(Kind::Etcd, &MAJORITY_LOST, &[]);
-    let steps = |name: &str| {
-        let goal = Goal::Recover {
-            from: Some(name.to_owned()),
-            from_snapshot: None,
-            with: Vec::new(),
-        };
-        scene.preview(&goal).unwrap().steps
-    };
+    let steps = |name: &str| scene.preview(&goal(Some(name), None)).unwrap().steps;
     assert_eq!(
         steps("10.0.0.1"),
         steps(scene.cluster.nodes[0].id().as_str())
