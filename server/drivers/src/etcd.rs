@@ -13,6 +13,7 @@ mod check;
 mod contact;
 mod disk;
 mod etcd_error;
+mod heartbeats;
 mod late_status;
 mod leader;
 mod maintenance;
@@ -257,9 +258,14 @@ impl Backend for Etcd {
         self.renew_survey(survey::READ_EVERY);
     }
 
-    async fn test_restart(&self, max_age: Duration) -> bool {
+    async fn test_restart(&self, members: &[MemberId], max_age: Duration) -> bool {
         self.survey.finish().await;
-        self.renew_survey(max_age.min(Duration::from_secs(1)));
+        let leader = self.cluster.state().leader.clone();
+        if max_age.is_zero() && leader.is_some_and(|id| members.contains(&id)) {
+            self.watch_links();
+        } else {
+            self.renew_survey(max_age.min(Duration::from_secs(1)));
+        }
         self.survey.finish().await;
         true
     }

@@ -84,10 +84,10 @@ pub trait Driver: Send + Sync {
         deadline: Duration,
     ) -> Option<Vec<MemberId>>;
 
-    /// Tests what the restart of a member depends on and polls do not show, unless the last test began
+    /// Tests what the restart of `members` depends on and polls do not show, unless the last test began
     /// within `max_age`. Returns whether the next poll may have news because of it. The test goes on if the
     /// caller stops waiting.
-    async fn test_restart(&self, _max_age: Duration) -> bool {
+    async fn test_restart(&self, _members: &[MemberId], _max_age: Duration) -> bool {
         false
     }
 

@@ -308,7 +308,7 @@ impl Backend for Openbao {
         }
     }
 
-    async fn test_restart(&self, max_age: Duration) -> bool {
+    async fn test_restart(&self, _members: &[MemberId], max_age: Duration) -> bool {
         let before = self.seal_test.value();
         self.seal_test.finish().await;
         self.renew_seal_test(max_age);

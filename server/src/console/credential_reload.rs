@@ -186,8 +186,8 @@ impl Driver for ReloadingDriver {
         self.current().confirm_replication(members, deadline).await
     }
 
-    async fn test_restart(&self, max_age: Duration) -> bool {
-        self.current().test_restart(max_age).await
+    async fn test_restart(&self, members: &[MemberId], max_age: Duration) -> bool {
+        self.current().test_restart(members, max_age).await
     }
 
     async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {

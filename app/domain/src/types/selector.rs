@@ -47,7 +47,8 @@ impl ClusterSelector {
         has_tags && other.clusters.iter().all(|name| self.has_name(name))
     }
 
-    pub(crate) fn covers_everything(&self) -> bool {
+    #[must_use]
+    pub fn covers_everything(&self) -> bool {
         self.tags.is_empty() && self.has_name("*")
     }
 

@@ -105,8 +105,8 @@ impl ClusterClient {
     }
 
     /// See [`Driver::test_restart`].
-    pub(crate) async fn test_restart(&self, max_age: Duration) -> bool {
-        self.driver.test_restart(max_age).await
+    pub(crate) async fn test_restart(&self, members: &[MemberId], max_age: Duration) -> bool {
+        self.driver.test_restart(members, max_age).await
     }
 
     pub(crate) async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {

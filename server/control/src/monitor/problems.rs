@@ -130,7 +130,11 @@ impl Monitor {
     #[must_use]
     pub fn console_findings(&self, operator: &Operator) -> Vec<Finding> {
         let mut findings = self.own_findings(allows(&operator.grants, Permission::ReadAudit, None));
-        if !allows(&operator.grants, Permission::View, None) {
+        if !operator
+            .grants
+            .iter()
+            .any(|grant| grant.selector.covers_everything())
+        {
             for finding in &mut findings {
                 finding.text = text_for_everybody(finding.code, &finding.text);
             }

@@ -41,7 +41,7 @@ impl Plans {
         }
         if matches!(goal, Goal::Restart { .. }) {
             // For the warnings. Each grant tests again.
-            test_restart(&monitor, PREVIEW_TEST_HOLDS).await;
+            test_restart(&monitor, Vec::new(), PREVIEW_TEST_HOLDS).await;
         }
         let view = self.monitor.view_for_change(&monitor).await;
         let mut plan = self.propose(&monitor, view, goal).await?;

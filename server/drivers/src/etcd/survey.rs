@@ -5,7 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use futures::future::join_all;
@@ -19,6 +19,7 @@ use url::Url;
 use super::{
     Etcd,
     disk::{Disk, Writes},
+    heartbeats::{self, AllCounters, Counters, SilentPeers},
     pages::page,
     traffic::{label, series},
 };
@@ -35,6 +36,10 @@ pub(super) type Survey = BTreeMap<MemberId, Reading>;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reading {
     cannot_reach: BTreeSet<MemberId>,
+    /// Peers that it reports as active, and from which nothing arrives.
+    silent_peers: BTreeSet<MemberId>,
+    /// The reading with which the next one is compared.
+    counters: Option<Counters>,
     /// The start of the process whose options were read.
     options_of: Option<String>,
     forces_new_cluster: bool,
@@ -47,6 +52,7 @@ pub(super) struct Reading {
 #[derive(Debug)]
 struct Metrics {
     active_peers: BTreeSet<MemberId>,
+    counters: Counters,
     process_start: Option<String>,
     writes: Option<Writes>,
     is_defragmenting: bool,
@@ -68,16 +74,35 @@ struct Surveyor {
 
 impl Etcd {
     pub(super) fn renew_survey(&self, max_age: Duration) {
+        let surveyor = self.surveyor();
+        self.survey.renew(max_age, |last| surveyor.read(last));
+    }
+
+    /// Starts a survey that counts only the heartbeats from now on, which takes some seconds.
+    pub(super) fn watch_links(&self) {
+        let surveyor = self.surveyor();
+        self.survey.renew(Duration::ZERO, |mut last| async move {
+            let metrics = surveyor.read_metrics().await;
+            if metrics.len() > 2 {
+                tokio::time::sleep(heartbeats::window(surveyor.members.len())).await;
+            }
+            for (id, own) in metrics {
+                last.entry(id).or_default().counters = Some(own.counters);
+            }
+            surveyor.read(last).await
+        });
+    }
+
+    fn surveyor(&self) -> Surveyor {
         let wait = self.cluster.status_timeout * 2;
         let mut members = self.cluster.state().answering_members();
         members.retain(|(_, url)| self.pages.get(url, "metrics", wait).is_ok());
         let client = self.pages.client.clone();
-        let surveyor = Surveyor {
+        Surveyor {
             client,
             members,
             wait,
-        };
-        self.survey.renew(max_age, |last| surveyor.read(last));
+        }
     }
 }
 
@@ -91,11 +116,28 @@ impl Surveyor {
                 .get(from)
                 .is_none_or(|known| !known.cannot_reach.contains(to))
         });
-        if !suspected.is_empty() {
+        let before = survey
+            .iter()
+            .filter_map(|(id, reading)| Some((id.clone(), reading.counters.clone()?)));
+        let mut silent = silent_peers(&before.collect(), &metrics);
+        let window = heartbeats::window(self.members.len());
+        let is_known = |(id, peers): (&MemberId, &BTreeSet<MemberId>)| {
+            survey
+                .get(id)
+                .is_some_and(|known| peers.is_subset(&known.silent_peers))
+        };
+        // A pause or the start of a peer looks the same once.
+        if !silent.iter().all(is_known) {
+            let before = counters(&metrics);
+            tokio::time::sleep(window).await;
+            metrics = self.read_metrics().await;
+            silent = silent_peers(&before, &metrics);
+        } else if !suspected.is_empty() {
             tokio::time::sleep(CONNECTS_WITHIN).await;
             metrics = self.read_metrics().await;
         }
         update_links(&mut survey, &metrics, &suspected);
+        update_silent_peers(&mut survey, &metrics, &silent, window);
         for (id, own) in &metrics {
             let reading = survey.entry(id.clone()).or_default();
             reading.is_defragmenting = own.is_defragmenting;
@@ -121,11 +163,12 @@ impl Surveyor {
 
     async fn read_metrics(&self) -> AllMetrics {
         let pages = self.members.iter().map(|(id, url)| async move {
+            let asked = Instant::now();
             let call = self.client.get(&page(url, "metrics")).within(self.wait);
             let reply = call.send().await.ok()?.success().ok()?;
             Some((
                 id.clone(),
-                parse(std::str::from_utf8(&reply.body).ok()?, id)?,
+                parse(std::str::from_utf8(&reply.body).ok()?, id, asked)?,
             ))
         });
         join_all(pages).await.into_iter().flatten().collect()
@@ -133,7 +176,7 @@ impl Surveyor {
 }
 
 /// `None` if the page is another member's, or says nothing about peers.
-fn parse(page: &str, member: &MemberId) -> Option<Metrics> {
+fn parse(page: &str, member: &MemberId, asked: Instant) -> Option<Metrics> {
     let own = series(page, "etcd_network_active_peers");
     let mut own = own
         .filter(|(labels, _)| label(labels, "Local") == Some(member.as_str()))
@@ -146,6 +189,7 @@ fn parse(page: &str, member: &MemberId) -> Option<Metrics> {
             .filter_map(|(labels, _)| label(labels, "Remote"))
             .map(MemberId::from)
             .collect(),
+        counters: Counters::parse(page, asked, Instant::now()),
         process_start: metrics_page::process_start(page),
         writes: Writes::parse(page),
         is_defragmenting: page
@@ -188,6 +232,50 @@ fn update_links(
     }
 }
 
+fn counters(metrics: &AllMetrics) -> AllCounters {
+    metrics
+        .iter()
+        .map(|(id, own)| (id.clone(), own.counters.clone()))
+        .collect()
+}
+
+fn silent_peers(before: &AllCounters, metrics: &AllMetrics) -> SilentPeers {
+    let is_active = |from: &MemberId, to: &MemberId| {
+        metrics
+            .get(from)
+            .is_some_and(|own| own.active_peers.contains(to))
+    };
+    heartbeats::silent_peers(before, &counters(metrics), is_active)
+}
+
+/// A peer stays silent until both ends are judged again, or one of them leads: replication then shows
+/// whether their link works.
+fn update_silent_peers(
+    survey: &mut Survey,
+    metrics: &AllMetrics,
+    silent: &SilentPeers,
+    window: Duration,
+) {
+    let leads = |id: &MemberId| metrics.get(id).is_some_and(|own| own.counters.is_leader);
+    for (id, own) in metrics {
+        let reading = survey.entry(id.clone()).or_default();
+        let is_judged = |peer: &MemberId| {
+            leads(id) || leads(peer) || silent.contains_key(id) && silent.contains_key(peer)
+        };
+        reading.silent_peers.retain(|peer| !is_judged(peer));
+        reading
+            .silent_peers
+            .extend(silent.get(id).into_iter().flatten().cloned());
+        if reading
+            .counters
+            .as_ref()
+            .is_none_or(|last| last.answered.elapsed() >= window)
+        {
+            reading.counters = Some(own.counters.clone());
+        }
+    }
+}
+
 /// Go accepts one dash or two, and these values for true.
 fn is_force_option(option: &str) -> bool {
     let (name, value) = option.split_once('=').unwrap_or((option, "true"));
@@ -221,7 +309,13 @@ pub(super) fn report(survey: &Survey, observation: &mut Observation) {
         let (Some(reading), Some(says)) = (survey.get(&node.id), &mut node.says) else {
             continue;
         };
-        says.cannot_reach = Some(reading.cannot_reach.iter().cloned().collect());
+        says.cannot_reach = Some(
+            reading
+                .cannot_reach
+                .union(&reading.silent_peers)
+                .cloned()
+                .collect(),
+        );
         says.election_timeout_ms = reading.election_timeout_ms;
         says.slow_disk_ms = reading
             .disk
@@ -250,7 +344,7 @@ mod tests {
         );
         let members = ["a", "b", "c"].map(MemberId::from).into_iter();
         members
-            .filter_map(|id| Some((id.clone(), parse(&page, &id)?)))
+            .filter_map(|id| Some((id.clone(), parse(&page, &id, Instant::now())?)))
             .collect()
     }
 

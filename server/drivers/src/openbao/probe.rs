@@ -221,7 +221,10 @@ impl NodeClient<'_> {
             call.json::<SealStatus>().await,
             &mut response.reported.health_error,
         ) {
-            (Ok(status), _) if is_sealed => { response.response.unseal = status.unseal(); response.response.sealed_version = status.version; }
+            (Ok(status), _) if is_sealed => {
+                response.response.unseal = status.unseal();
+                response.response.sealed_version = status.version;
+            }
             (
                 Err(HttpError::Status {
                     status: 500..,

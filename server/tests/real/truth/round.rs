@@ -341,7 +341,7 @@ async fn remaining_voters<S: Subject>(subject: &S, absent: &str, target: &str) -
 }
 
 /// Waits until Quorate reports a healthy cluster again, and compares its claims meanwhile.
-pub async fn wait_until_healthy<S: Subject>(subject: &S, console: &Console, longest: Duration) {
+async fn wait_until_healthy<S: Subject>(subject: &S, console: &Console, longest: Duration) {
     let limit = wait::within(longest).every(SAMPLE_EVERY);
     let result = wait::try_for_ok("the recovery", limit, async || {
         let view = console.view().await;

@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
-    round::{save_report, wait_until_healthy},
+    round::save_report,
     subject::{Fault, Subject},
 };
 
@@ -85,6 +85,8 @@ struct Score {
     grants_for_leader: u32,
     grants_by_fault: BTreeMap<&'static str, u32>,
     refusals: u32,
+    /// Those without a fault.
+    needless_refusals: u32,
     false_safe: u32,
     /// Grants under a fault that the backend cannot show, and the outages that they caused.
     blind_grants: u32,
@@ -133,20 +135,36 @@ async fn run<S: StopSubject>(subject: S, is_read_only: bool, grants: u32) {
     });
     save_report(&report);
     assert_eq!(round.score.false_safe, 0, "a grant was falsely safe");
+    assert_eq!(
+        round.score.needless_refusals, 0,
+        "a healthy cluster was refused"
+    );
     round.console.running.stop().await;
 }
 
 impl<S: StopSubject> Round<S> {
+    /// The last fault has no effect any more. Returns the view.
+    async fn wait_until_all_write(&self) -> Value {
+        for member in self.subject.voters() {
+            wait::until("it writes", 120, async || {
+                self.subject.writes_at(&member).await
+            })
+            .await;
+        }
+        let is_healthy = |view: &Value| {
+            let mut members = view["members"].as_array().unwrap().iter();
+            view["quorum"]["tolerates"] == 1
+                && view["leader"]["status"] == "agreed"
+                && members.all(|member| member["participation"]["reason"].is_null())
+        };
+        self.console
+            .wait_for_view("the recovery", 120, is_healthy)
+            .await
+    }
+
     /// Requests the stop `pause` after the fault has begun.
     async fn stage(&mut self, trouble: Trouble, target: usize, pause: Duration) {
-        wait_until_healthy(
-            &self.subject,
-            &self.console,
-            self.subject.times().recovery * 4,
-        )
-        .await;
-        let has_leader = |view: &Value| view["leader"]["status"] == "agreed";
-        let view = self.console.wait_for_view("a leader", 60, has_leader).await;
+        let view = self.wait_until_all_write().await;
         let mut members = self.subject.voters();
         members.sort_by_key(|id| view["leader"]["member"] != *id);
         for [from, to] in trouble.cut_links() {
@@ -165,6 +183,7 @@ impl<S: StopSubject> Round<S> {
                     refusal["checks"][0]["text"]
                 );
                 self.score.refusals += 1;
+                self.score.needless_refusals += u32::from(trouble == Trouble::None);
                 return self.heal(member).await;
             }
         };

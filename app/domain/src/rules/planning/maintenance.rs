@@ -28,9 +28,6 @@ pub use proof::{Sighting, begin_proof, observe, presence, release};
 pub use queue::{Queued, is_overtaken, is_queueing, must_yield};
 pub use target::{Coverage, Uncounted, coverage, host_of, member_zones};
 
-/// etcd closes a peer connection after 5 s without data (`--raft-read-timeout`).
-const LINK_TIMEOUT_MS: u64 = 5_500;
-
 /// A stop of members of one cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Stop<'a> {
@@ -109,21 +106,6 @@ pub fn transfer(view: &ClusterView, members: &[MemberId]) -> Option<Action> {
         |it: &Check| matches!(it.code, ReasonCode::NotSupported | ReasonCode::ReadOnly);
     let checks = preflight::check(view, &action);
     (!checks.iter().any(is_impossible)).then_some(action)
-}
-
-/// How long to wait before the links are read for a grant, in milliseconds. If the leader stops without a
-/// transfer, nothing else proves them, and members notice lost packets only after a timeout.
-#[must_use]
-pub fn links_settle_ms(view: &ClusterView, members: &[MemberId]) -> u64 {
-    let has_links = view
-        .members
-        .iter()
-        .any(|member| member.cannot_reach.is_some());
-    if has_links && stops_leader(view, members) {
-        LINK_TIMEOUT_MS
-    } else {
-        0
-    }
 }
 
 fn stops_leader(view: &ClusterView, members: &[MemberId]) -> bool {

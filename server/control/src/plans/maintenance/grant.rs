@@ -31,7 +31,7 @@ use crate::{
     monitor::{ClusterMonitor, POLL_WAIT},
 };
 
-const TEST_WITHIN: Duration = Duration::from_secs(10);
+const TEST_WITHIN: Duration = Duration::from_secs(20);
 /// Any viewer can ask for previews, and a test may download a snapshot.
 pub(in crate::plans) const PREVIEW_TEST_HOLDS: Duration = Duration::from_secs(10);
 
@@ -186,12 +186,6 @@ impl Maintenances {
         if voters.is_empty() || it.request.force {
             return None;
         }
-        if let settle_ms @ 1.. = maintenance::links_settle_ms(&view, &members) {
-            tokio::time::sleep(Duration::from_millis(settle_ms)).await;
-            if !test_restart(monitor, Duration::ZERO).await {
-                return Some((monitor.name().clone(), Vec::new()));
-            }
-        }
         let proven = monitor
             .client
             .confirm_replication(&voters, CONFIRM_WITHIN)
@@ -209,7 +203,7 @@ impl Maintenances {
         let monitors = self.monitors_of(request);
         let tests = monitors
             .iter()
-            .map(|monitor| test_restart(monitor, max_age));
+            .map(|monitor| test_restart(monitor, members_in(request, monitor), max_age));
         let have_ended = join_all(tests).await;
         let mut verdicts = self.judge_in_turn(request, operator).clusters;
         for (verdict, has_ended) in verdicts.iter_mut().zip(have_ended) {
@@ -345,8 +339,12 @@ impl Maintenances {
 }
 
 /// Returns whether the test has ended, and the cluster's view has its result.
-pub(in crate::plans) async fn test_restart(monitor: &ClusterMonitor, max_age: Duration) -> bool {
-    match tokio::time::timeout(TEST_WITHIN, monitor.client.test_restart(max_age)).await {
+pub(in crate::plans) async fn test_restart(
+    monitor: &ClusterMonitor,
+    members: Vec<MemberId>,
+    max_age: Duration,
+) -> bool {
+    match tokio::time::timeout(TEST_WITHIN, monitor.client.test_restart(&members, max_age)).await {
         Ok(has_news) => !has_news || monitor.poll(TEST_WITHIN).await,
         Err(_late) => false,
     }

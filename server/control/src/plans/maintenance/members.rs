@@ -32,7 +32,7 @@ impl Maintenances {
         let monitors: Vec<_> = self.monitor.visible_clusters(operator).collect();
         let tests = monitors
             .iter()
-            .map(|monitor| test_restart(monitor, LIST_TEST_HOLDS));
+            .map(|monitor| test_restart(monitor, Vec::new(), LIST_TEST_HOLDS));
         futures::join!(join_all(tests), self.monitor.resolve_hosts(&[]));
         // The checks refuse an old poll.
         self.monitor.refresh(operator, None).await;

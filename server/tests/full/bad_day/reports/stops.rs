@@ -132,14 +132,28 @@ async fn moved_followers_keep_the_leader_running() {
     console.running.stop().await;
 }
 
+/// The link drops packets, and no connection is closed. Versions differ in how that shows.
 #[tokio::test(flavor = "multi_thread")]
 async fn cut_between_followers_lowers_the_tolerance() {
-    let mut cluster = etcd::start(etcd::Shape::default()).await;
+    use etcd::Version::{V3_4, V3_5, V3_6, V3_7};
+    for version in [V3_6, V3_4, V3_5, V3_7] {
+        eprintln!("{version:?}");
+        cut_and_repair(version).await;
+    }
+}
+
+async fn cut_and_repair(version: etcd::Version) {
+    let mut cluster = etcd::start(etcd::Shape {
+        version,
+        ..etcd::Shape::default()
+    })
+    .await;
     let console = watch_etcd(&cluster, false).await;
     let [leader, first, second] = roles(&cluster).await;
     cluster
         .network
         .cut_link(&cluster.id(first), &cluster.id(second));
+    assert_refused(&console, leader, "elect a leader").await;
     let expected = Expected {
         verdict: "at_risk",
         code: "link-down",
@@ -148,7 +162,6 @@ async fn cut_between_followers_lowers_the_tolerance() {
     };
     explanation(&console, expected).await;
     assert_eq!(console.view().await["quorum"]["tolerates"], 0);
-    assert_refused(&console, leader, "elect a leader").await;
     assert_eq!(
         console.refused(&act("transfer", &cluster.id(first))).await,
         ["link-down"]
