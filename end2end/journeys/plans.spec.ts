@@ -138,8 +138,9 @@ test.describe("plans on OpenBao", FULL, () => {
       // A node that starts is sealed for a moment, and unseals itself.
       if (!isRestart(task)) return;
       await bao.run("stop", restarted(task));
-      // Its absence is the proof of the restart.
-      await expect(plan.sentence).not.toContainText(task, LONG);
+      // A stop alone proves no restart.
+      await page.waitForTimeout(2_000);
+      await expect(plan.sentence).toContainText(task, LONG);
       await bao.run("start", restarted(task));
     });
     expect(tasks.filter(isRestart).map(restarted).sort()).toEqual(["n1", "n2", "n3", "n4"]);

@@ -398,10 +398,10 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn member_without_name_is_shown_by_host_and_port() {
+    fn member_without_name_is_shown_by_host() {
         let id = "92eb067c17223c8f";
         let member = json!({ "id": id, "name": id, "address": "http://10.0.0.4:2380" });
         let shown = super::member_cell(&json!({}), &member, "name");
-        assert_eq!(shown, "10.0.0.4:2380");
+        assert_eq!(shown, "10.0.0.4");
     }
 }

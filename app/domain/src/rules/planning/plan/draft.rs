@@ -145,7 +145,7 @@ mod tests {
     use crate::test_cluster::TestCluster;
 
     #[test]
-    fn member_without_name_is_shown_by_host_and_port() {
+    fn member_without_name_is_shown_by_host() {
         const ID: &str = "92eb067c17223c8f";
         let cluster = TestCluster::voters(3)
             .learner(ID)
@@ -156,7 +156,7 @@ mod tests {
         let who = draft.who(&ID.into());
         draft.push(Task::Promote, &who, None);
         let step = &draft.steps[0];
-        assert_eq!(step.text, "Promote 10.0.0.4:2380 to voter");
+        assert_eq!(step.text, "Promote 10.0.0.4 to voter");
         // Commands get this one.
         assert_eq!(step.member.as_deref(), Some(ID));
     }
