@@ -27,7 +27,9 @@ pub(super) fn complaint_findings(status: &ClusterStatus<'_>, found: &mut Vec<Fin
         }
     }
     for ((code, words), ids) in complaints {
-        let names: Vec<&str> = ids.iter().map(|id| status.name(id)).collect();
+        let mut names: Vec<&str> = ids.iter().map(|id| status.name(id)).collect();
+        // Members respond in any order.
+        names.sort_unstable();
         let subjects: Vec<_> = ids.iter().filter_map(|id| status.member(id)).collect();
         let subject = subjects.first().copied().filter(|_| ids.len() == 1);
         let about = |severity, statement| finding(status, code, subject, severity, statement);

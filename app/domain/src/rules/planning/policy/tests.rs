@@ -359,8 +359,9 @@ fn repairs_wait_after_repairs_and_stopped_plans() {
             PlanState::Cancelled,
             false,
         ),
-        (with_goal(Goal::Defragment), PlanState::Stopped, true),
-        (with_goal(Goal::Defragment), PlanState::Succeeded, false),
+        (with_goal(Goal::restart(None)), PlanState::Stopped, true),
+        (with_goal(Goal::restart(None)), PlanState::Succeeded, false),
+        (with_goal(Goal::Defragment), PlanState::Stopped, false),
         (with_purpose(Purpose::Join), PlanState::Stopped, false),
         (with_purpose(Purpose::Lead), PlanState::Succeeded, false),
     ] {
