@@ -137,6 +137,10 @@ impl<M: Machines> Administrator<M> {
             self.offered_plan()
         };
         let mut with = goal["with"].as_array().unwrap().clone();
+        // These have only two spares, and the recovery may have used one.
+        if with.is_empty() && matches!(self.site.backend, "openbao" | "vault") {
+            with.push(self.plan["recovery"]["retired"][0]["api_address"].clone());
+        }
         while with.len() < 2 {
             with.push(json!(self.site.spare()));
         }
