@@ -2,8 +2,8 @@
 
 use super::{command, duration};
 use crate::types::{
-Expect,    Action, ClusterName, ClusterView, Deviation, FindingCode, Goal, NextStep, OpenPlan, Plan,
-    PlanStep, Statement, StopReason, Task, WaitReason,
+    Action, ClusterName, ClusterView, Deviation, Expect, FindingCode, Goal, NextStep, OpenPlan,
+    Plan, PlanStep, Statement, StopReason, Task, WaitReason,
 };
 
 mod steps;

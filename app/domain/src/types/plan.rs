@@ -304,8 +304,8 @@ impl Goal {
             voters,
             with,
             remove: Vec::new(),
-}
-}
+        }
+    }
 
     /// A restart of each member's process.
     #[must_use]

@@ -7,8 +7,7 @@ use crate::types::{
     LeaderStatus, Level, MemberId, MemberState, OpenPlan, Participation, PictureMember,
     PolicyStatus, Quorum, Readiness, Reads, ReasonCode, Reservation, ResponseStatus, Revision,
     Role, SnapshotStatus, StoreSize, Term, Thresholds, Timestamp, Unseal, Verb, Verdict, Zone,
-    ZoneRoundTrip, capability,
-is_at_host, is_same_host, normalize_host,
+    ZoneRoundTrip, capability, is_at_host, is_same_host, normalize_host,
 };
 
 /// Whether an action on a member (or on the cluster) is allowed, and if not, why.

@@ -200,8 +200,8 @@ fn hostile_names_and_addresses_reach_no_command() {
             fleet: None,
             groups: &[],
         };
-        let others = [&replace, &Goal::restart(None)]
-            .map(|goal| plan::plan(goal, &subject).unwrap());
+        let others =
+            [&replace, &Goal::restart(None)].map(|goal| plan::plan(goal, &subject).unwrap());
         let plans = both_goals()
             .map(|goal| scene.plan(&goal))
             .into_iter()

@@ -6,8 +6,8 @@ use super::{
 };
 use crate::text;
 use crate::types::{
-Expect,    ClusterView, FindingCode, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep, PlanStepKind,
-    PlanStepState, Role, Task, Timestamp, WaitReason,
+    ClusterView, Expect, FindingCode, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep,
+    PlanStepKind, PlanStepState, Role, Task, Timestamp, WaitReason,
 };
 
 /// Updates `plan` with the result of [`super::next`]. The caller starts the work.
