@@ -234,6 +234,7 @@ pub fn view() -> ClusterView {
         removes_after_ms: None,
         downgrade_to: None,
         needs_unseal_keys: false,
+        is_seal_untested: false,
         group: None,
         groups: None,
         thresholds: Thresholds::default(),

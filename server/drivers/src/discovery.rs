@@ -36,7 +36,7 @@ use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use url::Url;
 
 use crate::{
-    Applied, ConnectError, Connection, Depth, Diagnosis, Driver, SnapshotTarget,
+    Applied, ConnectError, Connection, Depth, Diagnosis, Driver, RestartTest, SnapshotTarget,
     common::check::{fine, problem},
     http::{address_of, origin, plain_http},
 };
@@ -293,8 +293,8 @@ impl Driver for DiscoveringDriver {
         self.driver.confirm_replication(members, deadline).await
     }
 
-    async fn test_restart(&self, members: &[MemberId], max_age: Duration) -> bool {
-        self.driver.test_restart(members, max_age).await
+    async fn test_restart(&self, test: RestartTest) -> bool {
+        self.driver.test_restart(test).await
     }
 
     async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {

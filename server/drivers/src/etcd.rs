@@ -51,7 +51,7 @@ use quorate_domain::{
 use url::Url;
 
 use crate::{
-    Applied, ConnectError, Connection, Depth, Diagnosis, SnapshotTarget,
+    Applied, ConnectError, Connection, Depth, Diagnosis, RestartTest, SnapshotTarget,
     common::{
         address_book::Preference,
         backend::{Backend, State},
@@ -258,13 +258,21 @@ impl Backend for Etcd {
         self.renew_survey(survey::READ_EVERY);
     }
 
-    async fn test_restart(&self, members: &[MemberId], max_age: Duration) -> bool {
+    async fn test_restart(&self, test: RestartTest) -> bool {
         self.survey.finish().await;
         let leader = self.cluster.state().leader.clone();
-        if max_age.is_zero() && leader.is_some_and(|id| members.contains(&id)) {
-            self.watch_links();
-        } else {
-            self.renew_survey(max_age.min(Duration::from_secs(1)));
+        match test {
+            RestartTest::Grant { members }
+                if leader.as_ref().is_some_and(|id| members.contains(id)) =>
+            {
+                while !self.watch_links() {
+                    self.survey.finish().await;
+                }
+            }
+            RestartTest::Grant { .. } => self.renew_survey(Duration::ZERO),
+            RestartTest::Preview { max_age } => {
+                self.renew_survey(max_age.min(Duration::from_secs(1)))
+            }
         }
         self.survey.finish().await;
         true

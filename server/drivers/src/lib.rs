@@ -56,6 +56,15 @@ pub enum Depth {
     Complete,
 }
 
+/// What [`Driver::test_restart`] is for.
+#[derive(Clone, Debug)]
+pub enum RestartTest {
+    /// An answer that reserves nothing. An earlier result of this age is enough.
+    Preview { max_age: Duration },
+    /// These members are about to stop.
+    Grant { members: Vec<MemberId> },
+}
+
 /// Access to one cluster.
 #[async_trait]
 pub trait Driver: Send + Sync {
@@ -84,10 +93,9 @@ pub trait Driver: Send + Sync {
         deadline: Duration,
     ) -> Option<Vec<MemberId>>;
 
-    /// Tests what the restart of `members` depends on and polls do not show, unless the last test began
-    /// within `max_age`. Returns whether the next poll may have news because of it. The test goes on if the
-    /// caller stops waiting.
-    async fn test_restart(&self, _members: &[MemberId], _max_age: Duration) -> bool {
+    /// Tests what a restart depends on and polls do not show. Returns whether the next poll may have news
+    /// because of it. The test goes on if the caller stops waiting.
+    async fn test_restart(&self, _test: RestartTest) -> bool {
         false
     }
 

@@ -45,7 +45,7 @@ use quorate_domain::{
 use url::Url;
 
 use crate::{
-    Applied, ConnectError, Connection, Depth, Diagnosis, SnapshotTarget,
+    Applied, ConnectError, Connection, Depth, Diagnosis, RestartTest, SnapshotTarget,
     common::{
         address_book::Preference,
         backend::{Backend, State},
@@ -308,10 +308,13 @@ impl Backend for Openbao {
         }
     }
 
-    async fn test_restart(&self, _members: &[MemberId], max_age: Duration) -> bool {
+    async fn test_restart(&self, test: RestartTest) -> bool {
         let before = self.seal_test.value();
         self.seal_test.finish().await;
-        self.renew_seal_test(max_age);
+        self.renew_seal_test(match test {
+            RestartTest::Preview { max_age } => max_age,
+            RestartTest::Grant { .. } => Duration::ZERO,
+        });
         self.seal_test.finish().await;
         matches!(before, Some(Note::SealUnusable { .. })) || self.seal_test.value() != before
     }

@@ -24,7 +24,7 @@ use quorate_domain::{
     timestamp::Timestamp,
 };
 use quorate_drivers::{
-    Applied, ConnectError, Connection, Depth, Diagnosis, Driver, SnapshotTarget,
+    Applied, ConnectError, Connection, Depth, Diagnosis, Driver, RestartTest, SnapshotTarget,
     discovery::MemberAddresses,
 };
 use tokio::{
@@ -186,8 +186,8 @@ impl Driver for ReloadingDriver {
         self.current().confirm_replication(members, deadline).await
     }
 
-    async fn test_restart(&self, members: &[MemberId], max_age: Duration) -> bool {
-        self.current().test_restart(members, max_age).await
+    async fn test_restart(&self, test: RestartTest) -> bool {
+        self.current().test_restart(test).await
     }
 
     async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {

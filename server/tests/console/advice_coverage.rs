@@ -84,7 +84,7 @@ fn driver_notes() -> Vec<String> {
         MissingPermission, CredentialExpires, CredentialEnded, LoginFailed, ClientCertificateExpires,
         RemovalScheduled, TwoClusters, ClusterReplaced, Alarm, SourceFailed, InvalidResponse, MaybeNoMember,
         LeftOutside, SeveralLeaders, FormerVoter, BackendError, EvidenceMissing, RemovesSilentMembers,
-        Discovered, ManualUnseal, CredentialUnreadable,
+        Discovered, ManualUnseal, SealUntested, CredentialUnreadable,
     );
     all.iter().map(|note| format!("note {note}")).collect()
 }

@@ -124,6 +124,8 @@ impl Memory {
         }
         if let Some(says) = active_report(node) {
             self.detect_restart(id.clone(), node.at, says.instance.as_deref());
+            self.products
+                .extend(says.product.map(|product| (id.clone(), product)));
             if let Some(index) = says.last_index {
                 self.last_index.insert(id.clone(), index);
             }
@@ -169,6 +171,7 @@ impl Memory {
         self.last_index.retain(|id, _| stays(id));
         self.lagging_since.retain(|id, _| stays(id));
         self.lag_history.retain(|id, _| stays(id));
+        self.products.retain(|id, _| stays(id));
         self.instances.retain(|id, _| stays(id));
         self.restarted_at.retain(|id, _| stays(id));
         self.away_at.retain(|id, _| stays(id));

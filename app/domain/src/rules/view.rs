@@ -133,6 +133,7 @@ fn initial_view(state: &ClusterState) -> ClusterView {
         removes_after_ms: None,
         downgrade_to: None,
         needs_unseal_keys: false,
+        is_seal_untested: false,
         thresholds: *thresholds,
         read_only: *read_only,
         tolerance_history: state.memory.tolerance_history.clone(),
@@ -156,6 +157,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     view.removes_after_ms = observation.removes_after_ms();
     view.downgrade_to = observation.downgrade_to();
     view.needs_unseal_keys = observation.notes.contains(&Note::ManualUnseal);
+    view.is_seal_untested = observation.notes.contains(&Note::SealUntested);
     view.observed_at = Some(observation.taken_at);
     view.age_ms = Some(status.age_ms());
     view.quorum = findings::safe_quorum(status, &found);

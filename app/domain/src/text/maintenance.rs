@@ -206,15 +206,15 @@ pub(crate) fn leadership_cannot_move(why: &str) -> String {
 }
 
 /// No backend shows what its next start will find on the disk.
-pub(crate) fn not_checked(are_links_known: bool) -> String {
-    let links = if are_links_known {
-        ""
-    } else {
-        "whether the followers reach each other, and "
-    };
-    format!(
-        "Quorate cannot see {links}whether the files and settings for the next start are intact."
-    )
+pub(crate) fn not_checked(view: &ClusterView, are_links_known: bool) -> String {
+    let parts = [
+        (!are_links_known).then_some("whether the followers reach each other"),
+        view.is_seal_untested
+            .then_some("whether the seal works (that needs a snapshot)"),
+        Some("whether the files and settings for the next start are intact"),
+    ];
+    let parts: Vec<&str> = parts.into_iter().flatten().collect();
+    format!("Quorate cannot see {}.", parts.join(", or "))
 }
 
 #[must_use]

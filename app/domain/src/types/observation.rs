@@ -330,7 +330,13 @@ pub enum Note {
     /// The backend may remove a member by itself that stays away this long, in milliseconds.
     RemovesSilentMembers { after_ms: u64 },
     /// The leader cannot use the key service of its seal, which has this type.
-    SealUnusable { seal: String },
+    SealUnusable {
+        seal: String,
+        /// The trial snapshot has stalled, which an overloaded leader also causes.
+        has_timed_out: bool,
+    },
+    /// The test of the seal was denied, or has failed for another reason.
+    SealUntested,
     /// A member stays sealed after a restart until people enter their keys.
     ManualUnseal,
     /// The member was started with an option that removes all other members at each start.

@@ -128,6 +128,8 @@ pub struct Memory {
     /// Since when a member has not answered, over consecutive polls.
     pub silent_since: BTreeMap<MemberId, Timestamp>,
     pub instances: BTreeMap<MemberId, String>,
+    /// The product that each member reported last.
+    pub products: BTreeMap<MemberId, Kind>,
     /// When a member's instance (process or data) last changed.
     pub restarted_at: BTreeMap<MemberId, Timestamp>,
     /// Since when a member that answers has not followed the agreed leader, or not stored its entries.

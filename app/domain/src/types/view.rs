@@ -116,6 +116,9 @@ pub struct ClusterView {
     /// Known only after a stop was checked.
     #[serde(skip)]
     pub needs_unseal_keys: bool,
+    /// Its seal may need a key service, and Quorate could not test that.
+    #[serde(skip)]
+    pub is_seal_untested: bool,
     pub thresholds: Thresholds,
     pub read_only: bool,
     /// (moment, failures tolerated) for the last 24 h, oldest first. `None` begins a gap.

@@ -16,7 +16,7 @@ use quorate_domain::{
     timestamp::Timestamp,
 };
 use quorate_drivers::{
-    Applied, Depth, Driver, Exchange, SnapshotTarget, discovery::MemberAddresses,
+    Applied, Depth, Driver, Exchange, RestartTest, SnapshotTarget, discovery::MemberAddresses,
 };
 use serde_json::Value;
 use tokio::sync::watch;
@@ -105,8 +105,8 @@ impl ClusterClient {
     }
 
     /// See [`Driver::test_restart`].
-    pub(crate) async fn test_restart(&self, members: &[MemberId], max_age: Duration) -> bool {
-        self.driver.test_restart(members, max_age).await
+    pub(crate) async fn test_restart(&self, test: RestartTest) -> bool {
+        self.driver.test_restart(test).await
     }
 
     pub(crate) async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {

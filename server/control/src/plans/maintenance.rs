@@ -26,7 +26,7 @@ mod members;
 mod request;
 mod watch;
 
-pub(super) use grant::{PREVIEW_TEST_HOLDS, is_failed_transfer, test_restart};
+pub(super) use grant::{PREVIEW_TEST, finish_test, is_failed_transfer};
 
 /// Each failed move of leadership may cost an election, so a request is not repeated without end.
 pub(super) const MAX_FAILED_TRANSFERS: u32 = 4;

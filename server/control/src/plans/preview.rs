@@ -10,7 +10,7 @@ use quorate_domain::{
 
 use super::{
     Plans,
-    maintenance::{PREVIEW_TEST_HOLDS, test_restart},
+    maintenance::{PREVIEW_TEST, finish_test},
 };
 use crate::{ControlError, Operator, Result, changes::actions::request, monitor::ClusterMonitor};
 
@@ -41,7 +41,7 @@ impl Plans {
         }
         if matches!(goal, Goal::Restart { .. }) {
             // For the warnings. Each grant tests again.
-            test_restart(&monitor, Vec::new(), PREVIEW_TEST_HOLDS).await;
+            finish_test(&monitor, PREVIEW_TEST).await;
         }
         let view = self.monitor.view_for_change(&monitor).await;
         let mut plan = self.propose(&monitor, view, goal).await?;

@@ -32,7 +32,7 @@ use super::{
     traffic,
 };
 use crate::{
-    Applied, Depth, Diagnosis, Driver, SnapshotTarget, discovery::MemberAddresses,
+    Applied, Depth, Diagnosis, Driver, RestartTest, SnapshotTarget, discovery::MemberAddresses,
     http::Connections,
 };
 
@@ -134,7 +134,7 @@ pub(crate) trait Backend: Sized + Send + Sync {
     fn start_slow_readings(&self) {}
 
     /// As [`Driver::test_restart`].
-    async fn test_restart(&self, _members: &[MemberId], _max_age: Duration) -> bool {
+    async fn test_restart(&self, _test: RestartTest) -> bool {
         false
     }
 
@@ -334,8 +334,8 @@ impl<B: Backend> Driver for PolledDriver<B> {
         Some(self.backend.confirm_replication(members, deadline).await)
     }
 
-    async fn test_restart(&self, members: &[MemberId], max_age: Duration) -> bool {
-        self.backend.test_restart(members, max_age).await
+    async fn test_restart(&self, test: RestartTest) -> bool {
+        self.backend.test_restart(test).await
     }
 
     async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {

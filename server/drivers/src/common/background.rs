@@ -28,7 +28,8 @@ impl<T: Clone + Send + Sync + 'static> Background<T> {
     }
 
     /// Starts `read` with the last value, unless a reading is running or has begun within `max_age`.
-    pub(crate) fn renew<F>(&self, max_age: Duration, read: impl FnOnce(T) -> F)
+    /// Returns whether it has started.
+    pub(crate) fn renew<F>(&self, max_age: Duration, read: impl FnOnce(T) -> F) -> bool
     where
         F: Future<Output = T> + Send + 'static,
     {
@@ -38,7 +39,7 @@ impl<T: Clone + Send + Sync + 'static> Background<T> {
             is_due
         });
         if !is_due {
-            return;
+            return false;
         }
         let (sender, began, reading) = (self.0.clone(), Instant::now(), read(self.value()));
         tokio::spawn(async move {
@@ -50,6 +51,7 @@ impl<T: Clone + Send + Sync + 'static> Background<T> {
                 took: began.elapsed(),
             });
         });
+        true
     }
 
     /// Waits until no reading is running.

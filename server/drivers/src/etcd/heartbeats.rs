@@ -20,6 +20,7 @@ const INTERVAL: Duration = Duration::from_millis(1_667);
 /// How late a heartbeat may arrive.
 const DELAY: Duration = Duration::from_millis(400);
 const STREAMS: u64 = 2;
+const NO_SENDER: &str = "0";
 
 /// One reading of a member's traffic with its peers.
 #[derive(Clone, Debug)]
@@ -97,7 +98,7 @@ impl Period<'_> {
             .iter()
             .map(|to| growth(&self.before.sent, &self.after.sent, to));
         let expected: u64 = peers.iter().map(|_| each).sum();
-        sent.all(|bytes| bytes >= each) && self.received(&"0".into()) < expected
+        sent.all(|bytes| bytes >= each) && self.received(&NO_SENDER.into()) < expected
     }
 }
 
@@ -142,10 +143,11 @@ pub(super) fn silent_peers(
         .filter(|(id, period)| period.received(leader) > 0 && leading.received(id) > 0);
     let followers: BTreeMap<&MemberId, &Period<'_>> =
         followers.map(|(id, period)| (*id, period)).collect();
+    // Also peers whose own page is missing: their heartbeats would make up for lost ones.
     let others = |id: &MemberId| -> Vec<&MemberId> {
-        followers
-            .keys()
-            .copied()
+        let senders = leading.after.received.keys();
+        senders
+            .filter(|peer| peer.as_str() != NO_SENDER && leading.received(peer) > 0)
             .filter(|peer| *peer != id && is_active(id, peer))
             .collect()
     };
@@ -210,6 +212,16 @@ mod tests {
             (MemberId(id.to_string()), Counters::parse(&page, at, at))
         };
         (1..=members).map(counters).collect()
+    }
+
+    #[test]
+    fn unread_peer_hides_no_lost_link() {
+        let start = Instant::now();
+        let [before, mut after] =
+            [0, 10_000].map(|ms| read(start, 4, ms, 1_667, &[(2, 3), (3, 2)]));
+        after.remove(&"4".into());
+        let silent = silent_peers(&before, &after, |_, _| true);
+        assert_eq!(silent.get(&"2".into()), Some(&["3".into()].into()));
     }
 
     #[test]

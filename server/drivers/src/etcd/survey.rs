@@ -36,6 +36,8 @@ pub(super) type Survey = BTreeMap<MemberId, Reading>;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reading {
     cannot_reach: BTreeSet<MemberId>,
+    /// Its page, or the leader's, was missing the last time, so other links may be broken too.
+    is_incomplete: bool,
     /// Peers that it reports as active, and from which nothing arrives.
     silent_peers: BTreeSet<MemberId>,
     /// The reading with which the next one is compared.
@@ -78,8 +80,9 @@ impl Etcd {
         self.survey.renew(max_age, |last| surveyor.read(last));
     }
 
-    /// Starts a survey that counts only the heartbeats from now on, which takes some seconds.
-    pub(super) fn watch_links(&self) {
+    /// Starts a survey that counts only the heartbeats from now on, which takes some seconds. Returns false
+    /// if another survey is running.
+    pub(super) fn watch_links(&self) -> bool {
         let surveyor = self.surveyor();
         self.survey.renew(Duration::ZERO, |mut last| async move {
             let metrics = surveyor.read_metrics().await;
@@ -90,7 +93,7 @@ impl Etcd {
                 last.entry(id).or_default().counters = Some(own.counters);
             }
             surveyor.read(last).await
-        });
+        })
     }
 
     fn surveyor(&self) -> Surveyor {
@@ -112,9 +115,10 @@ impl Surveyor {
         let mut metrics = self.read_metrics().await;
         let mut suspected = missing_links(&metrics);
         suspected.retain(|(from, to)| {
-            survey
-                .get(from)
-                .is_none_or(|known| !known.cannot_reach.contains(to))
+            self.members.iter().any(|(member, _)| member == to)
+                && survey
+                    .get(from)
+                    .is_none_or(|known| !known.cannot_reach.contains(to))
         });
         let before = survey
             .iter()
@@ -128,6 +132,10 @@ impl Surveyor {
         };
         // A pause or the start of a peer looks the same once.
         if !silent.iter().all(is_known) {
+            // etcd 3.4 closes such a connection meanwhile.
+            for (id, peers) in &silent {
+                suspected.extend(peers.iter().map(|peer| (id.clone(), peer.clone())));
+            }
             let before = counters(&metrics);
             tokio::time::sleep(window).await;
             metrics = self.read_metrics().await;
@@ -138,6 +146,10 @@ impl Surveyor {
         }
         update_links(&mut survey, &metrics, &suspected);
         update_silent_peers(&mut survey, &metrics, &silent, window);
+        let has_leader = metrics.values().any(|own| own.counters.is_leader);
+        for (id, reading) in &mut survey {
+            reading.is_incomplete = !has_leader || !metrics.contains_key(id);
+        }
         for (id, own) in &metrics {
             let reading = survey.entry(id.clone()).or_default();
             reading.is_defragmenting = own.is_defragmenting;
@@ -183,7 +195,9 @@ fn parse(page: &str, member: &MemberId, asked: Instant) -> Option<Metrics> {
         .peekable();
     own.peek()?;
     // A peer that it has never reached has no series.
-    let active = own.filter(|(_, value)| !value.is_zero());
+    let active = own
+        .filter(|(_, value)| !value.is_zero())
+        .take(quorate_limits::MEMBERS.most_usize());
     Some(Metrics {
         active_peers: active
             .filter_map(|(labels, _)| label(labels, "Remote"))
@@ -200,10 +214,14 @@ fn parse(page: &str, member: &MemberId, asked: Instant) -> Option<Metrics> {
 
 /// Pairs of running members of which the first does not reach the second.
 fn missing_links(metrics: &AllMetrics) -> BTreeSet<(MemberId, MemberId)> {
+    // One whose own page is missing runs if another member reaches it.
+    let reached = metrics.values().flat_map(|own| &own.active_peers);
+    let running: BTreeSet<&MemberId> = metrics.keys().chain(reached).collect();
     let mut missing = BTreeSet::new();
     for (from, own) in metrics {
-        let unreached = metrics
-            .keys()
+        let unreached = running
+            .iter()
+            .copied()
             .filter(|to| *to != from && !own.active_peers.contains(*to));
         missing.extend(unreached.map(|to| (from.clone(), to.clone())));
     }
@@ -248,7 +266,7 @@ fn silent_peers(before: &AllCounters, metrics: &AllMetrics) -> SilentPeers {
     heartbeats::silent_peers(before, &counters(metrics), is_active)
 }
 
-/// A peer stays silent until both ends are judged again, or one of them leads: replication then shows
+/// A peer stays silent until the member is judged again, or one of them leads: replication then shows
 /// whether their link works.
 fn update_silent_peers(
     survey: &mut Survey,
@@ -259,9 +277,7 @@ fn update_silent_peers(
     let leads = |id: &MemberId| metrics.get(id).is_some_and(|own| own.counters.is_leader);
     for (id, own) in metrics {
         let reading = survey.entry(id.clone()).or_default();
-        let is_judged = |peer: &MemberId| {
-            leads(id) || leads(peer) || silent.contains_key(id) && silent.contains_key(peer)
-        };
+        let is_judged = |peer: &MemberId| leads(id) || leads(peer) || silent.contains_key(id);
         reading.silent_peers.retain(|peer| !is_judged(peer));
         reading
             .silent_peers
@@ -309,13 +325,12 @@ pub(super) fn report(survey: &Survey, observation: &mut Observation) {
         let (Some(reading), Some(says)) = (survey.get(&node.id), &mut node.says) else {
             continue;
         };
-        says.cannot_reach = Some(
-            reading
-                .cannot_reach
-                .union(&reading.silent_peers)
-                .cloned()
-                .collect(),
-        );
+        let unreached: Vec<_> = reading
+            .cannot_reach
+            .union(&reading.silent_peers)
+            .cloned()
+            .collect();
+        says.cannot_reach = (!reading.is_incomplete || !unreached.is_empty()).then_some(unreached);
         says.election_timeout_ms = reading.election_timeout_ms;
         says.slow_disk_ms = reading
             .disk
@@ -364,6 +379,15 @@ mod tests {
         assert_eq!(broken_after(metrics(0), &suspected), 1);
         assert_eq!(broken_after(AllMetrics::new(), &none), 1);
         assert_eq!(broken_after(metrics(1), &none), 0);
+    }
+
+    #[test]
+    fn missing_page_hides_no_link_to_its_member() {
+        let mut pages = metrics(1);
+        if let Some(second) = pages.get_mut(&"b".into()) {
+            second.active_peers.insert("c".into());
+        }
+        assert_eq!(missing_links(&pages), [("a".into(), "c".into())].into());
     }
 
     #[test]

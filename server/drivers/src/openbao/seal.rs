@@ -43,12 +43,13 @@ impl Openbao {
         let role = node.get_without_token("sys/leader");
         let snapshot = self.snapshot_call(&leader, self.cluster.change_timeout);
         self.seal_test.renew(max_age, |last| async move {
-            test(status, snapshot, role).await.unwrap_or(last)
+            let result = test(status, snapshot, role).await;
+            // An error shows nothing about the seal.
+            result.unwrap_or(last.or(Some(Note::SealUntested)))
         });
     }
 }
 
-/// An error shows nothing about the seal.
 async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, HttpError> {
     let status: SealStatus = status.json().await?;
     if !status.is_automatic() {
@@ -58,12 +59,13 @@ async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, 
     if status.seal == "static" {
         return Ok(None);
     }
-    match is_complete(snapshot).await {
+    let has_timed_out = match is_complete(snapshot).await {
         Ok(true) => return Ok(None),
+        Ok(false) => false,
         // A key service that drops requests makes the leader wait.
-        Ok(false) | Err(HttpError::TimedOut(_)) => {}
+        Err(HttpError::TimedOut(_)) => true,
         Err(other) => return Err(other),
-    }
+    };
     // A leader that steps down or stops also cuts a snapshot off.
     let role: SysLeader = role.json().await?;
     if !role.is_self {
@@ -71,6 +73,7 @@ async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, 
     }
     Ok(Some(Note::SealUnusable {
         seal: one_line(&status.seal, MOST_TYPE_CHARACTERS),
+        has_timed_out,
     }))
 }
 

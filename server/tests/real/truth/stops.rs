@@ -55,7 +55,8 @@ impl Trouble {
 type Case = (Trouble, usize);
 
 /// The whole short round, and the beginning of the long one.
-const FIRST_CASES: [Case; 3] = [
+const FIRST_CASES: [Case; 4] = [
+    (Trouble::None, 0),
     (Trouble::CutBetweenFollowers, 0),
     (Trouble::CutOneWay { from: 1, to: 2 }, 1),
     (Trouble::SlowDisk(1), 0),

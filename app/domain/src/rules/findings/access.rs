@@ -67,7 +67,8 @@ pub(super) fn access_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findin
     };
     found.extend(certificates(status, peer, text::peer_certificate_expires));
     // Open connections outlive a certificate, but whichever member restarts needs new ones.
-    let mut peer_ends = nodes(status).filter_map(|node| node.response.peer_certificate_expires);
+    let running = nodes(status).filter(|node| node.answered());
+    let mut peer_ends = running.filter_map(|node| node.response.peer_certificate_expires);
     let is_expiry = |finding: &&mut Finding| finding.code == FindingCode::CertificateExpires;
     if peer_ends.any(|at| at <= status.now)
         && let Some(expired) = found.iter_mut().rfind(is_expiry)

@@ -103,7 +103,9 @@ fn after_dns_cache(status: &ClusterStatus<'_>, mut finding: Finding) -> Finding 
 
 /// The members that differ from the leader are the affected ones: its entries harm nobody so far.
 fn mixed_products(status: &ClusterStatus<'_>) -> Option<Finding> {
-    let product = |member: &MemberStatus<'_>| -> Option<Kind> { member.says()?.product };
+    let product = |member: &MemberStatus<'_>| -> Option<Kind> {
+        status.memory.products.get(&member.member.id).copied()
+    };
     let leading = product(status.member(status.leader.member.as_ref()?)?)?;
     let mut products = status.members.iter().filter_map(product);
     let other = products.find(|kind| *kind != leading)?;

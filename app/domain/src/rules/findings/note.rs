@@ -143,7 +143,15 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
                 text::removal_scheduled(name, at.since(status.now)),
             )
         }
-        Note::SealUnusable { seal } => cluster_finding(
+        Note::SealUnusable {
+            seal,
+            has_timed_out: true,
+        } => cluster_finding(
+            FindingCode::CannotRestart,
+            Severity::Warning,
+            text::seal_test_timed_out(seal),
+        ),
+        Note::SealUnusable { seal, .. } => cluster_finding(
             FindingCode::CannotRestart,
             Severity::Critical,
             text::seal_unusable(seal),
@@ -188,7 +196,7 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             text::source_failed(source, why, hint, *kept),
         ),
         // Only a maintenance warns of it.
-        Note::RemovesSilentMembers { .. } | Note::ManualUnseal => return,
+        Note::RemovesSilentMembers { .. } | Note::ManualUnseal | Note::SealUntested => return,
         // `joining` reads it.
         Note::NotJoined { .. } => return,
         Note::QuorumConfirmed { member } => cluster_finding(

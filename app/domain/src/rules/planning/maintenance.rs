@@ -264,20 +264,20 @@ impl Judgement<'_> {
         self.add(
             Level::Allow,
             ReasonCode::NotChecked,
-            text::not_checked(are_links_known),
+            text::not_checked(view, are_links_known),
         );
     }
 
-    /// Whether one of the `affected` members stops while it works. An empty list stands for all. A member
-    /// that is down already has nothing to lose, and its restart may be the repair.
-    fn stops_working(&self, affected: &[MemberId]) -> bool {
+    /// Whether one of the `affected` members stops. An empty list stands for all that work: a member that is
+    /// down already has nothing to lose, and its restart may be the repair.
+    fn stops_any_of(&self, affected: &[MemberId]) -> bool {
         let mut stopping = self
             .stop
             .members
             .iter()
             .filter_map(|id| self.view.member(id));
         stopping.any(|member| {
-            member.participation.counts && (affected.is_empty() || affected.contains(&member.id))
+            affected.contains(&member.id) || affected.is_empty() && member.participation.counts
         })
     }
 
@@ -332,7 +332,7 @@ impl Judgement<'_> {
                 .as_ref()
                 .map_or(&[][..], |it| &it.members);
             let level = match hazard {
-                Some(Hazard::CannotRestart) if self.stops_working(affected) => {
+                Some(Hazard::CannotRestart) if self.stops_any_of(affected) => {
                     self.refuse(ReasonCode::CannotRestart, finding.text.clone());
                     continue;
                 }

@@ -61,6 +61,15 @@ pub(crate) fn seal_unusable(seal: &str) -> Statement {
     )
 }
 
+pub(crate) fn seal_test_timed_out(seal: &str) -> Statement {
+    say(
+        format!(
+            "A trial snapshot timed out, so the leader may not reach the key service of its {seal} seal. A node that restarts now might not unseal."
+        ),
+        "Restart no node. Check the key service, and the load of the leader.",
+    )
+}
+
 pub(crate) fn forces_new_cluster(name: &str) -> Statement {
     say(
         format!(

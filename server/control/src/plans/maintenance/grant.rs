@@ -17,6 +17,7 @@ use quorate_domain::{
     preflight::{Check, Level, ReasonCode},
     text,
 };
+use quorate_drivers::RestartTest;
 use serde_json::json;
 
 use super::{
@@ -33,7 +34,9 @@ use crate::{
 
 const TEST_WITHIN: Duration = Duration::from_secs(20);
 /// Any viewer can ask for previews, and a test may download a snapshot.
-pub(in crate::plans) const PREVIEW_TEST_HOLDS: Duration = Duration::from_secs(10);
+pub(in crate::plans) const PREVIEW_TEST: RestartTest = RestartTest::Preview {
+    max_age: Duration::from_secs(10),
+};
 
 /// The voters of each cluster to which its leader has just replicated.
 type Proofs = BTreeMap<ClusterName, Vec<MemberId>>;
@@ -75,7 +78,10 @@ impl Maintenances {
         // Before leadership moves, which a broken link makes harmful.
         if !force {
             require(self.judge_in_turn(&it, operator))?;
-            require(self.test_and_judge(&it, operator, Duration::ZERO).await)?;
+            let test_of = |monitor: &ClusterMonitor| RestartTest::Grant {
+                members: members_in(&it, monitor),
+            };
+            require(self.test_and_judge(&it, operator, test_of).await)?;
         }
         {
             let mut locks = Vec::new();
@@ -193,17 +199,17 @@ impl Maintenances {
         Some((monitor.name().clone(), proven))
     }
 
-    /// The answer after the tests of the drivers, whose results may be `max_age` old.
+    /// The answer after the tests of the drivers.
     pub(super) async fn test_and_judge(
         &self,
         request: &Maintenance,
         operator: &Operator,
-        max_age: Duration,
+        test_of: impl Fn(&ClusterMonitor) -> RestartTest + Send + Sync,
     ) -> StopPreview {
         let monitors = self.monitors_of(request);
         let tests = monitors
             .iter()
-            .map(|monitor| test_restart(monitor, members_in(request, monitor), max_age));
+            .map(|monitor| finish_test(monitor, test_of(monitor)));
         let have_ended = join_all(tests).await;
         let mut verdicts = self.judge_in_turn(request, operator).clusters;
         for (verdict, has_ended) in verdicts.iter_mut().zip(have_ended) {
@@ -339,12 +345,8 @@ impl Maintenances {
 }
 
 /// Returns whether the test has ended, and the cluster's view has its result.
-pub(in crate::plans) async fn test_restart(
-    monitor: &ClusterMonitor,
-    members: Vec<MemberId>,
-    max_age: Duration,
-) -> bool {
-    match tokio::time::timeout(TEST_WITHIN, monitor.client.test_restart(&members, max_age)).await {
+pub(in crate::plans) async fn finish_test(monitor: &ClusterMonitor, test: RestartTest) -> bool {
+    match tokio::time::timeout(TEST_WITHIN, monitor.client.test_restart(test)).await {
         Ok(has_news) => !has_news || monitor.poll(TEST_WITHIN).await,
         Err(_late) => false,
     }

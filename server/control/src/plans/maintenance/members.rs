@@ -11,8 +11,9 @@ use quorate_domain::{
     },
     text,
 };
+use quorate_drivers::RestartTest;
 
-use super::{Maintenances, request::question, test_restart, watch::blocker};
+use super::{Maintenances, finish_test, request::question, watch::blocker};
 use crate::{
     ControlError, Operator, Result,
     changes::actions::request,
@@ -23,7 +24,9 @@ const MAX_MEMBERS: usize = 64;
 /// How many hosts the error about an unknown one lists.
 const LISTED_HOSTS: usize = 30;
 /// The list of hosts tests all clusters, and a test may download a snapshot.
-const LIST_TEST_HOLDS: Duration = Duration::from_secs(60);
+const LIST_TEST: RestartTest = RestartTest::Preview {
+    max_age: Duration::from_secs(600),
+};
 
 impl Maintenances {
     /// The hosts of the clusters that `operator` may see, and whether each may stop. Reserves nothing.
@@ -32,14 +35,19 @@ impl Maintenances {
         let monitors: Vec<_> = self.monitor.visible_clusters(operator).collect();
         let tests = monitors
             .iter()
-            .map(|monitor| test_restart(monitor, Vec::new(), LIST_TEST_HOLDS));
-        futures::join!(join_all(tests), self.monitor.resolve_hosts(&[]));
+            .map(|monitor| finish_test(monitor, LIST_TEST));
+        let (have_ended, _) = futures::join!(join_all(tests), self.monitor.resolve_hosts(&[]));
+        let unfinished = monitors
+            .iter()
+            .zip(have_ended)
+            .filter(|(_, has_ended)| !has_ended);
+        let untested: Vec<_> = unfinished.map(|(monitor, _)| monitor.name()).collect();
         // The checks refuse an old poll.
         self.monitor.refresh(operator, None).await;
         let (all, open) = (self.monitor.host_map(|_| true), self.open(operator));
         let hosts = self.visible_hosts(operator).into_iter();
         hosts
-            .map(|host| self.summarize(operator, &host, &all, &open))
+            .map(|host| self.summarize(operator, &host, &all, &open, &untested))
             .collect()
     }
 
@@ -58,6 +66,7 @@ impl Maintenances {
         host: &KnownHost,
         all: &HostMap,
         open: &[Maintenance],
+        untested: &[&ClusterName],
     ) -> HostSummary {
         let target = MaintenanceTarget::Host {
             host: host.name.clone(),
@@ -69,6 +78,11 @@ impl Maintenances {
             Ok(()) if !self.sees_all(operator, &stop) => Some(text::host_has_hidden_members()),
             Ok(()) => blocker(&self.judge_in_turn(&stop, operator)),
         };
+        let is_untested = host
+            .members
+            .iter()
+            .any(|member| untested.contains(&&member.cluster));
+        let refusal = refusal.or_else(|| is_untested.then(text::still_testing));
         let (mut members, mut zones) = (Vec::new(), BTreeSet::new());
         for placed in &host.members {
             let Some(monitor) = self.monitor.clusters.get(&placed.cluster) else {

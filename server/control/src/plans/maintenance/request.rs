@@ -44,7 +44,7 @@ impl Maintenances {
         let monitors = self.monitors_of(&it);
         futures::future::join_all(monitors.iter().map(|it| self.monitor.view_for_change(it))).await;
         Ok(self
-            .test_and_judge(&it, operator, super::grant::PREVIEW_TEST_HOLDS)
+            .test_and_judge(&it, operator, |_| super::PREVIEW_TEST)
             .await)
     }
 

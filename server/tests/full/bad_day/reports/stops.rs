@@ -284,6 +284,39 @@ async fn sealed_key_service_refuses_stops() {
     console.running.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn untested_and_hanging_seals_are_named() {
+    let (service, _, options) = start_key_service().await;
+    let shape = openbao::Shape {
+        options,
+        ..shape(3, Seal::Static)
+    };
+    let (cluster, console) = start(Kind::Openbao, shape).await;
+    wait_until_ok(&console).await;
+    let set_policy = async |policy: &str| {
+        write(
+            &cluster,
+            "n1",
+            "sys/policies/acl/quorate",
+            json!({ "policy": policy }),
+        )
+        .await;
+    };
+    set_policy(&openbao::POLICY.replace("raft/snapshot", "raft/other")).await;
+    let preview = console
+        .request_stop("n3", json!({ "dry_run": true }))
+        .await
+        .unwrap()
+        .to_string();
+    assert!(preview.contains("whether the seal works"), "{preview}");
+
+    set_policy(openbao::POLICY).await;
+    service.node("n1").freeze();
+    console.request_stop("n3", json!({})).await.unwrap_err();
+    next_steps(&console, "cannot-restart", None, "Check the key service").await;
+    console.running.stop().await;
+}
+
 fn vault() -> openbao::Shape {
     crate::bad_day::usual_shape(Kind::Vault)
 }

@@ -1,6 +1,7 @@
 use super::*;
 use crate::test_cluster::{FIRST_POLL, TestCluster};
 use crate::types::is_at_host;
+use crate::types::{Kind, Note};
 
 fn judge(cluster: TestCluster, members: &str, is_one_unit: bool) -> StopVerdict {
     let members: Vec<MemberId> = members.split(' ').map(MemberId::from).collect();
@@ -132,4 +133,45 @@ fn only_ready_or_overtaken_requests_go_first() {
         &[queued(&["a"], true), queued(&["a", "b"], true)],
         &b
     ));
+}
+
+#[test]
+fn other_product_is_remembered_without_its_report() {
+    let mixed = TestCluster::voters(5)
+        .says("n1", |says| says.product = Some(Kind::Vault))
+        .says("n3", |says| says.product = Some(Kind::Openbao));
+    let late = mixed.poll().says("n3", |says| says.product = None);
+    assert_eq!(late.clone().view().quorum.tolerates, Some(0));
+    assert!(
+        judge(late.clone(), "n1", false)
+            .text
+            .contains("runs OpenBao")
+    );
+    assert!(judge(late, "n3", false).ready);
+}
+
+#[test]
+fn force_option_refuses_also_without_replication() {
+    let cut_off = TestCluster::voters(3)
+        .names("n3", None)
+        .poll()
+        .later(60_000);
+    let cluster = cut_off.note(Note::ForcesNewCluster {
+        member: "n3".into(),
+    });
+    assert!(
+        judge(cluster, "n3", false)
+            .text
+            .contains("--force-new-cluster")
+    );
+}
+
+#[test]
+fn expired_certificate_of_dead_member_refuses_nothing() {
+    let cluster = TestCluster::voters(3).learner("n4");
+    let cluster = cluster.response("n4", |response| {
+        response.peer_certificate_expires = Some(FIRST_POLL)
+    });
+    assert!(!judge(cluster.clone(), "n2", false).ready);
+    assert!(judge(cluster.silent("n4"), "n2", false).ready);
 }
