@@ -340,7 +340,7 @@ pub(crate) fn members_may_be_on_host() -> String {
 }
 
 pub(crate) fn host_names_unresolved() -> String {
-    "Some host names do not resolve, so another cluster may use this machine under another name. Repair DNS, or list the names under [[hosts]] in the configuration.".to_owned()
+    "Some host names do not resolve, or only to loopback or a proxy, so another cluster may use this machine under another name. Repair DNS, or list the names under [[hosts]] in the configuration.".to_owned()
 }
 
 #[must_use]

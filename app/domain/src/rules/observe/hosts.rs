@@ -94,9 +94,8 @@ impl KnownHost {
     }
 
     /// Without an address, it may be another name of any host.
-    pub(crate) fn is_unresolved(&self, resolved: &ResolvedNames) -> bool {
-        let has_address = |name: &String| is_address(name) || resolved.contains_key(name);
-        !self.is_configured && !self.is_local() && !self.names.iter().any(has_address)
+    pub(crate) fn is_unresolved(&self) -> bool {
+        !self.is_configured && !self.is_local() && !self.names.iter().any(|name| is_address(name))
     }
 }
 
@@ -106,7 +105,7 @@ pub struct HostMap {
     /// By name.
     pub hosts: Vec<KnownHost>,
     pub(crate) clusters: Vec<ClusterPlacements>,
-    pub(crate) resolved: ResolvedNames,
+    resolved: ResolvedNames,
 }
 
 impl HostMap {

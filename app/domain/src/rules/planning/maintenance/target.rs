@@ -116,10 +116,9 @@ pub fn coverage(
             .iter()
             .all(|member| member.cluster != other.cluster)
     };
-    let is_unresolved = hosts.iter().any(|host| host.is_unresolved(&map.resolved));
+    let is_unresolved = hosts.iter().any(|host| host.is_unresolved());
     let may_be_same = |other: &&KnownHost| {
-        (is_unresolved || other.is_unresolved(&map.resolved))
-            && other.members.iter().any(is_uncounted)
+        (is_unresolved || other.is_unresolved()) && other.members.iter().any(is_uncounted)
     };
     if others.iter().any(may_be_same) {
         coverage.warnings.push(text::host_names_unresolved());

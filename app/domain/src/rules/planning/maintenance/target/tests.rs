@@ -92,6 +92,23 @@ fn unresolved_names_are_a_warning() {
 }
 
 #[test]
+fn name_with_only_a_loopback_address_is_unresolved() {
+    let dns = "h1.lab=127.0.1.1 h2.lab=10.0.0.2";
+    let split = map(&by_name_and_by_address(), dns, "");
+    let joined = map(&by_name_and_by_address(), dns, "h1.lab 10.0.0.1");
+    for host in ["h1.lab", "10.0.0.1"] {
+        assert_eq!(
+            on_host(&split, host).warnings,
+            [text::host_names_unresolved()]
+        );
+        let found = on_host(&joined, host);
+        assert_eq!(names(&found), "b1 e1");
+        assert!(found.warnings.is_empty(), "{found:?}");
+    }
+    assert!(on_host(&split, "h2.lab").warnings.is_empty());
+}
+
+#[test]
 fn wrong_record_only_widens() {
     let map = map(
         &by_name_and_by_address(),
