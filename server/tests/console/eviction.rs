@@ -122,3 +122,17 @@ async fn pod_of_a_tenant_reserves_no_member() {
         assert!(ctl.open_maintenance().await.is_empty());
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unchecked_eviction_has_a_warning() {
+    let console = in_namespace("raft").await;
+    let ctl = Ctl::new(&console, AccessRole::Maintainer).await;
+    for (pod, has_warning) in [("web-0", true), ("n2", false)] {
+        let call = console.call("POST", "/api/v1/kubernetes/eviction");
+        let call = call.bearer_auth(&ctl.token).json(&review(pod));
+        let answer = json(call.send().await.unwrap()).await;
+        let response = &answer["response"];
+        assert_eq!(response["allowed"], true, "{answer}");
+        assert_eq!(response["warnings"][0].is_string(), has_warning, "{answer}");
+    }
+}

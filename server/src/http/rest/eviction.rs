@@ -30,6 +30,9 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 /// the timeout would never be delivered. `kubectl drain` retries after 5 s.
 const KEPT_FOR: Duration = Duration::from_secs(25);
 const UNDECIDED: &str = "Quorate is still checking whether this pod may stop.";
+/// The same for all pods, so that `kubectl drain` prints it once.
+const UNCHECKED: &str =
+    "Quorate does not check evictions of pods in which it knows no member, and has allowed one.";
 const OUTDATED: &str = "The cluster has changed since Quorate checked this pod.";
 
 /// The `request` of an `AdmissionReview`, without the fields that do not matter here.
@@ -68,6 +71,12 @@ impl Eviction {
     }
 }
 
+/// Why an eviction is allowed.
+enum Allowed {
+    MayStop,
+    NoKnownMember,
+}
+
 /// The ID of the maintenance, or the reason for the denial; `None` until it is decided.
 type Attempt = watch::Receiver<Option<Result<String, String>>>;
 /// The caller and the pod.
@@ -104,7 +113,10 @@ pub async fn review(
     })?;
     let decided = tokio::time::timeout(timeout * 7 / 10, decide(&console, &operator, &eviction));
     let response = match decided.await.unwrap_or_else(|_| Err(UNDECIDED.to_owned())) {
-        Ok(()) => json!({ "uid": eviction.uid, "allowed": true }),
+        Ok(Allowed::MayStop) => json!({ "uid": eviction.uid, "allowed": true }),
+        Ok(Allowed::NoKnownMember) => {
+            json!({ "uid": eviction.uid, "allowed": true, "warnings": [UNCHECKED] })
+        }
         Err(message) => json!({
             "uid": eviction.uid,
             "allowed": false,
@@ -118,18 +130,22 @@ pub async fn review(
     })))
 }
 
-async fn decide(console: &Console, operator: &Operator, eviction: &Eviction) -> Result<(), String> {
+async fn decide(
+    console: &Console,
+    operator: &Operator,
+    eviction: &Eviction,
+) -> Result<Allowed, String> {
     let (maintenance, request) = (&console.control.maintenance, eviction.maintenance());
     let preview = match maintenance
         .preview(operator, &request.target, request.expect)
         .await
     {
-        Err(ControlError::NotFound { .. }) => return Ok(()),
+        Err(ControlError::NotFound { .. }) => return Ok(Allowed::NoKnownMember),
         other => Box::new(other.map_err(denial)?),
     };
     if eviction.is_dry_run() {
         return match preview.ready {
-            true => Ok(()),
+            true => Ok(Allowed::MayStop),
             false => Err(denial(ControlError::Blocked { preview })),
         };
     }
@@ -148,7 +164,7 @@ async fn decide(console: &Console, operator: &Operator, eviction: &Eviction) -> 
     let decided = attempt.wait_for(Option::is_some).await;
     let decided = decided.ok().and_then(|it| it.clone());
     match (console.evictions.take(&key, &attempt), decided) {
-        (true, Some(result)) => result.map(drop),
+        (true, Some(result)) => result.map(|_id| Allowed::MayStop),
         _ => Err(UNDECIDED.to_owned()),
     }
 }

@@ -58,6 +58,19 @@ impl Placement {
     pub(crate) fn addresses(&self) -> impl Iterator<Item = &str> {
         self.address.split(',').chain(self.api_address.as_deref())
     }
+
+    /// No pod can match: it has only a generated ID, IP addresses, and what it shares with others of `all`.
+    pub(crate) fn is_nameless(&self, all: &[Self]) -> bool {
+        let is_shared = |address: &str| {
+            all.iter()
+                .any(|other| other.id != self.id && other.api_address.as_deref() == Some(address))
+        };
+        let own = self.addresses().filter(|address| !is_shared(address));
+        self.id.is_generated(&self.name)
+            && own
+                .map(host_name)
+                .all(|host| is_address(&host) || is_local(&host))
+    }
 }
 
 /// Where the members of one cluster run.

@@ -275,6 +275,12 @@ fn cover(stop: &mut Maintenance, coverage: Coverage) -> Result<()> {
                 hint: "Nothing was reserved. Set `namespace` under [clusters.hosts], and reload Quorate.",
             });
         }
+        Some((_, Uncounted::PodsUnknown)) => {
+            return Err(ControlError::WrongState {
+                what: "a member in this namespace has only a generated ID and IP addresses, so it may run in this pod".to_owned(),
+                hint: "Nothing was reserved. Let each member announce an address with the name of its pod. Until then, start a maintenance of the member and delete its pod.",
+            });
+        }
         None => {}
     }
     if !stop.is_granted() && !coverage.members.is_empty() {

@@ -24,6 +24,7 @@ pub struct Coverage {
 pub enum Uncounted {
     MembersUnknown,
     NamespaceUnknown,
+    PodsUnknown,
 }
 
 /// `named`: the members of its cluster, for a target that names members or a zone.
@@ -137,7 +138,13 @@ fn pod_coverage(map: &HostMap, namespace: &str, pod: &str) -> Coverage {
     {
         let configured = registration.hosts.namespace.as_deref();
         let leads_there = |seed: &String| {
-            namespace_of(seed).map_or_else(|| is_at_host(seed, pod), |known| known == namespace)
+            // `SERVICE.NAMESPACE` looks like any other name, so it counts only here.
+            let ends_with_namespace =
+                PeerAddress::host_of(seed).ends_with(&format!(".{namespace}"));
+            namespace_of(seed).map_or_else(
+                || ends_with_namespace || is_at_host(seed, pod),
+                |known| known == namespace,
+            )
         };
         if members.is_empty()
             && configured.map_or_else(|| seeds.iter().any(leads_there), |known| known == namespace)
@@ -147,7 +154,14 @@ fn pod_coverage(map: &HostMap, namespace: &str, pod: &str) -> Coverage {
         let is_named = |member: &&Placement| {
             member.name == pod || member.addresses().any(|address| is_at_host(address, pod))
         };
-        for member in members.iter().filter(is_named) {
+        let named: Vec<&Placement> = members.iter().filter(is_named).collect();
+        if named.is_empty()
+            && configured == Some(namespace)
+            && members.iter().any(|member| member.is_nameless(members))
+        {
+            coverage.obstacle = Some((registration.name.clone(), Uncounted::PodsUnknown));
+        }
+        for member in named {
             match configured.or_else(|| member.addresses().find_map(namespace_of)) {
                 Some(known) if known == namespace => coverage.members.push(reserved(member, 0)),
                 Some(_) => {}

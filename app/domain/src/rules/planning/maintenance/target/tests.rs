@@ -229,6 +229,50 @@ fn pod_is_a_member_only_in_a_known_namespace() {
 }
 
 #[test]
+fn nameless_member_may_be_in_any_pod_of_its_namespace() {
+    let unknown = Some(Uncounted::PodsUnknown);
+    for (members, obstacle) in [
+        (
+            ["3f1a7c8e9b10 10.0.0.1:1", "3f1a7c8e9b11 10.0.0.2:1"],
+            unknown,
+        ),
+        (
+            [
+                "3f1a7c8e9b10 10.0.0.1:1 lb:2",
+                "3f1a7c8e9b11 10.0.0.2:1 lb:2",
+            ],
+            unknown,
+        ),
+        (["3f1a7c8e9b10 10.0.0.1:1", "bao-1 10.0.0.2:1"], None),
+        (
+            ["3f1a7c8e9b10 10.0.0.1:1 bao-2.bao:2", "bao-3 10.0.0.2:1"],
+            None,
+        ),
+    ] {
+        let mut bao = cluster("bao", &members);
+        Arc::make_mut(&mut bao.registration).hosts.namespace = Some("own".to_owned());
+        let map = map(&[bao], "", "");
+        let found = pod_coverage(&map, "own", "bao-1");
+        assert_eq!(found.obstacle.map(|(_, why)| why), obstacle, "{members:?}");
+        assert_eq!(pod_coverage(&map, "tenant", "bao-1").obstacle, None);
+    }
+}
+
+#[test]
+fn seed_shows_the_namespace_of_an_unread_cluster() {
+    for host in ["bao.own", "bao-0.bao.own", "bao.own.svc.cluster.local"] {
+        let mut unread = cluster("bao", &[]);
+        unread.seeds = vec![format!("https://{host}:8200")];
+        let map = map(&[unread], "", "");
+        assert!(
+            pod_coverage(&map, "own", "bao-1").obstacle.is_some(),
+            "{host}"
+        );
+        assert_eq!(pod_coverage(&map, "tenant", "bao-1").obstacle, None);
+    }
+}
+
+#[test]
 fn member_is_found_and_shown_by_host_or_pod() {
     const ID: &str = "0b5c4f0e-6f0a-4c59-9d2e-3f1a7c8e9b10";
     for (address, label, text) in [
