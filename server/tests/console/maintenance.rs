@@ -156,6 +156,41 @@ async fn run_succeeds_if_restart_follows_lost_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn failed_command_is_a_failure_despite_a_restart() {
+    for (command, member, outcome) in [
+        (
+            "maintenance run sim n2 --reason x --expect restart -- sh -c",
+            "n2",
+            "the members are back",
+        ),
+        (
+            "restart sim --reason x --yes --expect restart --exec",
+            "n4",
+            "plan resume",
+        ),
+    ] {
+        let (console, _, admin) = with_users(Running::start().await).await;
+        let file = console.data.path().join("running");
+        let script = format!(
+            "touch {0}; while [ -e {0} ]; do sleep 0.1; done; exit 1",
+            file.display()
+        );
+        let run = admin.spawn(&format!("{command} '{script}'"));
+        wait::until("the command runs", wait::DEFAULT, async || file.exists()).await;
+        console.cluster.restart(member);
+        wait::until("the proof of the restart", wait::DEFAULT, async || {
+            let open = admin.open_maintenance().await;
+            open.iter()
+                .any(|open| open["members"][0]["restart"].is_string())
+        })
+        .await;
+        std::fs::remove_file(&file).unwrap();
+        let printed = exits_with(1, run).await;
+        assert!(printed.contains(outcome), "{printed}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn failed_run_keeps_reservation_until_confirmed() {
     let (_console, ctl, _) = with_users(Running::start().await).await;
     let run = "maintenance run sim n2 --reason x --expect restart -- false";

@@ -91,13 +91,18 @@ pub fn expect_parser() -> impl TypedValueParser<Value = Expect> {
     PossibleValuesParser::new(values).try_map(|text| Expect::parse(&text).ok_or("unknown value"))
 }
 
+/// Only this failure can be the result of the expected restart. After any other, the work may be half done.
+pub fn is_connection_lost(status: ExitStatus) -> bool {
+    status.code() == Some(CONNECTION_LOST)
+}
+
 /// Whether a command that has failed had the expected effect anyway, in the maintenance `id`.
 pub async fn has_had_effect(
     waiter: &mut Waiter<'_>,
     id: &str,
     status: ExitStatus,
 ) -> Result<bool, Failure> {
-    let is_disconnected = status.code() == Some(CONNECTION_LOST);
+    let is_disconnected = is_connection_lost(status);
     let deadline = Instant::now() + Duration::from_secs(if is_disconnected { 300 } else { 5 });
     loop {
         let maintenance = waiter.get(&["maintenance", id]).await?;

@@ -88,6 +88,12 @@ impl RunArgs {
             }
         }
         let ended = await_end(&mut waiter, &id).await?;
+        if !status.success() && !member_command::is_connection_lost(status) {
+            let text = format!(
+                "the members are back, but the command failed ({status}). Check its work before you go on"
+            );
+            return Err(Failure::Ended(Exit::Failed, text));
+        }
         Ok(show::print(&start.read, &ended, print_state))
     }
 

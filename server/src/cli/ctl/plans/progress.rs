@@ -156,7 +156,7 @@ async fn claim_and_restart(
     Ok(Some(position))
 }
 
-/// Runs the command for one step. Returns its failure, unless the member has restarted anyway.
+/// Runs the command for one step. Returns its failure, unless it only lost its connection to a member that restarted.
 async fn restart(
     waiter: &mut Waiter<'_>,
     plan: &Value,
@@ -177,7 +177,8 @@ async fn restart(
         "the command failed for {} ({status})",
         text(step, "/member")
     );
-    if !status.success() && plan["expect"] == "nothing" {
+    let may_be_proven = member_command::is_connection_lost(status) && plan["expect"] != "nothing";
+    if !status.success() && !may_be_proven {
         return Ok(Some(failure));
     }
     let maintenance = text(step, "/maintenance");
