@@ -40,6 +40,16 @@ impl MaintenanceTarget {
             Self::Host { .. } | Self::Pod { .. } => None,
         }
     }
+
+    /// Whether everything on the machines of its members stops with them.
+    #[must_use]
+    pub fn stops_machines(&self, expect: Expect) -> bool {
+        match self {
+            Self::Members { .. } => expect == Expect::Reboot,
+            Self::Zone { .. } => expect != Expect::Restart,
+            Self::Host { .. } | Self::Pod { .. } => true,
+        }
+    }
 }
 
 /// What the caller's work does to the members, and so which proof ends it. Weakest first.

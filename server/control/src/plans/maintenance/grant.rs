@@ -11,9 +11,7 @@ use quorate_audit_log::Draft;
 use quorate_domain::{
     action::{Action, Verb},
     cluster::{ClusterName, MemberId},
-    maintenance::{
-        self, Expect, Maintenance, MaintenanceTarget, Queued, Stop, StopPreview, StopVerdict,
-    },
+    maintenance::{self, Maintenance, MaintenanceTarget, Queued, Stop, StopPreview, StopVerdict},
     preflight::{Check, Level, ReasonCode},
     text,
 };
@@ -301,8 +299,7 @@ impl Maintenances {
         let monitors = self.monitors_of(it);
         let ages = monitors.iter().filter_map(|it| it.age(self.core.now()));
         let mut preview = maintenance::preview(&it.request, verdicts, ages.max().unwrap_or(0));
-        let stops_machine =
-            it.request.expect == Expect::Reboot || it.request.target.cluster().is_none();
+        let stops_machine = it.request.target.stops_machines(it.request.expect);
         preview.sentence = if preview.ready && stops_machine && !it.warnings.is_empty() {
             text::stop_is_partly_checked()
         } else {

@@ -189,8 +189,8 @@ impl Maintenances {
 
     /// Reads what [`Maintenances::update_members`] needs to know about other clusters and from DNS.
     pub(super) async fn look_up(&self, request: &MaintenanceRequest) {
-        let is_reboot = request.expect == Expect::Reboot;
-        if is_reboot || request.target.cluster().is_none() {
+        let stops_machines = request.target.stops_machines(request.expect);
+        if stops_machines {
             let unpolled = self
                 .monitor
                 .clusters
@@ -205,7 +205,11 @@ impl Maintenances {
             MaintenanceTarget::Members { members, .. } if self.coverage(request).is_err() => {
                 self.monitor.resolve_hosts(members).await;
             }
-            _ if is_reboot => self.monitor.resolve_hosts(&[]).await,
+            MaintenanceTarget::Members { .. } | MaintenanceTarget::Zone { .. }
+                if stops_machines =>
+            {
+                self.monitor.resolve_hosts(&[]).await
+            }
             _ => {}
         }
     }

@@ -58,7 +58,7 @@ pub fn coverage(
             members
         }
     };
-    let stops_machines = expect == Expect::Reboot || target.cluster().is_none();
+    let stops_machines = target.stops_machines(expect);
     let (hosts, others): (Vec<&KnownHost>, Vec<&KnownHost>) = map
         .hosts
         .iter()

@@ -182,6 +182,23 @@ fn reboot_of_a_member_covers_its_machine() {
 }
 
 #[test]
+fn zone_covers_its_machines_unless_only_members_restart() {
+    let map = map(&by_name_and_by_address(), "h1.lab=10.0.0.1", "");
+    let target = MaintenanceTarget::Zone {
+        cluster: "etcd".into(),
+        zone: "a".to_owned(),
+    };
+    for (expect, covered) in [
+        (Expect::Nothing, "b1 e1"),
+        (Expect::Restart, "e1"),
+        (Expect::Reboot, "b1 e1"),
+    ] {
+        let found = coverage(&map, &target, &["e1".into()], expect);
+        assert_eq!(names(&found), covered, "{expect:?}");
+    }
+}
+
+#[test]
 fn unread_cluster_refuses_its_seeds_and_warns_elsewhere() {
     let [_, known] = by_name_and_by_address();
     let mut unread = cluster("unread", &[]);
