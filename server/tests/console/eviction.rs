@@ -77,15 +77,15 @@ async fn eviction_waits_while_another_voter_is_away() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn slow_grant_is_delivered_to_a_retry() {
+/// The eviction of the leader n1 is granted only after its requests have timed out.
+async fn with_kept_grant() -> (Running, Ctl) {
     let console = in_namespace("raft").await;
     let ctl = Ctl::new(&console, AccessRole::Maintainer).await;
     let leader = review("n1");
-    let ask = async |timeout: &str| denial(&console, &ctl, &leader, timeout).await;
     console.cluster.next_change(Fault::Held);
     for _ in 0..2 {
-        assert!(ask("1s").await.unwrap().contains("still checking"));
+        let message = denial(&console, &ctl, &leader, "1s").await;
+        assert!(message.unwrap().contains("still checking"));
     }
     wait::until("the transfer", wait::DEFAULT, async || {
         !console.cluster.sent().is_empty()
@@ -97,7 +97,25 @@ async fn slow_grant_is_delivered_to_a_retry() {
         open.iter().any(|it| it["state"] == "ending")
     })
     .await;
-    assert_eq!(ask("10s").await, None);
+    (console, ctl)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn kept_grant_is_withheld_from_a_member_that_leads_again() {
+    let (console, ctl) = with_kept_grant().await;
+    console.cluster.elect("n1");
+    wait::until("n1 leads", wait::DEFAULT, async || {
+        ctl.json("show sim").await["leader"]["member"] == "n1"
+    })
+    .await;
+    let message = denial(&console, &ctl, &review("n1"), "10s").await.unwrap();
+    assert!(message.contains("has changed"), "{message}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn slow_grant_is_delivered_to_a_retry() {
+    let (console, ctl) = with_kept_grant().await;
+    assert_eq!(denial(&console, &ctl, &review("n1"), "10s").await, None);
     assert_eq!(console.cluster.sent().len(), 1);
     let all = ctl.json("maintenance list --all").await;
     assert_eq!(all["items"].as_array().unwrap().len(), 1);

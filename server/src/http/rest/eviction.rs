@@ -157,7 +157,10 @@ async fn decide(
     };
     let earlier = attempt.borrow().clone();
     if let Some(Ok(id)) = earlier
-        && !still_holds(console, operator, &id).await.map_err(denial)?
+        && !maintenance
+            .still_holds(operator, &id)
+            .await
+            .map_err(denial)?
     {
         return Err(OUTDATED.to_owned());
     }
@@ -209,23 +212,6 @@ async fn grant(
     let how = MaintenanceEnd::default();
     maintenance.end(operator, &id, how).await?;
     Ok(id)
-}
-
-/// Whether a grant that was kept for the retry is still open, and still leaves every quorum.
-async fn still_holds(
-    console: &Console,
-    operator: &Operator,
-    id: &str,
-) -> Result<bool, ControlError> {
-    let maintenance = console.control.maintenance.get(operator, id).await?;
-    for member in &maintenance.members {
-        let cluster = member.cluster.as_str();
-        let view = console.control.monitor.view(operator, cluster).await?;
-        if view.groups.is_none() && !view.quorum.holds() {
-            return Ok(false);
-        }
-    }
-    Ok(maintenance.is_granted())
 }
 
 /// The message that `kubectl drain` prints.

@@ -111,9 +111,8 @@ impl Maintenances {
         poll(&monitors).await;
         let mut verdicts = self.verdicts(&it, operator, Some(&proofs));
         for ((verdict, failure), monitor) in verdicts.iter_mut().zip(failures).zip(&monitors) {
-            let transfer = maintenance::transfer(&monitor.view(self.core.now()), &verdict.members);
-            let leads_again = transfer.filter(|_| self.may_transfer(monitor, &it, operator));
-            let failure = failure.or(leads_again.map(|_| "It was elected again.".to_owned()));
+            let leads_again = self.is_transfer_due(monitor, &it, operator);
+            let failure = failure.or(leads_again.then(|| "It was elected again.".to_owned()));
             if let Some(failure) = failure.filter(|_| verdict.ready) {
                 block(
                     verdict,
@@ -124,6 +123,34 @@ impl Maintenances {
         }
         let preview = require(self.preview_of(&it, verdicts))?;
         self.record_grant(it, requester, operator, &preview).await
+    }
+
+    /// Whether a grant that was not used yet is still open, and still passes the checks.
+    ///
+    /// # Errors
+    /// `NotFound`, `Store`.
+    pub async fn still_holds(&self, operator: &Operator, id: &str) -> Result<bool> {
+        self.get(operator, id).await?;
+        let Some(open) = self.current(id).filter(Maintenance::is_granted) else {
+            return Ok(false);
+        };
+        let monitors = self.monitors_of(&open);
+        join_all(monitors.iter().map(|monitor| self.monitor.fresh(monitor))).await;
+        let leads_again = monitors
+            .iter()
+            .any(|monitor| self.is_transfer_due(monitor, &open, operator));
+        Ok(!leads_again && self.judge_in_turn(&open, operator).ready)
+    }
+
+    fn is_transfer_due(
+        &self,
+        monitor: &ClusterMonitor,
+        stop: &Maintenance,
+        operator: &Operator,
+    ) -> bool {
+        let view = monitor.view(self.core.now());
+        maintenance::transfer(&view, &members_in(stop, monitor)).is_some()
+            && self.may_transfer(monitor, stop, operator)
     }
 
     async fn record_grant(
