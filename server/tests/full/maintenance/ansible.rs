@@ -17,24 +17,38 @@ use super::{
 
 const HOSTS: [u8; 3] = [0, 1, 2];
 
+fn write_script(path: &str, script: &str) {
+    fs::write(path, format!("#!/bin/sh\n{script}\n")).unwrap();
+    fs::set_permissions(path, fs::Permissions::from_mode(0o700)).unwrap();
+}
+
 /// Runs the playbook for `hosts`, with a shell script in place of the reboot. `$0` is a file for each host.
 fn playbook(program: &Program, caller: &Caller, hosts: &str, script: &str) -> Command {
     let file = program.path("restart-{{ inventory_hostname }}");
+    let script = format!("set -e; {script}; echo after > \"$0.boot\"");
     let tasks = json!([{ "ansible.builtin.command": { "argv": ["sh", "-c", script, file] } }]);
     fs::write(program.path("reboot.yml"), tasks.to_string()).unwrap();
-    let inventory = HOSTS.map(|host| format!("host{host} ansible_host={}\n", host_address(host)));
+    // All hosts are this machine, which does not reboot. So each reads its boot ID from a file of its own.
+    let cat = r#"case $1 in */boot_id) set -- "$BOOT_ID"; esac; exec /bin/cat "$@""#;
+    write_script(&program.path("cat"), cat);
+    let inventory = HOSTS.map(|host| {
+        let boot_id = program.path(&format!("restart-host{host}.boot"));
+        fs::write(&boot_id, "before").unwrap();
+        let python = program.path(&format!("python-host{host}"));
+        write_script(
+            &python,
+            &format!("export BOOT_ID='{boot_id}'; exec python3 \"$@\""),
+        );
+        let address = host_address(host);
+        format!("host{host} ansible_host={address} ansible_python_interpreter={python}\n")
+    });
     fs::write(program.path("inventory"), inventory.concat()).unwrap();
     let variables = json!({
         "quorate_hosts": hosts,
         "quorate_program": QUORATE,
         "quorate_reboot_tasks": program.path("reboot.yml"),
         "ansible_connection": "local",
-        "ansible_python_interpreter": "{{ ansible_playbook_python }}",
     });
-    // All hosts are this machine, which does not reboot. So each read of the boot ID gets a new one.
-    let cat = "#!/bin/sh\ncase $1 in */boot_id) set -- /proc/sys/kernel/random/uuid; esac\nexec /bin/cat \"$@\"\n";
-    fs::write(program.path("cat"), cat).unwrap();
-    fs::set_permissions(program.path("cat"), fs::Permissions::from_mode(0o700)).unwrap();
     let installed = tools::path("ansible");
     let mut command = caller.command("python3");
     command
