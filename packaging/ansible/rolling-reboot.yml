@@ -29,6 +29,14 @@
     # In a delegated task, ansible_host would be that of the controller.
     quorate_address: "{{ hostvars[inventory_hostname].ansible_host | default(inventory_hostname) }}"
     quorate_reboots: "{{ quorate_expect | default('reboot') == 'reboot' or quorate_reboot_tasks is not defined }}"
+    quorate_start:
+      - start
+      - --host={{ quorate_host | default(quorate_address) }}
+      - --reason={{ quorate_reason | default('Rolling reboot') }}
+      - --for={{ quorate_duration | default('30m') }}
+      - --timeout={{ quorate_timeout | default('4h') }}
+      - --wait
+      - --json
 
   tasks:
     - name: Read the boot ID
@@ -39,17 +47,9 @@
 
     - name: Wait until the host may stop
       ansible.builtin.command:
-        argv: "{{ quorate_maintenance + options + (reboot if quorate_reboots | bool else ['--expect=restart']) }}"
+        argv: "{{ quorate_maintenance + quorate_start + (reboot if quorate_reboots | bool else ['--expect=restart']) }}"
       vars:
         reboot: [--expect=reboot, "--boot-id={{ quorate_old_boot.stdout }}"]
-        options:
-          - start
-          - --host={{ quorate_host | default(quorate_address) }}
-          - --reason={{ quorate_reason | default('Rolling reboot') }}
-          - --for={{ quorate_duration | default('30m') }}
-          - --timeout={{ quorate_timeout | default('4h') }}
-          - --wait
-          - --json
       delegate_to: localhost
       become: false
       register: quorate_granted
@@ -65,6 +65,19 @@
           ansible.builtin.debug:
             msg: "{{ quorate_warnings }}"
           when: quorate_warnings | length > 0
+
+        - name: Read the boot ID after the wait
+          ansible.builtin.command: cat /proc/sys/kernel/random/boot_id
+          changed_when: false
+          register: quorate_boot
+
+        # A reboot during the wait must not count as the one that follows.
+        - name: Report a boot ID that has changed during the wait
+          ansible.builtin.command:
+            argv: "{{ quorate_maintenance + quorate_start + ['--expect=reboot', '--boot-id=' ~ quorate_boot.stdout] }}"
+          delegate_to: localhost
+          become: false
+          when: quorate_reboots | bool and quorate_boot.stdout != quorate_old_boot.stdout
 
         - name: Reboot
           ansible.builtin.reboot:

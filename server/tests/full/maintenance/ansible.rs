@@ -29,7 +29,11 @@ fn playbook(program: &Program, caller: &Caller, hosts: &str, script: &str) -> Co
     let tasks = json!([{ "ansible.builtin.command": { "argv": ["sh", "-c", script, file] } }]);
     fs::write(program.path("reboot.yml"), tasks.to_string()).unwrap();
     // All hosts are this machine, which does not reboot. So each reads its boot ID from a file of its own.
-    let cat = r#"case $1 in */boot_id) set -- "$BOOT_ID"; esac; exec /bin/cat "$@""#;
+    // A host with the ID `queued` reboots right after that was read.
+    let cat = r#"case $1 in
+        */boot_id) /bin/cat "$BOOT_ID"; sed -i s/queued/before/ "$BOOT_ID";;
+        *) exec /bin/cat "$@";;
+    esac"#;
     write_script(&program.path("cat"), cat);
     let inventory = HOSTS.map(|host| {
         let boot_id = program.path(&format!("restart-host{host}.boot"));
@@ -75,11 +79,14 @@ async fn playbook_restarts_hosts_in_turn_after_a_failure() {
     let program = fleet.start_quorate("").await;
     let caller = Caller::maintainer(&program, "ansible").await;
 
-    let (has_succeeded, output) = run(playbook(&program, &caller, "host0", "false")).await;
+    let failing = playbook(&program, &caller, "host0", "false");
+    fs::write(program.path("restart-host0.boot"), "queued").unwrap();
+    let (has_succeeded, output) = run(failing).await;
     assert!(!has_succeeded, "{output}");
     let open = caller.open_maintenance().await;
     assert_eq!(open.len(), 1, "{output}");
     assert_eq!(open[0]["state"], "active", "{:#}", open[0]);
+    assert_eq!(open[0]["boot_id"], "before", "{output}");
     assert!(output.contains(open[0]["id"].as_str().unwrap()), "{output}");
 
     // The second run continues the maintenance that the first has left.
