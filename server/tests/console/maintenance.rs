@@ -232,6 +232,13 @@ async fn host_is_accepted_by_each_of_its_names() {
     ctl.expect(0, "maintenance end sim db-2 --wait").await;
     assert!(ctl.open_maintenance().await.is_empty());
 
+    let reboot = "maintenance run --host n4 --expect reboot --reason x -- true";
+    let refusal = ctl.expect(2, reboot).await;
+    assert!(
+        refusal.contains("several hosts: 10.0.0.4, db-2"),
+        "{refusal}"
+    );
+
     let run = "maintenance run --host n4 --expect nothing --reason x -- sh -c 'echo \"on [$MEMBER_HOST]\"'";
     let printed = ctl.expect(0, run).await;
     assert!(printed.contains("on [n4]"), "{printed}");

@@ -168,6 +168,29 @@ impl HostMap {
         })
     }
 
+    /// If `text` fits several machines, a name for each that fits no other. Otherwise empty.
+    #[must_use]
+    pub fn candidates(&self, text: &str) -> Vec<String> {
+        let unique_name = |host: &KnownHost| {
+            let mut names = std::iter::once(&host.name).chain(&host.names);
+            let unique = names.find(|name| self.ambiguous(name).is_empty());
+            unique.unwrap_or(&host.name).clone()
+        };
+        self.ambiguous(text).into_iter().map(unique_name).collect()
+    }
+
+    /// A host without an address may be any other, and the addresses of one name are one machine.
+    fn ambiguous(&self, text: &str) -> Vec<&KnownHost> {
+        let mut hosts: Vec<&KnownHost> = self.named(text).map(|(host, _)| host).collect();
+        hosts.retain(|host| !host.members.is_empty() && !host.is_local() && !host.is_unresolved());
+        hosts.dedup_by(|one, other| one.name == other.name);
+        let exact = self.with_addresses(&normalize_host(text));
+        if hosts.len() < 2 || hosts.iter().all(|host| !host.names.is_disjoint(&exact)) {
+            hosts.clear();
+        }
+        hosts
+    }
+
     /// The members of `cluster` on this host.
     #[must_use]
     pub fn members_on(&self, cluster: &ClusterName, host: &str) -> BTreeSet<MemberId> {

@@ -180,9 +180,33 @@ impl Maintenances {
                 candidates,
             });
         }
+        self.require_one_machine(operator, &new.request)?;
         cover(new, coverage)?;
         if new.members.is_empty() {
             return Err(ControlError::not_found(what, &name));
+        }
+        Ok(())
+    }
+
+    /// Without a boot ID, each machine must be seen to reboot, so a name that fits two would wait forever.
+    fn require_one_machine(&self, operator: &Operator, request: &MaintenanceRequest) -> Result<()> {
+        if let MaintenanceTarget::Host { host } = &request.target
+            && request.expect == Expect::Reboot
+            && request.boot_id.is_none()
+        {
+            let visible = self
+                .monitor
+                .host_map(|cluster| self.monitor.sees(operator, cluster));
+            let candidates = visible.candidates(host);
+            if !candidates.is_empty() {
+                return Err(ControlError::invalid(
+                    format!(
+                        "the name {host} fits several hosts: {}",
+                        candidates.join(", ")
+                    ),
+                    "If they are one machine, list them under [[hosts]] in the configuration. Otherwise name the one that reboots.",
+                ));
+            }
         }
         Ok(())
     }

@@ -162,6 +162,39 @@ fn configured_host_overrides_the_name_of_a_member() {
 }
 
 #[test]
+fn name_of_two_machines_has_a_candidate_for_each() {
+    let both = "db-1=10.0.0.1 db-1.prod=10.0.0.1 db-1.test=10.5.0.1";
+    for (one, other, dns, expected) in [
+        (
+            "p1 db-1.prod:1",
+            "t1 db-1.test:1",
+            both,
+            "db-1.prod db-1.test",
+        ),
+        ("p1 db-1:1", "t1 db-1.test:1", both, "10.0.0.1 10.5.0.1"),
+        (
+            "p1 db-1.prod:1",
+            "db-1 10.5.0.1:1",
+            both,
+            "10.5.0.1 db-1.prod",
+        ),
+        ("p1 db-1.prod:1", "db-1 10.0.0.1:2", both, ""),
+        ("p1 db-1.prod:1", "db-1 10.0.0.1:2", "", ""),
+    ] {
+        let map = map(
+            &[cluster("prod", &[one]), cluster("test", &[other])],
+            dns,
+            "",
+        );
+        let candidates = map.candidates("db-1");
+        assert_eq!(candidates.join(" "), expected, "{one}, {other}");
+        for candidate in candidates {
+            assert_eq!(on_host(&map, &candidate).members.len(), 1, "{candidate}");
+        }
+    }
+}
+
+#[test]
 fn reboot_of_a_member_covers_its_machine() {
     let map = map(&by_name_and_by_address(), "h1.lab=10.0.0.1", "");
     let target = MaintenanceTarget::Members {
