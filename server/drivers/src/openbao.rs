@@ -74,6 +74,7 @@ pub struct Openbao {
     ca_pem: Option<Vec<u8>>,
     tls_server_name: Option<String>,
     read_only: bool,
+    token_extension: token_end::Extension,
     seal_test: Background<Option<Note>>,
     cluster: Cluster<Memory>,
 }
@@ -131,6 +132,7 @@ impl Openbao {
             ca_pem: connection.ca_pem,
             tls_server_name: connection.tls_server_name,
             read_only: connection.read_only,
+            token_extension: token_end::Extension::new(!connection.read_only),
             seal_test: Background::default(),
         })
     }

@@ -83,8 +83,12 @@ impl Openbao {
             .permissions
             .as_ref()
             .map(|known| known.end);
-        let found =
-            permissions::query_permissions(self.node(url, wait), end.unwrap_or_default()).await;
+        let found = permissions::query_permissions(
+            self.node(url, wait),
+            end.unwrap_or_default(),
+            &self.token_extension,
+        )
+        .await;
         let mut state = self.cluster.state();
         let memory = &mut state.memory;
         memory.permissions_error = match found {

@@ -13,7 +13,7 @@ use super::{
     change::SNAPSHOT,
     probe::NodeClient,
     replies::{read_data, read_json},
-    token_end::{self, TokenEnd},
+    token_end::{self, Extension, TokenEnd},
     unexpected::is_unexpected,
 };
 use crate::{clock, http::HttpError};
@@ -90,6 +90,7 @@ const ENDS_SOON_MS: u64 = 7 * 24 * 3_600_000;
 pub(super) async fn query_permissions(
     node: NodeClient<'_>,
     known_end: TokenEnd,
+    extension: &Extension,
 ) -> Result<(Permissions, Option<HttpError>), HttpError> {
     let (promote, demote, remove, allowed, autopilot, token_info) = tokio::join!(
         exists(node, "sys/storage/raft/promote"),
@@ -137,10 +138,14 @@ pub(super) async fn query_permissions(
         permissions.uses_left = token_info.uses_left();
         // A login replaces a token that ends, or that a restore removes.
         if node.token.session().is_none() {
-            permissions.expires = token_info.expires_at(clock::now());
+            // The next check must come in time for the TTL that is about to be set.
+            permissions.expires = match extension.former_ttl(&token_info) {
+                Some(ttl) => Some(clock::now().plus_ms(ttl.saturating_mul(1_000))),
+                None => token_info.expires_at(clock::now()),
+            };
             permissions.created = token_info.created_at();
             if token_info.renewable {
-                permissions.end = token_end::read(node, &token_info, known_end).await;
+                permissions.end = token_end::read(node, &token_info, known_end, extension).await;
             }
             permissions.is_renewable = token_info.renewable;
             let note =

@@ -6,6 +6,7 @@ mod login;
 mod mutated;
 mod recorded;
 mod recovery;
+mod token_end;
 
 use std::sync::Arc;
 
