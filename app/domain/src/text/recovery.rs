@@ -229,7 +229,7 @@ pub fn cancels_plan(title: &str) -> String {
 #[must_use]
 pub fn ends_maintenance(title: &str, id: &str) -> String {
     format!(
-        "The recovery ends the maintenance of {title} ({id}). Its members no longer count as stopped."
+        "The recovery ends the maintenance of {title} ({id}) once the cluster is recovered. Its members then no longer count as stopped."
     )
 }
 

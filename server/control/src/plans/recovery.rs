@@ -175,7 +175,7 @@ impl Plans {
         Ok(plan)
     }
 
-    /// Warns of the work in progress that [`Plans::clear_for_recovery`] would end now.
+    /// Warns of the work in progress that the recovery would end.
     fn endings(&self, recovery: &Plan) -> Vec<Check> {
         let mut warnings = Vec::new();
         for other in self.all_open() {
@@ -223,8 +223,7 @@ impl Plans {
         open
     }
 
-    /// Cancels the other plans of the cluster and ends its maintenance, which would wait for ever. Call it only
-    /// when the recovery starts, after all approvals.
+    /// Cancels the other plans of the cluster. Call it only when the recovery starts, after all approvals.
     pub(super) async fn clear_for_recovery(
         &self,
         recovery: &Plan,
@@ -250,10 +249,27 @@ impl Plans {
                 }
             }
         }
+        Ok(())
+    }
+
+    /// Ends the maintenance of the former cluster, which would wait for ever. Call it only after the adoption:
+    /// until then the plan may end without an effect, and a granted member may still stop.
+    pub(super) async fn end_former_maintenance(
+        &self,
+        recovery: &Plan,
+        operator: &Operator,
+    ) -> Result<()> {
         for maintenance in self.maintenance_ended_by(recovery) {
-            self.maintenance
-                .release(Some(operator), &maintenance.id, MaintenanceEnd::FORCE)
-                .await?;
+            // Nobody has agreed to end one that was granted during a pause.
+            let is_announced = recovery
+                .checks
+                .iter()
+                .any(|check| check.text.contains(&maintenance.id));
+            if is_announced || !maintenance.is_granted() {
+                self.maintenance
+                    .release(Some(operator), &maintenance.id, MaintenanceEnd::FORCE)
+                    .await?;
+            }
         }
         Ok(())
     }

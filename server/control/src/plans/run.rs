@@ -132,6 +132,16 @@ impl Plans {
         if let Some(own) = &facts.maintenance {
             next = self.follow_maintenance(&plan, own, next, &operator).await?;
         }
+        let adopts = matches!(
+            plan.current().map(|(_, step)| &step.task),
+            Some(Task::Recover {
+                step: RecoveryStep::Adopt,
+                ..
+            })
+        );
+        if adopts && matches!(next, Next::Finish(_)) {
+            self.end_former_maintenance(&plan, &operator).await?;
+        }
         let mut pause = match next {
             // Each probe signs in again.
             Next::Wait(_) if plan.recovery.is_some() => CHECK_EVERY * 2,

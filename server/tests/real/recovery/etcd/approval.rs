@@ -1,4 +1,4 @@
-//! A recovery that needs approval, while a voter is in maintenance.
+//! A recovery while a voter is in maintenance.
 
 use quorate_test_console::console;
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ use crate::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn recovery_ends_maintenance_only_after_approval() {
+async fn request_and_approval_of_a_recovery_end_no_maintenance() {
     let machines = Etcd::with_shape(Etcd::shape()).await;
     let mut site = Site::start_with(
         machines,
@@ -66,5 +66,26 @@ async fn recovery_ends_maintenance_only_after_approval() {
     let path = format!("/maintenance/{id}");
     assert_eq!(site.get(&path).await["state"], "active");
     assert_eq!(vote(&plan, "approve").await["state"], "running");
-    assert_eq!(site.get(&path).await["state"], "ended");
+    assert_eq!(site.get(&path).await["state"], "active");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn maintenance_ends_only_when_the_cluster_is_recovered() {
+    let mut admin = super::start(Etcd::shape()).await;
+    let source = json!({ "from_snapshot": admin.write_past_snapshot().await });
+    let mut state = admin.site.state().await;
+    state.voters.retain(|name| *name != state.leader);
+    let stop =
+        |at: usize| json!({ "cluster": "real", "members": [state.voters[at]], "reason": "x" });
+    let maintenance = admin.site.post("/maintenance", &stop(0), 201).await;
+    let path = format!("/maintenance/{}", maintenance["id"].as_str().unwrap());
+
+    admin.submit(recovery(source.clone())).await;
+    admin.follow_to("check").await;
+    admin.cancel().await;
+    assert_eq!(admin.site.get(&path).await["state"], "active");
+    admin.site.post("/maintenance", &stop(1), 422).await;
+
+    admin.recover(source).await;
+    assert_eq!(admin.site.get(&path).await["state"], "ended");
 }
