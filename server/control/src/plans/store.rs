@@ -181,30 +181,17 @@ pub(super) fn document_of(plan: &Plan) -> Value {
     document
 }
 
-/// Whether a stored plan can be read and, unless it has ended, still does what it did when it was saved.
+/// Whether a stored plan can be read, and is as it was saved.
 pub(crate) fn is_intact_plan(text: &str) -> bool {
-    let has_checksum = |document: Value| {
-        document
-            .get("checksum")
-            .is_some_and(|saved| *saved == checksum_of(&document))
+    let Ok(Value::Object(mut fields)) = serde_json::from_str::<Value>(text) else {
+        return false;
     };
-    serde_json::from_str::<Plan>(text).is_ok_and(|plan| {
-        plan.state.is_final() || serde_json::from_str(text).is_ok_and(has_checksum)
-    })
+    let saved = fields.remove("checksum");
+    saved == Some(Value::String(checksum_of(&Value::Object(fields))))
+        && serde_json::from_str::<Plan>(text).is_ok()
 }
 
 /// Reveals damage and manual edits. It has no key, so it does not stop an attacker who can write to the store.
 fn checksum_of(document: &Value) -> String {
-    let fields = [
-        "id",
-        "cluster",
-        "group",
-        "goal",
-        "state",
-        "digest",
-        "steps",
-        "membership",
-        "recovery",
-    ];
-    secrets::digest(&json!(fields.map(|field| document.get(field))).to_string())
+    secrets::digest(&document.to_string())
 }

@@ -137,6 +137,8 @@ async fn policy_repairs_nothing_in_a_blocked_cluster() {
 async fn malformed_plan_ends_and_blocks_its_cluster() {
     for damage in [
         "substr(document, 1, 200)",
+        r#"replace(document, '"state":"waiting"', '"state":"succeeded"')"#,
+        r#"replace(document, '"lowest_tolerance":', '"lowest_tolerance":7,"former":')"#,
         r#"replace(document, '"steps":[', '"steps":[],"former":[')"#,
         r#"replace(document, '"task":"promote"', '"task":"remove"')"#,
         r#"replace(document, '"member_id":"n3"', '"member_id":"n2"')"#,
