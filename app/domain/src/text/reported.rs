@@ -9,6 +9,15 @@ use super::quoted;
 /// syntax error: a terminal would then run the rest of a pasted script line by line.
 pub(crate) const PLACEHOLDER: &str = "REPLACE_WITH_";
 
+/// What the detail of a step adds if its command has a placeholder.
+pub(crate) fn placeholder_hint(command: Option<&str>) -> &'static str {
+    if command.is_some_and(|command| command.contains(PLACEHOLDER)) {
+        " First replace each REPLACE_WITH_…, such as the stop command with systemctl stop NAME. Quorate fills in data_dir, stop and start from [clusters.hosts] in the configuration, unless they need a name or a host with other characters than letters, digits and -_.:"
+    } else {
+        ""
+    }
+}
+
 /// A reported value that is one harmless word in any number of shells, or else a placeholder.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reported(String);
@@ -103,6 +112,17 @@ impl HostTemplates {
             .replace("{host}", &self.host.0)
             .replace("{options}", &options);
         (!filled.contains(PLACEHOLDER)).then_some(filled)
+    }
+
+    /// The filled template of `key`, or else its placeholder.
+    pub(crate) fn command(
+        &self,
+        key: &str,
+        template: Option<&str>,
+        options: Option<&StartOptions>,
+    ) -> String {
+        self.fill(template, options)
+            .unwrap_or_else(|| format!("{PLACEHOLDER}{}_COMMAND", key.to_uppercase()))
     }
 
     /// One command that can be part of a list.

@@ -1,7 +1,8 @@
 //! The text and the command of each step of a plan.
 
 use crate::text::{
-    Endpoint, HostTemplates, StartOptions, alternatives, duration, of_backend, unseal_step,
+    Endpoint, HostTemplates, PLACEHOLDER, StartOptions, alternatives, duration, of_backend,
+    placeholder_hint, unseal_step,
 };
 use crate::types::{ClusterView, MemberId, PlanStep, Registration, Task};
 
@@ -108,13 +109,7 @@ pub(crate) fn step_text(
         ),
         Task::Recover { .. } => (step.text.clone(), step.detail.clone()),
     };
-    let is_incomplete =
-        step_command(step, view, registration).is_some_and(|it| it.contains(MISSING));
-    let keys = if is_incomplete {
-        " For a complete command, set stop and start under [clusters.hosts] in the configuration."
-    } else {
-        ""
-    };
+    let keys = placeholder_hint(step_command(step, view, registration).as_deref());
     match &step.group {
         Some(group) if !matches!(step.task, Task::StartNode { .. }) => {
             (format!("{text} in {group}"), detail + keys)
@@ -139,9 +134,6 @@ fn removal_detail(step: &PlanStep, view: &ClusterView) -> String {
     }
 }
 
-/// The start of a placeholder. It is a syntax error in a shell, so a script with one does nothing.
-const MISSING: &str = "<clusters.hosts.";
-
 /// The script of a manual step, for the members that `view` has.
 pub(crate) fn step_command(
     step: &PlanStep,
@@ -152,8 +144,7 @@ pub(crate) fn step_command(
     let host = step.host.as_deref().unwrap_or_default();
     let fill =
         |key: &str, template: &Option<String>, name: &str, options: Option<&StartOptions>| {
-            let filled = HostTemplates::new(name, host).fill(template.as_deref(), options);
-            filled.unwrap_or_else(|| format!("{MISSING}{key}>"))
+            HostTemplates::new(name, host).command(key, template.as_deref(), options)
         };
     let name = step.member.as_deref().unwrap_or_default();
     Some(match &step.task {
@@ -187,11 +178,10 @@ pub(crate) fn step_command(
         }
         Task::StopNode => fill("stop", &hosts.stop, name, None),
         Task::Restart => {
-            let (stop, start) = (
-                fill("stop", &hosts.stop, name, None),
-                fill("start", &hosts.start, name, None),
-            );
-            // One list: a shell runs none of it if a placeholder is left.
+            let start = fill("start", &hosts.start, name, None);
+            // It must not stop a member that it cannot start.
+            let stop = hosts.stop.clone().filter(|_| !start.contains(PLACEHOLDER));
+            let stop = fill("stop", &stop, name, None);
             format!(
                 "{} && {}",
                 HostTemplates::grouped(stop),

@@ -60,8 +60,11 @@ impl<'a> Script<'a> {
         template: Option<&String>,
         options: Option<&StartOptions>,
     ) -> String {
-        let filled = self.fill(template, options);
-        filled.unwrap_or_else(|| format!("{PLACEHOLDER}{}_COMMAND", key.to_uppercase()))
+        HostTemplates::new(self.name(), self.host()).command(
+            key,
+            template.map(String::as_str),
+            options,
+        )
     }
 
     pub(crate) fn line(&mut self, line: impl Into<String>) -> &mut Self {

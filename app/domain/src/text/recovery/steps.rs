@@ -3,7 +3,7 @@
 use sha2::{Digest as _, Sha256};
 
 use super::script::{Script, host_of};
-use crate::text::{Endpoint, PLACEHOLDER, Reported, listed, of_backend, quoted};
+use crate::text::{Endpoint, Reported, listed, of_backend, placeholder_hint, quoted};
 use crate::types::{
     ClusterView, Member, PeerAddress, PlanStepKind, Recovery, RecoveryMethod, RecoveryStep as Step,
     Registration, RestorableSnapshot, Role, SnapshotOrigin,
@@ -78,9 +78,7 @@ pub(crate) fn recovery_step(
     if let Some(until) = observed_end(step).filter(|_| facts.has_server) {
         detail = format!("{detail} Continues by itself when {until}.");
     }
-    if command.as_ref().is_some_and(|it| it.contains(PLACEHOLDER)) {
-        detail.push_str(" First replace each REPLACE_WITH_…: the commands that stop and start the service, such as systemctl stop NAME, and the data directory from its configuration. With data_dir, stop and start under [clusters.hosts] in the configuration, Quorate fills them in, unless the name of a member has other characters than letters, digits and -_.:");
-    }
+    detail.push_str(placeholder_hint(command.as_deref()));
     if let Some(group) = group {
         text = format!("{text} in {group}");
     }

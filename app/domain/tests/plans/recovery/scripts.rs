@@ -1,6 +1,9 @@
 //! The printed commands.
 
-use std::{collections::BTreeSet, process::Command};
+use std::{
+    collections::BTreeSet,
+    process::{Command, Output},
+};
 
 use quorate_domain::{
     cluster::Kind,
@@ -28,6 +31,10 @@ pub(super) fn option<'a>(script: &'a str, name: &str) -> &'a str {
     words
         .nth(1)
         .unwrap_or_else(|| panic!("no {name} in {script}"))
+}
+
+fn run(script: &str) -> Output {
+    Command::new("sh").args(["-c", script]).output().unwrap()
 }
 
 fn make_hostile(state: &mut ClusterState) {
@@ -214,5 +221,34 @@ fn hostile_names_and_addresses_reach_no_command() {
             let mut lines = script.lines().filter(|line| !line.starts_with("printf "));
             assert!(!lines.any(|line| line.contains("evil")), "{script}");
         }
+    }
+}
+
+#[test]
+fn restart_with_a_placeholder_runs_nothing() {
+    let echo = Some("echo ran");
+    for (stop, start) in [(echo, None), (None, echo)] {
+        let scene = Scene::new(Kind::Etcd, &[Running; 3], &[]).edited(|state| {
+            state.registration.hosts.stop = stop.map(str::to_owned);
+            state.registration.hosts.start = start.map(str::to_owned);
+        });
+        let subject = Subject {
+            view: &scene.view,
+            registration: &scene.state.registration,
+            fleet: None,
+            groups: &[],
+        };
+        let plan = plan::plan(&Goal::restart(None), &subject).unwrap();
+        let step = plan
+            .steps
+            .iter()
+            .find(|step| step.task == plan::Task::Restart)
+            .unwrap();
+        assert!(step.detail.contains("REPLACE_WITH_"), "{step:?}");
+        let output = run(step.command.as_deref().unwrap());
+        assert!(
+            !output.status.success() && output.stdout.is_empty(),
+            "{output:?}"
+        );
     }
 }
