@@ -255,11 +255,17 @@ impl<M: Machines> Site<M> {
         // The text of a join has a second command, which a person would run too.
         let second = step["detail"].as_str().unwrap().split('`').nth(1);
         let second = second.filter(|_| step["task"]["task"] == "join");
+        let data = self.hooks.machines.setup().data_dir.display().to_string();
+        let data = data.replace("{name}", step["member"].as_str().unwrap_or_default());
+        // Its script fails then, and says to go on.
+        let retires_lost_data =
+            step["task"]["step"] == "retire" && !std::path::Path::new(&data).exists();
         let mut transcript = String::new();
         for command in step["command"].as_str().into_iter().chain(second) {
             self.commands.push(command.to_owned());
             match self.hooks.try_run(command).await {
                 Ok(output) => transcript += &format!("$ {command}\n{output}\n"),
+                Err(output) if retires_lost_data => transcript += &output,
                 Err(output) => return Err(format!("$ {command}\n{output}\n")),
             }
         }

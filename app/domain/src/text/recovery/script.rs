@@ -205,6 +205,17 @@ impl<'a> Script<'a> {
         self.make_aside().line(r#"cp -a "$data/." "$aside""#)
     }
 
+    /// No earlier step has checked the machine of a retired member. In a wrong directory there is nothing
+    /// to move, and the member would later start with its data.
+    pub(super) fn retire(&mut self) -> &mut Self {
+        self.stop_if_running();
+        self.line(r#"files=$(ls "$data") && { [ -n "$files" ] || ls -d "$data".before-recovery.* >/dev/null 2>&1; } ||"#);
+        self.line(format!(
+            r#"  fail "The member's data is not in $data. {CORRECT_DATA_DIR} Go on only if its data is lost.""#
+        ));
+        self.move_data()
+    }
+
     /// Moves the content, because the directory may be a mount point.
     pub(crate) fn move_data(&mut self) -> &mut Self {
         self.line(r#"if [ -n "$(ls "$data")" ]; then"#);

@@ -128,7 +128,7 @@ fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
             (format!("Start an empty node on {host}"), detail.to_owned())
         }
         Step::Retire => {
-            script.stop_if_running().move_data();
+            script.retire();
             let danger = match script.member.map(|it| it.role) {
                 Some(Role::Learner) => "With its data, it would serve old values.",
                 _ => "With their data, former voters would form a second cluster.",

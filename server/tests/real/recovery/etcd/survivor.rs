@@ -230,3 +230,26 @@ async fn renamed_members_reach_no_other_directory_and_no_shell() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retiring_fails_in_a_directory_without_the_data() {
+    let mut admin = start(Etcd::shape()).await;
+    admin.lose_all_but("n1").await;
+    admin.submit(recovery(json!({ "from": "n1" }))).await;
+    admin.follow_to("retire").await;
+    let step = admin.step().clone();
+    let script = step["command"].as_str().unwrap();
+    let folder = admin.etcd().dir().to_owned();
+    let data = folder.join(step["member"].as_str().unwrap());
+    std::fs::create_dir(folder.join("empty")).unwrap();
+    for wrong in ["missing", "empty"] {
+        let wrong = script.replace(data.to_str().unwrap(), folder.join(wrong).to_str().unwrap());
+        let result = admin.site.hooks.try_run(&wrong).await;
+        assert!(result.is_err(), "{wrong}: {result:?}");
+    }
+    // It can be repeated.
+    for _ in 0..2 {
+        admin.site.hooks.run(script).await;
+        assert!(!data.join("member").exists());
+    }
+}
