@@ -263,7 +263,12 @@ impl<M: Machines> Site<M> {
         let mut transcript = String::new();
         for command in step["command"].as_str().into_iter().chain(second) {
             self.commands.push(command.to_owned());
-            match self.hooks.try_run(command).await {
+            let command = if step["task"]["step"] == "retire" {
+                command.replace("REPLACE_WITH_DATA_DIRECTORY", &data)
+            } else {
+                command.to_owned()
+            };
+            match self.hooks.try_run(&command).await {
                 Ok(output) => transcript += &format!("$ {command}\n{output}\n"),
                 Err(output) if retires_lost_data => transcript += &output,
                 Err(output) => return Err(format!("$ {command}\n{output}\n")),

@@ -24,6 +24,7 @@ pub struct Script<'a> {
     pub(crate) facts: &'a RecoveryFacts<'a>,
     pub(crate) member: Option<&'a Member>,
     lines: Vec<String>,
+    moves_data: bool,
 }
 
 impl<'a> Script<'a> {
@@ -32,6 +33,7 @@ impl<'a> Script<'a> {
             facts,
             member,
             lines: Vec::new(),
+            moves_data: false,
         }
     }
 
@@ -218,6 +220,7 @@ impl<'a> Script<'a> {
 
     /// Moves the content, because the directory may be a mount point.
     pub(crate) fn move_data(&mut self) -> &mut Self {
+        self.moves_data = true;
         self.line(r#"if [ -n "$(ls "$data")" ]; then"#);
         // A member may have given itself the name of another program's directory.
         if let Some(database) = self.database() {
@@ -232,10 +235,18 @@ impl<'a> Script<'a> {
         self.line("fi")
     }
 
+    /// The member's own name would choose what is moved, and no known file shows whose data that is.
+    pub(super) fn has_unverifiable_directory(&self) -> bool {
+        let template = self.facts.registration.hosts.data_dir.as_deref();
+        self.moves_data
+            && self.database().is_none()
+            && template.is_some_and(|path| path.contains("{name}"))
+    }
+
     pub(super) fn finish(&self) -> Option<String> {
         let body = self.lines.join("\n");
         let directory = self.fill(self.facts.registration.hosts.data_dir.as_ref(), None);
-        let data = match directory {
+        let data = match directory.filter(|_| !self.has_unverifiable_directory()) {
             _ if !body.contains("$data") => String::new(),
             Some(path) => format!("data={}\n", quoted(path.trim_end_matches('/'))),
             // Otherwise the script would create a directory of this name.

@@ -78,7 +78,11 @@ pub(crate) fn recovery_step(
     if let Some(until) = observed_end(step).filter(|_| facts.has_server) {
         detail = format!("{detail} Continues by itself when {until}.");
     }
-    detail.push_str(placeholder_hint(command.as_deref()));
+    if script.has_unverifiable_directory() {
+        detail.push_str(" First replace each REPLACE_WITH_…. Take the data directory from the member's configuration: with {name} in data_dir, a member could name another program's directory.");
+    } else {
+        detail.push_str(placeholder_hint(command.as_deref()));
+    }
     if let Some(group) = group {
         text = format!("{text} in {group}");
     }

@@ -252,3 +252,17 @@ fn restart_with_a_placeholder_runs_nothing() {
         );
     }
 }
+
+#[test]
+fn name_of_an_agent_chooses_no_directory_to_move() {
+    for (template, expected) in [
+        ("/var/lib/{name}", "\ndata=REPLACE_WITH_DATA_DIRECTORY\n"),
+        ("/var/lib/kv", "\ndata=/var/lib/kv\n"),
+    ] {
+        let scene = Scene::new(Kind::Agent, &MAJORITY_LOST, &[])
+            .edited(|state| state.registration.hosts.data_dir = Some(template.to_owned()));
+        let plan = scene.plan(&goal(Some("n1"), None));
+        let script = commands(&plan, &[Step::Retire])[0];
+        assert!(script.contains(expected), "{script}");
+    }
+}
