@@ -82,6 +82,19 @@ pub(crate) fn remember(plan: &mut Plan, evidence: &Evidence<'_>) {
     recovery.observed = observed;
 }
 
+/// Where a retired node stands at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Standing {
+    /// It is stopped or empty.
+    Off,
+    /// The leader of the planned members lists it, and it names no other.
+    InCluster,
+    /// It may be on its way into that cluster.
+    Joining,
+    /// It runs with data of its own, outside that cluster.
+    Returned,
+}
+
 /// The planned and the retired nodes at one moment.
 pub(crate) struct Nodes<'a> {
     recovery: &'a Recovery,
@@ -183,7 +196,7 @@ impl<'a> Nodes<'a> {
         for (member, probe) in retired {
             if self.observed.has_new_membership
                 && probe.state == NodeState::Running
-                && self.is_in_cluster(member, probe)
+                && self.standing(member, probe) == Standing::InCluster
             {
                 self.observed.joined.insert(probe.address.clone());
             }
@@ -203,12 +216,15 @@ impl<'a> Nodes<'a> {
     }
 
     fn is_in_cluster(&self, member: &Member, probe: &NodeProbe) -> bool {
+        self.is_listed(member) && self.leader.is_some_and(|leader| follows(probe, leader))
+    }
+
+    fn is_listed(&self, member: &Member) -> bool {
         self.leader.is_some_and(|leader| {
-            follows(probe, leader)
-                && leader
-                    .members
-                    .iter()
-                    .any(|listed| self.is_entry_of(member, listed))
+            leader
+                .members
+                .iter()
+                .any(|listed| self.is_entry_of(member, listed))
         })
     }
 
@@ -218,40 +234,50 @@ impl<'a> Nodes<'a> {
             || self.of(member).and_then(|probe| probe.id.as_ref()) == Some(&listed.id)
     }
 
-    /// Whether the retired node at this address runs with data of its own, outside the cluster.
     pub(crate) fn has_returned(&self, address: &str) -> bool {
-        let mut retired = self.probed(&self.recovery.retired).into_iter();
-        let Some((member, probe)) = retired.find(|(_, probe)| probe.address == address) else {
-            return false;
-        };
-        if !probe.state.has_data(self.view.kind) || self.is_in_cluster(member, probe) {
-            return false;
-        }
-        let mut planned = self.probed(&self.recovery.members).into_iter();
-        if probe.state == NodeState::Sealed {
+        self.probed(&self.recovery.retired)
+            .into_iter()
+            .find(|(_, probe)| probe.address == address)
+            .is_some_and(|(member, probe)| self.standing(member, probe) == Standing::Returned)
+    }
+
+    fn standing(&self, member: &Member, probe: &NodeProbe) -> Standing {
+        match probe.state {
+            state if !state.has_data(self.view.kind) => Standing::Off,
+            _ if self.is_in_cluster(member, probe) => Standing::InCluster,
             // An empty node reports this too, once `retry_join` has reached a leader. Neither can do harm while
             // it is sealed, and an issue warns before it is unsealed.
-            let had_leader = self.observed.has_new_membership
-                || (self.has_begun
-                    && planned.any(|(_, node)| {
-                        matches!(node.state, NodeState::Running | NodeState::Denied)
-                    }));
-            return !had_leader && !self.is_cleared(member);
+            NodeState::Sealed if self.may_have_led() || self.is_cleared(member) => {
+                Standing::Joining
+            }
+            NodeState::Sealed => Standing::Returned,
+            // The leader's own probe may be a moment older, or may have failed.
+            _ if self.names_planned_leader(probe) => Standing::Joining,
+            // An election is under way.
+            _ if self.leader.is_none() && self.is_cleared(member) => Standing::Joining,
+            // Leadership has moved between two probes.
+            _ if self.is_listed(member) && self.observed.joined.contains(&probe.address) => {
+                Standing::Joining
+            }
+            _ => Standing::Returned,
         }
-        // The leader's own probe may be a moment older, or may have failed.
-        let names_planned = self.has_begun
-            && planned.any(|(planned, node)| {
-                probe.leader.as_ref() == Some(node.id.as_ref().unwrap_or(&planned.id))
-            });
-        let is_electing = self.leader.is_none() && self.is_cleared(member);
-        let is_listed = self.leader.is_some_and(|leader| {
-            leader
-                .members
-                .iter()
-                .any(|listed| self.is_entry_of(member, listed))
-        });
-        let has_other_leader = is_listed && self.observed.joined.contains(address);
-        !(names_planned || is_electing || has_other_leader)
+    }
+
+    /// Whether the recovered cluster may have had a leader by now.
+    fn may_have_led(&self) -> bool {
+        let planned = self.probed(&self.recovery.members);
+        let runs = planned
+            .iter()
+            .any(|(_, node)| matches!(node.state, NodeState::Running | NodeState::Denied));
+        self.observed.has_new_membership || (self.has_begun && runs)
+    }
+
+    fn names_planned_leader(&self, probe: &NodeProbe) -> bool {
+        let planned = self.probed(&self.recovery.members);
+        self.has_begun
+            && planned.iter().any(|(member, node)| {
+                probe.leader.as_ref() == Some(node.id.as_ref().unwrap_or(&member.id))
+            })
     }
 
     /// Retired members take part, and may have brought their data. They must not be emptied either.
@@ -259,7 +285,8 @@ impl<'a> Nodes<'a> {
         let mut retired = self.probed(&self.recovery.retired).into_iter();
         !self.observed.has_new_membership
             && retired.any(|(member, probe)| {
-                probe.state == NodeState::Running && self.is_in_cluster(member, probe)
+                probe.state == NodeState::Running
+                    && self.standing(member, probe) == Standing::InCluster
             })
     }
 
@@ -312,14 +339,16 @@ impl<'a> Nodes<'a> {
             RecoveryProof::Record(record) if !probe.recoveries.contains(record) => {
                 return Err(Mismatch::NoRecord(name));
             }
-            RecoveryProof::Record(_)
-            | RecoveryProof::Membership
-            | RecoveryProof::EmptyNode
-            | RecoveryProof::Marker => {
-                if recovery.cluster_id.is_some() && probe.cluster_id != recovery.cluster_id {
-                    return Err(Mismatch::OtherClusterId(name));
-                }
+            _ if recovery.cluster_id.is_some() && probe.cluster_id != recovery.cluster_id => {
+                return Err(Mismatch::OtherClusterId(name));
             }
+            RecoveryProof::Record(_) => {}
+            // `compare` requires `has_new_membership`.
+            RecoveryProof::Membership => {}
+            // Only an empty node ends `Step::Empty`, and `compare` requires `lowest_index`.
+            RecoveryProof::EmptyNode => {}
+            // The driver reports the change of `Step::Restore` as accepted only with this proof.
+            RecoveryProof::Marker => {}
         }
         if probe.revision < recovery.lowest_revision {
             return Err(match probe.revision {
@@ -353,13 +382,7 @@ impl<'a> Nodes<'a> {
         };
         // With `retry_join`, new machines take the places of the retired ones. They need the seal's keys for it.
         let joins_by_itself = self.view.kind.membership_rules().joins_sealed;
-        let may_be_back = |former: &&Member| {
-            joins_by_itself
-                || leader
-                    .members
-                    .iter()
-                    .any(|listed| self.is_entry_of(former, listed))
-        };
+        let may_be_back = |former: &&Member| joins_by_itself || self.is_listed(former);
         let sizes = members.len()..=members.len() + retired.iter().filter(may_be_back).count();
         if sizes.contains(&leader.members.len()) && members.iter().all(is_listed) {
             Ok(())
