@@ -278,18 +278,37 @@ fn client_scheme(others: &[Peer<'_>]) -> &'static str {
     }
 }
 
-/// The same distance from the peer port as on the other members.
+/// Follows the pattern of the other members. The ports of a single one may have none, because it has moved;
+/// then it is the port below the peer port, as by default.
 fn client_port(others: &[Peer<'_>], peer_port: Option<u16>) -> u16 {
-    let distance = others.iter().find_map(|other| {
-        let peer = first_url(other.address).port?;
-        let client = PeerAddress::of(other.api_address?).port?;
-        Some(i32::from(client) - i32::from(peer))
+    /// Ports that are this close were chosen together.
+    const NEAR: i32 = 10;
+    // The peer port of each member, and the distance to its client port.
+    let known: Vec<(i32, i32)> = others
+        .iter()
+        .filter_map(|other| {
+            let peer = i32::from(first_url(other.address).port?);
+            let client = i32::from(PeerAddress::of(other.api_address?).port?);
+            Some((peer, client - peer))
+        })
+        .collect();
+    let Some(own) = peer_port.filter(|_| !known.is_empty()).map(i32::from) else {
+        return ETCD_CLIENT_PORT;
+    };
+    let is_default = own - 1 == i32::from(ETCD_CLIENT_PORT);
+    let same_port = known.iter().find(|(peer, _)| *peer == own);
+    let shared = known
+        .iter()
+        .find(|(_, distance)| known.iter().filter(|(_, other)| other == distance).count() > 1);
+    let near = known.iter().find(|(peer, distance)| {
+        !is_default && (distance.abs() <= NEAR || (peer - own).abs() <= NEAR)
     });
-    let found = distance
-        .zip(peer_port)
-        .map(|(distance, peer)| i32::from(peer) + distance);
-    found
-        .and_then(|port| u16::try_from(port).ok())
+    let distance = same_port
+        .or(shared)
+        .or(near)
+        .map_or(-1, |(_, distance)| *distance);
+    u16::try_from(own + distance)
+        .ok()
         .filter(|port| *port > 0)
         .unwrap_or(ETCD_CLIENT_PORT)
 }

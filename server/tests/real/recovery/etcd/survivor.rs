@@ -177,6 +177,12 @@ async fn moved_survivor_is_recovered_only_at_its_new_address() {
         .call(&survivor, "cluster/member/list", json!({}))
         .await;
     assert_eq!(list["members"][0]["peerURLs"], json!([address]));
+    // Only a working address lets another member join.
+    let with = [admin.site.spare(), admin.site.spare()];
+    admin
+        .carry_out(json!({ "goal": "resize", "voters": 3, "with": with }))
+        .await;
+    admin.check_data().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

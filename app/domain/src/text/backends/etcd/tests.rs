@@ -84,3 +84,27 @@ fn shell_characters_in_address_give_a_placeholder() {
     assert!(!printed.contains([';', '\'']), "{printed}");
     assert!(printed.contains("-urls REPLACE_WITH_ADDRESS "), "{printed}");
 }
+
+#[test]
+fn client_port_follows_a_pattern_but_not_a_moved_member() {
+    for (others, peer, expected) in [
+        (vec![(2379, 2390)], 2380, 2379),
+        (vec![(2379, 2390)], 2390, 2379),
+        (vec![(30_000, 12_143)], 22_380, 22_379),
+        (vec![(4001, 7001)], 7002, 4002),
+        (vec![(9002, 9000)], 9100, 9102),
+        (vec![(4000, 9999), (4100, 7100), (4200, 7200)], 7300, 4300),
+    ] {
+        let mut view = view("");
+        view.members.truncate(others.len());
+        for (member, (client, peer)) in view.members.iter_mut().zip(&others) {
+            member.api_address = Some(format!("http://10.0.0.1:{client}"));
+            member.address = format!("http://10.0.0.1:{peer}");
+        }
+        let printed = command(&view, &format!("http://10.0.0.4:{peer}"));
+        assert!(
+            printed.ends_with(&format!(":{expected}")),
+            "{others:?}: {printed}"
+        );
+    }
+}
