@@ -57,6 +57,8 @@ struct Marker {
     url: Url,
     token: Option<Secret>,
     token_expires: Option<Instant>,
+    /// Since when the node was active before the restore.
+    active_since: Option<String>,
 }
 
 impl Openbao {
@@ -77,6 +79,7 @@ impl Openbao {
             url: api_url(&leader, MARKER),
             token,
             token_expires,
+            active_since: self.active_since(&leader).await,
         };
         let value = self.set_marker(&marker).await;
         let value = value
@@ -89,7 +92,7 @@ impl Openbao {
                 return Err(failed);
             }
         };
-        if let Err(state) = self.wait_until_gone(&marker, &value, wait).await {
+        if let Err(state) = self.wait_until_gone(&leader, &marker, &value, wait).await {
             let text = format!(
                 "The snapshot was sent, but nothing proves a restore after {} s: {state}. Read the log of the node at {}.",
                 wait.as_secs(),
@@ -188,6 +191,7 @@ impl Openbao {
     /// Fails with what the last read has shown. Reads hang or fail while the node restores.
     async fn wait_until_gone(
         &self,
+        leader: &Url,
         marker: &Marker,
         value: &Value,
         wait: Duration,
@@ -206,6 +210,14 @@ impl Openbao {
                 {
                     return Err("the token that could prove it has expired meanwhile".to_owned());
                 }
+                // A restore removes a token that is newer than the snapshot, but so does a revocation. Only
+                // the restore also makes the node become active anew.
+                Ok(reply) if reply.status == 403 => {
+                    match (&marker.active_since, self.active_since(leader).await) {
+                        (Some(before), Some(now)) if *before != now => return Ok(()),
+                        _ => "the node rejects Quorate's token, which may have been revoked, and does not report that it has loaded its data again".to_owned(),
+                    }
+                }
                 Ok(reply) if is_gone(&reply, value) => return Ok(()),
                 Ok(reply) => match reply.problem() {
                     Some(why) => why.to_string(),
@@ -218,6 +230,14 @@ impl Openbao {
             }
             tokio::time::sleep(NEXT_READ).await;
         }
+    }
+
+    /// `None` unless the node reports that it is active. It needs no token.
+    async fn active_since(&self, node: &Url) -> Option<String> {
+        let call = self.client.get(&api_url(node, "sys/leader"));
+        let reply = call.within(self.cluster.status_timeout * 2).send().await;
+        let status: SysLeader = read_json(&reply.ok()?).ok()?;
+        status.active_time.filter(|_| status.is_self)
     }
 
     /// `None` if the token cannot read them.
@@ -256,8 +276,6 @@ fn interpret_upload(sent: Value, reply: &Reply) -> Result<Exchange, Applied> {
 
 fn is_gone(reply: &Reply, value: &Value) -> bool {
     match reply.status {
-        // The token is newer than the snapshot.
-        403 => true,
         // With a message, the node has not mounted the cubbyhole yet.
         404 => errors(&reply.body).is_some_and(|text| text.is_empty()),
         // The snapshot may contain an earlier marker.

@@ -332,6 +332,9 @@ async fn renewed_token_proves_a_restore() {
         site.poll_until("a renewal", |_| site.count(RENEW) > 0)
             .await;
         first_lease.await;
+        let mut status = site.replay.response("n1", "GET /v1/sys/leader");
+        status["body"]["active_time"] = "2027-01-01T00:00:00Z".into();
+        site.replay.set_response("n1", "GET /v1/sys/leader", status);
         site.reply(READ, 403, INVALID_TOKEN);
     };
     let snapshot = "a".to_owned();

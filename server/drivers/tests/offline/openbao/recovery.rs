@@ -101,6 +101,20 @@ async fn restore_is_unknown_while_the_marker_exists() {
 }
 
 #[tokio::test]
+async fn revoked_token_proves_no_restore() {
+    let replay = restorable().await;
+    let driver = with_timeout(&replay, Duration::from_secs(2));
+    let revoke = async {
+        let count = || async { restores(&replay) };
+        wait::for_value("the snapshot arrives", 30, count, |count| *count > 0).await;
+        replay.set_reply("n1", READ, 403, r#"{"errors":["permission denied"]}"#);
+    };
+    let (outcome, ()) = tokio::join!(restore(&driver, "n1"), revoke);
+    let is_unknown = matches!(&outcome, Applied::Unknown { text, .. } if text.contains("revoked"));
+    assert!(is_unknown, "{outcome:?}");
+}
+
+#[tokio::test]
 async fn restore_reports_changed_autopilot_settings() {
     let replay = restorable().await;
     let driver = driver(&replay, "n1");
