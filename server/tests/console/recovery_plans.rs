@@ -168,6 +168,16 @@ impl Server {
     }
 }
 
+fn one_approval() -> Rule {
+    Rule {
+        selector: ClusterSelector::all(),
+        actions: vec![Verb::Recover],
+        approvals: 1,
+        expires_after_ms: 3_600_000,
+        execute_within_ms: 3_600_000,
+    }
+}
+
 /// Fails unless `printed` has each step, with its command in lines that can be pasted.
 fn assert_is_runbook(printed: &str, plan: &Value) {
     let steps = plan["steps"].as_array().unwrap();
@@ -250,14 +260,7 @@ async fn recovery_needs_administrator_and_cluster_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requested_recovery_is_void_after_members_change() {
-    let rule = Rule {
-        selector: ClusterSelector::all(),
-        actions: vec![Verb::Recover],
-        approvals: 1,
-        expires_after_ms: 3_600_000,
-        execute_within_ms: 3_600_000,
-    };
-    let server = Server::with_approvals(vec![rule]).await;
+    let server = Server::with_approvals(vec![one_approval()]).await;
     let snapshot = server.take_snapshot().await;
     let revision = server.get("/clusters/sim").await["revision"].clone();
     let request = json!({ "goal": "recover", "from_snapshot": snapshot, "revision": revision, "reason": "x" });
@@ -279,15 +282,39 @@ async fn requested_recovery_is_void_after_members_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn requested_recovery_is_void_if_it_would_be_refused_now() {
+    let returns: [fn(&Cluster, &str); 2] = [Cluster::revive, Cluster::seal];
+    for come_back in returns {
+        let server = Server::with_approvals(vec![one_approval()]).await;
+        server.lose_all_members().await;
+        let preview = server.admin.json("recover sim --from n3 --dry-run").await;
+        let request =
+            json!({ "goal": "recover", "from": "n3", "digest": preview["digest"], "reason": "x" });
+        let call = server
+            .console
+            .call("POST", "/api/v1/clusters/sim/plans")
+            .json(&request);
+        let plan = body_of(call.bearer_auth(&server.admin.token).send().await.unwrap()).await;
+        assert_eq!(plan["state"], "awaiting_approval", "{plan}");
+        for member in ["n1", "n2", "n3", "n4"] {
+            come_back(&server.console.cluster, member);
+        }
+        wait::until("a new request is refused", wait::DEFAULT, async || {
+            let preview = server.admin.json("recover sim --from n3 --dry-run").await;
+            preview["checks"][0]["level"] == "refuse"
+        })
+        .await;
+        let approver = Ctl::new(&server.console, AccessRole::Approver).await;
+        approver
+            .expect(4, &format!("plan approve {}", plan["id"]))
+            .await;
+        assert_eq!(server.newest_plan().await["state"], "cancelled");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn recovery_waits_for_step_up_and_approval() {
-    let rule = Rule {
-        selector: ClusterSelector::all(),
-        actions: vec![Verb::Recover],
-        approvals: 1,
-        expires_after_ms: 3_600_000,
-        execute_within_ms: 3_600_000,
-    };
-    let server = Server::with_approvals(vec![rule]).await;
+    let server = Server::with_approvals(vec![one_approval()]).await;
     let console = &server.console;
     console.control.step_up.set_rules(rules(Verb::Recover));
     let browser = Browser::with_account(console, "admin-1", AccessRole::Admin).await;

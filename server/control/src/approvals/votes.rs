@@ -164,7 +164,8 @@ impl ApprovalService {
         Ok(())
     }
 
-    /// A denial is final. The last required approval starts the work, with every check repeated.
+    /// A denial is final. The last required approval starts the work. A change or a recovery repeats its checks
+    /// then, and another plan before each step.
     pub(crate) async fn vote(&self, pending: &mut dyn Pending, vote: &Vote) -> Result<()> {
         // Waiting for the lock may have taken a while.
         self.admit(pending.subject(), vote).await?;

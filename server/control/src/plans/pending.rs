@@ -240,6 +240,7 @@ impl Pending for PendingPlan<'_> {
             }
         }
         if plan.recovery.is_some() {
+            moved.extend(plans.new_refusals(plan).await?);
             moved.extend(plans.unannounced_endings(plan));
         }
         Ok(moved)

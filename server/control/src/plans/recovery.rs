@@ -175,6 +175,44 @@ impl Plans {
         Ok(plan)
     }
 
+    /// Why a recovery that has waited for approval would not be accepted now. Its executor does not repeat
+    /// these checks, because its own steps stop and seal members.
+    pub(super) async fn new_refusals(&self, requested: &Plan) -> Result<Vec<String>> {
+        let Some(monitor) = self
+            .monitor
+            .monitor_of(&requested.cluster, requested.group.as_deref())
+        else {
+            return Ok(Vec::new());
+        };
+        let mut view = monitor.view(self.core.now());
+        // That may be this plan. `blocking_plan` finds the others.
+        view.plan = None;
+        let planned = self
+            .with_situation(&monitor, &view, |situation| {
+                recovery::plan(&requested.goal, situation)
+            })
+            .await?;
+        let was_lost = |plan: &Plan| {
+            plan.recovery
+                .as_ref()
+                .is_some_and(|recovery| recovery.was_lost)
+        };
+        let has_healed = was_lost(requested) && planned.as_ref().is_ok_and(|plan| !was_lost(plan));
+        let checks = match planned {
+            Ok(plan) => plan.checks,
+            Err(checks) => checks,
+        };
+        let mut refusals: Vec<String> = checks
+            .into_iter()
+            .filter(|check| check.level == Level::Refuse)
+            .map(|check| check.text)
+            .collect();
+        if has_healed && refusals.is_empty() {
+            refusals.push("The cluster has a leader again.".to_owned());
+        }
+        Ok(refusals)
+    }
+
     /// Warns of the work in progress that the recovery would end.
     fn endings(&self, recovery: &Plan) -> Vec<Check> {
         let mut warnings = Vec::new();
