@@ -100,7 +100,11 @@ test("OpenBao accepts writes again after two of three voters are deleted", FULL,
   const plan = await PlanPage.opened(page);
   await expect(plan.command).toBeVisible(LONG);
   await checkAccessibility(page, "recovery-plan");
-  await plan.followCommands((command) => baoMachines.paste(command, bao.unsealKey));
+  await plan.followCommands(async (command) => {
+    // As its step says, there is nothing to run on a machine that is gone.
+    const isGone = ["n1", "n2"].some((id) => command.includes(bao.dataDir(id)));
+    if (!isGone) await baoMachines.paste(command, bao.unsealKey);
+  });
 
   expect((await policy("n3", "GET", "before")).data.policy).toBe(rules.policy);
   await policy("n3", "PUT", "after", rules);
