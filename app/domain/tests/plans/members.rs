@@ -1,8 +1,10 @@
 //! Which members a plan takes, and what it offers after a stop.
 
 use quorate_domain::{
+    action::Action,
     cluster::Kind,
-    plan::{Goal, PlanState, Task},
+    job::ChangeState,
+    plan::{self, Deviation, Evidence, Goal, Next, PlanState, StepChange, StopReason, Task},
 };
 
 use crate::{
@@ -150,4 +152,42 @@ fn offered_plan_finishes_an_interrupted_one() {
         members_after(&run.cluster, offered(&run).unwrap()),
         [1, 2, 4, 5]
     );
+}
+
+#[test]
+fn name_does_not_stand_for_the_approved_address() {
+    for kind in [Kind::Openbao, Kind::Raftadmin] {
+        let mut cluster = voters(kind, 3);
+        cluster.nodes.push(Node::empty(4));
+        let address = cluster.nodes[3].address();
+        let mut run = start(&cluster, replace("n3", &format!("n5={address}")));
+        run.take_step().unwrap();
+        run.inject(Fault::OutsideAdd);
+        let (view, member) = (run.view(), run.plan.steps[1].member_id.clone());
+        for state in [ChangeState::Failed, ChangeState::Unknown] {
+            let change = StepChange {
+                action: Action::AddLearner {
+                    address: address.clone(),
+                    member: member.clone(),
+                },
+                state,
+                is_unsent: false,
+                is_delayed: false,
+                text: None,
+                new_member: member.clone(),
+            };
+            let evidence = Evidence {
+                change: Some(&change),
+                ..run.evidence(&view)
+            };
+            let next = plan::next(&run.plan, &evidence, run.now);
+            assert!(
+                matches!(
+                    next,
+                    Next::Stop(StopReason::Deviation(Deviation::Joined { .. }))
+                ),
+                "{kind:?} {state:?}: {next:?}"
+            );
+        }
+    }
 }

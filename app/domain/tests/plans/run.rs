@@ -38,7 +38,7 @@ pub struct Run {
     pub plan: Plan,
     pub executor: Executor,
     state: ClusterState,
-    now: Timestamp,
+    pub now: Timestamp,
     /// The change of the present attempt.
     change: Option<StepChange>,
     delivery: Option<Delivery>,
@@ -95,6 +95,26 @@ impl Run {
             Fault::NextChange(delivery) => self.delivery = Some(delivery),
             Fault::OutsideRestart(node) => self.returning = Some(node),
             _ => {}
+        }
+    }
+
+    /// What a poll shows now.
+    pub fn view(&mut self) -> ClusterView {
+        self.now = self.now.plus_ms(BUSY_POLL_MS);
+        remember(&mut self.state, &self.cluster, self.now);
+        view::render(&self.state, self.now)
+    }
+
+    pub fn evidence<'a>(&'a self, view: &'a ClusterView) -> Evidence<'a> {
+        Evidence {
+            view,
+            registration: &self.state.registration,
+            fleet: None,
+            change: None,
+            maintenance: None,
+            is_listening: true,
+            probes: &[],
+            has_upload: false,
         }
     }
 

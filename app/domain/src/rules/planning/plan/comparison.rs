@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use super::executor::StepChange;
 use crate::rules::planning::change::is_new_node_at;
 use crate::types::{
-    ClusterView, Deviation, MemberId, MemberView, Plan, PlanStep, PlanStepState, Role, Task,
+    ChangeState, ClusterView, Deviation, MemberId, MemberView, Plan, PlanStep, PlanStepState, Role,
+    Task,
 };
 
 /// Why the current step cannot simply go on.
@@ -93,8 +94,14 @@ impl<'a> Comparison<'a> {
             .current()
             .is_some_and(|(_, current)| current == addition);
         let reported = self.change.filter(|_| is_current).and_then(|change| {
-            let id = change.new_member.as_ref().map(MemberId::as_str);
-            id.or(addition.member.as_deref())
+            let id = change.new_member.as_ref();
+            match change.state {
+                ChangeState::Succeeded => id.map(MemberId::as_str).or(addition.member.as_deref()),
+                ChangeState::Failed => None,
+                // An ID that was only requested proves nothing.
+                _ if id == addition.member_id.as_ref() => None,
+                _ => id.map(MemberId::as_str),
+            }
         });
         self.unrecorded().find(|member| {
             is_new_node_at(self.view, member, address) || reported == Some(member.id.as_str())
