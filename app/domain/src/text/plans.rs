@@ -295,8 +295,7 @@ pub(crate) fn wait_reason(reason: &WaitReason, step: &PlanStep) -> Option<String
     })
 }
 
-#[must_use]
-pub fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
+pub(crate) fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
     let (what, name) = (&step.text, step.member.as_deref().unwrap_or_default());
     match reason {
         StopReason::UnknownResult(outcome) => format!(

@@ -3,8 +3,11 @@
 use quorate_domain::{
     action::Action,
     cluster::Kind,
+    health::FindingCode,
     job::ChangeState,
-    plan::{self, Deviation, Evidence, Goal, Next, PlanState, StepChange, StopReason, Task},
+    plan::{
+        self, Deviation, Evidence, Goal, Next, PlanState, StepChange, StopReason, Task, WaitReason,
+    },
 };
 
 use crate::{
@@ -190,4 +193,26 @@ fn name_does_not_stand_for_the_approved_address() {
             );
         }
     }
+}
+
+#[test]
+fn outcome_names_why_a_member_cannot_join() {
+    let mut cluster = voters(Kind::Etcd, 3);
+    cluster.stop(2);
+    let mut run = Run::start(&Case::replace(&cluster, 2, 1)).unwrap();
+    run.now = run.now.plus_ms(60_000);
+    let mut view = run.view();
+    let step = &run.plan.steps[0];
+    let issue = view
+        .findings
+        .iter_mut()
+        .find(|issue| issue.member == step.member_id)
+        .unwrap();
+    (issue.code, issue.text) = (FindingCode::MemberCannotJoin, "The cause.".to_owned());
+    let outcome = plan::stop_outcome(
+        &StopReason::Timeout(WaitReason::NotInSync),
+        step,
+        Some(&view),
+    );
+    assert!(outcome.contains("The cause."), "{outcome}");
 }

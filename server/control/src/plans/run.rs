@@ -15,7 +15,6 @@ use quorate_domain::{
         StopReason, Task, WaitReason,
     },
     recovery::{NodeProbe, RecoveryStep},
-    text,
     timestamp::Timestamp,
     view::ClusterView,
 };
@@ -119,10 +118,12 @@ impl Plans {
         } else if !is_ending && !self.is_still_permitted(&plan, &operator).await? {
             next = Next::Stop(StopReason::PermissionLost);
         }
-        let Some(facts) = facts.filter(|_| !matches!(next, Next::Stop(_))) else {
+        let Some(facts) = facts.as_ref().filter(|_| !matches!(next, Next::Stop(_))) else {
             let step = plan.current().map(|(_, step)| step);
             let outcome = match (&next, step) {
-                (Next::Stop(reason), Some(step)) => text::stop_reason(reason, step),
+                (Next::Stop(reason), Some(step)) => {
+                    plan::stop_outcome(reason, step, facts.as_ref().map(|facts| &facts.view))
+                }
                 _ => String::new(),
             };
             self.end(run, &requester, (PlanState::Stopped, outcome), None)

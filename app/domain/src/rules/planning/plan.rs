@@ -33,7 +33,7 @@ mod way_out;
 pub use comparison::has_other_members;
 use draft::Draft;
 pub use executor::{Evidence, Next, StepChange, Work, next, within_time};
-pub use progress::{advance, end, resume, summary};
+pub use progress::{advance, end, resume, stop_outcome, summary};
 
 /// What a plan is made for.
 #[derive(Clone, Copy, Debug)]

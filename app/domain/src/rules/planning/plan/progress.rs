@@ -7,7 +7,7 @@ use super::{
 use crate::text;
 use crate::types::{
     ClusterView, Expect, FindingCode, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep,
-    PlanStepKind, PlanStepState, Role, Task, Timestamp, WaitReason,
+    PlanStepKind, PlanStepState, Role, StopReason, Task, Timestamp, WaitReason,
 };
 
 /// Updates `plan` with the result of [`super::next`]. The caller starts the work.
@@ -66,9 +66,19 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
             (plan.state, step.state) = (PlanState::Paused, PlanStepState::Failed);
         }
         Next::Stop(reason) => {
-            let outcome = with_cause(text::stop_reason(reason, step), step, view);
+            let outcome = stop_outcome(reason, step, Some(view));
             end(plan, PlanState::Stopped, outcome, Some(evidence), now);
         }
+    }
+}
+
+/// The outcome of a plan that stops at `step`. A cluster that is no longer configured has no `view`.
+#[must_use]
+pub fn stop_outcome(reason: &StopReason, step: &PlanStep, view: Option<&ClusterView>) -> String {
+    let text = text::stop_reason(reason, step);
+    match view {
+        Some(view) => with_cause(text, step, view),
+        None => text,
     }
 }
 
