@@ -281,6 +281,9 @@ pub(crate) fn wait_reason(reason: &WaitReason, step: &PlanStep) -> Option<String
                 step.text
             )
         }
+        WaitReason::OldData => format!(
+            "{name} runs, and may still have old data. Stop it, move its data aside and start it again. Once it has started empty, confirm this step."
+        ),
         WaitReason::Credential => super::needs_new_credential(),
         WaitReason::Person => format!("{}.", step.text),
         WaitReason::Unseal { .. } => format!("Unseal {name}, unless it unseals itself."),
@@ -401,6 +404,12 @@ pub(crate) fn waits_for_autopilot(view: &ClusterView, name: &str) -> String {
     format!(
         "Autopilot promotes {name} once it considers it stable.{}",
         delay.unwrap_or_default()
+    )
+}
+
+pub(crate) fn machine_is_reused(old: &str) -> String {
+    format!(
+        "This is the machine of {old}. Stop it and move its data aside first. Unless Quorate has seen it stopped, confirm this step afterwards."
     )
 }
 

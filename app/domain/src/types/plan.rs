@@ -445,6 +445,8 @@ impl Task {
 pub enum WaitReason {
     /// A person must carry out the step.
     Person,
+    /// The new node runs, and may have old data. A person must empty it, or confirm that it is empty.
+    OldData,
     /// A person must unseal the node at this API address.
     Unseal {
         address: String,

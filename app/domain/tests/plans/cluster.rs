@@ -193,6 +193,15 @@ impl Cluster {
         }
     }
 
+    /// A removed node has its old data until then.
+    pub fn start_empty(&mut self, node: usize) {
+        let machine = &mut self.nodes[node];
+        if machine.is_removed {
+            (machine.is_removed, machine.votes) = (false, false);
+        }
+        self.start(node);
+    }
+
     pub fn unseal(&mut self, node: usize) {
         let process = &mut self.nodes[node].process;
         if *process == Process::Sealed {

@@ -12,7 +12,7 @@ use quorate_domain::{
 
 use crate::{
     cases::{Case, Shape},
-    cluster::{Cluster, NEW_VERSION, Node},
+    cluster::{Cluster, NEW_VERSION, Node, Process},
     faults::{Delivery, Fault},
     run::Run,
 };
@@ -176,6 +176,7 @@ fn name_does_not_stand_for_the_approved_address() {
                 state,
                 is_unsent: false,
                 is_delayed: false,
+                has_found_data: false,
                 text: None,
                 new_member: member.clone(),
             };
@@ -215,4 +216,16 @@ fn outcome_names_why_a_member_cannot_join() {
         Some(&view),
     );
     assert!(outcome.contains("The cause."), "{outcome}");
+}
+
+#[test]
+fn member_that_runs_with_its_data_is_emptied_before_it_joins() {
+    for kind in [Kind::Openbao, Kind::Vault] {
+        let mut cluster = voters(kind, 3);
+        cluster.nodes[2].process = Process::Sealed;
+        let run = start(&cluster, replace("n3", &cluster.nodes[2].address()));
+        let run = finish(run, PlanState::Succeeded);
+        let node = &run.cluster.nodes[2];
+        assert!(node.is_voter() && node.starts == 1, "{kind:?}: {node:?}");
+    }
 }

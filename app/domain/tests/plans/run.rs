@@ -3,7 +3,7 @@
 
 use quorate_domain::{
     action::{Action, Verb},
-    cluster::{MemberId, Thresholds},
+    cluster::{Kind, MemberId, Thresholds},
     health::{self, ClusterState, Memory, OpenWork, Registration},
     job::ChangeState,
     maintenance::HostCommands,
@@ -204,7 +204,7 @@ impl Run {
             }
             Next::Start(Work::Change(action)) => self.change = Some(self.send(action)?),
             Next::Start(Work::Maintenance(member)) => self.reserve(member, &view)?,
-            Next::Wait(WaitReason::Person) => self.do_manual_step()?,
+            Next::Wait(WaitReason::Person | WaitReason::OldData) => self.do_manual_step()?,
             Next::Wait(WaitReason::Unseal { address }) => self.unseal(address),
             Next::Again | Next::Finish(_) | Next::Reopen(_) => self.change = None,
             _ => {}
@@ -223,7 +223,9 @@ impl Run {
     fn send(&mut self, action: &Action) -> Checked<StepChange> {
         let delivery = self.delivery.take();
         let is_unsent = delivery == Some(Delivery::NotSent);
-        if !is_unsent && action.verb() != Verb::Transfer {
+        let has_found_data = self.cluster.kind == Kind::Openbao
+            && matches!(action, Action::AddLearner { address, .. } if self.cluster.nodes[self.cluster.at(address)].is_removed);
+        if !is_unsent && !has_found_data && action.verb() != Verb::Transfer {
             if self.sent.contains(action) {
                 return Err(format!("{action:?} is sent twice"));
             }
@@ -239,6 +241,7 @@ impl Run {
             .as_ref()
             .is_some_and(|it| it.process == Process::Sealed);
         let (state, text) = match delivery {
+            _ if has_found_data => (ChangeState::Failed, "it has data"),
             Some(Delivery::NotSent | Delivery::Rejected) => (ChangeState::Failed, "rejected"),
             Some(Delivery::RequestLost) => (ChangeState::Unknown, "no response"),
             None if is_sealed => (ChangeState::Running, "waits for its keys"),
@@ -250,6 +253,7 @@ impl Run {
         };
         Ok(StepChange {
             is_delayed: false,
+            has_found_data,
             action: action.clone(),
             state,
             is_unsent,
@@ -316,7 +320,8 @@ impl Run {
             {
                 return Err("a person is asked to empty or retire a healthy member".to_owned());
             }
-            Task::StartNode { .. } | Task::StartMember { .. } => self.cluster.start(node),
+            Task::StartNode { .. } if step.needs_confirmation => self.cluster.stop(node),
+            Task::StartNode { .. } | Task::StartMember { .. } => self.cluster.start_empty(node),
             Task::Join { .. } if self.cluster.nodes[node].runs() => self.cluster.add(node),
             Task::StopNode => self.stop(node)?,
             Task::Restart if !self.restarted.contains(&node) => self.restart(node)?,

@@ -346,6 +346,10 @@ fn describe(change: Change) -> StepChange {
         is_unsent: change.is_unsent,
         is_delayed: change.waiting_for.as_deref()
             == Some(crate::wording::WAITS_AFTER_OUTSIDE_CHANGE),
+        has_found_data: change
+            .outcome
+            .as_ref()
+            .is_some_and(|outcome| outcome.contains("(newcomer-not-fresh)")),
         action: change.action,
         state: change.state,
         text: change.outcome.or(change.waiting_for),

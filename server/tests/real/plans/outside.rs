@@ -1,13 +1,13 @@
 //! What others have done to a cluster before or during a plan.
 
 use quorate_test_support::{etcd::Version, openbao::Seal, wait};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     etcd::{learners, offered, wait_for_new_member},
-    machines::{Etcd, Machines},
+    machines::Etcd,
     retry_join::start,
-    site::Site,
+    site::{Site, current},
 };
 
 const INITIALIZE: &str = r#"
@@ -109,35 +109,12 @@ async fn openbao_node_that_initializes_itself_is_named() {
     node.options += INITIALIZE;
     // Its join loses the race.
     let members = std::mem::take(&mut node.retry_join);
-    let with = json!([node.api]);
     site.hooks.joining.push_back("n3".to_owned());
-    let plan = site
-        .submit(json!({ "goal": "replace", "member": "n3", "with": with }))
-        .await;
-    let plan = site.follow(plan).await;
-    assert_eq!(plan["state"], "stopped", "{plan:#}");
-    let (outcome, issues) = (
-        plan["outcome"].to_string(),
-        &site.get("/clusters/real").await["findings"],
-    );
-    assert!(
-        outcome.contains("initialize"),
-        "{outcome} {} {issues}",
-        plan["next_steps"]
-    );
+    let plan = site.replace_until_data_is_found().await;
+    let detail = current(&plan).unwrap().1["detail"].to_string();
+    assert!(detail.contains("initialize"), "{plan:#}");
 
-    site.hooks.machines.stop("n3").await;
     let node = site.hooks.machines.cluster.node_mut("n3");
-    node.lose_disk();
     (node.options, node.retry_join) = (node.options.replace(INITIALIZE, ""), members);
-    let is_alone = |view: &Value| view["findings"][0]["code"] == "tolerance-none";
-    site.program
-        .wait_for_view("real", "one cluster", is_alone)
-        .await;
-    site.hooks.joining.push_back("n3".to_owned());
-    let plan = site
-        .submit(json!({ "goal": "resize", "voters": 3, "with": with }))
-        .await;
-    site.follow_to_success(plan).await;
-    site.assert_voters(&["n1", "n2", "n3"]).await;
+    site.empty_and_go_on(&plan).await;
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{
     machines::{Machines, Openbao},
-    site::Site,
+    site::{Site, current},
 };
 
 pub(super) async fn start(command: &'static str, seal: Seal, random_ids: bool) -> Site<Openbao> {
@@ -65,6 +65,33 @@ impl Site<Openbao> {
         self.program
             .wait_for_view("real", "they vote", all_vote)
             .await;
+    }
+
+    /// Replaces n3 on its own machine, until the plan finds that it may have data.
+    pub(super) async fn replace_until_data_is_found(&mut self) -> Value {
+        let with = &self.hooks.machines.cluster.node("n3").api;
+        let mut plan = self
+            .submit(json!({ "goal": "replace", "member": "n3", "with": [with] }))
+            .await;
+        loop {
+            if plan["state"] != "waiting" {
+                assert_eq!(plan["state"], "running", "{plan:#}");
+            } else if current(&plan).unwrap().1["needs_confirmation"] == true {
+                return plan;
+            } else {
+                self.act(&plan).await.unwrap();
+            }
+            plan = self.next(&plan).await;
+        }
+    }
+
+    pub(super) async fn empty_and_go_on(&mut self, plan: &Value) {
+        self.hooks.machines.stop("n3").await;
+        self.hooks.machines.cluster.node("n3").lose_disk();
+        self.hooks.joining.push_back("n3".to_owned());
+        let plan = self.next(plan).await;
+        self.follow_to_success(plan).await;
+        self.assert_voters(&["n1", "n2", "n3"]).await;
     }
 
     /// n3 loses its disk, and is replaced on its own machine.
@@ -217,4 +244,16 @@ async fn addition_distinguishes_empty_node_from_old_data() {
     assert_eq!(code, 0, "{output}");
     site.wait_until_healthy().await;
     site.assert_voters(&["n1", "n2", "n3"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sealed_member_with_data_is_replaced_on_its_machine() {
+    for command in ["bao", "vault"] {
+        let mut site = start(command, Seal::Shamir, false).await;
+        site.kill("n3").await;
+        site.hooks.machines.cluster.start_spare("n3").await;
+        let plan = site.replace_until_data_is_found().await;
+        assert_eq!(site.commands, [""; 0], "{command}");
+        site.empty_and_go_on(&plan).await;
+    }
 }

@@ -242,7 +242,10 @@ impl<M: Machines> Site<M> {
         while plan["state"] == "running" || plan["state"] == "waiting" {
             if plan["state"] == "waiting" {
                 let (_, step) = current(&plan).unwrap();
-                assert!(step["command"].is_string(), "no command: {step:#}");
+                assert!(
+                    step["command"].is_string() || step["needs_confirmation"] == true,
+                    "no command: {step:#}"
+                );
                 self.act(&plan).await.unwrap();
             }
             plan = self.next(&plan).await;

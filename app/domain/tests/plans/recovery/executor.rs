@@ -170,6 +170,7 @@ impl Run {
         }
         self.change = Some(StepChange {
             is_delayed: false,
+            has_found_data: false,
             action: action.clone(),
             state,
             is_unsent: false,

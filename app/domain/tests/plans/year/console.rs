@@ -314,6 +314,7 @@ impl Console {
             },
             is_unsent: luck == 0,
             is_delayed: false,
+            has_found_data: false,
             text: response.err().map(str::to_owned),
             new_member: None,
         })

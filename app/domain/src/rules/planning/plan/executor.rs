@@ -55,6 +55,8 @@ pub struct StepChange {
     pub is_unsent: bool,
     /// It waits until a change from outside has settled, and has sent nothing yet.
     pub is_delayed: bool,
+    /// It has failed because the new node is not empty.
+    pub has_found_data: bool,
     /// What it waits for, or its outcome.
     pub text: Option<String>,
     /// The ID that the backend gave a new member.

@@ -119,7 +119,12 @@ impl Draft<'_> {
     fn join(&mut self, joiner: Joiner, promotes: bool) -> Planned {
         let rules = self.view.kind.membership_rules();
         let (who, id) = match joiner {
-            Joiner::New { address, name } => self.add(address, name)?,
+            Joiner::New { address, name } => {
+                let first = self.steps.len();
+                let (who, id) = self.add(address, name)?;
+                self.require_emptying(first, &who.address);
+                (who, id)
+            }
             Joiner::Voter(id) => {
                 self.push(Task::AwaitSync { as_voter: true }, &self.who(&id), None);
                 return Ok(());
@@ -145,6 +150,24 @@ impl Draft<'_> {
             self.apply(&Edit::Promote(&id));
         }
         Ok(())
+    }
+
+    /// On the machine of a member that leaves, an open port does not complete the step at position `first`.
+    /// Whether a sealed node has data shows only where Quorate requests the join.
+    fn require_emptying(&mut self, first: usize, address: &str) {
+        let view = self.origin;
+        let old = view
+            .members
+            .iter()
+            .find(|member| is_new_node_at(view, member, address));
+        if let (Some(old), Some(start)) = (old, self.steps.get_mut(first))
+            && matches!(start.task, Task::StartNode { .. })
+            && view.group.is_none()
+            && (old.answering || view.kind.membership_rules().joins_as_voter)
+        {
+            start.needs_confirmation = true;
+            start.detail = text::machine_is_reused(old.label());
+        }
     }
 
     /// Returns the member, and the ID that stands for it in the draft.

@@ -15,6 +15,7 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
     let view = evidence.view;
     super::recovery::proof::remember(plan, evidence);
     if let Next::Reopen(at) = *next {
+        ask_to_empty(plan, at, evidence);
         return reopen(plan, at, now);
     }
     let at = plan.current().map_or(plan.steps.len(), |(at, _)| at);
@@ -33,8 +34,16 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
         Next::Wait(reason) => {
             let is_for_person = matches!(
                 reason,
-                WaitReason::Person | WaitReason::Unseal { .. } | WaitReason::Credential
+                WaitReason::Person
+                    | WaitReason::OldData
+                    | WaitReason::Unseal { .. }
+                    | WaitReason::Credential
             );
+            if matches!(step.task, Task::StartNode { .. }) {
+                // Once the node has stopped, the step asks for an empty start as usual.
+                step.needs_confirmation = evidence.is_listening
+                    && (step.needs_confirmation || *reason == WaitReason::OldData);
+            }
             // The commands of a recovery are fixed: the members that they name are no longer polled.
             if plan.recovery.is_none() {
                 step.command = match reason {
@@ -91,6 +100,30 @@ fn with_cause(text: String, step: &PlanStep, view: &ClusterView) -> String {
     match issue.and_then(|issue| Some((&issue.text, &issue.next_steps.first()?.text))) {
         Some((cause, repair)) => format!("{text} {cause} {repair}"),
         None => text,
+    }
+}
+
+/// If the step at this position starts a node, the current step has found data there, and begins anew later.
+fn ask_to_empty(plan: &mut Plan, at: usize, evidence: &Evidence<'_>) {
+    let Some(start) = plan
+        .steps
+        .get_mut(at)
+        .filter(|step| matches!(step.task, Task::StartNode { .. }))
+    else {
+        return;
+    };
+    start.needs_confirmation = true;
+    start.detail = evidence
+        .change
+        .and_then(|change| change.text.clone())
+        .unwrap_or_default();
+    if let Some(addition) = plan
+        .steps
+        .iter_mut()
+        .find(|step| step.state != PlanStepState::Done)
+    {
+        addition.started_at = None;
+        begin_attempt(addition);
     }
 }
 

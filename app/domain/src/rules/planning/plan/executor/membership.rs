@@ -1,12 +1,12 @@
 //! The steps that change members. Each is done when its result holds, whoever has caused it.
 
-use super::{Executor, Next, StepChange, check_change};
+use super::{Executor, MAX_ATTEMPTS, Next, StepChange, check_change};
 use crate::rules::planning::plan::comparison::{Comparison, Difference};
 use crate::rules::preflight;
 use crate::text;
 use crate::types::{
-    Action, ChangeState, Deviation, MemberState, MemberView, Role, StopReason, Task, Verb,
-    WaitReason,
+    Action, ChangeState, Deviation, MemberState, MemberView, PlanStep, Role, StopReason, Task,
+    Verb, WaitReason,
 };
 
 /// How long a node that has started gets to join by itself, in milliseconds. It tries every two seconds.
@@ -83,6 +83,8 @@ impl Executor<'_> {
                 .obstacle(&checks, &self.view.quorum)
                 .filter(|_| may_join);
             Next::Wait(obstacle.unwrap_or(WaitReason::Person))
+        } else if self.step.needs_confirmation {
+            Next::Wait(WaitReason::OldData)
         } else if may_join && !self.has_held(JOINS_WITHIN_MS) {
             Next::Wait(WaitReason::Settling)
         } else {
@@ -111,6 +113,18 @@ impl Executor<'_> {
                 return Next::Wait(WaitReason::Settling);
             }
             return Next::Finish(Some(member.id.clone()));
+        }
+        let is_start = |step: &PlanStep| {
+            matches!(step.task, Task::StartNode { .. }) && step.brings_in_member_of(self.step)
+        };
+        if self
+            .evidence
+            .change
+            .is_some_and(|change| change.has_found_data)
+            && self.step.attempt < MAX_ATTEMPTS
+            && let Some(start) = self.plan.steps.iter().position(is_start)
+        {
+            return Next::Reopen(start);
         }
         match (self.change(false, self.addition(address)), &self.step.task) {
             (Next::Start(_), Task::Join { .. }) => Next::Wait(WaitReason::Person),
