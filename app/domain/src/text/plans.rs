@@ -407,6 +407,10 @@ pub(crate) fn waits_for_autopilot(view: &ClusterView, name: &str) -> String {
     )
 }
 
+pub(crate) fn may_be_former_voter() -> String {
+    "Quorate cannot distinguish an empty node from a sealed former voter, which could form a second cluster. Confirm this step only if the node has started empty.".to_owned()
+}
+
 pub(crate) fn machine_is_reused(old: &str) -> String {
     format!(
         "This is the machine of {old}. Stop it and move its data aside first. Unless Quorate has seen it stopped, confirm this step afterwards."

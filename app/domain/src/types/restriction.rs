@@ -45,6 +45,8 @@ pub enum Hazard {
     LostWrites,
     /// A former or present member runs with data that the cluster must not take in.
     OldVoter,
+    /// A former voter is sealed. With `retry_join`, an emptied node looks the same as one with data.
+    SealedOldVoter,
     /// Another history has taken the place of the known one.
     OtherHistory,
     /// Several leaders take writes.
@@ -63,6 +65,7 @@ impl Hazard {
             Self::DamagedData
                 | Self::LostWrites
                 | Self::OldVoter
+                | Self::SealedOldVoter
                 | Self::OtherHistory
                 | Self::SeveralHistories
         )

@@ -229,3 +229,25 @@ fn member_that_runs_with_its_data_is_emptied_before_it_joins() {
         assert!(node.is_voter() && node.starts == 1, "{kind:?}: {node:?}");
     }
 }
+
+#[test]
+fn sealed_former_vault_voter_needs_a_confirmation() {
+    let mut run = start(
+        &voters(Kind::Vault, 2),
+        resize(3, &["https://10.0.0.3:7000"], &[]),
+    );
+    run.plan.steps[0].holds_since = Some(run.now.minus_ms(60_000));
+    let mut view = run.view();
+    assert_eq!(
+        plan::next(&run.plan, &run.evidence(&view), run.now),
+        Next::Finish(None)
+    );
+    view.findings[0].code = FindingCode::FormerVoterRunning;
+    let (mut plan, evidence) = (run.plan.clone(), run.evidence(&view));
+    for _ in 0..2 {
+        let next = plan::next(&plan, &evidence, run.now);
+        plan::advance(&mut plan, &next, &evidence, run.now);
+        assert_eq!(plan.state, PlanState::Waiting);
+        assert!(plan.steps[0].needs_confirmation);
+    }
+}

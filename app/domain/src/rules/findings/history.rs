@@ -45,6 +45,12 @@ pub(super) fn history_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findi
     }
     let mut with_data = running_former_voters(status, Some(true));
     let mut sealed = running_former_voters(status, None);
+    let hazard = if with_data.is_empty() && status.observation.kind.membership_rules().joins_sealed
+    {
+        Hazard::SealedOldVoter
+    } else {
+        Hazard::OldVoter
+    };
     // These have no seal: they only listen, because they wait for a quorum of their old cluster.
     if status.memory.history.former_cluster_id().is_some() {
         with_data.append(&mut sealed);
@@ -57,7 +63,10 @@ pub(super) fn history_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findi
         };
         found.retain(|it| !is_repeated(it));
         let statement = text::former_voters_running(&names(with_data), &names(sealed));
-        found.push(critical(FindingCode::FormerVoterRunning, statement));
+        found.push(
+            critical(FindingCode::FormerVoterRunning, statement)
+                .with_hazard(Some(hazard), Vec::new()),
+        );
     }
 }
 

@@ -365,7 +365,8 @@ impl Judgement<'_> {
                     | Hazard::OtherProduct
                     | Hazard::PoorLeader
                     | Hazard::Unhealthy
-                    | Hazard::OldVoter,
+                    | Hazard::OldVoter
+                    | Hazard::SealedOldVoter,
                 )
                 | None => continue,
             };

@@ -50,6 +50,7 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             | Hazard::OtherProduct
             | Hazard::PoorLeader
             | Hazard::OldVoter
+            | Hazard::SealedOldVoter
             | Hazard::Unhealthy
             | Hazard::Unexplained
             | Hazard::MissingEvidence
@@ -59,7 +60,10 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
 
         // Accepting sends nothing. It must not hide a second side that takes writes.
         (Hazard::SeveralHistories, AcceptCluster) => NEVER,
-        (Hazard::OtherHistory | Hazard::LostWrites | Hazard::OldVoter, AcceptCluster) => WARNED,
+        (
+            Hazard::OtherHistory | Hazard::LostWrites | Hazard::OldVoter | Hazard::SealedOldVoter,
+            AcceptCluster,
+        ) => WARNED,
         (
             Hazard::NoLeader
             | Hazard::Unavailable
@@ -153,8 +157,10 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
 
         // The node might be the one that is added, with its old data.
         (Hazard::OldVoter, AddLearner) => NEVER,
-        (
-            Hazard::OldVoter,
+        // The request to join shows whether it has data. Without such a request, the plan asks a person.
+        (Hazard::SealedOldVoter, AddLearner)
+        | (
+            Hazard::OldVoter | Hazard::SealedOldVoter,
             Promote | Demote | Remove | Transfer | Defragment | CheckIntegrity | Compact | Disarm,
         )
         | (
@@ -163,7 +169,10 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             | Compact | Disarm,
         )
         | (Hazard::Unexplained | Hazard::LostWrites, Snapshot) => WARNED,
-        (Hazard::OldVoter | Hazard::Unhealthy | Hazard::MissingEvidence, Snapshot) => ALWAYS,
+        (
+            Hazard::OldVoter | Hazard::SealedOldVoter | Hazard::Unhealthy | Hazard::MissingEvidence,
+            Snapshot,
+        ) => ALWAYS,
     };
     match involved {
         Involved::Yes => yes,
@@ -188,7 +197,7 @@ const fn reason(hazard: Hazard) -> ReasonCode {
         Hazard::UnknownStops => ReasonCode::OpenIssue,
         Hazard::MissingEvidence => ReasonCode::EvidenceMissing,
         Hazard::LostWrites => ReasonCode::DataWentBack,
-        Hazard::OldVoter => ReasonCode::FormerVoterRunning,
+        Hazard::OldVoter | Hazard::SealedOldVoter => ReasonCode::FormerVoterRunning,
         Hazard::OtherHistory => ReasonCode::OtherCluster,
         Hazard::SeveralHistories => ReasonCode::ClusterSplit,
     }
@@ -212,13 +221,6 @@ fn level_for(
     };
     let affects_leader = members.iter().any(|id| view.is_led_by(id));
     let level = level(restriction.hazard, verb, involved, affects_leader);
-    // With `retry_join`, an emptied node is sealed like one with data. Only the request to join shows
-    // the difference, and a node with data ignores it.
-    if (restriction.hazard, verb) == (Hazard::OldVoter, Verb::AddLearner)
-        && view.kind.membership_rules().joins_sealed
-    {
-        return Warn;
-    }
     // The membership of a learner decides nothing.
     match restriction.hazard == Hazard::OtherMembership && !members.iter().any(votes) {
         true => level.min(Warn),

@@ -3,7 +3,8 @@
 use crate::rules::preflight;
 use crate::test_cluster::TestCluster;
 use crate::types::{
-    Action, ClusterView, Finding, FindingCode, LeadingNode, Level, Memory, Note, Term, Verdict,
+    Action, ClusterView, Finding, FindingCode, Kind, LeadingNode, Level, Memory, Note, ReasonCode,
+    Term, Verdict,
 };
 
 const N2: &str = "https://n2.example:8200";
@@ -121,6 +122,24 @@ fn sealed_former_voter_is_critical_with_both_steps() {
     assert!(step.ends_with("has joined, unseal it."));
     let sealed = recovered().note(former_voter(None)).poll();
     assert!(sealed.memory.history.former_addresses().contains(&N2));
+}
+
+#[test]
+fn only_a_sealed_former_voter_permits_an_addition() {
+    let add = Action::AddLearner {
+        address: N2.to_owned(),
+        member: None,
+    };
+    for (has_data, level) in [(None, Level::Warn), (Some(true), Level::Refuse)] {
+        let mut cluster = recovered();
+        cluster.kind = Kind::Openbao;
+        let view = cluster.note(former_voter(has_data)).view();
+        let checks = preflight::check(&view, &add);
+        let check = checks
+            .iter()
+            .find(|check| check.code == ReasonCode::FormerVoterRunning);
+        assert_eq!(check.map(|check| check.level), Some(level), "{checks:?}");
+    }
 }
 
 #[test]

@@ -40,6 +40,9 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
                     | WaitReason::Credential
             );
             if matches!(step.task, Task::StartNode { .. }) {
+                if *reason == WaitReason::OldData && !step.needs_confirmation {
+                    step.detail = text::may_be_former_voter();
+                }
                 // Once the node has stopped, the step asks for an empty start as usual.
                 step.needs_confirmation = evidence.is_listening
                     && (step.needs_confirmation || *reason == WaitReason::OldData);

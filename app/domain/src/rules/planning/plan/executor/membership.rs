@@ -5,8 +5,8 @@ use crate::rules::planning::plan::comparison::{Comparison, Difference};
 use crate::rules::preflight;
 use crate::text;
 use crate::types::{
-    Action, ChangeState, Deviation, MemberState, MemberView, PlanStep, Role, StopReason, Task,
-    Verb, WaitReason,
+    Action, ChangeState, Deviation, FindingCode, MemberState, MemberView, PlanStep, Role,
+    StopReason, Task, Verb, WaitReason,
 };
 
 /// How long a node that has started gets to join by itself, in milliseconds. It tries every two seconds.
@@ -87,6 +87,11 @@ impl Executor<'_> {
             Next::Wait(WaitReason::OldData)
         } else if may_join && !self.has_held(JOINS_WITHIN_MS) {
             Next::Wait(WaitReason::Settling)
+        } else if self.view.kind.membership_rules().joins_as_voter
+            && self.view.finding(FindingCode::FormerVoterRunning).is_some()
+        {
+            // The next step asks for its keys, and Quorate sends no request that would find its data.
+            Next::Wait(WaitReason::OldData)
         } else {
             Next::Finish(None)
         }
