@@ -417,6 +417,10 @@ pub(crate) fn machine_is_reused(old: &str) -> String {
     )
 }
 
+pub(crate) fn member_is_kept() -> String {
+    "It works again at the address of the new member, so Quorate has kept it. Quorate cannot see whether it was emptied.".to_owned()
+}
+
 pub(crate) fn abandon_join(node: &str) -> NextStep {
     NextStep::manual(format!(
         "Do not unseal {node} now: it would join without checks. Stop it, or wait until a new plan asks for the keys."

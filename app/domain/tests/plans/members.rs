@@ -123,13 +123,20 @@ fn name_of_new_member_need_not_be_its_id() {
 
 #[test]
 fn voter_that_is_back_is_not_emptied() {
-    let mut cluster = voters(Kind::Openbao, 3);
-    cluster.stop(2);
-    let mut run = start(&cluster, replace("n3", &cluster.nodes[2].address()));
-    run.inject(Fault::Returns(2));
-    let run = finish(run, PlanState::Stopped);
-    assert_eq!(run.cluster.roles(), cluster.roles());
-    assert_eq!(run.plan.next_steps, []);
+    for (kind, votes, state) in [
+        (Kind::Openbao, true, PlanState::Succeeded),
+        (Kind::Openbao, false, PlanState::Succeeded),
+        (Kind::Etcd, true, PlanState::Stopped),
+    ] {
+        let mut cluster = voters(kind, 3);
+        cluster.stop(2);
+        let mut run = start(&cluster, replace("n3", &cluster.nodes[2].address()));
+        run.inject(Fault::OutsideJoin { node: 2, votes });
+        let run = finish(run, state);
+        assert_eq!(run.cluster.roles(), cluster.roles());
+        assert_eq!(run.cluster.nodes[2].starts, 1);
+        assert_eq!(run.plan.next_steps, []);
+    }
 }
 
 #[test]

@@ -70,6 +70,13 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Times
         Next::Finish(joined) => {
             (step.state, step.ended_at) = (PlanStepState::Done, Some(now));
             step.command.take_if(|_| step.kind != PlanStepKind::Manual);
+            let is_listed = step
+                .member_id
+                .as_ref()
+                .is_some_and(|id| view.member(id).is_some());
+            if step.task == Task::Remove && is_listed && evidence.change.is_none() {
+                step.detail = text::member_is_kept();
+            }
             let step = step.clone();
             record_effect(plan, &step, joined.as_ref(), view);
         }

@@ -1,6 +1,7 @@
 //! The steps that change members. Each is done when its result holds, whoever has caused it.
 
 use super::{Executor, MAX_ATTEMPTS, Next, StepChange, check_change};
+use crate::rules::planning::change::is_new_node_at;
 use crate::rules::planning::plan::comparison::{Comparison, Difference};
 use crate::rules::preflight;
 use crate::text;
@@ -176,15 +177,31 @@ impl Executor<'_> {
             .comparison()
             .remaining()
             .filter_map(|step| step.task.added_address());
-        let is_repaired =
-            member.votes() && member.is_available() && !self.view.is_unsafe(&member.id);
-        if is_repaired
+        if member.is_available()
+            && !self.view.is_unsafe(&member.id)
             && self.evidence.change.is_none()
-            && added.any(|address| member.is_at(address))
+            && added.any(|address| is_new_node_at(self.view, member, address))
         {
-            return Next::Stop(StopReason::MemberReturned);
+            if self.may_have_rejoined(member) {
+                return Next::Finish(None);
+            }
+            if member.votes() {
+                return Next::Stop(StopReason::MemberReturned);
+            }
         }
         self.change_of_follower(false, Action::Remove { member: self.id() })
+    }
+
+    /// Whether a member that works was down or had another role in the preview, and can keep its ID when emptied.
+    fn may_have_rejoined(&self, member: &MemberView) -> bool {
+        let rules = self.view.kind.membership_rules();
+        let gets_new_id = rules.refuses_former_ids || rules.starts_after_adding;
+        let is_member = member.votes() || !rules.lists_connected_nodes;
+        let has_changed = self.plan.before.members.iter().any(|before| {
+            let has_worked = matches!(before.state, MemberState::InStep | MemberState::CatchingUp);
+            before.id == member.id && (!has_worked || before.role != member.role)
+        });
+        !gets_new_id && is_member && has_changed
     }
 
     fn has_succeeded(&self, verb: Verb) -> bool {
