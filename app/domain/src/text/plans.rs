@@ -421,6 +421,12 @@ pub(crate) fn member_is_kept() -> String {
     "It works again at the address of the new member, so Quorate has kept it. Quorate cannot see whether it was emptied.".to_owned()
 }
 
+pub(crate) fn name_is_not_announced(address: &str) -> String {
+    format!(
+        "All members announce IP addresses. If {address} does so too and joins by itself, the plan does not recognize it, and stops. Use the address in its api_addr (--with)."
+    )
+}
+
 pub(crate) fn abandon_join(node: &str) -> NextStep {
     NextStep::manual(format!(
         "Do not unseal {node} now: it would join without checks. Stop it, or wait until a new plan asks for the keys."

@@ -258,3 +258,20 @@ fn sealed_former_vault_voter_needs_a_confirmation() {
         assert!(plan.steps[0].needs_confirmation);
     }
 }
+
+#[test]
+fn host_name_among_ip_addresses_gets_a_warning() {
+    for (with, warns) in [
+        ("https://bao-4.example:7000", true),
+        ("https://10.0.0.4:7000", false),
+    ] {
+        let checks = start(&voters(Kind::Openbao, 3), replace("n3", with))
+            .plan
+            .checks;
+        assert_eq!(
+            checks.iter().any(|check| check.text.contains("api_addr")),
+            warns,
+            "{checks:?}"
+        );
+    }
+}

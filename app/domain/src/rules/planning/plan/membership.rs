@@ -3,7 +3,7 @@
 //! Members that the cluster cannot rely on leave first: they only raise the majority, and some backends
 //! accept no new member before. After that, each new voter joins before an old one leaves.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, net::IpAddr};
 
 use super::{
     draft::{Draft, Planned, Who},
@@ -15,8 +15,8 @@ use crate::rules::{
 };
 use crate::text;
 use crate::types::{
-    Action, Check, ClusterView, Goal, Level, MemberId, MemberState, MemberView, ReasonCode,
-    Release, Role, Task,
+    Action, Check, ClusterView, Goal, Level, MemberId, MemberState, MemberView, PeerAddress,
+    ReasonCode, Release, Role, Task,
 };
 
 enum Joiner {
@@ -123,6 +123,7 @@ impl Draft<'_> {
                 let first = self.steps.len();
                 let (who, id) = self.add(address, name)?;
                 self.require_emptying(first, &who.address);
+                self.warn_of_host_name(&who.address);
                 (who, id)
             }
             Joiner::Voter(id) => {
@@ -167,6 +168,27 @@ impl Draft<'_> {
         {
             start.needs_confirmation = true;
             start.detail = text::machine_is_reused(old.label());
+        }
+    }
+
+    /// A node that joins by itself is recognized only by the addresses that it announces.
+    fn warn_of_host_name(&mut self, address: &str) {
+        let is_ip = |address: &str| {
+            PeerAddress::host_of(address)
+                .trim_matches(['[', ']'])
+                .parse::<IpAddr>()
+                .is_ok()
+        };
+        let has_only_ips = |member: &MemberView| {
+            is_ip(&member.address) && member.api_address.as_deref().is_none_or(is_ip)
+        };
+        if self.origin.kind.membership_rules().joins_sealed
+            && !is_ip(address)
+            && self.origin.members.iter().all(has_only_ips)
+        {
+            let text = text::name_is_not_announced(address);
+            self.warnings
+                .push(Check::new(Level::Warn, ReasonCode::EvidenceMissing, text));
         }
     }
 
