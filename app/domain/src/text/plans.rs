@@ -427,6 +427,12 @@ pub(crate) fn name_is_not_announced(address: &str) -> String {
     )
 }
 
+pub(crate) fn must_join_as_learner(name: &str) -> String {
+    format!(
+        "If {name} has retry_join, set retry_join_as_non_voter = true before it starts. Otherwise autopilot makes it a voter, and the plan stops."
+    )
+}
+
 pub(crate) fn abandon_join(node: &str) -> NextStep {
     NextStep::manual(format!(
         "Do not unseal {node} now: it would join without checks. Stop it, or wait until a new plan asks for the keys."

@@ -131,15 +131,13 @@ impl Case {
         }
     }
 
-    /// The same goal with `retry_join` on the new machines, if they become voters.
+    /// The same goal with `retry_join` on the new machines.
     fn with_retry_join(&self, joins: Joins) -> Option<Self> {
         let mut case = self.clone();
         for node in case.cluster.nodes.iter_mut().filter(|node| !node.is_member) {
             node.joins = joins;
         }
-        let replaces_learner =
-            matches!(self.goal, Goal::Replace { .. }) && !self.cluster.nodes[self.leaving[0]].votes;
-        (case.cluster != self.cluster && !replaces_learner).then_some(case)
+        (case.cluster != self.cluster).then_some(case)
     }
 
     /// An administrator would see a safe way at once, so the planner must not refuse.

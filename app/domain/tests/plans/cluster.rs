@@ -30,6 +30,8 @@ pub enum Joins {
 pub struct Node {
     pub number: usize,
     pub joins: Joins,
+    /// It has `retry_join_as_non_voter`.
+    pub stays_learner: bool,
     /// It was emptied, and has generated another ID.
     pub has_new_id: bool,
     pub is_member: bool,
@@ -52,6 +54,7 @@ impl Node {
         Self {
             number,
             joins: Joins::OnRequest,
+            stays_learner: false,
             has_new_id: false,
             is_member: false,
             is_removed: false,
@@ -77,6 +80,10 @@ impl Node {
 
     pub fn is_voter(&self) -> bool {
         self.is_member && self.votes
+    }
+
+    pub fn asks_for_vote(&self) -> bool {
+        self.joins != Joins::OnRequest && !self.stays_learner
     }
 
     pub fn runs(&self) -> bool {
@@ -219,8 +226,8 @@ impl Cluster {
         let has_leader = self.leader.is_some();
         let members = self.nodes.iter_mut().filter(|it| it.is_member);
         for node in members.filter(|it| has_leader && it.runs()) {
-            node.votes |= (self.kind == Kind::Vault || node.joins != Joins::OnRequest)
-                && !node.is_catching_up;
+            node.votes |=
+                (self.kind == Kind::Vault || node.asks_for_vote()) && !node.is_catching_up;
             node.is_catching_up = false;
         }
     }

@@ -11,7 +11,7 @@ use quorate_domain::{
     timestamp::Timestamp,
 };
 
-use crate::cluster::{Cluster, Joins, Node, Process};
+use crate::cluster::{Cluster, Node, Process};
 
 pub const COMMIT_INDEX: u64 = 1_000_000;
 
@@ -71,7 +71,7 @@ pub fn member(node: &Node) -> Member {
         } else {
             Role::Learner
         },
-        wanted_role: (node.joins != Joins::OnRequest && !node.votes).then_some(Role::Voter),
+        wanted_role: (node.asks_for_vote() && !node.votes).then_some(Role::Voter),
     }
 }
 

@@ -73,8 +73,16 @@ impl Run {
         };
         let mut plan = plan::plan(&case.goal, &subject)?;
         plan.state = PlanState::Running;
+        // The person configures the new machines as the preview says.
+        let mut cluster = case.cluster.clone();
+        for node in cluster.nodes.iter_mut().filter(|node| !node.is_member) {
+            node.stays_learner = plan
+                .checks
+                .iter()
+                .any(|check| check.text.contains("retry_join_as_non_voter"));
+        }
         Ok(Self {
-            cluster: case.cluster.clone(),
+            cluster,
             plan,
             executor: plan::next,
             state,

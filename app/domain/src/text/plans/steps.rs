@@ -29,7 +29,7 @@ pub(crate) fn step_text(
         ),
         Task::AddLearner { .. } if view.kind.membership_rules().joins_sealed => (
             format!("Add {name} as a learner"),
-            "With retry_join, it joins by itself, and autopilot promotes it. With a Shamir seal, the plan asks you to unseal it.".to_owned(),
+            "With retry_join, it joins by itself. With a Shamir seal, the plan asks you to unseal it.".to_owned(),
         ),
         Task::AddLearner { .. } => (format!("Add {name} as a learner"), String::new()),
         Task::StartMember { address } => {

@@ -124,6 +124,9 @@ impl Draft<'_> {
                 let (who, id) = self.add(address, name)?;
                 self.require_emptying(first, &who.address);
                 self.warn_of_host_name(&who.address);
+                if !promotes && rules.has_autopilot {
+                    self.warn_of_promotion(first, &who.name);
+                }
                 (who, id)
             }
             Joiner::Voter(id) => {
@@ -190,6 +193,16 @@ impl Draft<'_> {
             self.warnings
                 .push(Check::new(Level::Warn, ReasonCode::EvidenceMissing, text));
         }
+    }
+
+    /// Only its own configuration keeps a node that joins by itself from getting a vote.
+    fn warn_of_promotion(&mut self, first: usize, name: &str) {
+        let text = text::must_join_as_learner(name);
+        if let Some(start) = self.steps.get_mut(first) {
+            start.detail = format!("{text} {}", start.detail);
+        }
+        self.warnings
+            .push(Check::new(Level::Warn, ReasonCode::EvidenceMissing, text));
     }
 
     /// Returns the member, and the ID that stands for it in the draft.
