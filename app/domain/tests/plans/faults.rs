@@ -87,8 +87,6 @@ impl Fault {
                 let node = cluster.nodes.len();
                 cluster.nodes.push(Node::empty(node + 1));
                 cluster.add(node);
-                // A learner of OpenZiti looks like any connected node, so plans ignore it.
-                cluster.nodes[node].votes = cluster.kind == Kind::Openziti;
                 Self::Returns(node).inject(cluster);
             }
             Self::OutsideJoin { node, votes } => {

@@ -275,3 +275,18 @@ fn host_name_among_ip_addresses_gets_a_warning() {
         );
     }
 }
+
+#[test]
+fn openziti_upgrade_stops_for_a_new_learner() {
+    let mut run = start(
+        &voters(Kind::Openziti, 3),
+        Goal::restart(Some(NEW_VERSION.to_owned())),
+    );
+    run.inject(Fault::OutsideAdd);
+    let run = finish(run, PlanState::Stopped);
+    let run = finish(
+        start(&run.cluster, offered(&run).unwrap()),
+        PlanState::Succeeded,
+    );
+    assert_eq!(run.cluster.count(|node| node.version == NEW_VERSION), 4);
+}

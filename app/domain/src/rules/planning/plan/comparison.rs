@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use super::executor::StepChange;
 use crate::rules::planning::change::is_new_node_at;
 use crate::types::{
-    ChangeState, ClusterView, Deviation, MemberId, MemberView, Plan, PlanStep, PlanStepState, Role,
-    Task,
+    ChangeState, ClusterView, Deviation, Goal, MemberId, MemberView, Plan, PlanStep, PlanStepState,
+    Role, Task,
 };
 
 /// Why the current step cannot simply go on.
@@ -61,6 +61,16 @@ impl<'a> Comparison<'a> {
         let mut missing = recorded.keys().filter(|id| !actual.contains_key(*id));
         if let Some(id) = missing.find(|id| !self.is_planned(id, None)) {
             return away(id);
+        }
+        // A rolling restart must visit learners too, also where `roles` leaves them out.
+        if matches!(self.plan.goal, Goal::Restart { .. })
+            && self.view.kind.membership_rules().lists_connected_nodes
+        {
+            let known = &self.plan.before.members;
+            let is_new = |member: &&MemberView| known.iter().all(|other| other.id != member.id);
+            if let Some(member) = self.view.members.iter().find(is_new) {
+                return away(&member.id);
+            }
         }
         let is_awaited = |step: &&PlanStep| {
             step.task.added_address().is_some() && self.new_member(step).is_none()
