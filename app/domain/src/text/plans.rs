@@ -433,6 +433,10 @@ pub(crate) fn must_join_as_learner(name: &str) -> String {
     )
 }
 
+pub(crate) fn not_in_join_allowed(address: &str) -> String {
+    format!("{address} does not match join_allowed in Quorate's configuration.")
+}
+
 pub(crate) fn abandon_join(node: &str) -> NextStep {
     NextStep::manual(format!(
         "Do not unseal {node} now: it would join without checks. Stop it, or wait until a new plan asks for the keys."

@@ -290,3 +290,26 @@ fn openziti_upgrade_stops_for_a_new_learner() {
     );
     assert_eq!(run.cluster.count(|node| node.version == NEW_VERSION), 4);
 }
+
+#[test]
+fn plan_with_an_address_that_is_not_allowed_is_not_offered() {
+    let mut run = Run::start(&Case::replace(&voters(Kind::Etcd, 3), 2, 1)).unwrap();
+    let view = run.view();
+    for not_allowed in [Vec::new(), vec![run.cluster.nodes[3].address()]] {
+        let evidence = Evidence {
+            not_allowed: &not_allowed,
+            ..run.evidence(&view)
+        };
+        let mut plan = run.plan.clone();
+        plan::end(
+            &mut plan,
+            PlanState::Cancelled,
+            String::new(),
+            Some(&evidence),
+            run.now,
+        );
+        let step = &plan.next_steps[0];
+        assert_eq!(step.plan.is_some(), not_allowed.is_empty(), "{step:?}");
+        assert_eq!(step.text.contains("join_allowed"), step.plan.is_none());
+    }
+}

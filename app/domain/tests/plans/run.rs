@@ -123,6 +123,7 @@ impl Run {
             is_listening: true,
             probes: &[],
             has_upload: false,
+            not_allowed: &[],
         }
     }
 
@@ -197,6 +198,7 @@ impl Run {
         let evidence = Evidence {
             probes: &[],
             has_upload: false,
+            not_allowed: &[],
             view: &view,
             registration: &self.state.registration,
             fleet: None,

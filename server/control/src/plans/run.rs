@@ -41,6 +41,7 @@ pub(super) struct Facts {
     is_listening: bool,
     pub(super) probes: Vec<NodeProbe>,
     has_upload: bool,
+    not_allowed: Vec<String>,
 }
 
 impl Facts {
@@ -55,6 +56,7 @@ impl Facts {
                 is_listening: self.is_listening,
                 probes: &self.probes,
                 has_upload: self.has_upload,
+                not_allowed: &self.not_allowed,
             })
         })
     }
@@ -223,6 +225,7 @@ impl Plans {
         let has_upload = source.any(|it| self.snapshots.has_upload(&plan.cluster, it));
         let view = monitor.with_work_of_groups(self.monitor.fresh(&monitor).await);
         Ok(Some(Facts {
+            not_allowed: not_allowed(plan, &monitor),
             monitor,
             view,
             change,
@@ -313,6 +316,22 @@ impl Plans {
         }
         Ok(plan)
     }
+}
+
+/// See [`Evidence::not_allowed`].
+fn not_allowed(plan: &Plan, monitor: &ClusterMonitor) -> Vec<String> {
+    let retired = plan.recovery.iter().flat_map(|recovery| &recovery.retired);
+    retired
+        .flat_map(|member| member.api_address.iter().chain([&member.address]))
+        .map(|address| address.trim_end_matches('/'))
+        .chain(
+            plan.steps
+                .iter()
+                .filter_map(|step| step.task.added_address()),
+        )
+        .filter(|address| monitor.may_join_at(address).is_err())
+        .map(str::to_owned)
+        .collect()
 }
 
 fn after_refusal(plan: &mut Plan, error: &ControlError, now: Timestamp) -> Next {

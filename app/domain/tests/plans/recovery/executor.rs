@@ -129,6 +129,7 @@ impl Run {
             is_listening: !self.has_dead_address,
             probes: &self.probes,
             has_upload: false,
+            not_allowed: &[],
         };
         let next = plan::next(&self.plan, &evidence, self.now);
         plan::advance(&mut self.plan, &next, &evidence, self.now);

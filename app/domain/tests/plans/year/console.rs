@@ -252,6 +252,7 @@ impl Console {
                 is_listening: false,
                 probes: &[],
                 has_upload: false,
+                not_allowed: &[],
             };
             let next = plan::next(&plan, &evidence, now);
             plan::advance(&mut plan, &next, &evidence, now);

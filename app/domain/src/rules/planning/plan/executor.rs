@@ -44,6 +44,8 @@ pub struct Evidence<'a> {
     pub probes: &'a [NodeProbe],
     /// For a recovery: a user has uploaded its snapshot.
     pub has_upload: bool,
+    /// The addresses of the plan's new and retired members that do not match `join_allowed`.
+    pub not_allowed: &'a [String],
 }
 
 /// The change that the step has started in its present attempt.

@@ -92,7 +92,16 @@ fn preview(goal: &Goal, evidence: &Evidence<'_>) -> Result<Plan, Vec<Check>> {
         fleet: None,
         groups: &[],
     };
-    super::plan(goal, &subject)
+    let plan = super::plan(goal, &subject)?;
+    let is_added = |address: &&String| {
+        plan.steps
+            .iter()
+            .any(|step| step.task.added_address() == Some(address.as_str()))
+    };
+    if let Some(address) = evidence.not_allowed.iter().find(is_added) {
+        return Err(super::invalid(text::not_in_join_allowed(address)));
+    }
+    Ok(plan)
 }
 
 /// Offers `goal` only if it passes its preview, and does not repeat what has just failed.

@@ -15,6 +15,7 @@ fn next_step(plan: &Plan, case: &Case) -> Next {
         is_listening: false,
         probes: &[],
         has_upload: false,
+        not_allowed: &[],
     };
     plan::next(plan, &evidence, case.cluster.at)
 }
