@@ -224,6 +224,44 @@ fn zones(cluster: &Cluster) -> Vec<Vec<usize>> {
         .collect()
 }
 
+/// Goals that name the leader to leave, and a voter to stay.
+pub fn named_voters(cluster: &Cluster) -> Vec<Case> {
+    let voters = cluster.count(Node::is_voter);
+    if voters < 3 || cluster.count(Node::can_acknowledge) < voters {
+        return Vec::new();
+    }
+    let (member, with) = (cluster.nodes[0].id().0, vec![cluster.nodes[1].id().0]);
+    let mut goals = vec![Goal::Resize {
+        voters: u32::try_from(voters - 1).unwrap(),
+        with: with.clone(),
+        remove: vec![member.clone()],
+    }];
+    if voters > 3 {
+        goals.push(Goal::Replace { member, with });
+    }
+    let case = |goal| Case {
+        leaving: vec![0],
+        voters_after: voters - 1,
+        ..Case::rolling(cluster, goal)
+    };
+    goals.into_iter().map(case).collect()
+}
+
+/// A dead voter is replaced on its own machine.
+fn reused_machine(cluster: &Cluster, joins: Joins) -> Option<Case> {
+    let mut cluster = cluster.clone();
+    let node = cluster
+        .nodes
+        .iter_mut()
+        .find(|node| node.is_voter() && !node.runs())?;
+    node.joins = joins;
+    let goal = Goal::Replace {
+        member: node.id().0,
+        with: vec![node.address()],
+    };
+    Some(Case::rolling(&cluster, goal))
+}
+
 pub fn cases(cluster: &Cluster) -> Vec<Case> {
     let upgrade = Goal::restart(Some(NEW_VERSION.to_owned()));
     let rolling = [Goal::restart(None), upgrade, Goal::Defragment];
@@ -258,5 +296,10 @@ pub fn cases(cluster: &Cluster) -> Vec<Case> {
     for case in cases.clone() {
         cases.extend(ways.iter().filter_map(|joins| case.with_retry_join(*joins)));
     }
+    cases.extend(
+        ways.iter()
+            .filter_map(|joins| reused_machine(cluster, *joins)),
+    );
+    cases.extend(named_voters(cluster));
     cases
 }

@@ -162,7 +162,10 @@ pub fn possible(cluster: &Cluster, plan: &Plan) -> Vec<Fault> {
                 },
                 can_join,
             ),
-            (Fault::OutsideRejoin(at), is_follower && has_random_id),
+            (
+                Fault::OutsideRejoin(at),
+                is_follower && has_random_id && node.process != Process::Stopped,
+            ),
             (
                 Fault::OutsideRestart(at),
                 node.is_member && node.runs() && changes_members,

@@ -7,6 +7,9 @@
 //! - it goes on if an outside actor joins, promotes, restarts or removes members towards its goal, and it
 //!   asks nobody to empty a healthy member;
 //! - a plan that succeeds has reached its goal, and no obviously safe goal is refused.
+//!
+//! A plan may still stop if a planned etcd learner takes the only place before its turn, if an early removal
+//! makes a later step unsafe, or if somebody else removes a running OpenZiti member.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout)]
 
 mod cases;

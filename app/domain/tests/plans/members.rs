@@ -11,10 +11,11 @@ use quorate_domain::{
 };
 
 use crate::{
-    cases::{Case, Shape},
+    cases::{Case, Shape, named_voters},
     cluster::{Cluster, NEW_VERSION, Node, Process},
     faults::{Delivery, Fault},
     run::Run,
+    search::{Counts, Faults, explore},
 };
 
 fn voters(kind: Kind, voters: usize) -> Cluster {
@@ -311,5 +312,18 @@ fn plan_with_an_address_that_is_not_allowed_is_not_offered() {
         let step = &plan.next_steps[0];
         assert_eq!(step.plan.is_some(), not_allowed.is_empty(), "{step:?}");
         assert_eq!(step.text.contains("join_allowed"), step.plan.is_none());
+    }
+}
+
+#[test]
+fn named_voters_leave_and_stay_with_any_fault() {
+    for case in named_voters(&voters(Kind::Vault, 4)) {
+        explore(
+            &case,
+            Run::start(&case).unwrap(),
+            Faults::One,
+            &mut Counts::default(),
+        )
+        .unwrap();
     }
 }
