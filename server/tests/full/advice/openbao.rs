@@ -60,7 +60,7 @@ async fn sealed_and_empty_openbao_members_recover() {
 
     cluster.node_mut(&id).stop().await;
     cluster.node_mut(&id).delete_data();
-    // With `retry_join`, it would only be sealed again.
+    // The next test keeps `retry_join`.
     cluster.node_mut(&id).retry_join.clear();
     cluster.node_mut(&id).start();
     let words = "If the data is lost, remove the member";
@@ -81,6 +81,35 @@ async fn sealed_and_empty_openbao_members_recover() {
     console
         .wait_for_view("it tolerates a failure", 60, whole)
         .await;
+    console.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn emptied_openbao_member_with_retry_join_recovers() {
+    let shape = Shape {
+        learners: 0,
+        seal: Seal::Shamir,
+        ..Shape::default()
+    };
+    let mut cluster = Cluster::start(shape).await;
+    let console = console(&cluster).await;
+    let id = follower(&cluster).await;
+    cluster.node_mut(&id).stop().await;
+    cluster.node_mut(&id).delete_data();
+    cluster.node_mut(&id).start();
+
+    let steps = next_steps(&console, "member-sealed", Some(&id), "at its own address").await;
+    let key = cluster.unseal_key.as_ref().unwrap();
+    run(&cluster, &steps[0], &format!(" {key}"));
+    let whole =
+        |view: &Value| member(view, &id)["state"] == "in_step" && view["quorum"]["tolerates"] == 1;
+    console.wait_for_view("it votes again", 60, whole).await;
+    let members = cluster.members(&cluster.leader().await.unwrap()).await;
+    assert_eq!(
+        members.iter().filter(|(_, votes)| *votes).count(),
+        3,
+        "{members:?}"
+    );
     console.running.stop().await;
 }
 

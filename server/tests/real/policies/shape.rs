@@ -143,12 +143,18 @@ async fn openbao_keeps_shape_through_zone_loss() {
     lose_and_regain_zone(eight_openbao_machines().await).await;
 }
 
+fn records(machines: &impl Machines) -> Vec<(u16, &'static str)> {
+    let port = |origin: &str| origin.rsplit_once(':').unwrap().1.parse::<u16>().unwrap();
+    let all = machines.setup().machines;
+    all.iter()
+        .map(|machine| (port(&machine.origin), TARGET))
+        .collect()
+}
+
 /// Three empty nodes appear in DNS. `join_allowed` permits the first two.
 async fn join_from_dns(machines: impl ListsMembers) {
     let names = names(&machines);
-    let port = |origin: &str| origin.rsplit_once(':').unwrap().1.parse::<u16>().unwrap();
-    let all = machines.setup().machines;
-    let records: Vec<(u16, &str)> = all.iter().map(|it| (port(&it.origin), TARGET)).collect();
+    let records = records(&machines);
     let allowed = records[..5]
         .iter()
         .map(|(port, _)| format!("http://localhost:{port}"));
@@ -206,6 +212,36 @@ async fn only_allowed_openbao_nodes_join_from_dns() {
         spare.retry_join.clear();
     }
     join_from_dns(machines).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn discovered_openbao_nodes_may_join_by_themselves() {
+    let machines = fast_openbao().await;
+    let (names, records) = (names(&machines), records(&machines));
+    let allowed: Vec<String> = records
+        .iter()
+        .map(|(port, _)| format!("http://localhost:{port}"))
+        .collect();
+    let dns = Dns::start().await;
+    dns.host(TARGET);
+    dns.service(SERVICE, &records[..3]);
+    let mut site = Site::start(machines).await;
+    let resolver = json!(dns.address.to_string());
+    site.edit_configuration(|file| file["server"]["resolver"] = resolver)
+        .await;
+    let policy = json!({ "voters": 5, "join_discovered": true });
+    site.enable_policy(json!({ "seeds": [SEED], "join_allowed": allowed, "policy": policy }))
+        .await;
+
+    for name in &names[3..5] {
+        site.hooks.machines.start(name).await;
+    }
+    dns.service(SERVICE, &records[..5]);
+    site.wait_for_roles("five voters", |_, voters| voters == &names[..5])
+        .await;
+    site.wait_for_policy("satisfied").await;
+    site.assert_roles_stay(Duration::from_secs(20)).await;
+    site.check_writes().await;
 }
 
 async fn remove_dead_learner(machines: impl ListsMembers) {
