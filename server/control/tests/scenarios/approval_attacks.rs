@@ -1,6 +1,7 @@
 //! Attempts to get around an approval. Each one runs against a change and against a plan, which both promote
 //! `n4`.
 
+use quorate_audit_verify::manifest::hex;
 use quorate_control::{
     ChangeParameters, ControlError, Decision, Operator, everywhere, step_up::StepUpRules,
 };
@@ -15,6 +16,7 @@ use quorate_domain::{
 };
 use quorate_test_support::{stored::Part, wait};
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 
 use crate::{
     approvals::{HOUR_MS, approver, because, fixture, rule, start, token},
@@ -420,13 +422,18 @@ async fn request_without_enough_approvals_expires(kind: Kind) {
 
 async fn request_from_the_future_expires(kind: Kind) {
     let (request, table) = (Request::new(kind, rule(1)).await, kind.table());
-    let approvals = request.read().await["approvals"].clone();
+    let mut document = request.read().await;
     let later = json!(request.fixture.control.now().plus_ms(1_000 * HOUR_MS));
-    let edits = ["requested_at", "until"].map(|field| {
-        let time = &approvals[field];
-        format!("UPDATE {table} SET document = replace(document, '{time}', '{later}');")
-    });
-    let request = request.after_restart(rule(1), Some(&edits.concat())).await;
+    for field in ["requested_at", "until"] {
+        document["approvals"][field] = later.clone();
+    }
+    if matches!(kind, Kind::Plan) {
+        // As if Quorate had saved it while its clock was wrong.
+        document["checksum"] = json!(hex(&Sha256::digest(document.to_string())));
+    }
+    let document = document.to_string().replace('\'', "''");
+    let edit = format!("UPDATE {table} SET document = '{document}';");
+    let request = request.after_restart(rule(1), Some(&edit)).await;
     request.assert_never_runs("Expired").await;
 }
 

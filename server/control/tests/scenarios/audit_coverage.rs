@@ -33,6 +33,7 @@ const READ_ONLY: &[&str] = &[
     "maintenance.preview",
     "maintenance.hosts",
     "maintenance.get",
+    "maintenance.still_holds",
     "maintenance.open",
     "maintenance.list",
     "plans.preview",

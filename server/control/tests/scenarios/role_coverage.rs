@@ -129,6 +129,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "maintenance.preview",
             "maintenance.hosts",
             "maintenance.get",
+            "maintenance.still_holds",
             "maintenance.open",
             "maintenance.list",
             "plans.preview",
