@@ -58,17 +58,6 @@ impl TokenSource {
         }
     }
 
-    /// The token, and its end if a login has reported one.
-    pub fn current_with_end(&self) -> (Option<Secret>, Option<Instant>) {
-        match self {
-            Self::File(token) => (token.clone(), None),
-            Self::Login(session) => {
-                let state = session.state();
-                (state.token(), state.expires())
-            }
-        }
-    }
-
     pub const fn session(&self) -> Option<&Arc<Session>> {
         match self {
             Self::File(_) => None,

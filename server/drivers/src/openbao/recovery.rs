@@ -28,9 +28,9 @@ use crate::{
 };
 
 /// An entry that exists only for a moment, to prove a write or a restore.
-pub(super) const MARKER: &str = "cubbyhole/quorate-recovery";
+pub(super) const TEST_ENTRY: &str = "cubbyhole/quorate-recovery";
 /// Includes the time in which a majority writes to slow disks.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Openbao {
     pub(super) async fn recover(
@@ -108,14 +108,14 @@ impl Openbao {
             state.leader_url().or(balancer)
         };
         let leader = leader.ok_or("No member responds as the leader.")?;
-        let marker = api_url(&leader, MARKER);
+        let entry = api_url(&leader, TEST_ENTRY);
         let token = self.token.current();
-        self.write_marker(&marker, token.as_ref()).await?;
-        let deleted = self.delete_marker(&marker, token.as_ref()).await;
+        self.write_entry(&entry, token.as_ref()).await?;
+        let deleted = self.delete_entry(&entry, token.as_ref()).await;
         deleted.map_err(|why| format!("The leader does not delete an entry: {why}."))?;
         Ok(Receipt {
             exchange: Exchange {
-                sent: json!({ "methods": ["POST", "DELETE"], "url": marker.as_str() }),
+                sent: json!({ "methods": ["POST", "DELETE"], "url": entry.as_str() }),
                 received: json!({ "ok": true }),
             },
             ..Receipt::default()
@@ -123,14 +123,14 @@ impl Openbao {
     }
 
     /// Writes to the token's own cubbyhole, which no other token can read. The error is a full sentence.
-    pub(super) async fn write_marker(
+    pub(super) async fn write_entry(
         &self,
-        marker: &Url,
+        entry: &Url,
         token: Option<&Secret>,
     ) -> Result<(), String> {
         let call = self
             .client
-            .post(marker, &json!({ "value": rand::random::<u32>() }));
+            .post(entry, &json!({ "value": rand::random::<u32>() }));
         let call = call.secret_header(TOKEN, token);
         let reply = call.within(WRITE_TIMEOUT).send().await;
         match reply.and_then(|reply| reply.success()) {
@@ -145,12 +145,12 @@ impl Openbao {
         }
     }
 
-    pub(super) async fn delete_marker(
+    pub(super) async fn delete_entry(
         &self,
-        marker: &Url,
+        entry: &Url,
         token: Option<&Secret>,
     ) -> Result<(), HttpError> {
-        let call = self.client.change(Method::DELETE, marker);
+        let call = self.client.change(Method::DELETE, entry);
         let call = call.secret_header(TOKEN, token);
         call.within(WRITE_TIMEOUT).send().await?.success()?;
         Ok(())

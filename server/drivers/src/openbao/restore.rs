@@ -11,7 +11,8 @@ use std::{
 };
 
 use quorate_domain::change::Step;
-use reqwest::Method;
+use reqwest::{Method, header::HeaderName};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use url::Url;
 
@@ -20,8 +21,8 @@ use super::{
     answers::{SysLeader, errors, raft_address},
     change::{SNAPSHOT, interpret_reply},
     probe::{TOKEN, api_url, without_forwarding},
-    recovery::MARKER,
-    replies::{node_id, read_data, read_json},
+    recovery::{TEST_ENTRY, WRITE_TIMEOUT},
+    replies::{node_id, read_json},
 };
 use crate::{
     Applied, Exchange, Receipt, Secret,
@@ -37,6 +38,7 @@ const LEADER_CHECKS: usize = 3;
 /// The slowest upload and restore that Quorate waits for.
 const BYTES_PER_SECOND: u64 = 1024 * 1024;
 const NEXT_READ: Duration = Duration::from_millis(250);
+const WRAP_TTL: HeaderName = HeaderName::from_static("x-vault-wrap-ttl");
 
 /// The settings of autopilot that `set-config` has an option for.
 const SETTINGS: [&str; 6] = [
@@ -51,14 +53,23 @@ const SETTINGS: [&str; 6] = [
 /// Values by the name of their option.
 type Settings = BTreeMap<String, String>;
 
-/// An entry that is newer than the snapshot, in the cubbyhole of one token. With another token, or after
-/// the end of this one, it would seem to be gone.
+/// A wrapping token that is newer than the snapshot. Quorate's own token cannot serve: if a restore removes it,
+/// that looks like a revocation. This one has no parent, and its lookup needs no other token.
 struct Marker {
-    url: Url,
-    token: Option<Secret>,
-    token_expires: Option<Instant>,
-    /// Since when the node was active before the restore.
-    active_since: Option<String>,
+    token: Secret,
+    expires: Instant,
+}
+
+#[derive(Deserialize)]
+struct WrappedResponse {
+    wrap_info: WrapInfo,
+}
+
+#[derive(Deserialize)]
+struct WrapInfo {
+    token: String,
+    /// In seconds.
+    ttl: u32,
 }
 
 impl Openbao {
@@ -74,25 +85,12 @@ impl Openbao {
         let login_wait = self.cluster.status_timeout * 2;
         self.maintain_token(&leader, false, login_wait).await;
         let before = self.read_settings(&leader).await;
-        let (token, token_expires) = self.token.current_with_end();
-        let marker = Marker {
-            url: api_url(&leader, MARKER),
-            token,
-            token_expires,
-            active_since: self.active_since(&leader).await,
-        };
-        let value = self.set_marker(&marker).await;
-        let value = value
+        // The upload and the restore may each take `wait`.
+        let marker = self.set_marker(&leader, wait * 3).await;
+        let marker = marker
             .map_err(|text| not_sent("marker-not-written", format!("{text} Nothing was sent.")))?;
-        let exchange = match self.upload(step, content, bytes, wait).await {
-            Ok(exchange) => exchange,
-            Err(failed) => {
-                // A marker that stays does no harm.
-                let _ = self.delete_marker(&marker.url, marker.token.as_ref()).await;
-                return Err(failed);
-            }
-        };
-        if let Err(state) = self.wait_until_gone(&leader, &marker, &value, wait).await {
+        let exchange = self.upload(step, content, bytes, wait).await?;
+        if let Err(state) = self.wait_until_gone(&leader, &marker, wait).await {
             let text = format!(
                 "The snapshot was sent, but nothing proves a restore after {} s: {state}. Read the log of the node at {}.",
                 wait.as_secs(),
@@ -174,17 +172,35 @@ impl Openbao {
         }
     }
 
-    /// Returns the marker as it is read back. One that cannot be read would count as gone.
-    async fn set_marker(&self, marker: &Marker) -> Result<Value, String> {
-        self.write_marker(&marker.url, marker.token.as_ref())
-            .await?;
-        let value = self.read_marker(marker).await.and_then(|it| read_data(&it));
-        value.map_err(|why| format!("Quorate's token cannot read its cubbyhole: {why}."))
+    /// Also shows that the token can make the write that ends the recovery.
+    async fn set_marker(&self, leader: &Url, ttl: Duration) -> Result<Marker, String> {
+        let (entry, token) = (api_url(leader, TEST_ENTRY), self.token.current());
+        self.write_entry(&entry, token.as_ref()).await?;
+        let sent = Instant::now();
+        let call = self.client.get(&entry).secret_header(TOKEN, token.as_ref());
+        let call = call.header(WRAP_TTL, ttl.as_secs().into());
+        let reply = call.within(WRITE_TIMEOUT).send().await;
+        // An entry that stays does no harm.
+        let _ = self.delete_entry(&entry, token.as_ref()).await;
+        let WrappedResponse { wrap_info } =
+            reply.and_then(|reply| read_json(&reply)).map_err(|why| {
+                format!("The leader does not wrap a response for Quorate's token: {why}.")
+            })?;
+        let marker = Marker {
+            token: Secret::new(wrap_info.token),
+            expires: sent + Duration::from_secs(wrap_info.ttl.into()),
+        };
+        // One that cannot be found now would count as gone.
+        let found = self.look_up(leader, &marker).await.and_then(Reply::success);
+        found.map_err(|why| format!("The leader does not find its new wrapping token: {why}."))?;
+        Ok(marker)
     }
 
-    async fn read_marker(&self, marker: &Marker) -> Result<Reply, HttpError> {
-        let call = self.client.get(&marker.url);
-        let call = call.secret_header(TOKEN, marker.token.as_ref());
+    async fn look_up(&self, leader: &Url, marker: &Marker) -> Result<Reply, HttpError> {
+        let url = api_url(leader, "sys/wrapping/lookup");
+        let call = self
+            .client
+            .read_post(&url, &json!({ "token": marker.token.reveal() }));
         call.within(self.cluster.status_timeout * 2).send().await
     }
 
@@ -193,35 +209,18 @@ impl Openbao {
         &self,
         leader: &Url,
         marker: &Marker,
-        value: &Value,
         wait: Duration,
     ) -> Result<(), String> {
         let until = Instant::now() + wait;
-        let mut expires = marker.token_expires;
         loop {
-            // Polls renew the token meanwhile.
-            let (token, end) = self.token.current_with_end();
-            if token == marker.token {
-                expires = end;
-            }
-            let state = match self.read_marker(marker).await {
-                Ok(reply)
-                    if reply.status == 403 && expires.is_some_and(|at| at <= Instant::now()) =>
-                {
+            let state = match self.look_up(leader, marker).await {
+                _ if marker.expires <= Instant::now() => {
                     return Err("the token that could prove it has expired meanwhile".to_owned());
                 }
-                // A restore removes a token that is newer than the snapshot, but so does a revocation. Only
-                // the restore also makes the node become active anew.
-                Ok(reply) if reply.status == 403 => {
-                    match (&marker.active_since, self.active_since(leader).await) {
-                        (Some(before), Some(now)) if *before != now => return Ok(()),
-                        _ => "the node rejects Quorate's token, which may have been revoked, and does not report that it has loaded its data again".to_owned(),
-                    }
-                }
-                Ok(reply) if is_gone(&reply, value) => return Ok(()),
+                Ok(reply) if is_gone(&reply) => return Ok(()),
                 Ok(reply) => match reply.problem() {
                     Some(why) => why.to_string(),
-                    None => "an entry that is newer than the snapshot still exists".to_owned(),
+                    None => "a token that is newer than the snapshot still exists".to_owned(),
                 },
                 Err(why) => why.to_string(),
             };
@@ -230,14 +229,6 @@ impl Openbao {
             }
             tokio::time::sleep(NEXT_READ).await;
         }
-    }
-
-    /// `None` unless the node reports that it is active. It needs no token.
-    async fn active_since(&self, node: &Url) -> Option<String> {
-        let call = self.client.get(&api_url(node, "sys/leader"));
-        let reply = call.within(self.cluster.status_timeout * 2).send().await;
-        let status: SysLeader = read_json(&reply.ok()?).ok()?;
-        status.active_time.filter(|_| status.is_self)
     }
 
     /// `None` if the token cannot read them.
@@ -274,13 +265,9 @@ fn interpret_upload(sent: Value, reply: &Reply) -> Result<Exchange, Applied> {
     }
 }
 
-fn is_gone(reply: &Reply, value: &Value) -> bool {
-    match reply.status {
-        // With a message, the node has not mounted the cubbyhole yet.
-        404 => errors(&reply.body).is_some_and(|text| text.is_empty()),
-        // The snapshot may contain an earlier marker.
-        _ => read_data::<Value>(reply).is_ok_and(|found| found != *value),
-    }
+fn is_gone(reply: &Reply) -> bool {
+    reply.status == 400
+        && errors(&reply.body).is_some_and(|text| text.contains("wrapping token is not valid"))
 }
 
 /// A restore also brings back the settings of autopilot, which may then remove or promote members.

@@ -1,23 +1,22 @@
 //! The login, with responses that a real cluster gives only on a bad day.
 
-use std::{fs, path::PathBuf, sync::Arc, time::Duration};
+use std::{fs, path::PathBuf, sync::Arc};
 
 use quorate_domain::{
     action::Action,
     cluster::Kind,
     health::{ForcedRecovery, History},
     observation::{Note, Observation},
-    recovery::{NodeState, RecoveryOperation},
+    recovery::NodeState,
 };
 use quorate_drivers::{
-    Applied, Connection, Driver, clock, connect,
+    Connection, Driver, clock, connect,
     discovery::MemberAddresses,
     openbao::{TokenLogin, TokenLoginMethod},
 };
 use quorate_test_support::{
     contract::{
         checks::{DEADLINE, assert_refused_with},
-        recovery::recover,
         replay::{Replay, connection},
     },
     wait,
@@ -31,8 +30,6 @@ const NODES: [&str; 4] = ["n1", "n2", "n3", "n4"];
 const LOGIN: &str = "POST /v1/auth/approle/login";
 const LOOKUP: &str = "GET /v1/auth/token/lookup-self";
 const CONFIGURATION: &str = "GET /v1/sys/storage/raft/configuration";
-const READ: &str = "GET /v1/cubbyhole/quorate-recovery";
-const RESTORE: &str = "POST /v1/sys/storage/raft/snapshot";
 const INVALID_TOKEN: &str = r#"{"errors":["permission denied"]}"#;
 const NO_PERMISSION: &str = r#"{"errors":["1 error occurred:\n\t* permission denied\n\n"]}"#;
 
@@ -290,55 +287,4 @@ async fn change_with_a_rejected_token_is_sent_once() {
     assert_refused_with(&site.driver, promote, site.dir.path(), "denied").await;
     site.poll_until_it_uses("second").await;
     assert_eq!(site.count(PROMOTE), 1);
-}
-
-#[tokio::test]
-async fn expired_token_proves_no_restore() {
-    let site = Site::start(None).await;
-    site.issue("short", 2);
-    site.poll_until_it_uses("short").await;
-    site.reply("POST /v1/cubbyhole/quorate-recovery", 204, "");
-    site.reply(READ, 200, r#"{"data":{"value":1}}"#);
-    site.reply(RESTORE, 204, "");
-    let expire = async {
-        let restores = || async { site.count(RESTORE) };
-        wait::for_value("the upload", 30, restores, |count| *count == 1).await;
-        tokio::time::sleep(Duration::from_secs(2)).await;
-        site.reply(READ, 403, INVALID_TOKEN);
-    };
-    let snapshot = "a".to_owned();
-    let restore = recover(&site.driver, RecoveryOperation::Restore { snapshot }, "n1");
-    let (applied, ()) = tokio::join!(restore, expire);
-    let is_unknown = matches!(&applied, Applied::Unknown { text, .. } if text.contains("expired"));
-    assert!(is_unknown, "{applied:?}");
-}
-
-#[tokio::test]
-async fn renewed_token_proves_a_restore() {
-    const RENEW: &str = "POST /v1/auth/token/renew-self";
-    let lease = |seconds: u32| {
-        let auth = json!({ "client_token": "short", "lease_duration": seconds, "renewable": true });
-        json!({ "auth": auth }).to_string()
-    };
-    let site = Site::start(None).await;
-    site.reply(LOGIN, 200, &lease(6));
-    site.reply(RENEW, 200, &lease(3_600));
-    site.poll_until_it_uses("short").await;
-    let first_lease = tokio::time::sleep(Duration::from_secs(6));
-    site.reply("POST /v1/cubbyhole/quorate-recovery", 204, "");
-    site.reply(READ, 200, r#"{"data":{"value":1}}"#);
-    site.reply(RESTORE, 204, "");
-    let finish = async {
-        site.poll_until("a renewal", |_| site.count(RENEW) > 0)
-            .await;
-        first_lease.await;
-        let mut status = site.replay.response("n1", "GET /v1/sys/leader");
-        status["body"]["active_time"] = "2027-01-01T00:00:00Z".into();
-        site.replay.set_response("n1", "GET /v1/sys/leader", status);
-        site.reply(READ, 403, INVALID_TOKEN);
-    };
-    let snapshot = "a".to_owned();
-    let restore = recover(&site.driver, RecoveryOperation::Restore { snapshot }, "n1");
-    let (applied, ()) = tokio::join!(restore, finish);
-    assert!(matches!(applied, Applied::Accepted(_)), "{applied:?}");
 }

@@ -20,6 +20,8 @@ use super::{driver, four_nodes};
 
 const WRITE: &str = "POST /v1/cubbyhole/quorate-recovery";
 const READ: &str = "GET /v1/cubbyhole/quorate-recovery";
+const LOOKUP: &str = "POST /v1/sys/wrapping/lookup";
+const GONE: &str = r#"{"errors":["wrapping token is not valid or does not exist"]}"#;
 const RESTORE: &str = "POST /v1/sys/storage/raft/snapshot";
 const AUTOPILOT: &str = "GET /v1/sys/storage/raft/autopilot/configuration";
 
@@ -27,7 +29,8 @@ const AUTOPILOT: &str = "GET /v1/sys/storage/raft/autopilot/configuration";
 async fn restorable() -> Replay {
     let replay = four_nodes().await;
     replay.set_reply("n1", WRITE, 204, "");
-    replay.set_body("n1", READ, r#"{"data":{"purpose":"recovery"}}"#);
+    replay.set_body("n1", READ, r#"{"wrap_info":{"token":"marker","ttl":600}}"#);
+    replay.set_body("n1", LOOKUP, r#"{"data":{"creation_ttl":600}}"#);
     replay.set_reply("n1", RESTORE, 204, "");
     replay.change("n1", AUTOPILOT, "autopilot-configuration-default");
     replay
@@ -101,17 +104,52 @@ async fn restore_is_unknown_while_the_marker_exists() {
 }
 
 #[tokio::test]
-async fn revoked_token_proves_no_restore() {
+async fn other_errors_of_the_lookup_prove_no_restore() {
+    for (status, error) in [
+        (403, "permission denied"),
+        (503, "Vault is sealed"),
+        (400, "failed to parse JSON input"),
+    ] {
+        let replay = restorable().await;
+        let driver = with_timeout(&replay, Duration::from_secs(1));
+        let fail = async {
+            let count = || async { restores(&replay) };
+            wait::for_value("the snapshot arrives", 30, count, |count| *count > 0).await;
+            replay.set_reply(
+                "n1",
+                LOOKUP,
+                status,
+                &format!(r#"{{"errors":["{error}"]}}"#),
+            );
+        };
+        let (outcome, ()) = tokio::join!(restore(&driver, "n1"), fail);
+        assert!(matches!(outcome, Applied::Unknown { .. }), "{outcome:?}");
+    }
+}
+
+#[tokio::test]
+async fn expired_marker_proves_no_restore() {
     let replay = restorable().await;
-    let driver = with_timeout(&replay, Duration::from_secs(2));
-    let revoke = async {
+    replay.set_body("n1", READ, r#"{"wrap_info":{"token":"marker","ttl":1}}"#);
+    let driver = driver(&replay, "n1");
+    let expire = async {
         let count = || async { restores(&replay) };
         wait::for_value("the snapshot arrives", 30, count, |count| *count > 0).await;
-        replay.set_reply("n1", READ, 403, r#"{"errors":["permission denied"]}"#);
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        replay.set_reply("n1", LOOKUP, 400, GONE);
     };
-    let (outcome, ()) = tokio::join!(restore(&driver, "n1"), revoke);
-    let is_unknown = matches!(&outcome, Applied::Unknown { text, .. } if text.contains("revoked"));
+    let (outcome, ()) = tokio::join!(restore(&driver, "n1"), expire);
+    let is_unknown = matches!(&outcome, Applied::Unknown { text, .. } if text.contains("expired"));
     assert!(is_unknown, "{outcome:?}");
+}
+
+#[tokio::test]
+async fn restore_is_not_sent_without_a_marker() {
+    let replay = restorable().await;
+    replay.set_reply("n1", LOOKUP, 400, GONE);
+    let outcome = restore(&driver(&replay, "n1"), "n1").await;
+    assert_eq!(refusal_code(&outcome), "marker-not-written");
+    assert_eq!(restores(&replay), 0);
 }
 
 #[tokio::test]
@@ -124,7 +162,7 @@ async fn restore_reports_changed_autopilot_settings() {
         let mut settings = replay.response("n1", AUTOPILOT);
         settings["body"]["data"]["min_quorum"] = 3.into();
         replay.set_response("n1", AUTOPILOT, settings);
-        replay.set_reply("n1", READ, 404, r#"{"errors":[]}"#);
+        replay.set_reply("n1", LOOKUP, 400, GONE);
     };
     let (outcome, ()) = tokio::join!(restore(&driver, "n1"), apply_snapshot);
     let Applied::Accepted(receipt) = outcome else {
