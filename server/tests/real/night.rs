@@ -79,7 +79,13 @@ async fn activity_reconstructs_a_staged_night() {
     let starting = clock.now();
     site.program.restart().await;
     expected.push(("Quorate started".to_owned(), starting, clock.now()));
-    let view = site.wait_until_healthy().await;
+    site.wait_until_healthy().await;
+    // The first poll adds the chart a moment after the verdict.
+    let has_chart = |view: &Value| !view["tolerance_history"][0].is_null();
+    let view = site
+        .program
+        .wait_for_view("real", "the chart", has_chart)
+        .await;
 
     let page = site.get("/activity?limit=1000").await;
     let items: Vec<ActivityItem> = serde_json::from_value(page["items"].clone()).unwrap();
