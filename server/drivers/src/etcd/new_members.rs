@@ -77,11 +77,17 @@ impl Etcd {
     }
 }
 
-/// A learner that can only send announces its name, and then waits for ever.
+/// A learner that can only send announces its name, and then waits for ever. With other timing, it
+/// replicates through its own connections.
 fn is_missing(member: &Member, observation: &Observation) -> bool {
     let node = observation.nodes.iter().find(|node| node.id == member.id);
+    let mut unreached = observation
+        .nodes
+        .iter()
+        .filter_map(|node| node.says.as_ref()?.cannot_reach.as_ref());
     node.is_some_and(|node| {
         node.answer == Answer::NotStarted
+            || (node.answer == Answer::Answered && unreached.any(|ids| ids.contains(&member.id)))
             || (!member.role.votes() && matches!(node.answer, Answer::Silent(_)))
     })
 }

@@ -171,7 +171,7 @@ async fn openbao_credential_and_policy_can_be_repaired() {
             ) && has(
                 view,
                 "credential-expires",
-                "write a new credential to its file",
+                "Write a new credential to its file",
             )
         })
         .await;

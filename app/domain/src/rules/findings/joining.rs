@@ -5,16 +5,24 @@ use crate::rules::observe::status::{ClusterStatus, MemberStatus};
 use crate::text;
 use crate::types::{Answer, FindingCode, JoinObstacle, NextStep, Note, Statement};
 
+/// What the driver has found at the member's peer address.
+pub(super) fn noted<'a>(
+    status: &'a ClusterStatus<'_>,
+    member: &MemberStatus<'_>,
+) -> Option<&'a JoinObstacle> {
+    status.observation.notes.iter().find_map(|note| match note {
+        Note::NotJoined { member: id, cause } if *id == member.member.id => Some(cause),
+        _ => None,
+    })
+}
+
 /// Replaces the finding about the member's response, which is only a symptom.
 pub(super) fn obstacle(
     status: &ClusterStatus<'_>,
     member: &MemberStatus<'_>,
 ) -> Option<(FindingCode, Statement)> {
-    let cause = status.observation.notes.iter().find_map(|note| match note {
-        Note::NotJoined { member: id, cause } if *id == member.member.id => Some(cause),
-        _ => None,
-    });
-    let Some(cause) = cause else {
+    // Of a member that responds, the finding about its links has the cause.
+    let Some(cause) = noted(status, member).filter(|_| member.says().is_none()) else {
         return unreached(status, member);
     };
     let (name, address) = (member.member.label(), &member.member.address);

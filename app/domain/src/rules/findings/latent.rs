@@ -6,7 +6,9 @@ use crate::rules::observe::{
     status::{ClusterStatus, MemberStatus},
 };
 use crate::text;
-use crate::types::{Finding, FindingCode, Hazard, Kind, MemberId, NextStep, PeerAddress, Severity};
+use crate::types::{
+    Finding, FindingCode, Hazard, JoinObstacle, Kind, MemberId, NextStep, PeerAddress, Severity,
+};
 
 /// How long the others may still dial the former address of a name, in milliseconds. The DNS of
 /// Kubernetes caches the address of a pod for 30 s.
@@ -79,7 +81,12 @@ fn unreachable_address(status: &ClusterStatus<'_>, subject: &MemberStatus<'_>) -
         }),
         ..NextStep::manual(text::update_raft_address(&member.name))
     };
-    let statement = text::raft_address_unreachable(&member.name, &member.address, update);
+    let mut statement = text::raft_address_unreachable(&member.name, &member.address, update);
+    if let Some(JoinObstacle::WrongCertificate(names)) = super::joining::noted(status, subject) {
+        let cause = text::wrong_peer_certificate(&member.name, &member.address, names);
+        statement.text = format!("{} {}", statement.text, cause.text);
+        statement.next_steps.splice(..0, cause.next_steps);
+    }
     let code = FindingCode::RaftAddressUnreachable;
     after_dns_cache(
         status,

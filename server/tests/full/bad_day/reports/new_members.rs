@@ -139,7 +139,11 @@ async fn peer_certificate_of_another_node_is_named() {
     cluster.start_manually("n2", &command);
     explanation(
         &console,
-        cannot_join(&["not valid for 127.0.0.2, only for 127.0.0.1"]),
+        Expected {
+            // It depends on timing whether it replicates through its own connections.
+            code: "member-cannot-join|raft-address-unreachable",
+            ..cannot_join(&["not valid for 127.0.0.2, only for 127.0.0.1"])
+        },
     )
     .await;
 

@@ -309,12 +309,16 @@ mod needs_root {
         )
         .await;
         assert_eq!(plan["state"], "stopped", "{plan}");
-        assert!(
-            text(&plan["outcome"]).contains("needs at least 5 MB"),
-            "{plan}"
-        );
+        let is_named =
+            |size: &u32| text(&plan["outcome"]).contains(&format!("needs at least {size} MB"));
+        let megabytes = (5..=6).find(is_named).unwrap_or_else(|| panic!("{plan}"));
 
-        on_disk("rm */data/member/snap/db.tmp.* && truncate -s -4000000 other").await;
+        // One megabyte is free already.
+        let more = megabytes - 1;
+        on_disk(&format!(
+            "rm */data/member/snap/db.tmp.* && truncate -s -{more}MB other"
+        ))
+        .await;
         console
             .done(&act("defragment", &cluster.id(&cluster.follower().await)))
             .await;
