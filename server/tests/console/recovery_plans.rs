@@ -302,7 +302,7 @@ async fn requested_recovery_is_void_if_it_would_be_refused_now() {
         wait::until("a new request is refused", wait::DEFAULT, async || {
             let preview = server.admin.json("recover sim --from n3 --dry-run").await;
             let mut checks = preview["checks"].as_array().unwrap().iter();
-            checks.any(|check| check["code"] == "would-heal")
+            checks.any(|check| check["code"] == "would-heal" && check["level"] == "refuse")
         })
         .await;
         let approver = Ctl::new(&server.console, AccessRole::Approver).await;
