@@ -26,7 +26,9 @@ async fn start(program: &'static str, seal: Seal, random_ids: bool) -> Administr
 
 impl Administrator<Openbao> {
     /// Carries out the steps that retire two members, and starts each again before it confirms.
-    async fn retire_and_restart(&mut self) {
+    /// Returns their machines.
+    async fn retire_and_restart(&mut self) -> Vec<String> {
+        let mut machines = Vec::new();
         for _ in 0..2 {
             self.follow_to("retire").await;
             self.skip();
@@ -39,7 +41,9 @@ impl Administrator<Openbao> {
             self.assert_stays().await;
             let (status, response) = self.site.confirm(&self.plan).await;
             assert_eq!(status, 200, "{response:#}");
+            machines.push(machine);
         }
+        machines
     }
 
     async fn wait_for_three_voters(&self) {
@@ -125,4 +129,24 @@ async fn nodes_join_a_rebuilt_node_after_its_restart() {
         admin.machines().start(machine).await;
     }
     admin.finish_at_full_size().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restart_repairs_nodes_that_join_before_the_load() {
+    let mut admin = start("bao", Seal::Static, false).await;
+    admin.write_past_snapshot().await;
+    admin.lose_all_machines().await;
+    admin
+        .submit(recovery(json!({ "from_snapshot": "latest" })))
+        .await;
+    let early = admin.retire_and_restart().await;
+    admin.follow_to_end("succeeded").await;
+    admin.check_recovered().await;
+    for machine in early {
+        admin.machines().stop(&machine).await;
+        admin.machines().start(&machine).await;
+    }
+    admin.wait_for_three_voters().await;
+    admin.site.wait_until_healthy().await;
+    admin.check_data().await;
 }
