@@ -138,7 +138,7 @@ fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
                 _ => "With their data, former voters would form a second cluster.",
             };
             let until = if is_loaded {
-                ", and keep the service from starting until the rebuilt node has restarted. If it joins earlier, restart it after this plan"
+                ", and keep the service from starting until the rebuilt node has restarted. After this plan, restart any node that has joined earlier"
             } else if facts.view.kind.membership_rules().joins_sealed {
                 ". Once it is empty, it may start and join by itself"
             } else {
