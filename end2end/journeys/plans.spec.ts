@@ -94,6 +94,8 @@ test.describe("plans on etcd", () => {
     await expect(cluster.summary).toContainText("Tolerates 1 failure", LONG);
     const leader = await etcd.leader();
     await cluster.openDialog("Rolling restart");
+    await expect(cluster.dialog.getByRole("list", { name: "Steps" })).toBeVisible(LONG);
+    await checkAccessibility(page, "rolling-restart-dialog");
     const plan = await PlanPage.start(page, "Journey: kernel update");
     const members = (await plan.follow((task) => etcd.restart(restarted(task)))).map(restarted);
     expect(members.at(-1)).toBe(leader);

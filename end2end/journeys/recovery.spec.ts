@@ -116,6 +116,7 @@ test("OpenBao accepts writes again after two of three voters are deleted", FULL,
   await newMembers.fill(["n1", "n2"].map((name) => bao.nodes.get(name)!.api).join(", "));
   await newMembers.blur();
   await expect(cluster.dialog.getByRole("list", { name: "Steps" })).toBeVisible(LONG);
+  await checkAccessibility(page, "resize-dialog");
 });
 
 test("etcd comes back from a snapshot after all machines are lost", FULL, async ({ etcd, etcdMachines, ownConsole, signedIn }) => {
