@@ -55,6 +55,23 @@ async fn ends_once_the_returned_member_is_stable() {
 }
 
 #[tokio::test]
+async fn member_in_a_crash_loop_is_not_back() {
+    let fixture = Fixture::small().await;
+    let maintenance = grant(&fixture, &request("n2")).await;
+    assert_eq!(maintenance.request.expect, Expect::Nothing);
+    end(&fixture, &maintenance, MaintenanceEnd::default()).await;
+    for _ in 0..10 {
+        fixture.cluster.restart("n2");
+        tokio::time::sleep(Duration::from_millis(STABLE_MS / 4)).await;
+    }
+    assert_eq!(
+        current(&fixture, &maintenance).await.state,
+        MaintenanceState::Ending
+    );
+    wait_for_state(&fixture, &maintenance, MaintenanceState::Ended).await;
+}
+
+#[tokio::test]
 async fn confirmation_replaces_proof_of_restart() {
     let fixture = Fixture::small().await;
     let maintenance = release_before_restart(&fixture).await;

@@ -136,7 +136,7 @@ impl Maintenances {
                 .members
                 .iter()
                 .all(|member| member.restart == Some(RestartProof::NewProcess));
-        if it.request.expect != Expect::Nothing && (!is_certain || it.released_at.is_some()) {
+        if it.released_at.is_some() || (it.request.expect != Expect::Nothing && !is_certain) {
             let sightings = self.read_processes(&it).await;
             maintenance::observe(&mut it, &sightings);
         }
