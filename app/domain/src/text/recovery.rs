@@ -118,6 +118,12 @@ pub(crate) fn no_usable_snapshot() -> String {
     "This cluster has no usable snapshot. One that has failed its restore test must be named by its ID.".to_owned()
 }
 
+pub(crate) fn latest_is_ambiguous(newest: &str, source: &str) -> String {
+    format!(
+        "The latest snapshot, {newest}, was taken during an unfinished recovery, and may have the data that you wanted to replace. Name a snapshot by its ID. The source of that recovery was {source}."
+    )
+}
+
 pub(crate) fn no_source() -> String {
     "No member responds, and there is no usable snapshot. If a machine still has its data, name that member (--from).".to_owned()
 }
@@ -299,6 +305,13 @@ pub(crate) fn awaits_unseal(step: &PlanStep, state: NodeState) -> String {
 
 pub(crate) fn has_healed() -> String {
     "The cluster has a leader again, so no recovery is needed. No data was rewritten. Start members that you have stopped; replace those whose data you have moved.".to_owned()
+}
+
+pub(crate) fn no_leader_after_early_join(names: &[&str]) -> String {
+    format!(
+        "There is no leader yet. A node that has joined before the snapshot was loaded still uses the temporary keys. If this lasts, restart {}.",
+        listed(names)
+    )
 }
 
 pub(crate) fn mismatch(mismatch: &Mismatch) -> String {

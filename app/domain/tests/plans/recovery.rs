@@ -104,7 +104,7 @@ impl Scene {
             fleet: None,
             snapshots: &self.snapshots,
             credential_created_at: None,
-            previous_plan: None,
+            ended_plans: &[],
             has_server: true,
             now: NOW,
         }

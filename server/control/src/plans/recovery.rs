@@ -72,7 +72,7 @@ fn in_situation<T>(
             fleet,
             snapshots,
             credential_created_at: monitor.client.credential_created_at(),
-            previous_plan: None,
+            ended_plans: &[],
             has_server: true,
             now,
         })
@@ -136,17 +136,11 @@ impl Plans {
     ) -> Result<Plan> {
         let mut ended: Vec<Plan> = self.table.newest(monitor.name(), RECENT_PLANS).await?;
         ended.retain(|plan| plan.state.is_final());
-        // Any plan since the last recovery also gives a new token.
-        let previous = ended
-            .iter()
-            .find(|plan| plan.recovery.is_some())
-            .or(ended.first());
-        let previous_plan = previous.map(|plan| plan.id.as_str());
         let planned = self.with_situation(monitor, view, |situation| {
             recovery::plan(
                 goal,
                 &Situation {
-                    previous_plan,
+                    ended_plans: &ended,
                     ..*situation
                 },
             )

@@ -232,7 +232,7 @@ fn preview_has_the_token_of_its_plan_and_no_earlier_one() {
         recovery::plan(&goal, &later).unwrap().digest,
         preview.digest
     );
-    later.previous_plan = Some("the first attempt");
+    later.ended_plans = std::slice::from_ref(&preview);
     let second = recovery::plan(&goal, &later).unwrap();
     assert_ne!(
         second.recovery.unwrap().proof,

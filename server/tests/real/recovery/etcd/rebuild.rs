@@ -238,3 +238,17 @@ async fn all_members_from_a_later_snapshot_stop_the_plan() {
         .stop_and_repeat("too high for the chosen snapshot")
         .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn second_attempt_does_not_restore_what_the_first_has_saved() {
+    let mut admin = start_going_back().await;
+    admin.follow_to("fetch").await;
+    admin.cancel().await;
+    admin.follow_to_end("cancelled").await;
+    let source = admin.plan["from_snapshot"].as_str().unwrap().to_owned();
+    let problem = admin
+        .refusal(recovery(json!({ "from_snapshot": "latest" })))
+        .await;
+    assert!(problem.to_string().contains(&source), "{problem:#}");
+    admin.recover(json!({ "from_snapshot": source })).await;
+}

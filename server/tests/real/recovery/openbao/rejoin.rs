@@ -26,9 +26,7 @@ async fn start(program: &'static str, seal: Seal, random_ids: bool) -> Administr
 
 impl Administrator<Openbao> {
     /// Carries out the steps that retire two members, and starts each again before it confirms.
-    /// Returns their machines.
-    async fn retire_and_restart(&mut self) -> Vec<String> {
-        let mut machines = Vec::new();
+    async fn retire_and_restart(&mut self) {
         for _ in 0..2 {
             self.follow_to("retire").await;
             self.skip();
@@ -41,9 +39,7 @@ impl Administrator<Openbao> {
             self.assert_stays().await;
             let (status, response) = self.site.confirm(&self.plan).await;
             assert_eq!(status, 200, "{response:#}");
-            machines.push(machine);
         }
-        machines
     }
 
     async fn wait_for_three_voters(&self) {
@@ -131,22 +127,52 @@ async fn nodes_join_a_rebuilt_node_after_its_restart() {
     admin.finish_at_full_size().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn restart_repairs_nodes_that_join_before_the_load() {
+/// Rebuilds the cluster on `n1`. The `early` nodes vote in its temporary cluster before the snapshot is loaded.
+async fn rebuild_with_early_voters(early: &[&str]) {
     let mut admin = start("bao", Seal::Static, false).await;
     admin.write_past_snapshot().await;
     admin.lose_all_machines().await;
     admin
         .submit(recovery(json!({ "from_snapshot": "latest" })))
         .await;
-    let early = admin.retire_and_restart().await;
-    admin.follow_to_end("succeeded").await;
-    admin.check_recovered().await;
+    admin.follow_to("load").await;
     for machine in early {
-        admin.machines().stop(&machine).await;
-        admin.machines().start(&machine).await;
+        admin.machines().start(machine).await;
     }
-    admin.wait_for_three_voters().await;
-    admin.site.wait_until_healthy().await;
-    admin.check_data().await;
+    let restore = "bao operator raft snapshot restore";
+    let voters = early.len() + 1;
+    let delayed = format!(
+        "all_vote() {{ [ $(bao operator raft list-peers | grep -c true) = {voters} ]; }}\nawait all_vote\n{restore}"
+    );
+    let script = admin.step()["command"].as_str().unwrap().to_owned();
+    assert!(script.contains(restore), "{script}");
+    admin.skip();
+    admin
+        .site
+        .hooks
+        .run(&script.replace(restore, &delayed))
+        .await;
+    let (status, response) = admin.site.confirm(&admin.plan).await;
+    assert_eq!(status, 200, "{response:#}");
+
+    admin
+        .follow_until(|plan| plan["waiting_for"].to_string().contains("restart n2"))
+        .await;
+    admin.assert_stays().await;
+    for machine in early {
+        admin.machines().stop(machine).await;
+        admin.machines().start(machine).await;
+    }
+    admin.machines().start("n3").await;
+    admin.finish_at_full_size().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restart_repairs_one_voter_that_joins_before_the_load() {
+    rebuild_with_early_voters(&["n2"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restart_repairs_two_voters_that_join_before_the_load() {
+    rebuild_with_early_voters(&["n2", "n3"]).await;
 }

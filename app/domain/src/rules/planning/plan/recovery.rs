@@ -8,7 +8,7 @@ use crate::rules::observe::groups::{Class, Fleet};
 use crate::text;
 use crate::types::{
     Check, ClusterState, ClusterView, FindingCode, Goal, LeaderStatus, Level, Member, MemberState,
-    MemberView, Plan, ReasonCode, Role, Timestamp, Verb, Verdict, capability,
+    MemberView, Plan, PlanState, ReasonCode, Role, Timestamp, Verb, Verdict, capability,
 };
 
 pub use crate::types::{
@@ -39,8 +39,8 @@ pub struct Situation<'a> {
     /// Newest first.
     pub snapshots: &'a [RestorableSnapshot],
     pub credential_created_at: Option<Timestamp>,
-    /// The ID of the last recovery plan that has ended.
-    pub previous_plan: Option<&'a str>,
+    /// The cluster's recent plans that have ended, newest first.
+    pub ended_plans: &'a [Plan],
     /// Otherwise the plan is only printed, and a person takes every step.
     pub has_server: bool,
     pub now: Timestamp,
@@ -178,13 +178,7 @@ fn choose<'a>(
     match wanted {
         (Some(_), Some(_)) => Err(invalid(text::two_sources())),
         (Some(name), None) => member(name),
-        (None, Some("latest")) => {
-            // Also if its test has failed: that is a warning, and no reason to take an older one unasked.
-            let own = situation.snapshots.iter();
-            let own = own.filter(|it| !sources::is_of_other_cluster(situation, it));
-            let newest = own.max_by_key(|it| it.at).map(Source::Snapshot);
-            newest.ok_or_else(|| invalid(text::no_usable_snapshot()))
-        }
+        (None, Some("latest")) => latest(situation).map(Source::Snapshot),
         (None, Some(id)) => snapshot(id),
         // A healthy cluster never goes back in time unless a snapshot is named.
         (None, None) => match available.find(|it| !options.has_leader || it.at.is_none()) {
@@ -193,6 +187,29 @@ fn choose<'a>(
             None => Err(invalid(text::no_source())),
         },
     }
+}
+
+/// The newest snapshot, also if its test has failed: that is a warning, and no reason to take an older one unasked.
+fn latest<'a>(situation: &Situation<'a>) -> Result<&'a RestorableSnapshot, Vec<Check>> {
+    let newest = situation
+        .snapshots
+        .iter()
+        .filter(|snapshot| !sources::is_of_other_cluster(situation, snapshot))
+        .max_by_key(|snapshot| snapshot.at)
+        .ok_or_else(|| invalid(text::no_usable_snapshot()))?;
+    // A recovery first saves the data that it replaces. Whoever repeats its command does not mean that copy.
+    for plan in situation.ended_plans {
+        if let Goal::Recover {
+            from_snapshot: Some(source),
+            ..
+        } = &plan.goal
+            && plan.state != PlanState::Succeeded
+            && (plan.created_at..=plan.ended_at).contains(&Some(newest.at))
+        {
+            return Err(invalid(text::latest_is_ambiguous(&newest.id, source)));
+        }
+    }
+    Ok(newest)
 }
 
 impl Choice<'_> {

@@ -65,6 +65,14 @@ impl Executor<'_> {
         if (adopts || *step == Step::AwaitLeader)
             && let Err(mismatch) = nodes.compare()
         {
+            let joined = nodes.restarted_empty();
+            if mismatch == Mismatch::NoLeader
+                && recovery.method == RecoveryMethod::Rebuild
+                && !joined.is_empty()
+            {
+                let advice = text::no_leader_after_early_join(&joined);
+                return Next::Wait(WaitReason::Progress(Some(advice)));
+            }
             return self.without_result(mismatch);
         }
         if let Some(adopt) = self.lost_adoption() {

@@ -211,6 +211,17 @@ impl<'a> Nodes<'a> {
         })
     }
 
+    /// The names of the retired nodes that have started empty, and now run with the data of a leader.
+    pub(crate) fn restarted_empty(&self) -> Vec<&'a str> {
+        self.probed(&self.recovery.retired)
+            .into_iter()
+            .filter(|(member, probe)| {
+                self.is_cleared(member) && probe.state.has_data(self.view.kind)
+            })
+            .map(|(member, _)| member.name.as_str())
+            .collect()
+    }
+
     pub(crate) fn has_joined(&self, address: &str) -> bool {
         self.observed.joined.contains(address) && !self.has_returned(address)
     }

@@ -93,7 +93,13 @@ impl Choice<'_> {
         let (situation, view) = (self.situation, self.situation.view);
         let history = &situation.state.memory.history;
         let time = (!situation.has_server).then_some(situation.now);
-        let attempt = (situation.previous_plan, time, &history.cluster_id);
+        let ended = situation.ended_plans;
+        // The last recovery may be too long ago for this list.
+        let previous = ended
+            .iter()
+            .find(|plan| plan.recovery.is_some())
+            .or(ended.first());
+        let attempt = (previous.map(|plan| &plan.id), time, &history.cluster_id);
         let input = serde_json::json!([view.name, view.group, self.source_id(), attempt]);
         let digest = Sha256::digest(input.to_string());
         let number = u64::from_be_bytes(digest.first_chunk().copied().unwrap_or_default());
