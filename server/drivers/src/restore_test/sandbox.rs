@@ -347,21 +347,24 @@ mod tests {
         UnixStream::connect(pinned).unwrap();
     }
 
-    mod needs_namespaces {
-        use super::*;
+    /// Only the full tier installs bubblewrap.
+    mod full {
+        mod needs_namespaces {
+            use super::super::*;
 
-        #[tokio::test]
-        async fn program_cannot_replace_the_snapshot_with_a_link() {
-            let folder = tempfile::tempdir().unwrap();
-            let mut sandbox = Sandbox::new(folder.path()).unwrap();
-            fs::write(sandbox.snapshot_file(), "kept").unwrap();
-            for (name, succeeds) in [("other", true), (SNAPSHOT, false)] {
-                let result = sandbox
-                    .run(Path::new("ln"), &["-sf", "/etc/passwd", name])
-                    .await;
-                assert_eq!(result.is_ok(), succeeds, "{}", sandbox.output());
+            #[tokio::test]
+            async fn program_cannot_replace_the_snapshot_with_a_link() {
+                let folder = tempfile::tempdir().unwrap();
+                let mut sandbox = Sandbox::new(folder.path()).unwrap();
+                fs::write(sandbox.snapshot_file(), "kept").unwrap();
+                for (name, succeeds) in [("other", true), (SNAPSHOT, false)] {
+                    let result = sandbox
+                        .run(Path::new("ln"), &["-sf", "/etc/passwd", name])
+                        .await;
+                    assert_eq!(result.is_ok(), succeeds, "{}", sandbox.output());
+                }
+                assert_eq!(fs::read_to_string(sandbox.snapshot_file()).unwrap(), "kept");
             }
-            assert_eq!(fs::read_to_string(sandbox.snapshot_file()).unwrap(), "kept");
         }
     }
 }
