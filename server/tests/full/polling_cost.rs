@@ -91,13 +91,17 @@ impl Watched {
         lines.try_into().unwrap()
     }
 
-    /// The costs of the next minute.
-    async fn measure(&self) -> BTreeMap<String, Cost> {
+    /// The average costs of the next `minutes`.
+    async fn measure(&self, minutes: u32) -> BTreeMap<String, Cost> {
         let (before, lines_before) = (self.requests().await, self.lines());
-        tokio::time::sleep(MINUTE).await;
-        let (after, lines) = (self.requests().await, self.lines() - lines_before);
+        tokio::time::sleep(MINUTE * minutes).await;
+        let per_minute = |count: u64| count.div_ceil(minutes.into());
+        let (after, lines) = (
+            self.requests().await,
+            per_minute(self.lines() - lines_before),
+        );
         let costs = after.into_iter().map(|(name, count)| {
-            let requests = count - before[&name];
+            let requests = per_minute(count - before[&name]);
             let lines = if name == "openbao" { lines } else { 0 };
             (name, Cost { requests, lines })
         });
@@ -163,7 +167,8 @@ async fn soak_polls_cost_what_the_documentation_says() {
         after.len() == 5 && after.iter().all(|(name, count)| count - before[name] < 20)
     })
     .await;
-    let idle = watched.measure().await;
+    // A single minute has four idle polls or five, which is a quarter more.
+    let idle = watched.measure(3).await;
     for name in idle.keys() {
         let request = watched
             .console
@@ -172,7 +177,7 @@ async fn soak_polls_cost_what_the_documentation_says() {
         let mut events = Events::of(request.await.unwrap());
         tokio::spawn(async move { while events.next().await.is_some() {} });
     }
-    let viewed = watched.measure().await;
+    let viewed = watched.measure(1).await;
     eprintln!("idle: {idle:#?}\npage open: {viewed:#?}");
     // The table is about three members.
     for (name, row, members) in [
