@@ -26,10 +26,10 @@ mod snapshot;
 mod tokens;
 
 use clap::{Parser, Subcommand};
+use exit::Exit;
 use rustix::fs::Mode;
 
 use crate::configuration::INSTALLED_CONFIGURATION;
-use exit::Exit;
 
 /// One console for every Raft cluster.
 #[derive(Debug, Parser)]

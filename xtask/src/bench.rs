@@ -7,6 +7,7 @@ mod results;
 use std::{io::Write as _, path::PathBuf, process::ExitCode};
 
 use anyhow::{bail, ensure};
+use results::Results;
 
 use crate::{
     compile, golang, step, system,
@@ -14,7 +15,6 @@ use crate::{
     toolchain, tools,
     workspace::Workspace,
 };
-use results::Results;
 
 /// The measurements in `end2end/bench`, each in a file of this name.
 const IN_BROWSER: [(&str, &str); 12] = [

@@ -17,12 +17,12 @@ use std::{
 };
 
 use anyhow::Context as _;
-use sha2::{Digest as _, Sha256};
-
-use crate::{compile, step, workspace::Workspace};
 use archive::{Archive, gzip};
 pub use contents_check::run as check_contents;
 pub use installation_test::{PROGRAMS as INSTALLATION_PROGRAMS, run as test_installation};
+use sha2::{Digest as _, Sha256};
+
+use crate::{compile, step, workspace::Workspace};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 

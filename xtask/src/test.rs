@@ -17,13 +17,13 @@ use std::{
 };
 
 use anyhow::{anyhow, ensure};
+use parts::{PARTS, Part, Suite};
+use status::{Checkout, PartResult};
+use summary::{Outcome, Summary, TestResult};
 
 use crate::{
     bundle::BuildProfile, check, compile, golang, package, site, step, tools, workspace::Workspace,
 };
-use parts::{PARTS, Part, Suite};
-use status::{Checkout, PartResult};
-use summary::{Outcome, Summary, TestResult};
 
 const ALL_RUST_TESTS: Suite = Suite::Rust("all()");
 const RELEASE_BUILD: &str = "release build";

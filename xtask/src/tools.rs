@@ -3,13 +3,14 @@
 
 mod install;
 
+pub use install::{Source, link};
+
 use crate::{
     golang, node, package,
     system::{self, Program},
     test::{Tier, needs},
     workspace::Workspace,
 };
-pub use install::{Source, link};
 
 /// The name in `target/tools`, and where the tool comes from.
 pub type Tool = (&'static str, Source);

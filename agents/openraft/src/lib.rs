@@ -31,9 +31,8 @@ pub mod wire;
 
 use std::{sync::Arc, time::Duration};
 
-use openraft::{Raft, RaftTypeConfig, storage::RaftStateMachine};
-
 pub use host::{Host, NewMember, SnapshotExport};
+use openraft::{Raft, RaftTypeConfig, storage::RaftStateMachine};
 pub use refusal::Refusal;
 pub use requests::RequestCounter;
 pub use rights::Rights;

@@ -1,5 +1,7 @@
 //! Authentication and access rights.
 
+use std::sync::Arc;
+
 use axum::{
     Extension,
     extract::{Request, State},
@@ -7,7 +9,6 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
-use std::sync::Arc;
 use subtle::ConstantTimeEq;
 
 use crate::{Options, Refusal, Token};

@@ -2,14 +2,16 @@
 //! part of the test names.
 #![allow(clippy::expect_used)]
 
-use crate::rules::{
-    planning::change::{PreviewBasis, met, preview},
-    preflight,
-};
-use crate::test_cluster::TestCluster;
-use crate::types::{
-    Action, ClusterView, Expectation, FindingCode, Level, Note, ReasonCode, Role, Severity, Term,
-    Verdict,
+use crate::{
+    rules::{
+        planning::change::{PreviewBasis, met, preview},
+        preflight,
+    },
+    test_cluster::TestCluster,
+    types::{
+        Action, ClusterView, Expectation, FindingCode, Level, Note, ReasonCode, Role, Severity,
+        Term, Verdict,
+    },
 };
 
 mod leadership;

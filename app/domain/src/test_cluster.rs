@@ -3,11 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::rules::{health::remember, view::render};
-use crate::types::{
-    Answer, Capability, ChangeId, ClusterState, ClusterView, Kind, Member, MemberId, Membership,
-    Memory, NodeReport, Note, Observation, OpenWork, Progress, Registration, Reservation,
-    ResponseDetails, Role, SelfReport, Term, Thresholds, Timestamp, Verb,
+use crate::{
+    rules::{health::remember, view::render},
+    types::{
+        Answer, Capability, ChangeId, ClusterState, ClusterView, Kind, Member, MemberId,
+        Membership, Memory, NodeReport, Note, Observation, OpenWork, Progress, Registration,
+        Reservation, ResponseDetails, Role, SelfReport, Term, Thresholds, Timestamp, Verb,
+    },
 };
 
 /// The time of the first poll.

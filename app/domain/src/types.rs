@@ -44,6 +44,9 @@ mod traffic;
 mod view;
 mod zone;
 
+pub(crate) use peer_address::{ETCD_CLIENT_PORT, PeerAddress};
+pub(crate) use release::Release;
+
 pub use self::{
     access::*, action::*, activity::*, actor::*, approval::*, capability::Capability, change::*,
     check::*, cluster::*, event::*, finding::*, group::*, history::*, host::*, job::*,
@@ -51,5 +54,3 @@ pub use self::{
     policy::*, quorum::*, recovery::*, response::*, restore_test::*, restriction::*, snapshot::*,
     state::*, timestamp::*, traffic::*, view::*, zone::*,
 };
-pub(crate) use peer_address::{ETCD_CLIENT_PORT, PeerAddress};
-pub(crate) use release::Release;

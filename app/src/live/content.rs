@@ -1,6 +1,5 @@
 //! What the server shows on each page. All decisions about a cluster come from its services.
 
-use crate::pages::snapshots::is_about_snapshots;
 use quorate_control::{Control, ControlError, Operator};
 use quorate_domain::{
     activity,
@@ -14,6 +13,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{EmergencyStatus, Navigation, PageState, ShownPlan, Topic};
+use crate::pages::snapshots::is_about_snapshots;
 
 /// How many ended plans, and how much ended maintenance, the page of changes lists.
 const RECENT: u32 = 20;

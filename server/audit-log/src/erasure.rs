@@ -5,12 +5,11 @@ use super::{
     Draft, Log,
     writer::{ErasureResult, Order},
 };
+pub use crate::writer::Erasure;
 use crate::{
     LogError, escape,
     tables::people::{self, ErasureTarget},
 };
-
-pub use crate::writer::Erasure;
 
 const MIN_REASON_LENGTH: usize = 3;
 

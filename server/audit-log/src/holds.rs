@@ -7,9 +7,8 @@ use super::{
     Draft, Log,
     writer::{HoldChange, Order},
 };
-use crate::{LogError, escape, tables::removals};
-
 pub use crate::tables::removals::Hold;
+use crate::{LogError, escape, tables::removals};
 
 /// The current holds.
 ///

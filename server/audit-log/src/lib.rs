@@ -57,30 +57,29 @@ mod witness;
 mod writer;
 
 pub use beginning::{PreviousRun, Signatures};
+use clock::Clock;
 pub use copied::verify_copied_entries;
+use deletion::ClockCheck;
 pub use deletion::DeletionPermit;
 pub use draft::{Draft, console, nobody};
 pub use error::LogError;
 pub use intents::Intent;
 pub use keys::KEY_FILE;
+use keys::KeyFile;
 pub use latch::{FILE as LATCH_FILE, mark_restored};
 pub use log_findings::LogFinding;
-pub use tables::SCHEMA;
-pub use trouble::describe;
-pub use verification::{people, verify_connected_log, verify_log};
-pub use witness::{check_signing_key, follow_as_standby};
-
-use clock::Clock;
-use deletion::ClockCheck;
-use keys::KeyFile;
 use opening::{open_file, open_in_postgres};
 use sealing::IdentityKeys;
 use shared::Shared;
+pub use tables::SCHEMA;
 use tables::{
     acknowledgements,
     checkpoints::{self, StoredCheckpoint},
 };
+pub use trouble::describe;
+pub use verification::{people, verify_connected_log, verify_log};
 use witness::Witness;
+pub use witness::{check_signing_key, follow_as_standby};
 use writer::{IntentClock, LogFiles, Order, Reply, Signing, Writer};
 
 /// The log in the data directory, with SQLite.

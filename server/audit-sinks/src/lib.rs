@@ -12,10 +12,9 @@ mod webhook;
 
 use std::time::Duration;
 
-use quorate_drivers::Secret;
-
 pub use json_webhook::JsonWebhook;
 pub use object_storage::{Lock, LockMode, ObjectStorage, ObjectStorageSettings};
+use quorate_drivers::Secret;
 pub use syslog::{Syslog, SyslogSettings, Transport};
 pub use webhook::{Webhook, WebhookSettings, signature};
 

@@ -85,10 +85,10 @@ pub use monitor::{
 pub use notify::{
     Notification, NotificationReceiver, Notifications, NotifiedIssue, ReceiverSettings,
 };
-pub use plans::defragmentation::DefragmentSchedule;
 pub use plans::{
     Plans,
     blocks::Blocks,
+    defragmentation::DefragmentSchedule,
     maintenance::Maintenances,
     policies::{ClusterPolicy, Policies},
     recovery::recovery_without_server,

@@ -16,7 +16,11 @@ use std::{
     time::Duration,
 };
 
+use agents::Agents;
+use process::ProcessSpawner;
 use quorate_agent_openraft::wire::{GroupView, Role};
+pub use requests::{ANY_SPARE, Request};
+use roster::{NodeRole, Roster, RosterNode};
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
@@ -28,10 +32,6 @@ use crate::{
     node::create_private,
     types::member_of,
 };
-use agents::Agents;
-use process::ProcessSpawner;
-pub use requests::{ANY_SPARE, Request};
-use roster::{NodeRole, Roster, RosterNode};
 
 /// Time limit for forming the whole cluster.
 const FORM_TIMEOUT: Duration = Duration::from_secs(60);

@@ -27,7 +27,11 @@ use std::{
 };
 
 use async_trait::async_trait;
+use events::AgentEvents;
 use futures::future::join_all;
+use memory::ClusterMemory;
+use multi_group::MultiGroup;
+use probe::{GROUP, NodeResponse};
 use quorate_domain::{
     action::Action,
     capability,
@@ -58,10 +62,6 @@ use crate::{
     discovery::MemberAddresses,
     http::{Client, may_follow},
 };
-use events::AgentEvents;
-use memory::ClusterMemory;
-use multi_group::MultiGroup;
-use probe::{GROUP, NodeResponse};
 
 /// The driver for one cluster of agents.
 pub struct Agent {

@@ -20,7 +20,10 @@ use std::{
 };
 
 use async_trait::async_trait;
+use error::SourceError;
 use futures::future::join_all;
+pub use member_addresses::MemberAddresses;
+pub use names::addresses_of;
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
@@ -32,6 +35,8 @@ use quorate_domain::{
     timestamp::Timestamp,
 };
 use quorate_limits::SEED_ADDRESSES;
+pub use seed::{Seed, SeedError};
+use source::{Source, SourceAnswer};
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use url::Url;
 
@@ -40,12 +45,6 @@ use crate::{
     common::check::{fine, problem},
     http::{address_of, origin, plain_http},
 };
-use error::SourceError;
-use source::{Source, SourceAnswer};
-
-pub use member_addresses::MemberAddresses;
-pub use names::addresses_of;
-pub use seed::{Seed, SeedError};
 
 /// How long the first poll waits for the first answers of the sources.
 const FIRST_ANSWERS_TIMEOUT: Duration = Duration::from_millis(400);

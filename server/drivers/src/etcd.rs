@@ -40,7 +40,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use api::Api;
 use async_trait::async_trait;
+use leader::{LeaderDetails, Memory};
+use pages::Pages;
+use probe::{MemberStatus, NodeResponse};
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
@@ -48,6 +52,7 @@ use quorate_domain::{
     observation::{Answer, Note, Observation, SelfReport},
     recovery::NodeProbe,
 };
+use session::Session;
 use url::Url;
 
 use crate::{
@@ -62,11 +67,6 @@ use crate::{
     },
     http::{Connections, Http2},
 };
-use api::Api;
-use leader::{LeaderDetails, Memory};
-use pages::Pages;
-use probe::{MemberStatus, NodeResponse};
-use session::Session;
 
 /// A connection to one etcd cluster.
 pub struct Etcd {

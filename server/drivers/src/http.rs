@@ -24,21 +24,20 @@ mod tls;
 
 use std::time::Duration;
 
-use quorate_domain::observation::Note;
-use reqwest::{ClientBuilder, Method, redirect};
-use serde_json::Value;
-use url::{Host, Url};
-
-use crate::{ConnectError, Connection};
 use address_policy::Destination;
-use connections::{ConnectionFactory, IDLE_PER_MEMBER};
-
 pub use call::{Call, Reply, Stream};
+use connections::{ConnectionFactory, IDLE_PER_MEMBER};
 pub(crate) use connections::{Connections, IDLE_TIMEOUT, RequestKind};
 pub use error::HttpError;
 pub(crate) use handshake::read_certificate;
+use quorate_domain::observation::Note;
+use reqwest::{ClientBuilder, Method, redirect};
+use serde_json::Value;
 pub(crate) use servers::{ServerFacts, ends_soon};
 pub use tls::TlsError;
+use url::{Host, Url};
+
+use crate::{ConnectError, Connection};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -33,7 +33,14 @@ mod unexpected;
 
 use std::time::{Duration, Instant};
 
+use addresses::ReportedAddresses;
 use async_trait::async_trait;
+use forwarding::Forwarding;
+use leader::LeaderDetails;
+use login::TokenSource;
+pub use login::{TokenLogin, TokenLoginMethod};
+use permissions::Permissions;
+use probe::{NodeClient, NodeResponse, ServerStatus};
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
@@ -42,6 +49,8 @@ use quorate_domain::{
     recovery::NodeProbe,
     timestamp::Timestamp,
 };
+use rejection::Rejections;
+use relayed::{Heartbeat, LastReport};
 use url::Url;
 
 use crate::{
@@ -55,15 +64,6 @@ use crate::{
     },
     http::{Client, Connections, HttpError},
 };
-use addresses::ReportedAddresses;
-use forwarding::Forwarding;
-use leader::LeaderDetails;
-use login::TokenSource;
-pub use login::{TokenLogin, TokenLoginMethod};
-use permissions::Permissions;
-use probe::{NodeClient, NodeResponse, ServerStatus};
-use rejection::Rejections;
-use relayed::{Heartbeat, LastReport};
 
 /// A connection to one OpenBao or Vault cluster.
 pub struct Openbao {

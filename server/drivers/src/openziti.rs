@@ -32,11 +32,17 @@ mod needs_openziti_description;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use events::ControllerEvents;
+use membership_status::current_members;
+use memory::Memory;
+use probe::{ControllerClient, ControllerStatus, NodeResponse};
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
     observation::{Observation, SelfReport},
 };
+use sessions::Sessions;
+use sign_in::Credentials;
 use tokio::sync::watch;
 use url::Url;
 
@@ -54,12 +60,6 @@ use crate::{
     },
     http::{Client, Connections},
 };
-use events::ControllerEvents;
-use membership_status::current_members;
-use memory::Memory;
-use probe::{ControllerClient, ControllerStatus, NodeResponse};
-use sessions::Sessions;
-use sign_in::Credentials;
 
 /// A controller that still has its leader after this time has received data from it in the meantime:
 /// three times the default heartbeat timeout of 3 s.

@@ -30,6 +30,9 @@ use std::{
 
 use async_trait::async_trait;
 use futures::future::join_all;
+use member_address::AddressRule;
+use poll_state::PollState;
+use probe::{NodeResponse, probe_node};
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
@@ -49,9 +52,6 @@ use crate::{
     discovery::MemberAddresses,
     http::{Http2, origin},
 };
-use member_address::AddressRule;
-use poll_state::PollState;
-use probe::{NodeResponse, probe_node};
 
 /// A connection to one cluster.
 pub struct Raftadmin {

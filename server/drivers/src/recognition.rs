@@ -5,6 +5,8 @@ mod certificate;
 
 use std::{net::SocketAddr, time::Duration};
 
+pub use certificate::ServerCertificate;
+pub(crate) use certificate::names_unless_valid_for;
 use quorate_domain::cluster::Kind;
 use url::Url;
 
@@ -13,8 +15,6 @@ use crate::{
     http::{Client, Http2, HttpError, Reply, address_of},
     openbao, openziti, raftadmin,
 };
-pub use certificate::ServerCertificate;
-pub(crate) use certificate::names_unless_valid_for;
 
 /// The timeout of each call.
 pub(crate) const WAIT: Duration = Duration::from_secs(4);

@@ -12,9 +12,9 @@ use quorate_domain::{
     cluster::Kind,
     snapshots::{RestoreFailure, RestoreTest, SnapshotOrigin},
 };
+pub use sandbox::Sandbox;
 
 use crate::{Secret, snapshot};
-pub use sandbox::Sandbox;
 
 /// What decrypts a snapshot of OpenBao or Vault.
 pub enum SealKeys {

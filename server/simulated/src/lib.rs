@@ -21,6 +21,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use node::{Node, Running};
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Role},
@@ -30,10 +31,8 @@ use quorate_domain::{
     recovery::{NodeProbe, NodeState},
 };
 use quorate_drivers::{Applied, Connection, Depth, Diagnosis, Driver, SnapshotTarget, following};
-use tokio::sync::watch;
-
-use node::{Node, Running};
 use raft::World;
+use tokio::sync::watch;
 
 /// What happens to the next change that is sent.
 #[derive(Clone, Debug, PartialEq, Eq)]

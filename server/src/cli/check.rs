@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use futures::future::join_all;
+use line::{Line, Mark};
 use quorate_control::{
     ClusterDiagnosis, ControlError, StorageSettings, diagnose, unreadable_work, unusual_join_rules,
 };
@@ -19,7 +20,6 @@ use crate::{
     configuration::{Cluster, Configuration},
     console::{copies, notifications},
 };
-use line::{Line, Mark};
 
 #[derive(Debug, Args)]
 pub struct Check {

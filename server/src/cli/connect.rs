@@ -9,6 +9,10 @@ mod stop;
 
 use std::path::{Path, PathBuf};
 
+use block::Block;
+use installation::Installation;
+pub use options::Connect;
+use preparation::Preparation;
 use quorate_control::{ClusterDiagnosis, diagnose, saved_name_of, suggested_join_rules};
 use quorate_domain::{cluster::Kind, health::FindingCode, identity::ClusterIdentity};
 use quorate_drivers::{
@@ -16,14 +20,10 @@ use quorate_drivers::{
     recognition::{RecognitionFailure, RecognizedBackend, recognize},
 };
 use serde::Serialize;
+use stop::Stop;
 use url::Url;
 
 use super::{check, exit::Exit, output, privileges, serve};
-use block::Block;
-use installation::Installation;
-pub use options::Connect;
-use preparation::Preparation;
-use stop::Stop;
 
 /// Without an installation there is no saved state.
 const NO_DATA_DIR: &str = "/nonexistent";

@@ -16,15 +16,15 @@ mod snapshots;
 mod unblock;
 mod wait;
 
+pub use change::confirmed;
 use clap::{Args, Subcommand};
+pub use client::Client;
+use client::Failure;
+pub use plans::{recovery::RecoveryArgs, runbook};
 use quorate_domain::plan::Goal;
 
 use super::output;
 use crate::cli::exit::Exit;
-pub use change::confirmed;
-pub use client::Client;
-use client::Failure;
-pub use plans::{recovery::RecoveryArgs, runbook};
 
 #[derive(Debug, Args)]
 pub struct Ctl {

@@ -14,6 +14,7 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
+use guide::Guide;
 use quorate_control::{Control, everywhere};
 use quorate_demo::{
     node::{self, NodeOptions},
@@ -33,7 +34,6 @@ use crate::{
     configuration::{Listen, TimeSpan},
     console::{Application, Settings},
 };
-use guide::Guide;
 
 const CLUSTER: &str = "demo";
 const ACCOUNT: &str = "admin";

@@ -12,9 +12,9 @@ use std::{
 use quorate_control::ControlError;
 use quorate_domain::{control_chars::is_control_or_bidi, text::CHECK_DATABASE};
 use rustix::process::getuid;
+use style::Palette;
 
 use crate::{cli::exit::Exit, configuration::ConfigurationError};
-use style::Palette;
 
 /// The first error of stdout.
 static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();

@@ -37,13 +37,33 @@ use std::{
     time::Duration,
 };
 
+use approvals::ApprovalSection;
+use audit::AuditSection;
+pub use audit::{Certificates, CopyContent, Destination, Target, storage_recipient};
+use backup::BackupSection;
+pub use clusters::Cluster;
+use clusters::ClusterSection;
+use database::DatabaseSection;
+pub use files::additions_dir;
+use identity::IdentitySection;
+pub use identity::{Mode, OidcClient, ProxyMode, SessionTimeouts};
+use notify::NotifySection;
+pub use notify::{Receiver, ReceiverKind};
+use polling::PollingSection;
+use problems::Problems;
 use quorate_control::{
     ApprovalPolicy, BackupSchedule, PollIntervals, Postgres, ReportPlan, Retention, SnapshotLimits,
     SnapshotSchedule, StorageSettings, step_up::StepUpRules,
 };
 use quorate_drivers::Connection;
 use serde::Deserialize;
+pub use server::Listen;
+use server::ServerSection;
 use sha2::{Digest as _, Sha256};
+use snapshots::SnapshotsSection;
+use storage::StorageSection;
+use time_span::DAY_MS;
+pub use time_span::TimeSpan;
 use toml::Table;
 use url::Url;
 
@@ -51,27 +71,6 @@ use crate::{
     http::listening::{break_glass::BreakGlassSocket, tls::TlsFiles},
     identity::TrustedProxies,
 };
-pub use audit::{Certificates, CopyContent, Destination, Target, storage_recipient};
-pub use clusters::Cluster;
-pub use files::additions_dir;
-pub use identity::{Mode, OidcClient, ProxyMode, SessionTimeouts};
-pub use notify::{Receiver, ReceiverKind};
-pub use server::Listen;
-pub use time_span::TimeSpan;
-
-use approvals::ApprovalSection;
-use audit::AuditSection;
-use backup::BackupSection;
-use clusters::ClusterSection;
-use database::DatabaseSection;
-use identity::IdentitySection;
-use notify::NotifySection;
-use polling::PollingSection;
-use problems::Problems;
-use server::ServerSection;
-use snapshots::SnapshotsSection;
-use storage::StorageSection;
-use time_span::DAY_MS;
 
 /// The configuration file of the installed service, used if no other is given.
 pub const INSTALLED_CONFIGURATION: &str = "/etc/quorate/quorate.toml";

@@ -12,6 +12,8 @@ use std::{
 };
 
 use async_trait::async_trait;
+use files::{Files, Read};
+use group_driver::GroupDriver;
 use parking_lot::{Mutex, RwLock};
 use quorate_domain::{
     change::Step,
@@ -31,12 +33,10 @@ use tokio::{
     sync::{Notify, watch},
     time::Instant,
 };
+use unconnected::Unconnected;
 use url::Url;
 
 use crate::configuration::Cluster;
-use files::{Files, Read};
-use group_driver::GroupDriver;
-use unconnected::Unconnected;
 
 /// How often the files are read. They are small and local.
 const CHECK_EVERY: Duration = Duration::from_secs(5);

@@ -10,7 +10,6 @@ use axum::{
 };
 use bytes::Bytes;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-
 use quorate_domain::{audit::Source, selector::ClusterSelector};
 
 use crate::http::{guards::problems::HttpError, rest::bearer, state::Console};

@@ -17,14 +17,8 @@ mod trusted_header;
 mod trusted_proxies;
 mod users;
 
-use axum::http::{HeaderMap, StatusCode};
-use quorate_control::RoleMapping;
-use quorate_domain::{
-    audit::{Actor, Assurance, AuthMethod},
-    control_chars::is_control_or_bidi,
-};
-
 pub use assertion::{AssertionVerifier, ExpectedClaims};
+use axum::http::{HeaderMap, StatusCode};
 pub use headers::claims_identity;
 pub use keys::{KeyLocation, KeySource, KeyTimeouts, protected};
 pub use oidc::{
@@ -32,6 +26,11 @@ pub use oidc::{
     SignInRedirect, cookie_suffix,
 };
 pub use presets::{Preset, PresetFacts};
+use quorate_control::RoleMapping;
+use quorate_domain::{
+    audit::{Actor, Assurance, AuthMethod},
+    control_chars::is_control_or_bidi,
+};
 pub use trusted_header::{HeaderNames, TrustedHeaders};
 pub use trusted_proxies::TrustedProxies;
 pub use users::{own_user_ids, user_ids};

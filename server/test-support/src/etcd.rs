@@ -15,17 +15,17 @@ use std::{
     time::Duration,
 };
 
-use serde_json::json;
-
-pub use crate::{link::Cut, process::Process};
-use crate::{ports, wait};
 pub use grpc::with_grpc;
 pub use partition::NetworkPartition;
 use partition::PeerProxy;
 pub use queries::{Load, Root, hex};
 pub use restore::Restore;
 pub(crate) use restore::run;
+use serde_json::json;
 pub use version::Version;
+
+pub use crate::{link::Cut, process::Process};
+use crate::{ports, wait};
 
 /// Cluster and member IDs follow from this token and the peer addresses.
 const CLUSTER_TOKEN: &str = "quorate";

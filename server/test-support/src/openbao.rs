@@ -12,13 +12,13 @@ use std::{
     time::Duration,
 };
 
+pub use calls::Load;
+pub use node::{Node, Seal};
+pub use partition::NetworkPartition;
 use serde_json::json;
 
 pub use crate::link::Cut;
 use crate::{tools, wait};
-pub use calls::Load;
-pub use node::{Node, Seal};
-pub use partition::NetworkPartition;
 
 /// The minimal policy for Quorate, with the optional permission to restore.
 pub const POLICY: &str = r#"

@@ -23,21 +23,20 @@ use std::{
     time::Duration,
 };
 
+use certificates::{Authority, ClientIdentity};
+pub use edge::{ADMINISTRATOR, NOBODY};
 use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, Login, Secret};
-use tokio::task::JoinHandle;
-
-use crate::wait;
-use certificates::{Authority, ClientIdentity};
+pub use routes::Exchange;
 use routes::{Access, Controller};
 use server::Server;
 use simulation::Node;
-
-pub use edge::{ADMINISTRATOR, NOBODY};
-pub use routes::Exchange;
 pub use simulation::{
     OneTimeFault, ProcessState, Server as RaftServer, Simulation, State, Timings,
 };
+use tokio::task::JoinHandle;
+
+use crate::wait;
 
 /// The options of a cluster. The controllers are `n1`, `n2` …: first voters, then learners, then
 /// controllers that belong to no cluster.

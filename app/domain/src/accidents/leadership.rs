@@ -1,10 +1,13 @@
 //! Leaders that are not trusted, and transfers that are refused.
 
 use super::{finding, refusals};
-use crate::rules::planning::change::met;
-use crate::test_cluster::TestCluster;
-use crate::types::{
-    Action, Expectation, FindingCode, LeaderStatus, Note, ReasonCode, SelfReport, Severity, Term,
+use crate::{
+    rules::planning::change::met,
+    test_cluster::TestCluster,
+    types::{
+        Action, Expectation, FindingCode, LeaderStatus, Note, ReasonCode, SelfReport, Severity,
+        Term,
+    },
 };
 
 fn transfer(id: &str) -> Action {

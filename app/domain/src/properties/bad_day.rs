@@ -6,11 +6,13 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::{configuration, name, permitted};
-use crate::rules::{planning::change::prepare, preflight};
-use crate::test_cluster::TestCluster;
-use crate::types::{
-    Action, Answer, ClusterView, FindingCode, Hazard, Kind, LeadingNode, Level, LogPosition,
-    MemberId, Note, ReasonCode, ResponseStatus, Role, StoreSize, Verb, Verdict,
+use crate::{
+    rules::{planning::change::prepare, preflight},
+    test_cluster::TestCluster,
+    types::{
+        Action, Answer, ClusterView, FindingCode, Hazard, Kind, LeadingNode, Level, LogPosition,
+        MemberId, Note, ReasonCode, ResponseStatus, Role, StoreSize, Verb, Verdict,
+    },
 };
 
 /// Faults of one member, or of the cluster.

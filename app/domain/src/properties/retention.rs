@@ -12,8 +12,10 @@ use proptest::{
 };
 
 use super::configuration;
-use crate::rules::snapshots::{PastSnapshot, continued_history, expired};
-use crate::types::{KeepRule, SnapshotOrigin, Timestamp};
+use crate::{
+    rules::snapshots::{PastSnapshot, continued_history, expired},
+    types::{KeepRule, SnapshotOrigin, Timestamp},
+};
 
 mod model;
 

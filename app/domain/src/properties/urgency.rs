@@ -3,11 +3,13 @@
 use proptest::prelude::*;
 
 use super::{World, configuration, name, world};
-use crate::rules::{
-    urgency::{Banner, cluster_severity, notices},
-    view::render,
+use crate::{
+    rules::{
+        urgency::{Banner, cluster_severity, notices},
+        view::render,
+    },
+    types::{Action, ClusterView, OpenPlan, PlanState, Severity, Verdict},
 };
-use crate::types::{Action, ClusterView, OpenPlan, PlanState, Severity, Verdict};
 
 /// All work is about the last node.
 #[derive(Clone, Debug)]

@@ -3,12 +3,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::rules::observe::status::{ClusterStatus, MemberStatus};
-use crate::rules::observe::{leader, links};
-use crate::text;
-use crate::types::{
-    Answer, Finding, FindingCode, Hazard, LeaderStatus, MemberId, NodeReport, Note, Quorum,
-    ResponseStatus, Severity, Statement, Timestamp, Verdict,
+use crate::{
+    rules::observe::{
+        leader, links,
+        status::{ClusterStatus, MemberStatus},
+    },
+    text,
+    types::{
+        Answer, Finding, FindingCode, Hazard, LeaderStatus, MemberId, NodeReport, Note, Quorum,
+        ResponseStatus, Severity, Statement, Timestamp, Verdict,
+    },
 };
 
 mod absence;

@@ -1,24 +1,25 @@
 //! Merges each poll into the history of a cluster: restarts, lag with hysteresis, changes of the
 //! leader, and when each finding began.
 
-use crate::rules::{
-    findings,
-    observe::{
-        lag::lag,
-        leader::{self, active_report},
-        participation,
-        status::{ANSWER_HOLDS_MS, ClusterStatus, STARTING_MS, TRANSFER_MS},
-    },
-};
-use crate::types::{
-    Answer, LAG_SAMPLES, Leader, LeaderStatus, MemberId, NodeReport, Observation, Thresholds,
-    Timestamp,
-};
-
 pub use crate::types::{
     ClusterState, Finding, FindingCode, ForcedRecovery, History, Memory, OpenWork, Registration,
     RequestCounts, RequestReading, Severity, SnapshotStatus, Traffic, TrafficReport, Trends,
     UnreadableKind, UnreadableWork, Verdict,
+};
+use crate::{
+    rules::{
+        findings,
+        observe::{
+            lag::lag,
+            leader::{self, active_report},
+            participation,
+            status::{ANSWER_HOLDS_MS, ClusterStatus, STARTING_MS, TRANSFER_MS},
+        },
+    },
+    types::{
+        Answer, LAG_SAMPLES, Leader, LeaderStatus, MemberId, NodeReport, Observation, Thresholds,
+        Timestamp,
+    },
 };
 
 /// Time between two lag samples, in milliseconds.

@@ -1,12 +1,13 @@
 //! (view, action) → allow, warn or refuse, each with reason codes on two axes.
 
-use crate::text;
-use crate::types::{
-    Action, ClusterView, Divergence, MemberId, MemberState, MemberView, ResponseStatus, Role, Verb,
-    capability,
-};
-
 pub use crate::types::{Axis, Check, Level, ReasonCode};
+use crate::{
+    text,
+    types::{
+        Action, ClusterView, Divergence, MemberId, MemberState, MemberView, ResponseStatus, Role,
+        Verb, capability,
+    },
+};
 
 mod effect;
 mod gate;

@@ -1,16 +1,19 @@
 //! Rules about snapshots: when one has to wait, whether it is suspiciously small, which history it
 //! belongs to, and which restore tests count.
 
-use crate::text;
-use crate::types::{ClusterView, Finding, FindingCode, LeaderStatus, Severity, Timestamp};
+use crate::{
+    text,
+    types::{ClusterView, Finding, FindingCode, LeaderStatus, Severity, Timestamp},
+};
 
 mod retention;
+
+pub use retention::{PastSnapshot, expired};
 
 pub use crate::types::{
     KeepRule, RestoreFailure, RestoreLevel, RestoreTest, RestoreTestStatus, ScheduleStatus,
     ScheduledCluster, SnapshotOrigin,
 };
-pub use retention::{PastSnapshot, expired};
 
 /// How many earlier snapshots show the usual size.
 pub const COMPARED_SIZES: usize = 7;

@@ -1,26 +1,27 @@
 //! Renders the state of a cluster at a given moment. Pure: call it again when time has passed, so
 //! that an old poll never passes for a current one.
 
-use crate::rules::{
-    findings,
-    observe::{
-        leader::{self, CLAIM_HOLDS_MS},
-        links,
-        readiness::{self, Evidence},
-        status::{ClusterStatus, MemberStatus},
-        traffic::zone_round_trips,
-        zones::zones,
-    },
-};
-use crate::text;
-use crate::types::{
-    Answer, ClusterName, ClusterState, Finding, FindingCode, Member, Memory, Note, Observation,
-    PictureMember, Quorum, Registration, Timestamp, Unseal, Verdict,
-};
-
 pub use crate::types::{
     ActionVerdict, ClusterSummary, ClusterView, LagSource, Leader, LeaderStatus, MemberState,
     MemberView, PolicyState, PolicyStatus, Zone, ZoneRoundTrip,
+};
+use crate::{
+    rules::{
+        findings,
+        observe::{
+            leader::{self, CLAIM_HOLDS_MS},
+            links,
+            readiness::{self, Evidence},
+            status::{ClusterStatus, MemberStatus},
+            traffic::zone_round_trips,
+            zones::zones,
+        },
+    },
+    text,
+    types::{
+        Answer, ClusterName, ClusterState, Finding, FindingCode, Member, Memory, Note, Observation,
+        PictureMember, Quorum, Registration, Timestamp, Unseal, Verdict,
+    },
 };
 
 mod actions;

@@ -257,8 +257,7 @@ pub fn who_names_whom(names: &[(String, Vec<String>)]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rules::observe::quorum::of_configs;
-    use crate::types::MemberId;
+    use crate::{rules::observe::quorum::of_configs, types::MemberId};
 
     #[test]
     fn lost_quorum_counts_survivors_during_and_after_an_election() {

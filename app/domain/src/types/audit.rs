@@ -4,9 +4,8 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::types::{Approval, ChangeId, ClusterName, Grant, MemberId, Timestamp};
-
 pub use crate::types::{Actor, Assurance, AuthMethod, Origin, Source};
+use crate::types::{Approval, ChangeId, ClusterName, Grant, MemberId, Timestamp};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

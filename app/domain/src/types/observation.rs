@@ -7,12 +7,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{
-    Capability, DiscoveredNode, Kind, MemberId, Membership, Revision, Term, Timestamp,
-};
-
 pub use crate::types::{
     Blockage, LeadingNode, ResponseDetails, ResponseStatus, Unseal, UnsealProgress,
+};
+use crate::types::{
+    Capability, DiscoveredNode, Kind, MemberId, Membership, Revision, Term, Timestamp,
 };
 
 /// One poll of a cluster.

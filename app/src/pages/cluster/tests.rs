@@ -15,7 +15,12 @@ use super::{
     head, inspector, key_figures, live_cluster::LiveCluster, members, notices::notices, topology,
     topology::Drawing,
 };
-use crate::{live::Live, live::PageState, reactive::memo, rendered, sample, session::UserSession};
+use crate::{
+    live::{Live, PageState},
+    reactive::memo,
+    rendered, sample,
+    session::UserSession,
+};
 
 mod policy;
 mod trouble;

@@ -30,10 +30,9 @@ mod table;
 use cluster_card::cluster_card;
 use order::RowOrder;
 use query::FleetQuery;
-use table::table;
-
 #[cfg(feature = "hydrate")]
 pub use table::rows_on_screen;
+use table::table;
 
 /// So few clusters are shown with all their members.
 const MAX_CARDS: usize = 2;

@@ -46,8 +46,10 @@ fn connect() -> AnyView {
 
 #[cfg(all(test, feature = "ssr"))]
 mod tests {
-    use quorate_domain::permission::{AccessRole, Grant};
-    use quorate_domain::selector::ClusterSelector;
+    use quorate_domain::{
+        permission::{AccessRole, Grant},
+        selector::ClusterSelector,
+    };
 
     use super::*;
     use crate::{rendered::html, sample};

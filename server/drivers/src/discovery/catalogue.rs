@@ -1,10 +1,11 @@
 //! Consul's catalog: the addresses where instances of a service are registered. Health is ignored
 //! on purpose: Quorate must show a member that is down, not leave it out.
 
+use std::time::Duration;
+
 use quorate_limits::SEED_ADDRESSES;
 use reqwest::header::HeaderName;
 use serde::Deserialize;
-use std::time::Duration;
 
 use super::{address, error::SourceError, seed::Catalogue, source::SourceAnswer};
 use crate::{

@@ -11,8 +11,7 @@ use quorate_domain::{action::Verb, capability::Capability, observation::Note};
 use url::Url;
 
 use super::{api::Api, sign_in};
-use crate::common::recent::Recent;
-use crate::{Connection, Login, Secret};
+use crate::{Connection, Login, Secret, common::recent::Recent};
 
 /// A token lives 300 s unless configured otherwise.
 const RENEW_AFTER: Duration = Duration::from_secs(240);

@@ -13,7 +13,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+pub use method::{TokenLogin, TokenLoginMethod};
 use quorate_domain::{observation::Note, text::duration};
+pub(super) use session::Session;
+use session::Target;
+use state::Failure;
 use url::Url;
 
 use super::{
@@ -30,10 +34,6 @@ use crate::{
     },
     http::Client,
 };
-pub use method::{TokenLogin, TokenLoginMethod};
-pub(super) use session::Session;
-use session::Target;
-use state::Failure;
 
 pub(super) enum TokenSource {
     File(Option<Secret>),

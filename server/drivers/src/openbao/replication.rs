@@ -19,11 +19,13 @@ use super::{
     answers::SysLeader,
     probe::{TOKEN, api_url},
 };
-use crate::common::{
-    polling,
-    replication::{applied_after, following},
+use crate::{
+    common::{
+        polling,
+        replication::{applied_after, following},
+    },
+    http::{Call, HttpError},
 };
-use crate::http::{Call, HttpError};
 
 /// The result of a write to the cubbyhole.
 pub(super) enum WriteResult {

@@ -12,7 +12,6 @@ use super::{
     grpc::{GrpcError, call},
     messages::{AwaitResponse, Future, Method, Nothing},
 };
-
 use crate::http::Connections;
 
 /// Timeout for forgetting a token. If that fails, the server loses some bytes of memory.

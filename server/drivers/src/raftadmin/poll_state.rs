@@ -162,12 +162,13 @@ pub(super) fn membership_source<'a>(
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use quorate_domain::observation::Answer;
+
     use super::*;
     use crate::raftadmin::{
         answers::{Stats, configuration},
         messages::{GetConfigurationResponse, Server, StatsResponse},
     };
-    use quorate_domain::observation::Answer;
 
     fn status(state: &str, term: u64, leader: &str, members: &str) -> NodeStatus {
         let mut stats: BTreeMap<String, String> = [

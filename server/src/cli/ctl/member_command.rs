@@ -6,8 +6,10 @@ use std::{
 };
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use quorate_domain::maintenance::{Expect, Maintenance};
-use quorate_domain::text::Reported;
+use quorate_domain::{
+    maintenance::{Expect, Maintenance},
+    text::Reported,
+};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize as _;
 use serde_json::Value;

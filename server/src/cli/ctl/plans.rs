@@ -8,9 +8,7 @@ pub mod recovery;
 pub mod runbook;
 
 use clap::{Args, Subcommand};
-use quorate_domain::maintenance::Expect;
-use quorate_domain::plan::Goal;
-use quorate_domain::preflight::ReasonCode;
+use quorate_domain::{maintenance::Expect, plan::Goal, preflight::ReasonCode};
 use serde_json::{Value, json};
 
 use super::{

@@ -12,9 +12,12 @@ use std::{
     time::Duration,
 };
 
+use grants::GrantSection;
+pub use oidc::{OidcClient, check_address};
 use quorate_control::RoleMapping;
 use quorate_drivers::Secret;
 use serde::Deserialize;
+use step_up::StepUpSection;
 use toml::{Table, Value};
 
 use super::{Cluster, DAY_MS, Problems, TimeSpan};
@@ -29,10 +32,6 @@ use crate::{
         own_user_ids, user_ids,
     },
 };
-
-use grants::GrantSection;
-pub use oidc::{OidcClient, check_address};
-use step_up::StepUpSection;
 
 /// The keys of each mode, in addition to those of all modes.
 const MODE_KEYS: [(&str, &[&str]); 3] = [

@@ -9,6 +9,7 @@ use axum::{
     middleware::Next,
     response::Response,
 };
+pub use modes::{asserted_operator, provider_operator};
 use quorate_app::{pages::suspended, session::Visitor};
 use quorate_control::{BreakGlassSession, Operator};
 use quorate_domain::audit::{AuthMethod, Source};
@@ -25,8 +26,6 @@ use crate::{
     },
     identity::{IdentityHeaders, ProviderUser},
 };
-
-pub use modes::{asserted_operator, provider_operator};
 
 /// What a stream needs to check whether it may continue.
 #[derive(Clone, Debug)]

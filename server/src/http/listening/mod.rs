@@ -15,7 +15,12 @@ use std::{
 };
 
 use anyhow::Context as _;
+pub use connections::HttpService;
+use connections::serve;
+pub use open_connections::{OpenConnections, Usage};
 use quorate_control::Control;
+use socket_file::SocketFile;
+use tls::{ReloadingCertificates, Tls, TlsFiles};
 use tokio::net::{TcpListener, UnixListener};
 use tokio_util::sync::CancellationToken;
 use url::Url;
@@ -24,11 +29,6 @@ use crate::{
     configuration::Listen,
     http::guards::peer::{LocalListener, NoDelayListener, Peer},
 };
-pub use connections::HttpService;
-use connections::serve;
-pub use open_connections::{OpenConnections, Usage};
-use socket_file::SocketFile;
-use tls::{ReloadingCertificates, Tls, TlsFiles};
 
 /// The main listener, for browsers, API clients and proxies.
 pub enum Socket {

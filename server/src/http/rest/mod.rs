@@ -28,11 +28,12 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post, put},
 };
-use quorate_control::ControlError;
-
 pub use bearer::bearer_token;
 pub use eviction::Evictions;
 pub use openapi::document;
+use plans::PlanCommand;
+use policies::PolicyControl::{Pause, Resume};
+use quorate_control::ControlError;
 
 use crate::http::{
     forms::approval::DecisionKind,
@@ -40,8 +41,6 @@ use crate::http::{
     router::{self, Route},
     state::Console,
 };
-use plans::PlanCommand;
-use policies::PolicyControl::{Pause, Resume};
 
 /// All authenticated routes below `/api/v1`.
 fn authenticated_routes() -> Vec<Route> {

@@ -19,6 +19,8 @@ mod logout;
 
 use std::time::{Duration, Instant};
 
+pub use attempts::{Attempt, SignInRedirect, cookie_suffix};
+pub use error::OidcError;
 use quorate_control::{ProviderSignOut, RoleMapping};
 use quorate_domain::audit::{Actor, AuthMethod};
 use quorate_drivers::Secret;
@@ -32,9 +34,6 @@ use self::{
     logout::{RecentSignOuts, UsedLogoutTokens},
 };
 use super::{ExpectedClaims, Preset, http};
-
-pub use attempts::{Attempt, SignInRedirect, cookie_suffix};
-pub use error::OidcError;
 
 /// Timeout of a request to the provider.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

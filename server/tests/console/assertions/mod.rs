@@ -14,9 +14,8 @@ use quorate::identity::{
     KeyLocation, KeySource, KeyTimeouts, Preset, SignOnProxy,
 };
 use quorate_control::RoleMapping;
-use serde_json::{Value, json};
-
 use rotation::serve;
+use serde_json::{Value, json};
 pub use signer::{Signer, claims};
 
 /// 2023-11-14, in seconds since 1970.

@@ -9,13 +9,12 @@ mod sign_out;
 
 use std::time::Duration;
 
+use provider::{CLIENT, Provider, SECRET, now};
 use quorate::{configuration::Configuration, identity::Identity};
 use quorate_domain::audit::{AuthMethod, Entry, Filter, Outcome};
 use quorate_test_console::console::{Events, Form as _, Running, cookie};
 use reqwest::Response;
 use serde_json::json;
-
-use provider::{CLIENT, Provider, SECRET, now};
 
 const GRANTS: &str = r#"
     denied_groups = ["left"]

@@ -10,9 +10,9 @@ use std::{
 use quorate_test_console::program::Program;
 use quorate_test_support::wait;
 use serde_json::Value;
+use site::{CLUSTER, Site};
 
 use crate::advice::finding;
-use site::{CLUSTER, Site};
 
 /// Each token is renewed, reaches its maximum TTL, and is replaced after about 10 s.
 const SHORT_TTLS: &str = "token_ttl=6s token_max_ttl=12s";

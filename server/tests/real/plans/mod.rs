@@ -10,10 +10,9 @@ mod retry_join;
 pub mod site;
 mod upgrades;
 
+use machines::{Dragonboat, Etcd, HashicorpRaft, Machines, Openbao, Openraft};
 use quorate_test_support::{etcd::Version, openbao::Seal, tools};
 use serde_json::json;
-
-use machines::{Dragonboat, Etcd, HashicorpRaft, Machines, Openbao, Openraft};
 use site::{Restart, Site};
 
 impl<M: Machines> Site<M> {

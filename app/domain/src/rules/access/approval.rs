@@ -6,13 +6,15 @@
 
 use serde::Serialize;
 
-use crate::rules::planning::change::PreviewBasis;
-use crate::text;
-use crate::types::{
-    Action, ChangeState, ClusterName, Plan, PlanState, Timestamp, Verb, selector::ClusterSelector,
-};
-
 pub use crate::types::{Approval, ApprovalRequirement, Approvals, Needed};
+use crate::{
+    rules::planning::change::PreviewBasis,
+    text,
+    types::{
+        Action, ChangeState, ClusterName, Plan, PlanState, Timestamp, Verb,
+        selector::ClusterSelector,
+    },
+};
 
 /// A configured rule: which changes need approval, by how many people, and for how long.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,9 +1,10 @@
 //! Which permissions the grants of a user include, and which role is missing.
 
-use crate::text;
-use crate::types::{ClusterName, Verb};
-
 pub use crate::types::{AccessRole, Grant, Permission};
+use crate::{
+    text,
+    types::{ClusterName, Verb},
+};
 
 /// The roles that include `permission`.
 #[must_use]

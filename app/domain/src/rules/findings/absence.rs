@@ -2,9 +2,11 @@
 //! way back to a majority.
 
 use super::advice;
-use crate::rules::observe::status::{ClusterStatus, MemberStatus};
-use crate::text::{self, Absent};
-use crate::types::{Answer, NextStep};
+use crate::{
+    rules::observe::status::{ClusterStatus, MemberStatus},
+    text::{self, Absent},
+    types::{Answer, NextStep},
+};
 
 /// The voters that keep the cluster from its majority. Without a leader, one that runs is not to blame.
 fn missing<'s, 'a>(status: &'s ClusterStatus<'a>) -> impl Iterator<Item = &'s MemberStatus<'a>> {

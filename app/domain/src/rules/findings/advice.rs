@@ -1,9 +1,9 @@
 //! Next steps that depend on the state of the whole cluster.
 
-use crate::rules::observe::status::{ClusterStatus, MemberStatus};
-use crate::text;
-use crate::types::{
-    Action, Answer, Divergence, Goal, MemberState, NextStep, NodeReport, Role, StoreSize,
+use crate::{
+    rules::observe::status::{ClusterStatus, MemberStatus},
+    text,
+    types::{Action, Answer, Divergence, Goal, MemberState, NextStep, NodeReport, Role, StoreSize},
 };
 
 /// How to reach members that do not answer. Until one has reported the membership, the most likely

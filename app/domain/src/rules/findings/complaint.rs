@@ -2,9 +2,11 @@
 //! complaint from several members is one finding.
 
 use super::{advice, finding, warning::differing_members};
-use crate::rules::observe::status::{ClusterStatus, MemberStatus};
-use crate::text;
-use crate::types::{Finding, FindingCode, Hazard, MemberId, Note, Severity, Statement};
+use crate::{
+    rules::observe::status::{ClusterStatus, MemberStatus},
+    text,
+    types::{Finding, FindingCode, Hazard, MemberId, Note, Severity, Statement},
+};
 
 pub(super) fn complaint_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     let mut complaints: Vec<((FindingCode, &str), Vec<&MemberId>)> = Vec::new();

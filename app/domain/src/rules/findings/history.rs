@@ -1,12 +1,14 @@
 //! Findings about the history of a cluster. Their next steps protect data first.
 
 use super::{advice, finding};
-use crate::rules::observe::{
-    history::{member_at, sides},
-    status::{ClusterStatus, MemberStatus},
+use crate::{
+    rules::observe::{
+        history::{member_at, sides},
+        status::{ClusterStatus, MemberStatus},
+    },
+    text,
+    types::{Finding, FindingCode, Hazard, Member, Note, Severity},
 };
-use crate::text;
-use crate::types::{Finding, FindingCode, Hazard, Member, Note, Severity};
 
 /// Runs after all other findings, because it replaces those that are only its symptoms.
 pub(super) fn history_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {

@@ -1,9 +1,11 @@
 //! Why a new member does not arrive.
 
 use super::advice;
-use crate::rules::observe::status::{ClusterStatus, MemberStatus};
-use crate::text;
-use crate::types::{Answer, FindingCode, JoinObstacle, NextStep, Note, Statement};
+use crate::{
+    rules::observe::status::{ClusterStatus, MemberStatus},
+    text,
+    types::{Answer, FindingCode, JoinObstacle, NextStep, Note, Statement},
+};
 
 /// What the driver has found at the member's peer address.
 pub(super) fn noted<'a>(

@@ -1,13 +1,15 @@
 //! Faults that do no harm while everything runs, and stop the cluster at the next election or restart.
 
 use super::finding;
-use crate::rules::observe::{
-    links::{self, BrokenLink},
-    status::{ClusterStatus, MemberStatus},
-};
-use crate::text;
-use crate::types::{
-    Finding, FindingCode, Hazard, JoinObstacle, Kind, MemberId, NextStep, PeerAddress, Severity,
+use crate::{
+    rules::observe::{
+        links::{self, BrokenLink},
+        status::{ClusterStatus, MemberStatus},
+    },
+    text,
+    types::{
+        Finding, FindingCode, Hazard, JoinObstacle, Kind, MemberId, NextStep, PeerAddress, Severity,
+    },
 };
 
 /// How long the others may still dial the former address of a name, in milliseconds. The DNS of

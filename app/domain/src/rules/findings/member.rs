@@ -4,12 +4,16 @@ use super::{
     access::{cause, finding_about},
     advice, finding, joining, votes_and_answers,
 };
-use crate::rules::observe::participation::has_leader_contact;
-use crate::rules::observe::status::{ClusterStatus, MemberStatus};
-use crate::text;
-use crate::types::{
-    Action, Answer, Finding, FindingCode, MemberState, NextStep, NodeReport, Note, ResponseStatus,
-    Role, Severity, Statement,
+use crate::{
+    rules::observe::{
+        participation::has_leader_contact,
+        status::{ClusterStatus, MemberStatus},
+    },
+    text,
+    types::{
+        Action, Answer, Finding, FindingCode, MemberState, NextStep, NodeReport, Note,
+        ResponseStatus, Role, Severity, Statement,
+    },
 };
 
 /// A role change that stays pending for this long is worth a warning, in milliseconds.

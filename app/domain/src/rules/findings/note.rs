@@ -5,9 +5,11 @@ use super::{
     advice, finding, finding_key,
     warning::expiry_severity,
 };
-use crate::rules::observe::status::ClusterStatus;
-use crate::text;
-use crate::types::{Finding, FindingCode, Hazard, MemberId, NextStep, Note, Severity, Statement};
+use crate::{
+    rules::observe::status::ClusterStatus,
+    text,
+    types::{Finding, FindingCode, Hazard, MemberId, NextStep, Note, Severity, Statement},
+};
 
 /// After a change of leader, ignore the backend's own health report for this long, in milliseconds.
 const HEALTH_SETTLES_MS: u64 = 6_000;

@@ -1,11 +1,13 @@
 //! What a policy does, what it needs from a person, and which of its keys cannot work.
 
 use super::finding;
-use crate::rules::observe::status::ClusterStatus;
-use crate::text;
-use crate::types::{
-    ClusterView, Finding, FindingCode, NextStep, Policy, PolicyState, Severity, Statement, Verb,
-    capability,
+use crate::{
+    rules::observe::status::ClusterStatus,
+    text,
+    types::{
+        ClusterView, Finding, FindingCode, NextStep, Policy, PolicyState, Severity, Statement,
+        Verb, capability,
+    },
 };
 
 /// How long an action stays a finding, in milliseconds: long enough for every receiver.

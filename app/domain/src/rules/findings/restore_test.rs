@@ -1,9 +1,11 @@
 //! Findings about restore tests: the newest one failed, or none has passed for too long.
 
 use super::finding;
-use crate::rules::observe::status::ClusterStatus;
-use crate::text;
-use crate::types::{Action, Finding, FindingCode, NextStep, RestoreFailure, Severity};
+use crate::{
+    rules::observe::status::ClusterStatus,
+    text,
+    types::{Action, Finding, FindingCode, NextStep, RestoreFailure, Severity},
+};
 
 pub(super) fn restore_test_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     let (tests, cluster) = (&status.memory.restore_tests, &status.registration.name);
@@ -36,9 +38,11 @@ pub(super) fn restore_test_findings(status: &ClusterStatus<'_>, found: &mut Vec<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rules::{snapshots::last_proof_at, view::render};
-    use crate::test_cluster::TestCluster;
-    use crate::types::{RestoreTest, RestoreTestStatus, Timestamp, Verdict};
+    use crate::{
+        rules::{snapshots::last_proof_at, view::render},
+        test_cluster::TestCluster,
+        types::{RestoreTest, RestoreTestStatus, Timestamp, Verdict},
+    };
 
     const DAY_MS: u64 = 24 * 3_600_000;
 

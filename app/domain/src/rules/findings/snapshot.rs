@@ -1,9 +1,11 @@
 //! Findings about snapshots: late, failed, or much smaller than before.
 
 use super::finding;
-use crate::rules::{observe::status::ClusterStatus, snapshots::usual_size_if_small};
-use crate::text;
-use crate::types::{Action, Finding, FindingCode, NextStep, Severity};
+use crate::{
+    rules::{observe::status::ClusterStatus, snapshots::usual_size_if_small},
+    text,
+    types::{Action, Finding, FindingCode, NextStep, Severity},
+};
 
 pub(super) fn snapshot_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     let snapshots = &status.memory.snapshots;
@@ -49,8 +51,10 @@ pub(super) fn snapshot_findings(status: &ClusterStatus<'_>, found: &mut Vec<Find
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_cluster::TestCluster;
-    use crate::types::{SnapshotStatus, Verdict};
+    use crate::{
+        test_cluster::TestCluster,
+        types::{SnapshotStatus, Verdict},
+    };
 
     #[test]
     fn snapshot_findings_name_cause_and_keep_verdict() {

@@ -9,12 +9,17 @@ use super::{
     complaint::{minority, with_damaged},
     finding,
 };
-use crate::rules::observe::status::{ClusterStatus, MemberStatus};
-use crate::rules::observe::trends::UNSTABLE_WITHIN_MS;
-use crate::text;
-use crate::text::listed;
-use crate::types::{
-    DIFFERING_COMPARISONS, Finding, FindingCode, NodeReport, Note, PeerAddress, Severity, Timestamp,
+use crate::{
+    rules::observe::{
+        status::{ClusterStatus, MemberStatus},
+        trends::UNSTABLE_WITHIN_MS,
+    },
+    text,
+    text::listed,
+    types::{
+        DIFFERING_COMPARISONS, Finding, FindingCode, NodeReport, Note, PeerAddress, Severity,
+        Timestamp,
+    },
 };
 
 const DAY_MS: u64 = 24 * 3_600_000;

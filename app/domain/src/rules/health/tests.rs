@@ -7,9 +7,11 @@ mod maintenance;
 mod member_findings;
 
 use super::*;
-use crate::rules::view::render;
-use crate::test_cluster::{FIRST_POLL, TestCluster};
-use crate::types::{ClusterView, MemberState, Note, Role, Term};
+use crate::{
+    rules::view::render,
+    test_cluster::{FIRST_POLL, TestCluster},
+    types::{ClusterView, MemberState, Note, Role, Term},
+};
 
 fn found(view: &ClusterView) -> Vec<(FindingCode, Option<String>, Severity)> {
     view.findings

@@ -6,10 +6,8 @@
 //! leaders they name. A claim to lead counts by the same rule as everywhere: a majority of the
 //! voters names it in its term.
 
-use crate::rules::observe::quorum::majority;
-use crate::types::MemberId;
-
 pub use crate::types::{Class, GroupRow, GroupsView, HostState, HostView};
+use crate::{rules::observe::quorum::majority, types::MemberId};
 
 mod fleet;
 mod order;

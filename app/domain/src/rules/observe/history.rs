@@ -1,10 +1,12 @@
 //! Follows the history of a cluster: data that went back, forced recoveries, and sides that take
 //! writes separately.
 
-use crate::rules::observe::{leader::active_report, quorum::majority};
-use crate::types::{
-    ForcedRecovery, History, Leader, LeadingNode, LogPosition, Member, MemberId, Membership, Note,
-    Observation, Rollback, SelfReport, Split, Timestamp,
+use crate::{
+    rules::observe::{leader::active_report, quorum::majority},
+    types::{
+        ForcedRecovery, History, Leader, LeadingNode, LogPosition, Member, MemberId, Membership,
+        Note, Observation, Rollback, SelfReport, Split, Timestamp,
+    },
 };
 
 /// A new leader may report old figures for this long, in milliseconds.

@@ -10,7 +10,6 @@ use std::{
 use crate::types::{
     ClusterName, HostView, Member, MemberId, PeerAddress, Registration, is_same_host, short_name,
 };
-
 pub use crate::types::{
     HostAliases, HostSummary, HostedMember, PortState, is_at_host, normalize_host,
 };

@@ -1,7 +1,9 @@
 //! The lag of a member and where that value comes from. Unknown stays unknown.
 
-use crate::rules::observe::leader::{active_report, claimant};
-use crate::types::{LagSource, MemberId, Observation, SelfReport};
+use crate::{
+    rules::observe::leader::{active_report, claimant},
+    types::{LagSource, MemberId, Observation, SelfReport},
+};
 
 /// The lag of `id` behind the leader in the same poll, in entries. The member's own indexes take
 /// precedence, because on some backends the leader's are seconds old. The larger difference of

@@ -4,10 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::rules::observe::quorum;
-use crate::types::{
-    ClaimProblem, Leader, LeaderStatus, MemberId, Membership, NodeReport, Observation, SelfReport,
-    Term, Timestamp,
+use crate::{
+    rules::observe::quorum,
+    types::{
+        ClaimProblem, Leader, LeaderStatus, MemberId, Membership, NodeReport, Observation,
+        SelfReport, Term, Timestamp,
+    },
 };
 
 /// The maximum age of an answer whose claim or named leader counts, in milliseconds.

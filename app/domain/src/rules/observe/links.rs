@@ -94,10 +94,14 @@ pub(crate) fn connected_quorum(
 
 #[cfg(test)]
 mod tests {
-    use crate::rules::planning::maintenance::{self, Stop};
-    use crate::rules::preflight;
-    use crate::test_cluster::TestCluster;
-    use crate::types::{Action, ClusterView, FindingCode, Level, MemberId, ReasonCode, Verdict};
+    use crate::{
+        rules::{
+            planning::maintenance::{self, Stop},
+            preflight,
+        },
+        test_cluster::TestCluster,
+        types::{Action, ClusterView, FindingCode, Level, MemberId, ReasonCode, Verdict},
+    };
 
     fn id(number: u32) -> MemberId {
         MemberId(format!("n{number}"))

@@ -4,13 +4,14 @@
 //! off from the other members, still answers and keeps its old log. A voter counts towards the
 //! majority only with the evidence defined here.
 
-use crate::rules::observe::leader::{self, active_report};
-use crate::types::{
-    Leader, Member, MemberId, Memory, Note, Observation, Progress, SelfReport, Term, Timestamp,
-    backend::BackendProfile,
-};
-
 pub use crate::types::{Divergence, Evidence, Participation};
+use crate::{
+    rules::observe::leader::{self, active_report},
+    types::{
+        Leader, Member, MemberId, Memory, Note, Observation, Progress, SelfReport, Term, Timestamp,
+        backend::BackendProfile,
+    },
+};
 
 /// What a member and the leader report about their connection.
 #[derive(Clone, Copy, Debug)]

@@ -1,9 +1,8 @@
 //! Majorities, tolerance and joint configurations: the arithmetic behind all other rules. It does
 //! not depend on health or time; the caller decides which members count.
 
-use crate::types::{MemberId, Membership};
-
 pub use crate::types::Quorum;
+use crate::types::{MemberId, Membership};
 
 /// The smallest number that is more than half of `voters`; 0 for no voters.
 #[must_use]

@@ -1,16 +1,18 @@
 //! The status of each member at `now`, computed once for findings and rendering.
 
-use crate::rules::observe::{
-    lag,
-    leader::{self, active_report},
-    participation::{self, Connection},
-    quorum,
-};
-use crate::text;
-use crate::types::{
-    Answer, Divergence, LagSource, Leader, LeaderStatus, Member, MemberId, MemberState, Membership,
-    Memory, NodeReport, Note, Observation, OpenWork, Participation, Quorum, Registration,
-    Reservation, ResponseStatus, SelfReport, Timestamp,
+use crate::{
+    rules::observe::{
+        lag,
+        leader::{self, active_report},
+        participation::{self, Connection},
+        quorum,
+    },
+    text,
+    types::{
+        Answer, Divergence, LagSource, Leader, LeaderStatus, Member, MemberId, MemberState,
+        Membership, Memory, NodeReport, Note, Observation, OpenWork, Participation, Quorum,
+        Registration, Reservation, ResponseStatus, SelfReport, Timestamp,
+    },
 };
 
 /// How long an answer counts towards the quorum, in milliseconds: the time between two polls of a

@@ -3,9 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::rules::observe::leader::active_report;
-use crate::types::{
-    DIFFERING_COMPARISONS, MemberId, Memory, NodeReport, Note, Observation, Timestamp, Trends,
+use crate::{
+    rules::observe::leader::active_report,
+    types::{
+        DIFFERING_COMPARISONS, MemberId, Memory, NodeReport, Note, Observation, Timestamp, Trends,
+    },
 };
 
 /// Changes of the leader within this time count as instability, in milliseconds.

@@ -69,9 +69,11 @@ fn survives_after_promotions(view: &ClusterView, zone: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::rules::preflight::check;
-    use crate::test_cluster::TestCluster;
-    use crate::types::{Action, Level, ReasonCode};
+    use crate::{
+        rules::preflight::check,
+        test_cluster::TestCluster,
+        types::{Action, Level, ReasonCode},
+    };
 
     fn zoned([first, second, third]: [&str; 3]) -> TestCluster {
         let cluster = TestCluster::voters(3).zone("n1", first);

@@ -1,13 +1,14 @@
 //! Previews a change and prepares its step, the expected result, and the fingerprint of the state
 //! that they are based on.
 
-use crate::rules::preflight;
-use crate::text;
-use crate::types::{Action, ClusterView, RecoveryOperation, Revision, capability};
-
-pub use crate::text::command::with_reason;
-pub use crate::types::{
-    Expectation, Picture, PictureMember, PreparedChange, Preview, Step, StepText,
+use crate::{
+    rules::preflight,
+    text,
+    types::{Action, ClusterView, RecoveryOperation, Revision, capability},
+};
+pub use crate::{
+    text::command::with_reason,
+    types::{Expectation, Picture, PictureMember, PreparedChange, Preview, Step, StepText},
 };
 
 mod basis;

@@ -1,20 +1,21 @@
 //! "May I stop this now?": the checks of a stop, the order of waiting requests, and the evidence that
 //! a member has restarted and is back.
 
-use crate::rules::{
-    observe::{groups::Fleet, links, quorum::of_configs},
-    preflight::{self, projected_quorum},
-};
-use crate::text;
-use crate::types::{
-    Action, Check, ClusterView, Hazard, Level, MemberId, MemberState, MemberView, Picture,
-    PictureMember, ReasonCode,
-};
-
 pub use crate::types::{
     Expect, HostCommands, MaintainedMember, Maintenance, MaintenanceEnd, MaintenanceRequest,
     MaintenanceState, MaintenanceTarget, Presence, RebootProof, Reservation, RestartProof,
     STABLE_MS, StopPreview, StopVerdict,
+};
+use crate::{
+    rules::{
+        observe::{groups::Fleet, links, quorum::of_configs},
+        preflight::{self, projected_quorum},
+    },
+    text,
+    types::{
+        Action, Check, ClusterView, Hazard, Level, MemberId, MemberState, MemberView, Picture,
+        PictureMember, ReasonCode,
+    },
 };
 
 mod hosts;

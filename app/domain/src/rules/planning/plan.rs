@@ -5,19 +5,20 @@ use std::collections::BTreeMap;
 
 use sha2::{Digest, Sha256};
 
-use crate::rules::{
-    observe::{groups::Fleet, quorum::majority},
-    preflight,
-};
-use crate::text;
-use crate::types::{
-    Check, ClusterView, HostView, Level, MemberId, MemberState, Picture, PictureMember, Quorum,
-    ReasonCode, Recovery, RecoveryStep, Registration, Verb,
-};
-
 pub use crate::types::{
     Deviation, Goal, OpenPlan, PartOf, Plan, PlanRequest, PlanState, PlanStep, PlanStepKind,
     PlanStepState, StopReason, Task, WaitReason,
+};
+use crate::{
+    rules::{
+        observe::{groups::Fleet, quorum::majority},
+        preflight,
+    },
+    text,
+    types::{
+        Check, ClusterView, HostView, Level, MemberId, MemberState, Picture, PictureMember, Quorum,
+        ReasonCode, Recovery, RecoveryStep, Registration, Verb,
+    },
 };
 
 mod comparison;

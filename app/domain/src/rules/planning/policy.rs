@@ -1,19 +1,20 @@
 //! A policy as a pure function: from the state of a cluster, what has been observed over time, and
 //! earlier plans, to one goal for the planner or the reason why there is none.
 
-use crate::rules::{
-    observe::groups::Fleet,
-    planning::plan::{self, Subject},
-    preflight,
-};
-use crate::text;
-use crate::types::{
-    ClusterView, FindingCode, Goal, GroupRow, Hazard, Plan, PlanState, Registration, Timestamp,
-};
-
 pub use crate::types::{
     Delay, DiscoveredNode, Hold, Policy, PolicyAction, PolicyMode, PolicyPause, PolicyState,
     PolicyStatus, Purpose, Reshape, ShapeChange,
+};
+use crate::{
+    rules::{
+        observe::groups::Fleet,
+        planning::plan::{self, Subject},
+        preflight,
+    },
+    text,
+    types::{
+        ClusterView, FindingCode, Goal, GroupRow, Hazard, Plan, PlanState, Registration, Timestamp,
+    },
 };
 
 mod needs;
@@ -21,10 +22,11 @@ mod restraint;
 mod voters;
 mod watch;
 
-pub use crate::rules::findings::policy::add_conflict_of_program;
 use needs::{Need, Needs};
 pub use restraint::{PastPlan, REMEMBERED_MS, Restraint};
 pub use watch::Watch;
+
+pub use crate::rules::findings::policy::add_conflict_of_program;
 
 /// How many clusters policies repair at the same time. More failures than that have a common cause.
 pub const MAX_REPAIRS: usize = 3;

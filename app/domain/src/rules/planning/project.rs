@@ -1,8 +1,8 @@
 //! The view of a cluster after an edit that went well. Plans judge it with the usual checks.
 
-use crate::rules::preflight::projected_quorum;
-use crate::types::{
-    ClusterView, Finding, Hazard, MemberId, MemberState, MemberView, Participation, Role,
+use crate::{
+    rules::preflight::projected_quorum,
+    types::{ClusterView, Finding, Hazard, MemberId, MemberState, MemberView, Participation, Role},
 };
 
 pub(super) enum Edit<'a> {

@@ -1,9 +1,11 @@
 //! The effect of a voter change on the majority.
 
 use super::{Checks, Level, ReasonCode, pending_demotion, required_voters, why_not_replicating};
-use crate::rules::{observe::zones, preflight::projected_quorum};
-use crate::text;
-use crate::types::{Action, MemberId};
+use crate::{
+    rules::{observe::zones, preflight::projected_quorum},
+    text,
+    types::{Action, MemberId},
+};
 
 impl Checks<'_> {
     /// Refuses what loses the majority, and warns of what reduces tolerance.

@@ -2,9 +2,11 @@
 //! working majority, and no other running change.
 
 use super::{Checks, ReasonCode};
-use crate::rules::observe::leader::CLAIM_HOLDS_MS;
-use crate::text;
-use crate::types::{Action, Finding, Hazard, LeaderStatus, RecoveryOperation, capability};
+use crate::{
+    rules::observe::leader::CLAIM_HOLDS_MS,
+    text,
+    types::{Action, Finding, Hazard, LeaderStatus, RecoveryOperation, capability},
+};
 
 impl Checks<'_> {
     /// Refusals that do not depend on the action. False if there is no data to judge by.

@@ -1,10 +1,12 @@
 //! Rules for adding, promoting, demoting and removing members.
 
 use super::{Checks, ReasonCode, projected_quorum, why_not_replicating};
-use crate::rules::observe::lag::is_growing;
-use crate::text;
-use crate::types::{
-    Action, FindingCode, LeaderStatus, MemberId, MemberState, MemberView, PeerAddress, Role,
+use crate::{
+    rules::observe::lag::is_growing,
+    text,
+    types::{
+        Action, FindingCode, LeaderStatus, MemberId, MemberState, MemberView, PeerAddress, Role,
+    },
 };
 
 /// A learner without contact to the leader for this long is not promoted, in milliseconds. Some

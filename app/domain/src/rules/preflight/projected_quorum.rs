@@ -1,7 +1,9 @@
 //! The voter sets and the quorum after an action, by simple bookkeeping.
 
-use crate::rules::observe::{links, quorum};
-use crate::types::{Action, ClusterView, MemberId, MemberView, Quorum};
+use crate::{
+    rules::observe::{links, quorum},
+    types::{Action, ClusterView, MemberId, MemberView, Quorum},
+};
 
 /// The quorum after `action`, if exactly the voters take part that do now.
 pub(crate) fn after(view: &ClusterView, action: &Action) -> Quorum {

@@ -2,11 +2,13 @@
 //! which one a snapshot is read from.
 
 use super::{Checks, Level, ReasonCode, snapshot_source};
-use crate::text;
-use crate::types::{
-    Action, ClusterView, Hazard,
-    Level::{Allow, Refuse, Warn},
-    MemberId, MemberView, Restriction, Verb,
+use crate::{
+    text,
+    types::{
+        Action, ClusterView, Hazard,
+        Level::{Allow, Refuse, Warn},
+        MemberId, MemberView, Restriction, Verb,
+    },
 };
 
 /// Whether an action depends on a member that a finding is about.

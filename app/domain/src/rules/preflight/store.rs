@@ -1,9 +1,11 @@
 //! Rules for changes of the members' stores.
 
 use super::{Checks, ReasonCode};
-use crate::rules::preflight::projected_quorum;
-use crate::text;
-use crate::types::{FindingCode, MemberId};
+use crate::{
+    rules::preflight::projected_quorum,
+    text,
+    types::{FindingCode, MemberId},
+};
 
 impl Checks<'_> {
     /// The member does not answer meanwhile, so the majority must hold without it. Only if the cluster is

@@ -1,8 +1,10 @@
 //! What each action refuses, warns of and allows. This file has the shared actions and assertions.
 
 use super::*;
-use crate::test_cluster::TestCluster;
-use crate::types::{Answer, Kind, Note, Role, Term};
+use crate::{
+    test_cluster::TestCluster,
+    types::{Answer, Kind, Note, Role, Term},
+};
 
 mod accept_cluster;
 mod add_learner;

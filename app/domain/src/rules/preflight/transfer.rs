@@ -2,9 +2,11 @@
 //! writes, so the target must be able to take over at once.
 
 use super::{Checks, ReasonCode, can_choose_leader, why_not_replicating};
-use crate::rules::{observe::links, preflight::projected_quorum};
-use crate::text;
-use crate::types::{FindingCode, MemberId, MemberView, Release, Role};
+use crate::{
+    rules::{observe::links, preflight::projected_quorum},
+    text,
+    types::{FindingCode, MemberId, MemberView, Release, Role},
+};
 
 /// A voter that restarted this recently may lack the newest entries, in milliseconds.
 const RESTART_GRACE_MS: u64 = 10_000;

@@ -1,8 +1,11 @@
 //! Which actions a view offers, and why the others are not available.
 
-use crate::rules::preflight;
-use crate::types::{
-    Action, ActionVerdict, ClusterView, Finding, FindingCode, Level, MemberView, Verb, capability,
+use crate::{
+    rules::preflight,
+    types::{
+        Action, ActionVerdict, ClusterView, Finding, FindingCode, Level, MemberView, Verb,
+        capability,
+    },
 };
 
 /// Adds the allowed actions for each member and for the whole cluster.

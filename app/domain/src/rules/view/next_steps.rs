@@ -1,9 +1,9 @@
 //! Judges the changes that findings advise, so that no button leads to a refusal.
 
-use crate::rules::{observe::leader::CLAIM_HOLDS_MS, preflight};
-use crate::text;
-use crate::types::{
-    Action, Check, ClusterView, Finding, Hazard, Level, NextStep, ReasonCode, Statement,
+use crate::{
+    rules::{observe::leader::CLAIM_HOLDS_MS, preflight},
+    text,
+    types::{Action, Check, ClusterView, Finding, Hazard, Level, NextStep, ReasonCode, Statement},
 };
 
 pub(super) fn check_next_steps(view: &mut ClusterView) {

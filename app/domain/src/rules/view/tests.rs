@@ -1,10 +1,13 @@
 //! The view as REST, the event stream and the page receive it.
 #![allow(clippy::expect_used, clippy::panic)]
 
-use super::*;
-use crate::test_cluster::{FIRST_POLL, TestCluster};
-use crate::types::{FindingCode, LagSource, Level, MemberState, Note, Readiness, Reads, Verb};
 use serde_json::{Value, json};
+
+use super::*;
+use crate::{
+    test_cluster::{FIRST_POLL, TestCluster},
+    types::{FindingCode, LagSource, Level, MemberState, Note, Readiness, Reads, Verb},
+};
 
 /// Every field of `pattern` must be in `found`, with the same type of value. A string in the
 /// pattern must match exactly, unless it is an ellipsis.

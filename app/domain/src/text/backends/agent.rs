@@ -1,7 +1,9 @@
 //! Texts for programs with an agent.
 
-use crate::text::{Reported, Script, quoted};
-use crate::types::ClusterView;
+use crate::{
+    text::{Reported, Script, quoted},
+    types::ClusterView,
+};
 
 pub(super) struct Agent;
 

@@ -1,10 +1,12 @@
 //! Texts and commands for etcd: start a new member's process, and delete the data of a removed one.
 
-use crate::text::{
-    HostTemplates, PLACEHOLDER, RecoveryFacts, Reported, Script, StartOptions, command::quoted,
-};
-use crate::types::{
-    Action, ClusterView, ETCD_CLIENT_PORT, Member, MemberId, MemberView, NextStep, PeerAddress,
+use crate::{
+    text::{
+        HostTemplates, PLACEHOLDER, RecoveryFacts, Reported, Script, StartOptions, command::quoted,
+    },
+    types::{
+        Action, ClusterView, ETCD_CLIENT_PORT, Member, MemberId, MemberView, NextStep, PeerAddress,
+    },
 };
 
 mod recovery;

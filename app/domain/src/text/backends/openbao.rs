@@ -1,10 +1,14 @@
 //! Texts and commands for OpenBao and Vault.
 
 use super::Endpoint;
-use crate::text::changes::{removed, start_before_adding};
-use crate::text::command::quoted;
-use crate::text::{RecoveryFacts, Reported, Script};
-use crate::types::{Action, ClusterView, Member, RecoveryStep};
+use crate::{
+    text::{
+        RecoveryFacts, Reported, Script,
+        changes::{removed, start_before_adding},
+        command::quoted,
+    },
+    types::{Action, ClusterView, Member, RecoveryStep},
+};
 
 mod recovery;
 

@@ -1,7 +1,9 @@
 //! Texts for OpenZiti.
 
-use crate::text::changes::removed;
-use crate::types::{Action, ClusterView};
+use crate::{
+    text::changes::removed,
+    types::{Action, ClusterView},
+};
 
 pub(super) struct Openziti;
 

@@ -1,7 +1,9 @@
 //! What to do next, one sentence each.
 
-use crate::text::{alternatives, keys_entered, listed, number};
-use crate::types::UnsealProgress;
+use crate::{
+    text::{alternatives, keys_entered, listed, number},
+    types::UnsealProgress,
+};
 
 #[must_use]
 pub fn take_snapshot() -> String {

@@ -1,8 +1,10 @@
 //! Problems of Quorate's own access to a cluster: addresses, credentials, permissions.
 
 use super::say;
-use crate::text::{duration, listed};
-use crate::types::{Action, Kind, NextStep, Statement, Timestamp};
+use crate::{
+    text::{duration, listed},
+    types::{Action, Kind, NextStep, Statement, Timestamp},
+};
 
 /// `sources`: names of members, or addresses.
 #[must_use]

@@ -1,9 +1,11 @@
 //! Findings about a cluster whose history is not the known one.
 
 use super::advice;
-use crate::text::{grouped, listed};
-use crate::types::{
-    Action, GuideSection, LeadingNode, LogPosition, NextStep, Rollback, Statement, Timestamp,
+use crate::{
+    text::{grouped, listed},
+    types::{
+        Action, GuideSection, LeadingNode, LogPosition, NextStep, Rollback, Statement, Timestamp,
+    },
 };
 
 #[must_use]

@@ -2,8 +2,10 @@
 //! connects and of the one that it connects to.
 
 use super::say;
-use crate::text::listed;
-use crate::types::{Kind, NextStep, Statement};
+use crate::{
+    text::listed,
+    types::{Kind, NextStep, Statement},
+};
 
 /// How many links a sentence names.
 const NAMED_LINKS: usize = 3;

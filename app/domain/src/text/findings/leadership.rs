@@ -1,8 +1,10 @@
 //! Findings about a missing or unconfirmed leader.
 
 use super::{say, wait_for_election};
-use crate::text::{listed, who_names_whom};
-use crate::types::{ClaimProblem, NextStep, Statement};
+use crate::{
+    text::{listed, who_names_whom},
+    types::{ClaimProblem, NextStep, Statement},
+};
 
 #[must_use]
 pub fn no_leader(next_steps: Vec<NextStep>) -> Statement {

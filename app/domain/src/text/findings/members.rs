@@ -1,8 +1,10 @@
 //! What is wrong with one member.
 
 use super::{check_auto_unseal, say, unseal, unseal_to_migrate};
-use crate::text::{Endpoint, duration, entries, listed, of_backend};
-use crate::types::{Blockage, Kind, NextStep, PeerAddress, Statement, Unseal};
+use crate::{
+    text::{Endpoint, duration, entries, listed, of_backend},
+    types::{Blockage, Kind, NextStep, PeerAddress, Statement, Unseal},
+};
 
 /// A member that does not answer.
 #[derive(Clone, Copy, Debug)]

@@ -1,7 +1,9 @@
 //! Findings about restore tests, and their next steps.
 
-use crate::text::{duration, quoted};
-use crate::types::{ClusterName, NextStep, RestoreFailure, RestoreLevel, RestoreTest, Statement};
+use crate::{
+    text::{duration, quoted},
+    types::{ClusterName, NextStep, RestoreFailure, RestoreLevel, RestoreTest, Statement},
+};
 
 #[must_use]
 pub fn restore_test_failed(failure: RestoreFailure, next_steps: Vec<NextStep>) -> Statement {

@@ -1,7 +1,9 @@
 //! Findings about snapshots.
 
-use crate::text::{duration, listed, size};
-use crate::types::{NextStep, Statement};
+use crate::{
+    text::{duration, listed, size},
+    types::{NextStep, Statement},
+};
 
 #[must_use]
 pub fn snapshot_late(age_ms: u64, next_steps: Vec<NextStep>) -> Statement {

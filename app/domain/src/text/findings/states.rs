@@ -1,7 +1,9 @@
 //! A member's state in a few words, for its row.
 
-use crate::text::{duration, grouped};
-use crate::types::UnsealProgress;
+use crate::{
+    text::{duration, grouped},
+    types::UnsealProgress,
+};
 
 #[must_use]
 pub fn silent_for(milliseconds: u64) -> String {

@@ -1,8 +1,10 @@
 //! Findings that warn before something fails.
 
 use super::say;
-use crate::text::{duration, listed, of_backend};
-use crate::types::{Goal, Kind, NextStep, Statement, Timestamp};
+use crate::{
+    text::{duration, listed, of_backend},
+    types::{Goal, Kind, NextStep, Statement, Timestamp},
+};
 
 const HOUR_MS: u64 = 3_600_000;
 

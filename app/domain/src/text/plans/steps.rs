@@ -1,10 +1,12 @@
 //! The text and the command of each step of a plan.
 
-use crate::text::{
-    Endpoint, HostTemplates, PLACEHOLDER, StartOptions, alternatives, duration, of_backend,
-    placeholder_hint, unseal_step,
+use crate::{
+    text::{
+        Endpoint, HostTemplates, PLACEHOLDER, StartOptions, alternatives, duration, of_backend,
+        placeholder_hint, unseal_step,
+    },
+    types::{ClusterView, MemberId, PlanStep, Registration, Task},
 };
-use crate::types::{ClusterView, MemberId, PlanStep, Registration, Task};
 
 const EMPTY: &str = "Its data directory must be empty: move old data aside first.";
 

@@ -2,8 +2,10 @@
 //! can be run again. It is a subshell, so that an error does not end the user's own shell.
 
 use super::RecoveryFacts;
-use crate::text::{HostTemplates, PLACEHOLDER, Reported, StartOptions, of_backend, quoted};
-use crate::types::{Member, PeerAddress};
+use crate::{
+    text::{HostTemplates, PLACEHOLDER, Reported, StartOptions, of_backend, quoted},
+    types::{Member, PeerAddress},
+};
 
 /// Shell functions by name. A script has those that it calls.
 const FUNCTIONS: [(&str, &str); 3] = [

@@ -3,10 +3,12 @@
 use sha2::{Digest as _, Sha256};
 
 use super::script::{Script, host_of};
-use crate::text::{Endpoint, Reported, listed, of_backend, placeholder_hint, quoted};
-use crate::types::{
-    ClusterView, Member, PeerAddress, PlanStepKind, Recovery, RecoveryMethod, RecoveryStep as Step,
-    Registration, RestorableSnapshot, Role, SnapshotOrigin,
+use crate::{
+    text::{Endpoint, Reported, listed, of_backend, placeholder_hint, quoted},
+    types::{
+        ClusterView, Member, PeerAddress, PlanStepKind, Recovery, RecoveryMethod,
+        RecoveryStep as Step, Registration, RestorableSnapshot, Role, SnapshotOrigin,
+    },
 };
 
 /// What the texts of one recovery depend on.

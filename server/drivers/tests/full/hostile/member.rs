@@ -21,7 +21,7 @@ use axum::{
 };
 use futures::StreamExt;
 use quorate_domain::cluster::Kind;
-use quorate_test_support::etcd::with_grpc;
+use quorate_test_support::{etcd::with_grpc, own_network::MEMBER};
 use rcgen::{CertificateParams, KeyPair, SanType};
 use rustls::pki_types::PrivateKeyDer;
 use serde_json::{Value, json};
@@ -30,8 +30,6 @@ use tokio::{
     task::AbortHandle,
 };
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
-
-use quorate_test_support::own_network::MEMBER;
 
 static SPACES: [u8; 2 * 1024 * 1024] = [b' '; 2 * 1024 * 1024];
 

@@ -6,13 +6,13 @@ mod hooks;
 mod kubeadm;
 mod openbao;
 
+use std::path::PathBuf;
+
 pub use agents::{Dragonboat, HashicorpRaft, Openraft};
 pub use etcd::Etcd;
 pub use hooks::Hooks;
 pub use kubeadm::Kubeadm;
 pub use openbao::Openbao;
-
-use std::path::PathBuf;
 
 use super::client::Writer;
 

@@ -11,8 +11,14 @@ mod score;
 
 use std::time::{Duration, Instant};
 
+pub use accident::{Accident, AccidentSubject, Roles};
+use advice::Instruction;
+use probe::Probe;
+pub use probe::Writer;
 use quorate_test_console::console::watching::{Console, act};
 use quorate_test_support::wait;
+use reality::Reality;
+use score::Score;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -20,13 +26,6 @@ use super::{
     claim_checker::describe,
     options::{Options, SHORT_ROUND},
 };
-use advice::Instruction;
-use probe::Probe;
-use reality::Reality;
-use score::Score;
-
-pub use accident::{Accident, AccidentSubject, Roles};
-pub use probe::Writer;
 
 const SAMPLE_EVERY: Duration = Duration::from_millis(100);
 /// Longer than a change waits for its proof of replication.

@@ -1,8 +1,10 @@
 #![allow(clippy::expect_used)]
 
-use crate::test_cluster::TestCluster;
-use crate::types::{
-    Action, Answer, Finding, FindingCode, Kind, MemberId, Note, ResponseStatus, Role, StoreSize,
+use crate::{
+    test_cluster::TestCluster,
+    types::{
+        Action, Answer, Finding, FindingCode, Kind, MemberId, Note, ResponseStatus, Role, StoreSize,
+    },
 };
 
 fn etcd(voters: &[&str]) -> TestCluster {

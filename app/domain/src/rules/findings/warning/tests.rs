@@ -1,8 +1,10 @@
 #![allow(clippy::expect_used)]
 
 use super::*;
-use crate::test_cluster::{FIRST_POLL, TestCluster};
-use crate::types::{Answer, ClusterView, ResponseStatus, StoreSize, Term, Verdict};
+use crate::{
+    test_cluster::{FIRST_POLL, TestCluster},
+    types::{Answer, ClusterView, ResponseStatus, StoreSize, Term, Verdict},
+};
 
 const HOUR_MS: u64 = 3_600_000;
 

@@ -1,11 +1,13 @@
 //! The summary of a program with many groups: the sentence of its card, its verdict, its findings.
 
 use super::{Class, Fleet, Host};
-use crate::rules::{findings::work, view::verdict_of};
-use crate::text;
-use crate::types::{
-    Action, Answer, ClusterView, Finding, FindingCode, LeaderStatus, MemberId, NextStep, Severity,
-    Statement, Timestamp, Verb, Verdict,
+use crate::{
+    rules::{findings::work, view::verdict_of},
+    text,
+    types::{
+        Action, Answer, ClusterView, Finding, FindingCode, LeaderStatus, MemberId, NextStep,
+        Severity, Statement, Timestamp, Verb, Verdict,
+    },
 };
 
 /// A poll this old is no basis for statements about the current state, in milliseconds.

@@ -1,10 +1,12 @@
 #![allow(clippy::expect_used)]
 
-use crate::rules::preflight;
-use crate::test_cluster::TestCluster;
-use crate::types::{
-    Action, ClusterView, Finding, FindingCode, Kind, LeadingNode, Level, Memory, Note, ReasonCode,
-    Term, Verdict,
+use crate::{
+    rules::preflight,
+    test_cluster::TestCluster,
+    types::{
+        Action, ClusterView, Finding, FindingCode, Kind, LeadingNode, Level, Memory, Note,
+        ReasonCode, Term, Verdict,
+    },
 };
 
 const N2: &str = "https://n2.example:8200";

@@ -3,8 +3,10 @@
 #![allow(clippy::expect_used)]
 
 use super::*;
-use crate::test_cluster::TestCluster;
-use crate::types::{Answer, Role};
+use crate::{
+    test_cluster::TestCluster,
+    types::{Answer, Role},
+};
 
 fn status(cluster: &TestCluster) -> (LeaderStatus, Option<String>) {
     let leader = leader(&cluster.observation(), cluster.at);

@@ -1,9 +1,9 @@
 //! When a voter counts, through elections, restarts and moves.
 #![allow(clippy::expect_used)]
 
-use crate::test_cluster::TestCluster;
-use crate::types::{
-    Action, ClusterView, FindingCode, MemberState, SelfReport, Severity, Term, Verdict,
+use crate::{
+    test_cluster::TestCluster,
+    types::{Action, ClusterView, FindingCode, MemberState, SelfReport, Severity, Term, Verdict},
 };
 
 fn found(view: &ClusterView) -> Vec<(FindingCode, Severity)> {

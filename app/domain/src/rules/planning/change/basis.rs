@@ -3,9 +3,9 @@
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
 
-use crate::text;
-use crate::types::{
-    Action, Check, ClusterView, Level, MemberId, ReasonCode, Revision, Term, Verdict,
+use crate::{
+    text,
+    types::{Action, Check, ClusterView, Level, MemberId, ReasonCode, Revision, Term, Verdict},
 };
 
 /// The prefix of every fingerprint in this format.

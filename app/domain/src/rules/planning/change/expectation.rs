@@ -2,11 +2,13 @@
 //! while a leader is agreed, is proof; an accepted request is not.
 
 use super::{Expectation, Picture, PreparedChange};
-use crate::rules::{observe::leader::CLAIM_HOLDS_MS, preflight};
-use crate::text;
-use crate::types::{
-    Action, ClusterView, FindingCode, LeaderStatus, MemberId, MemberView, PeerAddress,
-    RecoveryOperation, Registration, Role,
+use crate::{
+    rules::{observe::leader::CLAIM_HOLDS_MS, preflight},
+    text,
+    types::{
+        Action, ClusterView, FindingCode, LeaderStatus, MemberId, MemberView, PeerAddress,
+        RecoveryOperation, Registration, Role,
+    },
 };
 
 pub(super) fn of(view: &ClusterView, action: &Action) -> Expectation {

@@ -1,8 +1,10 @@
 //! The two quorum rings of a change: before → after.
 
 use super::{Picture, PictureMember};
-use crate::rules::preflight::projected_quorum;
-use crate::types::{Action, ClusterView, MemberId, MemberState, Role};
+use crate::{
+    rules::preflight::projected_quorum,
+    types::{Action, ClusterView, MemberId, MemberState, Role},
+};
 
 pub(super) fn before(view: &ClusterView, action: &Action) -> Picture {
     Picture {

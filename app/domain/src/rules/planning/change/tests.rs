@@ -2,8 +2,10 @@
 #![allow(clippy::expect_used)]
 
 use super::*;
-use crate::test_cluster::TestCluster;
-use crate::types::{Answer, MemberId, ReasonCode, Role, Term, Verdict};
+use crate::{
+    test_cluster::TestCluster,
+    types::{Answer, MemberId, ReasonCode, Role, Term, Verdict},
+};
 
 fn promote() -> Action {
     Action::Promote {

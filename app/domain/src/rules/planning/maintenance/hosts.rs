@@ -1,10 +1,12 @@
 //! The stop of hosts of a program with many groups: every group must keep its majority.
 
 use super::Judgement;
-use crate::rules::observe::{groups::Fleet, leader::CLAIM_HOLDS_MS};
-use crate::text;
-use crate::types::{
-    HostState, HostView, Level, MemberId, MemberState, Picture, PictureMember, ReasonCode, Role,
+use crate::{
+    rules::observe::{groups::Fleet, leader::CLAIM_HOLDS_MS},
+    text,
+    types::{
+        HostState, HostView, Level, MemberId, MemberState, Picture, PictureMember, ReasonCode, Role,
+    },
 };
 
 impl Judgement<'_> {

@@ -1,13 +1,15 @@
 //! From the grant to the end: whether a member is back.
 
-use crate::rules::observe::{
-    groups::{Class, Fleet},
-    leader::CLAIM_HOLDS_MS,
-    status::ANSWER_HOLDS_MS,
-};
-use crate::types::{
-    ClusterView, FindingCode, LeaderStatus, Maintenance, MaintenanceState, MemberId, MemberState,
-    MemberView, Timestamp,
+use crate::{
+    rules::observe::{
+        groups::{Class, Fleet},
+        leader::CLAIM_HOLDS_MS,
+        status::ANSWER_HOLDS_MS,
+    },
+    types::{
+        ClusterView, FindingCode, LeaderStatus, Maintenance, MaintenanceState, MemberId,
+        MemberState, MemberView, Timestamp,
+    },
 };
 
 #[must_use]

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::rules::observe::hosts::{ClusterPlacements, HostMap, KnownHost, Placement, overlaps};
-use crate::text;
-use crate::types::{
-    ClusterName, ClusterView, Expect, MaintainedMember, MaintenanceTarget, MemberId, PeerAddress,
-    Registration, is_at_host, normalize_host,
+use crate::{
+    rules::observe::hosts::{ClusterPlacements, HostMap, KnownHost, Placement, overlaps},
+    text,
+    types::{
+        ClusterName, ClusterView, Expect, MaintainedMember, MaintenanceTarget, MemberId,
+        PeerAddress, Registration, is_at_host, normalize_host,
+    },
 };
 
 /// The members that a maintenance must reserve.

@@ -1,7 +1,8 @@
 use super::*;
-use crate::test_cluster::{FIRST_POLL, TestCluster};
-use crate::types::is_at_host;
-use crate::types::{Kind, Note};
+use crate::{
+    test_cluster::{FIRST_POLL, TestCluster},
+    types::{Kind, Note, is_at_host},
+};
 
 fn judge(cluster: TestCluster, members: &str, is_one_unit: bool) -> StopVerdict {
     let members: Vec<MemberId> = members.split(' ').map(MemberId::from).collect();

@@ -4,10 +4,12 @@
 use std::collections::BTreeMap;
 
 use super::executor::StepChange;
-use crate::rules::planning::change::is_new_node_at;
-use crate::types::{
-    ChangeState, ClusterView, Deviation, Goal, MemberId, MemberView, Plan, PlanStep, PlanStepState,
-    Role, Task,
+use crate::{
+    rules::planning::change::is_new_node_at,
+    types::{
+        ChangeState, ClusterView, Deviation, Goal, MemberId, MemberView, Plan, PlanStep,
+        PlanStepState, Role, Task,
+    },
 };
 
 /// Why the current step cannot simply go on.

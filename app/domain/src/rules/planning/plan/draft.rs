@@ -1,14 +1,18 @@
 //! A plan while it is made: its steps so far, and the cluster as they would leave it.
 
-use crate::rules::planning::{
-    maintenance,
-    project::{Edit, project},
-};
-use crate::rules::preflight::{self, projected_quorum};
-use crate::text;
-use crate::types::{
-    Action, Check, ClusterView, Level, MemberId, PeerAddress, PlanStep, PlanStepKind, Quorum,
-    ReasonCode, Registration, Task,
+use crate::{
+    rules::{
+        planning::{
+            maintenance,
+            project::{Edit, project},
+        },
+        preflight::{self, projected_quorum},
+    },
+    text,
+    types::{
+        Action, Check, ClusterView, Level, MemberId, PeerAddress, PlanStep, PlanStepKind, Quorum,
+        ReasonCode, Registration, Task,
+    },
 };
 
 /// How long a change may wait for its checks to pass, in milliseconds.

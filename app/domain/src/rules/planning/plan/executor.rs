@@ -2,13 +2,17 @@
 //! that the step has started before.
 
 use super::has_other_members;
-use crate::rules::observe::groups::Fleet;
-use crate::rules::planning::maintenance;
-use crate::rules::preflight::{self, projected_quorum};
-use crate::types::{
-    Action, ChangeState, Check, ClusterView, Deviation, Finding, FindingCode, Hazard, Level,
-    Maintenance, MemberId, MemberState, MemberView, NodeProbe, Plan, PlanStep, Quorum, ReasonCode,
-    Registration, Role, StopReason, Task, Timestamp, Unseal, Verb, WaitReason,
+use crate::{
+    rules::{
+        observe::groups::Fleet,
+        planning::maintenance,
+        preflight::{self, projected_quorum},
+    },
+    types::{
+        Action, ChangeState, Check, ClusterView, Deviation, Finding, FindingCode, Hazard, Level,
+        Maintenance, MemberId, MemberState, MemberView, NodeProbe, Plan, PlanStep, Quorum,
+        ReasonCode, Registration, Role, StopReason, Task, Timestamp, Unseal, Verb, WaitReason,
+    },
 };
 
 mod membership;

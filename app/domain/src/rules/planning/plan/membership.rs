@@ -9,14 +9,16 @@ use super::{
     draft::{Draft, Planned, Who},
     invalid, refusal,
 };
-use crate::rules::{
-    observe::zones,
-    planning::{change::is_new_node_at, project::Edit},
-};
-use crate::text;
-use crate::types::{
-    Action, Check, ClusterView, Goal, Level, MemberId, MemberState, MemberView, PeerAddress,
-    ReasonCode, Release, Role, Task,
+use crate::{
+    rules::{
+        observe::zones,
+        planning::{change::is_new_node_at, project::Edit},
+    },
+    text,
+    types::{
+        Action, Check, ClusterView, Goal, Level, MemberId, MemberState, MemberView, PeerAddress,
+        ReasonCode, Release, Role, Task,
+    },
 };
 
 enum Joiner {

@@ -4,10 +4,12 @@ use super::{
     executor::{Evidence, Next},
     way_out::way_out,
 };
-use crate::text;
-use crate::types::{
-    ClusterView, Expect, FindingCode, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep,
-    PlanStepKind, PlanStepState, Role, StopReason, Task, Timestamp, WaitReason,
+use crate::{
+    text,
+    types::{
+        ClusterView, Expect, FindingCode, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep,
+        PlanStepKind, PlanStepState, Role, StopReason, Task, Timestamp, WaitReason,
+    },
 };
 
 /// Updates `plan` with the result of [`super::next`]. The caller starts the work.

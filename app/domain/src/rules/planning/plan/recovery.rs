@@ -4,17 +4,19 @@
 //! fixes what the result must be, and the executor compares the nodes with that.
 
 use super::{assemble_recovery, invalid, refusal};
-use crate::rules::observe::groups::{Class, Fleet};
-use crate::text;
-use crate::types::{
-    Check, ClusterState, ClusterView, FindingCode, Goal, LeaderStatus, Level, Member, MemberState,
-    MemberView, Plan, PlanState, ReasonCode, Role, Timestamp, Verb, Verdict, capability,
-};
-
 pub use crate::types::{
     Mismatch, NodeProbe, NodeState, Recovery, RecoveryMethod, RecoveryObservations,
     RecoveryOperation, RecoveryOptions, RecoveryProof, RecoverySource, RecoveryStep,
     RestorableSnapshot, SourceKind,
+};
+use crate::{
+    rules::observe::groups::{Class, Fleet},
+    text,
+    types::{
+        Check, ClusterState, ClusterView, FindingCode, Goal, LeaderStatus, Level, Member,
+        MemberState, MemberView, Plan, PlanState, ReasonCode, Role, Timestamp, Verb, Verdict,
+        capability,
+    },
 };
 
 pub(super) mod proof;

@@ -5,9 +5,11 @@ use super::{
     draft::{Draft, Planned, Who},
     invalid,
 };
-use crate::rules::{planning::project::Edit, preflight};
-use crate::text;
-use crate::types::{Action, ClusterView, Level, MemberId, Purpose, Reshape, Role, Task};
+use crate::{
+    rules::{planning::project::Edit, preflight},
+    text,
+    types::{Action, ClusterView, Level, MemberId, Purpose, Reshape, Role, Task},
+};
 
 impl Draft<'_> {
     pub(super) fn reshape(&mut self, shape: &Reshape) -> Planned {

@@ -5,15 +5,19 @@ use super::{
     draft::{Draft, Planned, Who},
     invalid, refusal,
 };
-use crate::rules::observe::groups::Fleet;
-use crate::rules::planning::{
-    maintenance::{self, Stop},
-    project::Edit,
-};
-use crate::text;
-use crate::types::{
-    Action, Check, Expect, HostState, Level, MemberId, MemberState, MemberView, ReasonCode,
-    Release, Task,
+use crate::{
+    rules::{
+        observe::groups::Fleet,
+        planning::{
+            maintenance::{self, Stop},
+            project::Edit,
+        },
+    },
+    text,
+    types::{
+        Action, Check, Expect, HostState, Level, MemberId, MemberState, MemberView, ReasonCode,
+        Release, Task,
+    },
 };
 
 impl Draft<'_> {

@@ -2,10 +2,12 @@
 //! for what remains.
 
 use super::{Evidence, Subject, comparison::Comparison, has_other_members};
-use crate::text;
-use crate::types::{
-    Action, ChangeState, Check, ClusterView, Goal, Member, MemberState, MemberView, NextStep,
-    NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode, SourceKind, Task,
+use crate::{
+    text,
+    types::{
+        Action, ChangeState, Check, ClusterView, Goal, Member, MemberState, MemberView, NextStep,
+        NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode, SourceKind, Task,
+    },
 };
 
 const UUID_LENGTH: usize = 36;

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::{Situation, voters::Voters, watch::is_in_sync};
-use crate::rules::preflight;
-use crate::types::{
-    ClusterView, Delay, MemberId, MemberView, Policy, Purpose, Reshape, Role, ShapeChange,
-    Timestamp, Verb, capability,
+use crate::{
+    rules::preflight,
+    types::{
+        ClusterView, Delay, MemberId, MemberView, Policy, Purpose, Reshape, Role, ShapeChange,
+        Timestamp, Verb, capability,
+    },
 };
 
 mod replace;

@@ -2,8 +2,10 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use super::*;
-use crate::test_cluster::TestCluster;
-use crate::types::{Answer, Note, Role, Verb};
+use crate::{
+    test_cluster::TestCluster,
+    types::{Answer, Note, Role, Verb},
+};
 
 mod open_plan;
 

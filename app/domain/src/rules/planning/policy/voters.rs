@@ -2,8 +2,10 @@
 
 use std::cmp::Reverse;
 
-use crate::rules::{observe::quorum::majority, preflight};
-use crate::types::{Action, ClusterView, Level, MemberId, MemberView, Policy, Role, ShapeChange};
+use crate::{
+    rules::{observe::quorum::majority, preflight},
+    types::{Action, ClusterView, Level, MemberId, MemberView, Policy, Role, ShapeChange},
+};
 
 /// The voters of a cluster while a change is put together.
 #[derive(Clone)]

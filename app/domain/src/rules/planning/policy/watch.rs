@@ -3,8 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::rules::preflight;
-use crate::types::{ClusterView, MemberId, MemberState, MemberView, Revision, Timestamp};
+use crate::{
+    rules::preflight,
+    types::{ClusterView, MemberId, MemberState, MemberView, Revision, Timestamp},
+};
 
 /// A longer time without a confirmed leader may hide the return of a member, in milliseconds.
 const LONGEST_GAP_MS: u64 = 60_000;

@@ -2,8 +2,10 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
-use crate::rules::planning::change;
-use crate::types::{Kind, MemberState};
+use crate::{
+    rules::planning::change,
+    types::{Kind, MemberState},
+};
 
 fn openziti() -> TestCluster {
     let mut cluster = TestCluster::voters(4).learner("n5");

@@ -3,8 +3,10 @@
 use serde_json::json;
 
 use super::{Openbao, options};
-use crate::text::{Endpoint, Reported, Script, quoted};
-use crate::types::{Member, PeerAddress, RecoveryStep, Role};
+use crate::{
+    text::{Endpoint, Reported, Script, quoted},
+    types::{Member, PeerAddress, RecoveryStep, Role},
+};
 
 /// An entry is an API address, or `NAME=ADDRESS`. The node keeps the ID and the Raft address of its own
 /// configuration.

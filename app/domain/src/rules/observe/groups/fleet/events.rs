@@ -10,8 +10,10 @@ use super::{
     super::{Class, GroupRow},
     Fleet, Group, Host,
 };
-use crate::text;
-use crate::types::{EventKind, MemberId, Term, Timestamp};
+use crate::{
+    text,
+    types::{EventKind, MemberId, Term, Timestamp},
+};
 
 /// How long a group must be without an agreed leader before that becomes an event, in milliseconds.
 /// Otherwise one late answer of a host would look like an election in each group it leads.

@@ -37,8 +37,10 @@ impl Fleet {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use super::super::{Answer, Line, News, Timestamp};
-    use super::*;
+    use super::{
+        super::{Answer, Line, News, Timestamp},
+        *,
+    };
 
     fn hear(fleet: &mut Fleet, host: &str, parts: &[(&str, Part)]) {
         let line = |part| Line {

@@ -4,8 +4,10 @@ use super::{
     super::{Class, Line, Part, count},
     Fleet, Group, Host,
 };
-use crate::rules::observe::quorum::majority;
-use crate::types::{MemberId, Quorum};
+use crate::{
+    rules::observe::quorum::majority,
+    types::{MemberId, Quorum},
+};
 
 /// The groups in which the stopped hosts vote, by what would happen to them.
 #[derive(Clone, Debug, Default)]

@@ -2,8 +2,10 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use super::*;
-use crate::rules::observe::groups::GroupEvent;
-use crate::types::{EventKind, MemberId, Term};
+use crate::{
+    rules::observe::groups::GroupEvent,
+    types::{EventKind, MemberId, Term},
+};
 
 const ALL: usize = usize::MAX;
 

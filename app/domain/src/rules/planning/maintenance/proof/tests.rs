@@ -3,8 +3,10 @@
 use serde_json::json;
 
 use super::*;
-use crate::test_cluster::{FIRST_POLL, TestCluster};
-use crate::types::Answer;
+use crate::{
+    test_cluster::{FIRST_POLL, TestCluster},
+    types::Answer,
+};
 
 /// A capital letter is a process that reports its start.
 fn sighting(word: &str) -> Sighting {

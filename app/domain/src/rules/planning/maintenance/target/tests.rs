@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::test_cluster::TestCluster;
-use crate::types::HostAliases;
+use crate::{test_cluster::TestCluster, types::HostAliases};
 
 /// Each member is `NAME RAFT_ADDRESS [API_ADDRESS]`.
 fn cluster(name: &str, members: &[&str]) -> ClusterPlacements {

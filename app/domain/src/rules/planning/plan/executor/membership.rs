@@ -1,13 +1,19 @@
 //! The steps that change members. Each is done when its result holds, whoever has caused it.
 
 use super::{Executor, MAX_ATTEMPTS, Next, StepChange, check_change};
-use crate::rules::planning::change::is_new_node_at;
-use crate::rules::planning::plan::comparison::{Comparison, Difference};
-use crate::rules::preflight;
-use crate::text;
-use crate::types::{
-    Action, ChangeState, Deviation, FindingCode, MemberState, MemberView, PlanStep, Role,
-    StopReason, Task, Verb, WaitReason,
+use crate::{
+    rules::{
+        planning::{
+            change::is_new_node_at,
+            plan::comparison::{Comparison, Difference},
+        },
+        preflight,
+    },
+    text,
+    types::{
+        Action, ChangeState, Deviation, FindingCode, MemberState, MemberView, PlanStep, Role,
+        StopReason, Task, Verb, WaitReason,
+    },
 };
 
 /// How long a node that has started gets to join by itself, in milliseconds. It tries every two seconds.

@@ -2,13 +2,17 @@
 //! its own address, because the polls still describe the lost cluster.
 
 use super::{Executor, MAX_ATTEMPTS, Next};
-use crate::rules::planning::plan::recovery::{has_leader, proof::Nodes};
-use crate::rules::preflight;
-use crate::text;
-use crate::types::{
-    Action, FindingCode, Mismatch, NodeState, Plan, PlanStep, PlanStepState, Recovery,
-    RecoveryMethod, RecoveryOperation, RecoveryStep as Step, Role, StopReason, Task, Unseal,
-    WaitReason,
+use crate::{
+    rules::{
+        planning::plan::recovery::{has_leader, proof::Nodes},
+        preflight,
+    },
+    text,
+    types::{
+        Action, FindingCode, Mismatch, NodeState, Plan, PlanStep, PlanStepState, Recovery,
+        RecoveryMethod, RecoveryOperation, RecoveryStep as Step, Role, StopReason, Task, Unseal,
+        WaitReason,
+    },
 };
 
 /// How long a wrong result must last, in milliseconds. A node reports old values just after its start.

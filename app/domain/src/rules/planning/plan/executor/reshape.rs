@@ -1,9 +1,11 @@
 //! The steps that only the plans of policies have.
 
 use super::{Executor, Next};
-use crate::rules::planning::plan::reshape::transfer_into;
-use crate::text;
-use crate::types::{ChangeState, Goal, Hold, StopReason, Task, WaitReason};
+use crate::{
+    rules::planning::plan::reshape::transfer_into,
+    text,
+    types::{ChangeState, Goal, Hold, StopReason, Task, WaitReason},
+};
 
 /// How often a backend that chooses the next leader may choose one in another zone.
 const MAX_STEP_DOWNS: u32 = 3;

@@ -1,10 +1,10 @@
 //! The three steps of a restart: the maintenance, the restart itself, and the member's return.
 
 use super::{Executor, Next, Work};
-use crate::rules::planning::maintenance::{self, Stop};
-use crate::text;
-use crate::types::{
-    Expect, Goal, Maintenance, MemberView, Quorum, Release, StopReason, Task, WaitReason,
+use crate::{
+    rules::planning::maintenance::{self, Stop},
+    text,
+    types::{Expect, Goal, Maintenance, MemberView, Quorum, Release, StopReason, Task, WaitReason},
 };
 
 impl Executor<'_> {

@@ -4,11 +4,13 @@
 use sha1::{Digest as _, Sha1};
 
 use super::{super::Evidence, has_leader};
-use crate::text;
-use crate::types::{
-    ChangeState, ClusterView, Member, Mismatch, NodeProbe, NodeState, Plan, PlanStep,
-    PlanStepState, Recovery, RecoveryMethod, RecoveryObservations, RecoveryProof,
-    RecoveryStep as Step, Task,
+use crate::{
+    text,
+    types::{
+        ChangeState, ClusterView, Member, Mismatch, NodeProbe, NodeState, Plan, PlanStep,
+        PlanStepState, Recovery, RecoveryMethod, RecoveryObservations, RecoveryProof,
+        RecoveryStep as Step, Task,
+    },
 };
 
 /// The ID that etcd gives a cluster with these peer URLs and this token.

@@ -3,9 +3,11 @@
 use std::cmp::Reverse;
 
 use super::{Situation, has_leader, survivors, survivors::Survivor};
-use crate::text;
-use crate::types::{
-    RecoveryOptions, RecoverySource, RestorableSnapshot, RestoreFailure, Role, SourceKind,
+use crate::{
+    text,
+    types::{
+        RecoveryOptions, RecoverySource, RestorableSnapshot, RestoreFailure, Role, SourceKind,
+    },
 };
 
 /// What can be done for the cluster, and from which sources.

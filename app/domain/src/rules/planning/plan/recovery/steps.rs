@@ -3,10 +3,12 @@
 use sha2::{Digest as _, Sha256};
 
 use super::{Choice, LOST, Source, cluster_id_of, invalid, survivors::Survivor};
-use crate::text::{self, RecoveryFacts, Reported};
-use crate::types::{
-    Check, Member, MemberId, PeerAddress, PlanStep, Recovery, RecoveryMethod, RecoveryObservations,
-    RecoveryOptions, RecoveryProof, RecoveryStep as Step, Role, Task,
+use crate::{
+    text::{self, RecoveryFacts, Reported},
+    types::{
+        Check, Member, MemberId, PeerAddress, PlanStep, Recovery, RecoveryMethod,
+        RecoveryObservations, RecoveryOptions, RecoveryProof, RecoveryStep as Step, Role, Task,
+    },
 };
 
 /// A new etcd history starts this far above the old one, so that no client takes its cache for current.

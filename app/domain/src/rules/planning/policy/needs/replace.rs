@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::{CALM_MS, IN_SYNC_MS, Need, Needs, Voters, can_demote, is_known};
-use crate::rules::planning::plan::{self, Subject};
-use crate::types::{
-    Class, ClusterView, Delay, Goal, MemberView, Purpose, Reshape, Role, ShapeChange, Timestamp,
+use crate::{
+    rules::planning::plan::{self, Subject},
+    types::{
+        Class, ClusterView, Delay, Goal, MemberView, Purpose, Reshape, Role, ShapeChange, Timestamp,
+    },
 };
 
 /// A repair waits this long for other voters that have failed at about the same time, in

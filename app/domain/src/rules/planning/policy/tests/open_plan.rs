@@ -1,9 +1,13 @@
 //! What a policy's open plan does when the cluster changes, and what it means for findings.
 
 use super::*;
-use crate::rules::planning::plan::{Evidence, Next};
-use crate::rules::view::render;
-use crate::types::{FindingCode, NextStep, StopReason, Term};
+use crate::{
+    rules::{
+        planning::plan::{Evidence, Next},
+        view::render,
+    },
+    types::{FindingCode, NextStep, StopReason, Term},
+};
 
 fn next_step(plan: &Plan, case: &Case) -> Next {
     let evidence = Evidence {
