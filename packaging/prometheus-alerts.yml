@@ -39,7 +39,7 @@ groups:
       # Such as an expired certificate, or a credential that the cluster rejects.
       - alert: QuorateClusterCriticalIssue
         expr: >-
-          quorate_cluster_findings_by_severity{severity="critical"} > 0
+          quorate_cluster_issues_by_severity{severity="critical"} > 0
           and on (instance, cluster) (quorate_cluster_verdict == 0 or quorate_cluster_risk_planned == 1)
         for: 5m
         labels:
@@ -66,7 +66,7 @@ groups:
           description: "No recent snapshot has passed one. The Issues page of Quorate shows the next step."
 
       - alert: QuorateIssue
-        expr: sum by (job, instance) (quorate_own_findings{severity=~"warning|critical"}) > 0
+        expr: sum by (job, instance) (quorate_own_issues{severity=~"warning|critical"}) > 0
         for: 5m
         labels:
           severity: warning
@@ -106,7 +106,7 @@ groups:
       # Without its database, Quorate cannot check the token.
       - alert: QuorateClustersNotVisible
         expr: >-
-          sum by (job, instance) (quorate_own_findings)
+          sum by (job, instance) (quorate_own_issues)
           unless sum by (job, instance) (quorate_cluster_verdict)
           unless on (job, instance) quorate_active == 0
         for: 15m

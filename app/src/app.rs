@@ -47,7 +47,7 @@ fn pages() -> impl IntoView {
                     route(one_of("clusters", "name"), Page::Cluster),
                     route(of_cluster(), Page::Groups),
                     route((of_cluster(), ParamSegment("group")), Page::Cluster),
-                    route(StaticSegment("problems"), Page::Issues),
+                    route(StaticSegment("issues"), Page::Issues),
                     route(StaticSegment("snapshots"), Page::Snapshots),
                     route(StaticSegment("changes"), Page::Changes),
                     route(one_of("changes", "id"), Page::Change),

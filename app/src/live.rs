@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use quorate_domain::{
     activity::ActivityItem,
-    health::Finding,
+    health::Issue,
     problem::Problem,
     timestamp::Timestamp,
     view::{ClusterSummary, ClusterView},
@@ -65,8 +65,8 @@ pub struct Navigation {
     pub has_warning: bool,
     /// With open plans and maintenance.
     pub running_changes: u32,
-    /// Findings about Quorate itself, included in `issues`.
-    pub console: Vec<Finding>,
+    /// Issues about Quorate itself, included in `issues`.
+    pub console: Vec<Issue>,
     /// Present while somebody is signed in through the emergency socket.
     pub emergency: Option<EmergencyStatus>,
     /// The build of the server: a page of another build should be reloaded.
@@ -162,7 +162,7 @@ impl Topic {
         let mut parts = path.trim_matches('/').splitn(2, '/');
         match (parts.next().unwrap_or_default(), parts.next()) {
             ("" | "snapshots", None) => Self::Fleet,
-            ("problems", None) => Self::Issues,
+            ("issues", None) => Self::Issues,
             ("clusters", Some(rest)) => Self::Cluster {
                 name: title::cluster_name(rest),
             },
@@ -286,7 +286,7 @@ mod tests {
         let list = Topic::of_path("/clusters/a/groups");
         assert_eq!(list.query(), "page=cluster&name=a");
         assert_eq!(Topic::of_path("/"), Topic::Fleet);
-        assert_eq!(Topic::of_path("/problems").query(), "page=issues");
+        assert_eq!(Topic::of_path("/issues").query(), "page=issues");
         assert_eq!(Topic::of_path("/audit/3"), Topic::Rail);
     }
 

@@ -6,7 +6,7 @@ use quorate_domain::{
     action::{Action, Verb},
     audit::AuthMethod,
     cluster::{ClusterName, Kind, MemberId, Revision, Role, Term, Thresholds},
-    health::{Finding, FindingCode, Severity, SnapshotStatus, Verdict},
+    health::{Issue, IssueCode, Severity, SnapshotStatus, Verdict},
     next_step::NextStep,
     participation::{Evidence, Participation},
     permission::{AccessRole, Grant},
@@ -103,7 +103,7 @@ pub fn member(id: &str, role: Role, state: MemberState, lag: u64) -> MemberView 
         claims_leadership: id == "bao-eu1-a",
         instance: Some("5b1c9a40".to_owned()),
         version: answering.then(|| "2.7.2".to_owned()),
-        findings: Vec::new(),
+        issues: Vec::new(),
         actions: vec![
             promote,
             refused(
@@ -191,9 +191,9 @@ pub fn view() -> ClusterView {
             configs: vec![voters],
         },
         members,
-        findings: vec![
-            Finding {
-                code: FindingCode::MemberUnreachable,
+        issues: vec![
+            Issue {
+                code: IssueCode::MemberUnreachable,
                 member: Some(id("bao-eu2-b")),
                 since: now().minus_ms(41_000),
                 muted: false,
@@ -209,8 +209,8 @@ pub fn view() -> ClusterView {
                     },
                 )],
             },
-            Finding {
-                code: FindingCode::MemberLagging,
+            Issue {
+                code: IssueCode::MemberLagging,
                 member: Some(id("bao-eu2-a")),
                 since: now().minus_ms(61_000),
                 muted: false,
@@ -269,7 +269,7 @@ pub fn summary(name: &str, view: &ClusterView) -> ClusterSummary {
         leader: view.leader.clone(),
         quorum: view.quorum.clone(),
         worst_lag: view.worst_lag,
-        findings: view.findings.clone(),
+        issues: view.issues.clone(),
         age_ms: view.age_ms,
         members: ring_members(view),
         lag_history: view
@@ -281,11 +281,11 @@ pub fn summary(name: &str, view: &ClusterView) -> ClusterSummary {
     }
 }
 
-/// A healthy cluster: three voters, no findings.
+/// A healthy cluster: three voters, no issues.
 pub fn healthy(name: &str) -> ClusterSummary {
     let mut view = view();
     view.members.truncate(3);
-    view.findings.clear();
+    view.issues.clear();
     view.verdict = Verdict::Ok;
     view.worst_lag = Some(0);
     let voters = view

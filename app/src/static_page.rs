@@ -71,7 +71,7 @@ pub fn page(
 pub fn guide(frame: &Frame, html: String) -> String {
     page(frame, words::GUIDE, None, || {
         view! {
-            <p><a href=path("/problems")>{words::BACK_TO_ISSUES}</a></p>
+            <p><a href=path("/issues")>{words::BACK_TO_ISSUES}</a></p>
             <article class="guide" inner_html=html></article>
         }
         .into_any()

@@ -20,7 +20,7 @@ pub fn name_of_path(path: &str) -> Option<String> {
     let title = match (first, rest) {
         ("", None) => words::FLEET.to_owned(),
         ("clusters", Some(rest)) => cluster_name(rest),
-        ("problems", None) => words::ISSUES.to_owned(),
+        ("issues", None) => words::ISSUES.to_owned(),
         ("snapshots", None) => words::SNAPSHOTS.to_owned(),
         ("changes", None) => words::CHANGES.to_owned(),
         ("changes", Some(_)) => words::CHANGE.to_owned(),

@@ -77,7 +77,7 @@ token_file = ${JSON.stringify(demo.tokenFile)}`);
   await test.step("signing out closes it, and Issues still lists it", async () => {
     await signOut(page);
     await expect(banner(everybody)).toHaveCount(0, { timeout: 60_000 });
-    await everybody.goto(`${console.address}/problems`);
+    await everybody.goto(`${console.address}/issues`);
     await expect(everybody.getByRole("main")).toContainText("Emergency access was used");
   });
 });

@@ -3,7 +3,7 @@ export const PAGES: [path: string, heading: RegExp][] = [
   ["/", /Fleet/],
   ["/clusters/demo", /demo/],
   ["/clusters/demo?member=node-2", /demo/],
-  ["/problems", /Issues/],
+  ["/issues", /Issues/],
   ["/changes", /Changes/],
   ["/snapshots", /Snapshots/],
   ["/activity", /Activity/],

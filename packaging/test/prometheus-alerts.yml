@@ -14,11 +14,11 @@ tests:
         values: 2x20
       - series: 'quorate_cluster_verdict{job="quorate", instance="a", cluster="silent"}'
         values: 3x20
-      - series: 'quorate_cluster_findings_by_severity{job="quorate", instance="a", cluster="healthy", severity="critical"}'
+      - series: 'quorate_cluster_issues_by_severity{job="quorate", instance="a", cluster="healthy", severity="critical"}'
         values: 2x20
-      - series: 'quorate_cluster_findings_by_severity{job="quorate", instance="a", cluster="stopped", severity="critical"}'
+      - series: 'quorate_cluster_issues_by_severity{job="quorate", instance="a", cluster="stopped", severity="critical"}'
         values: 1x20
-      - series: 'quorate_own_findings{job="quorate", instance="a", severity="warning"}'
+      - series: 'quorate_own_issues{job="quorate", instance="a", severity="warning"}'
         values: 0x20
     alert_rule_test:
       - alertname: QuorateClusterNoQuorum
@@ -70,7 +70,7 @@ tests:
         values: 1x40
       - series: 'quorate_cluster_risk_planned{job="quorate", instance="a", cluster="locked-out"}'
         values: 1x40
-      - series: 'quorate_cluster_findings_by_severity{job="quorate", instance="a", cluster="locked-out", severity="critical"}'
+      - series: 'quorate_cluster_issues_by_severity{job="quorate", instance="a", cluster="locked-out", severity="critical"}'
         values: 1x40
     alert_rule_test:
       - alertname: QuorateClusterAtRisk
@@ -125,9 +125,9 @@ tests:
         values: 0x40
       - series: 'up{job="quorate", instance="b"}'
         values: 1x40
-      - series: 'quorate_own_findings{job="quorate", instance="b", severity="info"}'
+      - series: 'quorate_own_issues{job="quorate", instance="b", severity="info"}'
         values: 1x40
-      - series: 'quorate_own_findings{job="quorate", instance="b", severity="critical"}'
+      - series: 'quorate_own_issues{job="quorate", instance="b", severity="critical"}'
         values: 1x40
     alert_rule_test:
       - alertname: QuorateDown
@@ -193,7 +193,7 @@ tests:
         values: 0x40
       - series: 'quorate_can_be_active{job="quorate", installation="database-down", instance="g"}'
         values: 0x40
-      - series: 'quorate_own_findings{job="quorate", installation="database-down", instance="f", severity="critical"}'
+      - series: 'quorate_own_issues{job="quorate", installation="database-down", instance="f", severity="critical"}'
         values: 1x40
     alert_rule_test:
       - alertname: QuorateNoActiveInstance

@@ -9,7 +9,7 @@ use crate::{
     },
     test_cluster::TestCluster,
     types::{
-        Action, ClusterView, Expectation, FindingCode, Level, Note, ReasonCode, Role, Severity,
+        Action, ClusterView, Expectation, IssueCode, Level, Note, ReasonCode, Role, Severity,
         Term, Verdict,
     },
 };
@@ -40,11 +40,11 @@ fn becomes(id: &str, role: Role) -> Expectation {
     }
 }
 
-fn finding(view: &ClusterView, code: FindingCode) -> &crate::types::Finding {
-    view.findings
+fn issue(view: &ClusterView, code: IssueCode) -> &crate::types::Issue {
+    view.issues
         .iter()
-        .find(|finding| finding.code == code)
-        .expect("a finding")
+        .find(|issue| issue.code == code)
+        .expect("an issue")
 }
 
 #[test]
@@ -100,12 +100,12 @@ fn accident_15_leader_is_not_demoted_while_change_is_pending() {
         [ReasonCode::IsLeader]
     );
     let view = cluster.with_pending_role("n1", Role::Learner).view();
-    let pending_finding = finding(&view, FindingCode::RoleChangePending);
-    assert_eq!(pending_finding.severity, Severity::Warning);
+    let pending_issue = issue(&view, IssueCode::RoleChangePending);
+    assert_eq!(pending_issue.severity, Severity::Warning);
     assert!(
-        pending_finding.text.contains("as soon as leadership moves"),
+        pending_issue.text.contains("as soon as leadership moves"),
         "{}",
-        pending_finding.text
+        pending_issue.text
     );
     let waits = met(&becomes("n1", Role::Learner), &view).expect_err("not done");
     assert!(waits.contains("not applied it yet"), "{waits}");
@@ -129,7 +129,7 @@ fn accident_17_pending_promotion_reports_its_reason() {
     assert!(waits.contains("accepted"), "{waits}");
     assert!(waits.contains("autopilot holds n2 unhealthy"), "{waits}");
     assert_eq!(
-        finding(&view, FindingCode::BackendUnhealthy).severity,
+        issue(&view, IssueCode::BackendUnhealthy).severity,
         Severity::Info
     );
     assert_eq!(view.verdict, Verdict::Ok, "an opinion alone is no risk");
@@ -217,7 +217,7 @@ fn accident_31_one_voter_change_at_a_time() {
     let joint = learners.joint(&["n1 n2 n3", "n1 n2 n3 n9"]).view();
     assert!(refusals(&joint, &promote("n10")).contains(&ReasonCode::JointConfiguration));
     assert_eq!(
-        finding(&joint, FindingCode::JointConfiguration).severity,
+        issue(&joint, IssueCode::JointConfiguration).severity,
         Severity::Warning
     );
 }

@@ -1,4 +1,4 @@
-//! Decisions about a cluster. Each of `observe`, `findings`, `preflight` and `planning` imports only
+//! Decisions about a cluster. Each of `observe`, `issues`, `preflight` and `planning` imports only
 //! those before it; `health` and `view` combine them.
 //!
 //! A rule re-exports its data from `types`, so that other crates find both in one place.
@@ -6,7 +6,7 @@
 pub mod access;
 pub mod activity;
 pub mod control_chars;
-mod findings;
+mod issues;
 pub mod health;
 pub mod observe;
 pub mod planning;

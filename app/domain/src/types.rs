@@ -1,4 +1,4 @@
-//! Data: what clusters, findings, changes and audit entries consist of, with their constructors and
+//! Data: what clusters, issues, changes and audit entries consist of, with their constructors and
 //! serialised forms. Does not depend on `text` or `rules`.
 
 mod access;
@@ -13,7 +13,7 @@ mod change;
 mod check;
 pub mod cluster;
 pub mod event;
-mod finding;
+mod issue;
 mod group;
 mod history;
 mod host;
@@ -49,7 +49,7 @@ pub(crate) use release::Release;
 
 pub use self::{
     access::*, action::*, activity::*, actor::*, approval::*, capability::Capability, change::*,
-    check::*, cluster::*, event::*, finding::*, group::*, history::*, host::*, job::*,
+    check::*, cluster::*, event::*, issue::*, group::*, history::*, host::*, job::*,
     leadership::*, maintenance::*, member::*, next_step::*, observation::*, picture::*, plan::*,
     policy::*, quorum::*, recovery::*, response::*, restore_test::*, restriction::*, snapshot::*,
     state::*, timestamp::*, traffic::*, view::*, zone::*,

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use quorate_domain::{cluster::ClusterName, snapshots::ScheduleStatus, timestamp::Timestamp};
 #[cfg(feature = "ssr")]
 use quorate_domain::{
-    health::FindingCode,
+    health::IssueCode,
     snapshots::{RestoreLevel, RestoreTest},
     view::ClusterSummary,
 };
@@ -143,8 +143,8 @@ impl RestoreState {
 impl RestoreTestRow {
     pub(crate) fn of(cluster: &ClusterSummary, test: Option<&RestoreTest>) -> Option<Self> {
         let best = cluster.kind.profile().best_restore_level;
-        let mut codes = cluster.findings.iter().map(|finding| finding.code);
-        let is_overdue = codes.any(|code| code == FindingCode::RestoreTestOverdue);
+        let mut codes = cluster.issues.iter().map(|issue| issue.code);
+        let is_overdue = codes.any(|code| code == IssueCode::RestoreTestOverdue);
         let state = match RestoreState::of(test, best) {
             state if is_overdue && state != RestoreState::Failed => RestoreState::Overdue,
             state => state,

@@ -1,4 +1,4 @@
-//! What to do about a finding: sentences and shell commands.
+//! What to do about an issue: sentences and shell commands.
 
 use leptos::prelude::*;
 use quorate_domain::next_step::{GuideSection, NextStep};

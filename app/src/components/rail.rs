@@ -41,7 +41,7 @@ pub fn Rail() -> impl IntoView {
             <nav class="rail-nav" aria-label=words::MAIN_NAVIGATION>
                 <ul>
                     <RailLink to="/" outline=icon::FLEET label=words::FLEET count=fleet is_alert=no_alert/>
-                    <RailLink to="/problems" outline=icon::ISSUES label=words::ISSUES count=issues is_alert has_warning/>
+                    <RailLink to="/issues" outline=icon::ISSUES label=words::ISSUES count=issues is_alert has_warning/>
                     <RailLink to="/changes" outline=icon::CHANGES label=words::CHANGES count=running is_alert=no_alert/>
                     <RailLink to="/snapshots" outline=icon::SNAPSHOTS label=words::SNAPSHOTS count=none is_alert=no_alert/>
                     <RailLink to="/activity" outline=icon::ACTIVITY label=words::ACTIVITY count=none is_alert=no_alert/>

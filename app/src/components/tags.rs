@@ -95,18 +95,18 @@ impl Tone {
     /// The ring, the sentence and the tags of a cluster all have this tone.
     #[must_use]
     pub fn of_view(view: &ClusterView) -> Self {
-        cluster_severity(view.verdict, &view.quorum, &view.findings)
+        cluster_severity(view.verdict, &view.quorum, &view.issues)
             .map_or(Self::Ok, Self::of_severity)
     }
 
     /// The same for its row in a list.
     #[must_use]
     pub fn of_summary(row: &ClusterSummary) -> Self {
-        cluster_severity(row.verdict, &row.quorum, &row.findings)
+        cluster_severity(row.verdict, &row.quorum, &row.issues)
             .map_or(Self::Ok, Self::of_severity)
     }
 
-    /// For a predicted or recorded membership, which has no findings.
+    /// For a predicted or recorded membership, which has no issues.
     #[must_use]
     pub fn of_quorum(quorum: &Quorum) -> Self {
         quorum_severity(quorum).map_or(Self::Ok, Self::of_severity)

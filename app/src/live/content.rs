@@ -3,7 +3,7 @@
 use quorate_control::{Control, ControlError, Operator};
 use quorate_domain::{
     activity,
-    health::{FindingCode, Severity},
+    health::{IssueCode, Severity},
     job::Change,
     maintenance::{Maintenance, MaintenanceState},
     plan::PlanState,
@@ -155,13 +155,13 @@ fn without_cluster<'a>(title: &'a str, cluster: &str) -> &'a str {
 fn remove_repetitions(view: &mut ClusterView, shown: &[Maintenance]) {
     let mut reservations = view.maintenance.clone();
     reservations.retain(|it| shown.iter().any(|other| other.id == it.id));
-    view.findings.retain(|finding| match &finding.member {
-        Some(id) if finding.code == FindingCode::MaintenanceOverdue => {
+    view.issues.retain(|issue| match &issue.member {
+        Some(id) if issue.code == IssueCode::MaintenanceOverdue => {
             !reservations.iter().any(|it| it.member == *id)
         }
         Some(_) => true,
         // Their advice, such as adding a voter, is what the plan does.
-        None => !finding.muted,
+        None => !issue.muted,
     });
     let paused = view
         .plan
@@ -213,10 +213,10 @@ fn open_work(control: &Control, operator: &Operator) -> u32 {
 
 async fn navigation(control: &Control, operator: &Operator) -> Navigation {
     let rows = control.monitor.rows(operator);
-    let console = control.monitor.console_findings(operator);
-    let of_clusters: usize = rows.iter().map(|row| row.findings.len()).sum();
-    let findings = rows.iter().flat_map(|row| &row.findings).chain(&console);
-    let worst = findings.map(|it| it.severity).max();
+    let console = control.monitor.console_issues(operator);
+    let of_clusters: usize = rows.iter().map(|row| row.issues.len()).sum();
+    let issues = rows.iter().flat_map(|row| &row.issues).chain(&console);
+    let worst = issues.map(|it| it.severity).max();
     Navigation {
         clusters: rows.len(),
         issues: of_clusters + console.len(),
@@ -248,19 +248,19 @@ fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
     row.age_ms = None;
     row.lag_history = chart_points(&row.lag_history);
     row.leader.votes.clear();
-    // The fleet shows the worst finding, and the snapshots page those about snapshots. The worst
+    // The fleet shows the worst issue, and the snapshots page those about snapshots. The worst
     // one about the cluster's own state decides its colour.
-    let worst = cluster.findings.first();
-    let decisive = cluster.findings.iter().find(|it| it.code.affects_verdict());
-    row.findings
+    let worst = cluster.issues.first();
+    let decisive = cluster.issues.iter().find(|it| it.code.affects_verdict());
+    row.issues
         .retain(|it| Some(it) == worst || Some(it) == decisive || is_about_snapshots(it.code));
-    for finding in &mut row.findings {
-        finding.hint = None;
-        finding.next_steps.clear();
-        finding.restriction = None;
+    for issue in &mut row.issues {
+        issue.hint = None;
+        issue.next_steps.clear();
+        issue.restriction = None;
     }
     // The cause instead of its symptom, as in the cluster's banner.
-    let symptom = row.findings.first_mut().filter(|it| it.muted);
+    let symptom = row.issues.first_mut().filter(|it| it.muted);
     if let Some((symptom, cause)) = symptom.zip(row.work.take()) {
         symptom.text = cause;
     }
@@ -345,20 +345,20 @@ mod tests {
         cluster.age_ms = Some(300);
         let row = list_row(&cluster);
         assert_eq!((row.age_ms, row.name.as_str()), (None, "blue"));
-        assert!(row.findings.len() <= 1 && row.leader.votes.is_empty());
+        assert!(row.issues.len() <= 1 && row.leader.votes.is_empty());
     }
 
     #[test]
-    fn row_shows_the_cause_of_a_muted_finding() {
+    fn row_shows_the_cause_of_a_muted_issue() {
         const CAUSE: &str = "In maintenance: n2.";
         let mut cluster = sample::summary("blue", &sample::view());
         cluster.work = Some(CAUSE.to_owned());
         assert_eq!(
-            list_row(&cluster).findings[0].text,
-            cluster.findings[0].text
+            list_row(&cluster).issues[0].text,
+            cluster.issues[0].text
         );
-        cluster.findings[0].muted = true;
-        assert_eq!(list_row(&cluster).findings[0].text, CAUSE);
+        cluster.issues[0].muted = true;
+        assert_eq!(list_row(&cluster).issues[0].text, CAUSE);
     }
 
     #[test]

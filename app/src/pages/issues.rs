@@ -4,11 +4,11 @@
 use leptos::prelude::*;
 use quorate_domain::{
     cluster::ClusterName,
-    health::{Finding, Severity},
+    health::{Issue, Severity},
     next_step::NextStep,
     permission::Permission,
     plan::Goal,
-    view::{ClusterSummary, findings_by_severity},
+    view::{ClusterSummary, issues_by_severity},
 };
 
 use crate::{
@@ -69,29 +69,29 @@ pub fn IssuesPage() -> impl IntoView {
     }
 }
 
-/// A finding with its cluster; without one it is about Quorate itself.
+/// An issue with its cluster; without one it is about Quorate itself.
 #[derive(Clone, PartialEq)]
-struct Issue {
+struct IssueRow {
     cluster: Option<ClusterSummary>,
-    finding: Finding,
+    issue: Issue,
 }
 
-fn issues(fleet: &[ClusterSummary], console: &[Finding]) -> Vec<Issue> {
-    let all = findings_by_severity(fleet, console).into_iter();
-    all.map(|(name, finding)| {
+fn issues(fleet: &[ClusterSummary], console: &[Issue]) -> Vec<IssueRow> {
+    let all = issues_by_severity(fleet, console).into_iter();
+    all.map(|(name, issue)| {
         let cluster = fleet
             .iter()
             .find(|cluster| Some(&cluster.name) == name.as_ref());
-        Issue {
+        IssueRow {
             cluster: cluster.cloned(),
-            finding,
+            issue,
         }
     })
     .collect()
 }
 
 /// How many there are and where, and how many of them are critical.
-fn summary(issues: &[Issue]) -> (String, String) {
+fn summary(issues: &[IssueRow]) -> (String, String) {
     let mut affected: Vec<&str> = issues
         .iter()
         .filter_map(|issue| Some(issue.cluster.as_ref()?.name.as_str()))
@@ -99,7 +99,7 @@ fn summary(issues: &[Issue]) -> (String, String) {
     affected.sort_unstable();
     affected.dedup();
     let in_quorate = issues.iter().any(|issue| issue.cluster.is_none());
-    let severities = issues.iter().map(|issue| issue.finding.severity);
+    let severities = issues.iter().map(|issue| issue.issue.severity);
     let critical = severities.filter(|it| *it == Severity::Critical).count();
     (
         words::sentence(issues.len(), affected.len(), in_quorate),
@@ -134,15 +134,15 @@ fn no_issues(tolerances: &Tolerances) -> AnyView {
     .into_any()
 }
 
-fn list(issues: &[Issue]) -> AnyView {
+fn list(issues: &[IssueRow]) -> AnyView {
     let items: Vec<_> = issues.iter().map(item).collect();
     view! { <ul class="panel" aria-label=common::ISSUES>{items}</ul> }.into_any()
 }
 
-fn item(Issue { cluster, finding }: &Issue) -> AnyView {
+fn item(IssueRow { cluster, issue }: &IssueRow) -> AnyView {
     let now = use_live().now;
-    let start = finding.since;
-    let member = finding.member.as_ref().map(|id| {
+    let start = issue.since;
+    let member = issue.member.as_ref().map(|id| {
         let cluster = cluster.as_ref();
         cluster.map_or(id.as_str(), |it| it.name_of(id)).to_owned()
     });
@@ -150,13 +150,13 @@ fn item(Issue { cluster, finding }: &Issue) -> AnyView {
         Some(cluster) => cluster_link(&cluster.name),
         None => words::QUORATE_ITSELF.into_any(),
     };
-    let tone = Tone::of_severity(finding.severity);
+    let tone = Tone::of_severity(issue.severity);
     view! {
         <li class="issue-row">
-            <Tag tone text=words::severity(finding.severity)/>
+            <Tag tone text=words::severity(issue.severity)/>
             <div class="issue-row-what">
-                <p class="issue-row-text">{finding.text.clone()}</p>
-                {next_steps(&finding.next_steps, "issue-row-hint")}
+                <p class="issue-row-text">{issue.text.clone()}</p>
+                {next_steps(&issue.next_steps, "issue-row-hint")}
                 <p class="issue-row-facts">
                     {place}
                     {member.as_ref().map(|member| format!(" · {member}"))}
@@ -165,7 +165,7 @@ fn item(Issue { cluster, finding }: &Issue) -> AnyView {
                 </p>
             </div>
             <div class="issue-row-actions">
-                {cluster.as_ref().and_then(|it| fix(it, &finding.next_steps, member.as_deref()))}
+                {cluster.as_ref().and_then(|it| fix(it, &issue.next_steps, member.as_deref()))}
                 {open(cluster.as_ref())}
             </div>
         </li>
@@ -217,7 +217,7 @@ fn open(cluster: Option<&ClusterSummary>) -> Option<AnyView> {
 
 #[cfg(all(test, feature = "ssr"))]
 mod tests {
-    use quorate_domain::{action::Action, health::FindingCode, permission::AccessRole};
+    use quorate_domain::{action::Action, health::IssueCode, permission::AccessRole};
 
     use super::*;
     use crate::{
@@ -225,9 +225,9 @@ mod tests {
         sample,
     };
 
-    fn own() -> Finding {
-        Finding {
-            code: FindingCode::AuditCopyBehind,
+    fn own() -> Issue {
+        Issue {
+            code: IssueCode::AuditCopyBehind,
             member: None,
             since: at(0),
             muted: false,
@@ -239,7 +239,7 @@ mod tests {
         }
     }
 
-    fn page(access_role: AccessRole, issues: &[Issue]) -> String {
+    fn page(access_role: AccessRole, issues: &[IssueRow]) -> String {
         let session = sample::session(access_role);
         html(move || {
             provide_context(Some(session));
@@ -266,9 +266,9 @@ mod tests {
     #[test]
     fn issue_has_a_button_for_its_next_step() {
         let mut cluster = sample::healthy("blue");
-        let mut finding = own();
-        finding.next_steps = vec![NextStep::change("Compact it.", Action::Compact)];
-        cluster.findings = vec![finding];
+        let mut issue = own();
+        issue.next_steps = vec![NextStep::change("Compact it.", Action::Compact)];
+        cluster.issues = vec![issue];
         let issues = issues(&[cluster], &[]);
         let admin = page(AccessRole::Admin, &issues);
         assert!(admin.contains(">Compact</button>"), "{admin}");
@@ -284,9 +284,9 @@ mod tests {
         first.severity = Severity::Warning;
         first.since = at(60);
         for cluster in &mut fleet {
-            cluster.findings = Vec::new();
+            cluster.issues = Vec::new();
         }
-        fleet[0].findings = vec![first];
+        fleet[0].issues = vec![first];
         let all = issues(&fleet, &[own()]);
         assert_eq!(all.len(), 2);
         assert!(all[0].cluster.is_none(), "the more urgent one first");

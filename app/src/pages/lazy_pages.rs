@@ -81,7 +81,7 @@ pub async fn load(path: &str, query: &str) -> Result<(), PartNotLoaded> {
         super::cluster::maintenance::preload_open_maintenance().await?;
     }
     match path.trim_matches('/').split('/').next().unwrap_or_default() {
-        "" | "problems" | "snapshots" => preload_overview().await?,
+        "" | "issues" | "snapshots" => preload_overview().await?,
         "changes" | "plans" | "activity" | "audit" => preload_record().await?,
         "access" => preload_access().await?,
         "clusters" if path.trim_end_matches('/').ends_with("/groups") => {

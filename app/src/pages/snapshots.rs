@@ -4,7 +4,7 @@
 use leptos::prelude::*;
 use leptos_router::hooks::use_query_map;
 use quorate_domain::{
-    cluster::ClusterName, health::FindingCode, timestamp::Timestamp, view::ClusterSummary,
+    cluster::ClusterName, health::IssueCode, timestamp::Timestamp, view::ClusterSummary,
 };
 
 use crate::{
@@ -91,13 +91,13 @@ pub fn SnapshotsPage() -> impl IntoView {
 struct Cluster {
     name: ClusterName,
     tags: Vec<String>,
-    /// The most urgent finding about its snapshots.
-    problem: Option<FindingCode>,
+    /// The most urgent issue about its snapshots.
+    problem: Option<IssueCode>,
 }
 
 fn clusters(fleet: &[ClusterSummary]) -> Vec<Cluster> {
     let clusters = fleet.iter().map(|cluster| {
-        let mut codes = cluster.findings.iter().map(|finding| finding.code);
+        let mut codes = cluster.issues.iter().map(|issue| issue.code);
         Cluster {
             name: cluster.name.clone(),
             tags: cluster.tags.clone(),
@@ -107,18 +107,18 @@ fn clusters(fleet: &[ClusterSummary]) -> Vec<Cluster> {
     clusters.collect()
 }
 
-/// Whether the page needs findings with this code.
+/// Whether the page needs issues with this code.
 #[cfg(feature = "ssr")]
-pub(crate) const fn is_about_snapshots(code: FindingCode) -> bool {
+pub(crate) const fn is_about_snapshots(code: IssueCode) -> bool {
     problem_tag(code).is_some() || restore_tests::is_issue(code)
 }
 
-const fn problem_tag(code: FindingCode) -> Option<(Tone, &'static str)> {
+const fn problem_tag(code: IssueCode) -> Option<(Tone, &'static str)> {
     match code {
-        FindingCode::SnapshotLate => Some((Tone::Warn, words::LATE)),
-        FindingCode::SnapshotFails => Some((Tone::Bad, words::FAILED)),
-        FindingCode::SnapshotSmall => Some((Tone::Bad, words::SMALL)),
-        FindingCode::SnapshotLost => Some((Tone::Bad, words::LOST)),
+        IssueCode::SnapshotLate => Some((Tone::Warn, words::LATE)),
+        IssueCode::SnapshotFails => Some((Tone::Bad, words::FAILED)),
+        IssueCode::SnapshotSmall => Some((Tone::Bad, words::SMALL)),
+        IssueCode::SnapshotLost => Some((Tone::Bad, words::LOST)),
         _ => None,
     }
 }
@@ -135,16 +135,16 @@ fn sentence(clusters: &[Cluster], overview: &SnapshotOverview) -> (String, Strin
         .filter(|name| newest(snapshots, name).is_none())
         .map(ClusterName::as_str)
         .collect();
-    let with = |code: FindingCode| {
+    let with = |code: IssueCode| {
         let clusters = clusters.iter().filter(|it| it.problem == Some(code));
         let label = problem_tag(code).map_or("", |(_, label)| label);
         (label, clusters.map(|it| it.name.as_str()).collect())
     };
     let codes = [
-        FindingCode::SnapshotLate,
-        FindingCode::SnapshotFails,
-        FindingCode::SnapshotSmall,
-        FindingCode::SnapshotLost,
+        IssueCode::SnapshotLate,
+        IssueCode::SnapshotFails,
+        IssueCode::SnapshotSmall,
+        IssueCode::SnapshotLost,
     ];
     let mut problems: Vec<(&str, Vec<&str>)> = codes.map(with).into();
     let (mut statement, rest) = words::sentence(clusters.len(), &missing);

@@ -102,7 +102,7 @@ fn pages(grants: &[Grant]) -> Vec<Candidate> {
     use Permission::{Administer, ReadAudit};
     let pages = [
         (Page, "/", words::FLEET, None),
-        (Page, "/problems", words::ISSUES, None),
+        (Page, "/issues", words::ISSUES, None),
         (Page, "/changes", words::CHANGES, None),
         (Page, "/snapshots", words::SNAPSHOTS, None),
         (Page, "/activity", words::ACTIVITY, None),

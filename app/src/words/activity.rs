@@ -1,4 +1,4 @@
-//! Text for the activity list: elections, findings, changes and snapshots.
+//! Text for the activity list: elections, issues, changes and snapshots.
 
 use quorate_domain::timestamp::Timestamp;
 

@@ -2,7 +2,7 @@
 
 use quorate_domain::{
     activity::ActivityItem,
-    health::{FindingCode, Verdict},
+    health::{IssueCode, Verdict},
     view::{ClusterSummary, is_leaderless, needs_attention},
 };
 
@@ -84,8 +84,8 @@ type Class = (usize, &'static str, &'static str);
 
 /// A count of voters would mislead: each side has its own quorum.
 fn is_split(cluster: &ClusterSummary) -> bool {
-    let mut findings = cluster.findings.iter();
-    findings.any(|it| it.code == FindingCode::ClusterSplit && it.member.is_none())
+    let mut issues = cluster.issues.iter();
+    issues.any(|it| it.code == IssueCode::ClusterSplit && it.member.is_none())
 }
 
 fn is_lost(cluster: &ClusterSummary) -> bool {

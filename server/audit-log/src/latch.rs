@@ -24,7 +24,7 @@ pub const FILE: &str = "audit-latch.json";
 pub(crate) struct Latch {
     /// When the first sign was found. The acknowledgement refers to the latch by this time.
     pub(crate) since: Timestamp,
-    /// Findings as clauses, by location: the log itself, or the name of a copy.
+    /// Issues as clauses, by location: the log itself, or the name of a copy.
     pub(crate) found: BTreeMap<String, String>,
     /// Signed checkpoints that the log should agree with, and blocks that were changed.
     pub(crate) evidence: BTreeSet<String>,
@@ -40,7 +40,7 @@ impl Latch {
         self
     }
 
-    /// All findings as one clause.
+    /// All issues as one clause.
     pub(crate) fn found(&self) -> String {
         let found: Vec<&str> = self.found.values().map(String::as_str).collect();
         found.join("; ")

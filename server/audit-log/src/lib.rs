@@ -36,7 +36,7 @@ mod json_file;
 mod keys;
 mod latch;
 mod late;
-mod log_findings;
+mod log_issues;
 mod opening;
 pub mod proofs;
 pub mod reading;
@@ -67,7 +67,7 @@ pub use intents::Intent;
 pub use keys::KEY_FILE;
 use keys::KeyFile;
 pub use latch::{FILE as LATCH_FILE, mark_restored};
-pub use log_findings::LogFinding;
+pub use log_issues::LogIssue;
 use opening::{open_file, open_in_postgres};
 use sealing::IdentityKeys;
 use shared::Shared;
@@ -297,7 +297,7 @@ impl Log {
     /// this, the server notices them only when it writes.
     ///
     /// # Errors
-    /// `Unavailable`, which is also a finding.
+    /// `Unavailable`, which is also an issue.
     pub async fn follow(&self) -> Result<(), LogError> {
         self.order(|reply| Order::Follow { reply }).await?;
         self.clock_check.follow().await;

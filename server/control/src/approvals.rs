@@ -13,7 +13,7 @@ use quorate_domain::{
     approval::{self, ApprovalRequirement, Approvals, Needed, Rule, Stage},
     audit::Actor,
     cluster::ClusterName,
-    health::{Finding, FindingCode, Severity},
+    health::{Issue, IssueCode, Severity},
 };
 use quorate_limits::WAITING_APPROVALS;
 
@@ -51,7 +51,7 @@ pub(crate) struct ApprovalService {
 struct WaitingRequest {
     cluster: ClusterName,
     requested_by: Actor,
-    notification: Finding,
+    notification: Issue,
 }
 
 impl ApprovalService {
@@ -158,8 +158,8 @@ impl ApprovalService {
         let request = WaitingRequest {
             cluster: subject.cluster().clone(),
             requested_by: actor.clone(),
-            notification: Finding::new(
-                FindingCode::ApprovalNeeded,
+            notification: Issue::new(
+                IssueCode::ApprovalNeeded,
                 None,
                 approvals.requested_at,
                 Severity::Warning,
@@ -169,9 +169,9 @@ impl ApprovalService {
         waiting.insert(subject.id().to_owned(), request);
     }
 
-    /// One for each request that waits. They are not among the findings of their clusters, whose state a
+    /// One for each request that waits. They are not among the issues of their clusters, whose state a
     /// request must not change.
-    pub(crate) fn notifications(&self) -> Vec<(ClusterName, Finding)> {
+    pub(crate) fn notifications(&self) -> Vec<(ClusterName, Issue)> {
         self.waiting
             .lock()
             .values()

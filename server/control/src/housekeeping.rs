@@ -54,7 +54,7 @@ async fn delete_expired(control: &Control, permit: &DeletionPermit) {
 /// Keeps an idle server up to date with what other processes do to the audit log.
 pub(crate) async fn follow_log(core: Arc<Core>) {
     while core.wait_unless_stopping(FOLLOW_EVERY).await {
-        let _reported_as_finding = core.log.follow().await;
+        let _reported_as_issue = core.log.follow().await;
     }
 }
 

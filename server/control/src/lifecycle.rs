@@ -36,7 +36,7 @@ use crate::{
     notify::store::NotificationTable,
     plans,
     snapshots::{
-        self, SnapshotPlan, schedules,
+        self, SnapshotSettings, schedules,
         store::{ScheduleTable, SnapshotTable},
     },
     unreadable,
@@ -190,7 +190,7 @@ impl Control {
             reserve: Arc::clone(&database.reserve),
         };
         let schedule_table = ScheduleTable(database.clone());
-        let plan = SnapshotPlan {
+        let plan = SnapshotSettings {
             storages: settings.storage,
             schedules: settings.schedules,
             states: Arc::new(schedule_table.load().await?.into()),
@@ -270,7 +270,7 @@ impl Control {
             monitor.start_polling(&cluster);
         }
         core.loops
-            .spawn(self.notifications.clone().watch_findings());
+            .spawn(self.notifications.clone().watch_issues());
         core.loops.spawn(housekeeping::run(self.clone()));
         core.loops.spawn(monitor.clone().save_states());
         core.loops.spawn(monitor.clone().watch_hosts());

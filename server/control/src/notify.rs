@@ -1,4 +1,4 @@
-//! Notifies receivers such as a chat or an alerting system of findings that start and end.
+//! Notifies receivers such as a chat or an alerting system of issues that start and end.
 //!
 //! One loop per receiver, so a slow one delays no other. What each receiver knows is in the store:
 //! a restart repeats nothing.
@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_domain::{
     cluster::ClusterName,
-    health::{Finding, Severity},
+    health::{Issue, Severity},
     selector::ClusterSelector,
     text,
     timestamp::Timestamp,
@@ -28,9 +28,9 @@ pub(crate) mod store;
 pub(crate) use receiver_state::ReceiverState;
 use store::NotificationTable;
 
-/// How often findings are compared with what the receivers know.
+/// How often issues are compared with what the receivers know.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// After a start, some findings take this long to be found again. Until then, none counts as ended.
+/// After a start, some issues take this long to be found again. Until then, none counts as ended.
 const STARTUP: Duration = Duration::from_secs(60);
 /// First pause after a failed delivery; it doubles up to the maximum.
 const RETRY_FIRST: Duration = Duration::from_secs(2);
@@ -38,7 +38,7 @@ const RETRY_MAX: Duration = Duration::from_secs(60);
 /// How long a stop waits for a delivery in progress. It is repeated after the next start.
 const STOP_WAIT: Duration = Duration::from_secs(2);
 
-/// A notification is sent 3 to 4 seconds after its finding has ended.
+/// A notification is sent 3 to 4 seconds after its issue has ended.
 const ENDINGS_WAIT: Duration = Duration::from_secs(5);
 
 /// An issue that a notification reports.
@@ -49,7 +49,7 @@ pub struct NotifiedIssue {
     /// `None` for issues of Quorate itself.
     pub cluster: Option<ClusterName>,
     #[serde(flatten)]
-    pub finding: Finding,
+    pub issue: Issue,
     /// `None` while it exists.
     pub ended_at: Option<Timestamp>,
     /// False also for an issue that ended because its cluster is no longer monitored.
@@ -103,19 +103,19 @@ pub struct Notifications {
     table: NotificationTable,
     /// By name. Removing one ends its loop.
     receivers: Arc<Mutex<BTreeMap<String, ReceiverSlot>>>,
-    findings: watch::Sender<Arc<CurrentFindings>>,
-    /// From then on, a finding that is missing has ended.
+    issues: watch::Sender<Arc<CurrentIssues>>,
+    /// From then on, an issue that is missing has ended.
     pub(crate) complete_at: Arc<Mutex<Instant>>,
 }
 
-/// All findings at one moment. `is_complete`: those that are missing have ended.
+/// All issues at one moment. `is_complete`: those that are missing have ended.
 #[derive(Default)]
-struct CurrentFindings {
+struct CurrentIssues {
     of_clusters: Vec<Arc<ClusterSummary>>,
-    requests_for_approval: Vec<(ClusterName, Finding)>,
+    requests_for_approval: Vec<(ClusterName, Issue)>,
     /// The clusters whose recovery has started.
     recovering: Vec<ClusterName>,
-    of_quorate: Vec<Finding>,
+    of_quorate: Vec<Issue>,
     is_complete: bool,
 }
 
@@ -131,7 +131,7 @@ impl Notifications {
             approvals: approvals.clone(),
             table,
             receivers: Arc::default(),
-            findings: watch::Sender::default(),
+            issues: watch::Sender::default(),
             complete_at: Arc::new(Mutex::new(Instant::now() + STARTUP)),
         }
     }
@@ -169,23 +169,23 @@ impl Notifications {
         }
     }
 
-    /// Waits until the receivers know of the findings that have just ended.
+    /// Waits until the receivers know of the issues that have just ended.
     pub(crate) async fn wait_for_endings(&self) {
         if !self.receivers.lock().is_empty() {
             tokio::time::sleep(ENDINGS_WAIT).await;
         }
     }
 
-    /// A cluster starts again without findings, which have not ended because of that.
-    pub(crate) fn expect_findings_again(&self) {
+    /// A cluster starts again without issues, which have not ended because of that.
+    pub(crate) fn expect_issues_again(&self) {
         *self.complete_at.lock() = Instant::now() + STARTUP;
     }
 
-    /// Updates the findings until Quorate stops. Reads them like a list of clusters does, which does not
+    /// Updates the issues until Quorate stops. Reads them like a list of clusters does, which does not
     /// cause more frequent polls.
-    pub(crate) async fn watch_findings(self) {
+    pub(crate) async fn watch_issues(self) {
         while self.core.wait_unless_stopping(CHECK_EVERY).await {
-            if self.findings.receiver_count() == 0 {
+            if self.issues.receiver_count() == 0 {
                 continue;
             }
             let now = self.core.now();
@@ -193,14 +193,14 @@ impl Notifications {
             let recovering = self.monitor.clusters.values();
             let recovering = recovering
                 .filter(|cluster| cluster.recoveries().iter().any(|plan| plan.has_started));
-            let current = CurrentFindings {
+            let current = CurrentIssues {
                 requests_for_approval: self.approvals.notifications(),
                 recovering: recovering.map(|it| it.name().clone()).collect(),
                 of_clusters: clusters.map(|cluster| cluster.row(now)).collect(),
-                of_quorate: self.monitor.own_findings(false),
+                of_quorate: self.monitor.own_issues(false),
                 is_complete: Instant::now() >= *self.complete_at.lock(),
             };
-            self.findings.send_replace(Arc::new(current));
+            self.issues.send_replace(Arc::new(current));
         }
     }
 }
@@ -219,7 +219,7 @@ struct Delivery {
 impl Delivery {
     async fn run(mut self, mut configured: watch::Receiver<Arc<dyn NotificationReceiver>>) {
         let name = self.receiver.settings().name.clone();
-        let mut findings = self.service.findings.subscribe();
+        let mut issues = self.service.issues.subscribe();
         let mut saved = self.state.durable();
         loop {
             tokio::select! {
@@ -236,9 +236,9 @@ impl Delivery {
                     self.next_attempt = Instant::now();
                     continue;
                 }
-                _ = findings.changed() => {}
+                _ = issues.changed() => {}
             }
-            let current = Arc::clone(&findings.borrow_and_update());
+            let current = Arc::clone(&issues.borrow_and_update());
             let now = self.service.core.now();
             let selector = &self.receiver.settings().selector;
             let is_monitored = |name: &ClusterName| {
@@ -276,8 +276,8 @@ impl Delivery {
         }
     }
 
-    /// The findings that the receiver may see, without those about itself.
-    fn visible(&self, current: &CurrentFindings) -> Vec<receiver_state::Located> {
+    /// The issues that the receiver may see, without those about itself.
+    fn visible(&self, current: &CurrentIssues) -> Vec<receiver_state::Located> {
         let settings = self.receiver.settings();
         let own_failure = text::notification_fails(&settings.name);
         let (clusters, open) = (current.of_clusters.iter(), self.state.open());
@@ -286,23 +286,23 @@ impl Delivery {
             let known = open
                 .iter()
                 .filter(|it| it.cluster.as_ref() == Some(&cluster.name));
-            let known: Vec<&Finding> = known.map(|it| &it.finding).collect();
+            let known: Vec<&Issue> = known.map(|it| &it.issue).collect();
             let is_recovering = current.recovering.contains(&cluster.name);
-            let findings =
-                relevant::findings(&cluster.findings, cluster.verdict, is_recovering, &known);
-            let findings = findings.into_iter();
+            let issues =
+                relevant::issues(&cluster.issues, cluster.verdict, is_recovering, &known);
+            let issues = issues.into_iter();
             let requests = current
                 .requests_for_approval
                 .iter()
                 .filter(|(name, _)| *name == cluster.name);
-            findings
-                .map(|finding| (Some(cluster.name.clone()), finding))
-                .chain(requests.map(|(name, finding)| (Some(name.clone()), finding.clone())))
+            issues
+                .map(|issue| (Some(cluster.name.clone()), issue))
+                .chain(requests.map(|(name, issue)| (Some(name.clone()), issue.clone())))
         });
         let of_quorate = current.of_quorate.iter().cloned();
-        let of_quorate = of_quorate.filter(|finding| finding.text != own_failure);
+        let of_quorate = of_quorate.filter(|issue| issue.text != own_failure);
         of_clusters
-            .chain(of_quorate.map(|finding| (None, finding)))
+            .chain(of_quorate.map(|issue| (None, issue)))
             .collect()
     }
 

@@ -187,7 +187,7 @@ impl Control {
             self.policies.end(name).await;
             service.stop_polling(monitor).await;
             match arriving.iter().any(|it| it.0.registration.name == *name) {
-                true => self.notifications.expect_findings_again(),
+                true => self.notifications.expect_issues_again(),
                 false => service.remove(name),
             }
         }

@@ -41,7 +41,7 @@ pub use histories::HeldSnapshots;
 use inventory::Reading;
 pub use local::SnapshotLimits;
 pub use plan::SnapshotSchedule;
-pub(crate) use plan::{ScheduleState, SnapshotPlan};
+pub(crate) use plan::{ScheduleState, SnapshotSettings};
 use store::SnapshotTable;
 
 /// How often failed copies are repeated.
@@ -87,7 +87,7 @@ pub struct Snapshots {
     pub(crate) monitor: Monitor,
     step_up: StepUp,
     pub(crate) snapshot_table: SnapshotTable,
-    pub(crate) plan: Arc<Current<SnapshotPlan>>,
+    pub(crate) plan: Arc<Current<SnapshotSettings>>,
     local: Arc<local::LocalFiles>,
     summaries: Arc<Mutex<BTreeMap<ClusterName, status::Summary>>>,
     /// Why a storage could not be listed for a cluster, by the name of the storage.
@@ -111,7 +111,7 @@ enum Occasion {
 /// What applies to the snapshots of one cluster at one moment. A reload must not change it halfway through a
 /// comparison: other rules would decide about what was listed.
 struct Rules {
-    plan: Arc<SnapshotPlan>,
+    plan: Arc<SnapshotSettings>,
     scope: ClusterScope,
 }
 
@@ -120,7 +120,7 @@ impl Snapshots {
         monitor: Monitor,
         step_up: StepUp,
         snapshot_table: SnapshotTable,
-        plan: SnapshotPlan,
+        plan: SnapshotSettings,
     ) -> Self {
         Self {
             core: Arc::clone(&monitor.core),
@@ -144,7 +144,7 @@ impl Snapshots {
         schedules: Vec<SnapshotSchedule>,
     ) {
         let states = Arc::clone(&self.plan.get().states);
-        self.plan.set(SnapshotPlan {
+        self.plan.set(SnapshotSettings {
             storages,
             schedules,
             states,

@@ -50,7 +50,7 @@ impl AuditLog {
 }
 
 impl Notifications {
-    /// Starts with a shorter time in which no finding counts as ended.
+    /// Starts with a shorter time in which no issue counts as ended.
     pub async fn start_for_tests(&self, receiver: Arc<dyn NotificationReceiver>) {
         *self.complete_at.lock() = tokio::time::Instant::now() + Duration::from_secs(5);
         self.set_receivers(vec![receiver]).await;
@@ -75,7 +75,7 @@ impl Schedules {
             }
         }
         for monitor in self.changes.monitor.clusters.values() {
-            // A failure shows as a finding that is missing.
+            // A failure shows as an issue that is missing.
             let _ = self.snapshots.update_status(&monitor).await;
         }
     }

@@ -37,8 +37,8 @@ use quorate_domain::{
     capability,
     change::Step,
     cluster::{Kind, MemberId, Thresholds},
-    groups::Fleet,
-    health::{History, TrafficReport},
+    groups::GroupTable,
+    health::{Lineage, TrafficReport},
     hosts::PortState,
     observation::Observation,
     recovery::{NodeProbe, RecoveryOperation},
@@ -291,7 +291,7 @@ impl Driver for Agent {
         self.memory().cluster_id.clone()
     }
 
-    fn recall(&self, history: &History, addresses: &MemberAddresses) {
+    fn recall(&self, history: &Lineage, addresses: &MemberAddresses) {
         let mut memory = self.memory();
         memory.cluster_id = memory.cluster_id.take().or(history.cluster_id.clone());
         let address_book = &mut memory.address_book;
@@ -306,7 +306,7 @@ impl Driver for Agent {
         self.multi_group.as_ref().map(|_| self.followers.pushes())
     }
 
-    fn groups(&self) -> Option<Arc<RwLock<Fleet>>> {
+    fn groups(&self) -> Option<Arc<RwLock<GroupTable>>> {
         self.multi_group.as_ref()?.fleet()
     }
 

@@ -1,7 +1,7 @@
 //! Finds seed addresses through DNS SRV records and Consul's catalog.
 //!
 //! Each source is queried repeatedly in the background. While it fails, its last good answer stays
-//! in use, and a finding names the cause. A source only provides addresses to start from; the
+//! in use, and an issue names the cause. A source only provides addresses to start from; the
 //! cluster itself always decides who its members are.
 
 mod catalogue;
@@ -27,8 +27,8 @@ pub use names::addresses_of;
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
-    groups::Fleet,
-    health::{History, TrafficReport},
+    groups::GroupTable,
+    health::{Lineage, TrafficReport},
     hosts::PortState,
     observation::{Note, Observation},
     recovery::NodeProbe,
@@ -328,7 +328,7 @@ impl Driver for DiscoveringDriver {
         self.driver.cluster_id()
     }
 
-    fn recall(&self, history: &History, addresses: &MemberAddresses) {
+    fn recall(&self, history: &Lineage, addresses: &MemberAddresses) {
         self.driver.recall(history, addresses);
     }
 
@@ -340,7 +340,7 @@ impl Driver for DiscoveringDriver {
         self.driver.pushes()
     }
 
-    fn groups(&self) -> Option<Arc<RwLock<Fleet>>> {
+    fn groups(&self) -> Option<Arc<RwLock<GroupTable>>> {
         self.driver.groups()
     }
 

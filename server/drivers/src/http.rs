@@ -247,7 +247,7 @@ pub fn may_refer_to(source: &Url, address: &Url) -> bool {
     }
 }
 
-/// The finding for an address that uses plain HTTP beyond loopback.
+/// The issue for an address that uses plain HTTP beyond loopback.
 #[must_use]
 pub fn plain_http(url: &Url) -> Option<Note> {
     (url.scheme() == "http" && !is_loopback(url)).then(|| Note::PlainHttp {

@@ -15,7 +15,7 @@ use async_trait::async_trait;
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
-    health::{History, TrafficReport},
+    health::{Lineage, TrafficReport},
     hosts::PortState,
     observation::Observation,
     recovery::NodeProbe,
@@ -147,7 +147,7 @@ pub trait Driver: Send + Sync {
     /// Receives the saved history before each poll. A driver that knows no cluster ID yet takes it from
     /// there, and it polls the addresses of former voters too. From the first call, it takes the
     /// `addresses` where members last answered: each stays in use until the cluster reports another.
-    fn recall(&self, _history: &History, _addresses: &MemberAddresses) {}
+    fn recall(&self, _history: &Lineage, _addresses: &MemberAddresses) {}
 
     /// The configured seeds. Saved state of a cluster is valid only for the same seeds.
     fn seeds(&self) -> Vec<String> {
@@ -168,7 +168,7 @@ pub trait Driver: Send + Sync {
 
     /// The groups of a program with many Raft groups, updated by [`Driver::observe`]; `None` for
     /// all others.
-    fn groups(&self) -> Option<Arc<std::sync::RwLock<quorate_domain::groups::Fleet>>> {
+    fn groups(&self) -> Option<Arc<std::sync::RwLock<quorate_domain::groups::GroupTable>>> {
         None
     }
 
@@ -178,7 +178,7 @@ pub trait Driver: Send + Sync {
     }
 
     /// Tests what polls do not show: each seed on its own, and whether the credential allows changes.
-    /// One entry for each result. `quorate check` adds the findings of polls.
+    /// One entry for each result. `quorate check` adds the issues of polls.
     async fn diagnose(&self) -> Vec<Diagnosis>;
 }
 

@@ -36,7 +36,7 @@ use probe::{NodeResponse, probe_node};
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
-    health::History,
+    health::Lineage,
     hosts::PortState,
     observation::Observation,
 };
@@ -165,7 +165,7 @@ impl Driver for Raftadmin {
     }
 
     /// The API address of a member follows from its Raft address, so saved ones are not needed.
-    fn recall(&self, history: &History, _addresses: &MemberAddresses) {
+    fn recall(&self, history: &Lineage, _addresses: &MemberAddresses) {
         self.state().former_voters = former_urls(history);
     }
 

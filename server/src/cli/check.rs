@@ -141,8 +141,8 @@ pub fn cluster_lines(cluster: &Cluster, diagnosis: &ClusterDiagnosis) -> Vec<Lin
         let line = Line::new(mark, &name, &test.text).with_code(&test.code);
         lines.push(line.with_hint(test.hint.as_deref()));
     }
-    let findings = diagnosis.findings.iter();
-    lines.extend(findings.map(|finding| Line::of_finding(&name, finding)));
+    let issues = diagnosis.issues.iter();
+    lines.extend(issues.map(|issue| Line::of_issue(&name, issue)));
     if !cluster.join_allowed.is_empty() {
         for rule in unusual_join_rules(&cluster.join_allowed, &diagnosis.observation) {
             let mark = match rule.is_mistake {

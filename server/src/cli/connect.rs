@@ -14,7 +14,7 @@ use installation::Installation;
 pub use options::Connect;
 use preparation::Preparation;
 use quorate_control::{ClusterDiagnosis, diagnose, saved_name_of, suggested_join_rules};
-use quorate_domain::{cluster::Kind, health::FindingCode, identity::ClusterIdentity};
+use quorate_domain::{cluster::Kind, health::IssueCode, identity::ClusterIdentity};
 use quorate_drivers::{
     http::address_of,
     recognition::{RecognitionFailure, RecognizedBackend, recognize},
@@ -156,16 +156,16 @@ impl Connect {
 
     /// The issues of a cluster do not matter here: one in trouble needs a console most.
     fn require_access(&self, diagnosis: &ClusterDiagnosis, has_groups: bool) -> Result<(), Stop> {
-        let has = |code: FindingCode| diagnosis.findings.iter().any(|it| it.code == code);
+        let has = |code: IssueCode| diagnosis.issues.iter().any(|it| it.code == code);
         let failed = diagnosis.lines.iter().filter(|line| !line.ok);
         let (rights, others): (Vec<_>, Vec<_>) = failed.partition(|it| it.code == "missing-right");
         let observation = &diagnosis.observation;
         let has_members = observation.membership.is_some() && !observation.membership_remembered;
         let fix = "Follow the steps above, and run this command again.";
-        if has(FindingCode::ClusterReplaced) {
+        if has(IssueCode::ClusterReplaced) {
             let text = "Quorate has the history of another cluster under this name.";
             Err(Stop::new(Exit::Usage, "name-taken", text).hint("Choose another --name."))
-        } else if has(FindingCode::MemberDenied) || has(FindingCode::CredentialEnded) {
+        } else if has(IssueCode::MemberDenied) || has(IssueCode::CredentialEnded) {
             let text = "The cluster does not accept the credential.";
             let hint = "Run this command without the credential to see how to create one.";
             Err(Stop::new(Exit::NotAllowed, "credential-refused", text).hint(hint))
@@ -176,7 +176,7 @@ impl Connect {
                 "The test of the connection failed.",
             )
             .hint(fix))
-        } else if !self.read_only && (has(FindingCode::MissingPermission) || !rights.is_empty()) {
+        } else if !self.read_only && (has(IssueCode::MissingPermission) || !rights.is_empty()) {
             let text = "The credential lacks permissions.";
             let hint = format!("{fix} To only watch the cluster, add --read-only.");
             Err(Stop::new(Exit::NotAllowed, "missing-permission", text).hint(hint))

@@ -18,8 +18,8 @@ use parking_lot::{Mutex, RwLock};
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
-    groups::Fleet,
-    health::{History, TrafficReport},
+    groups::GroupTable,
+    health::{Lineage, TrafficReport},
     hosts::PortState,
     observation::Observation,
     recovery::NodeProbe,
@@ -222,7 +222,7 @@ impl Driver for ReloadingDriver {
         self.current().cluster_id()
     }
 
-    fn recall(&self, history: &History, addresses: &MemberAddresses) {
+    fn recall(&self, history: &Lineage, addresses: &MemberAddresses) {
         self.current().recall(history, addresses);
     }
 
@@ -239,7 +239,7 @@ impl Driver for ReloadingDriver {
         Some(self.pushed.subscribe())
     }
 
-    fn groups(&self) -> Option<Arc<std::sync::RwLock<Fleet>>> {
+    fn groups(&self) -> Option<Arc<std::sync::RwLock<GroupTable>>> {
         self.current().groups()
     }
 

@@ -201,7 +201,7 @@ impl Program {
             Ok(response) => console::json(response).await,
             Err(_) => Value::Null,
         };
-        let holds = |view: &Value| view["findings"].is_array() && holds(view);
+        let holds = |view: &Value| view["issues"].is_array() && holds(view);
         quorate_test_support::wait::for_value(what, 90, read, holds).await
     }
 }

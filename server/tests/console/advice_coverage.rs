@@ -1,6 +1,6 @@
 //! Every advice that Quorate gives is followed by a test, in the state that produces the advice.
 //!
-//! A new finding, note or step does not compile or does not pass until `advice.txt` names such a test.
+//! A new issue, note or step does not compile or does not pass until `advice.txt` names such a test.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -8,7 +8,7 @@ use quorate_domain::{
     action::{Action, Verb},
     cluster::Kind,
     groups::Class,
-    health::FindingCode,
+    health::IssueCode,
     observation::Note,
     text,
 };
@@ -21,12 +21,12 @@ const REASONS: [&str; 2] = ["no-advice:", "outside:"];
 const REFERS_TO: &str = "refers-to:";
 
 /// Sentences of next steps, one function each.
-const STEPS: &str = include_str!("../../../app/domain/src/text/findings/advice.rs");
+const STEPS: &str = include_str!("../../../app/domain/src/text/issues/advice.rs");
 
 /// Other sentences, among which are functions that return a whole next step.
 const WHOLE_STEPS: &str = concat!(
     include_str!("../../../app/domain/src/text/recovery.rs"),
-    include_str!("../../../app/domain/src/text/findings/restore_tests.rs"),
+    include_str!("../../../app/domain/src/text/issues/restore_tests.rs"),
 );
 
 /// Commands of next steps, one method each.
@@ -52,8 +52,8 @@ macro_rules! all {
     }};
 }
 
-fn findings() -> Vec<String> {
-    let all = all!(FindingCode:
+fn issues() -> Vec<String> {
+    let all = all!(IssueCode:
         NoQuorum, NobodyAnswers, NoLeader, LeaderDisputed, LeaderUnknown, MemberUnreachable,
         MemberCannotJoin, DiskSlow, DowngradeEnabled, MajorityUnreachable,
         MemberSealed, MemberNotStarted, MemberMisread, MemberDenied, MemberFault, MemberLagging,
@@ -73,7 +73,7 @@ fn findings() -> Vec<String> {
         ClusterSplit, FormerVoterRunning, DataWentBack, MemberStarting, BackendError, EvidenceMissing,
     );
     let codes = all.iter().map(|(_, code)| code.as_str());
-    codes.map(|code| format!("finding {code}")).collect()
+    codes.map(|code| format!("issue {code}")).collect()
 }
 
 fn driver_notes() -> Vec<String> {
@@ -221,7 +221,7 @@ fn tests(folder: &Path, names: &mut Vec<String>) {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_advice_has_a_test() {
     let table = table();
-    let mut advised = [findings(), driver_notes(), groups(), steps(), commands()].concat();
+    let mut advised = [issues(), driver_notes(), groups(), steps(), commands()].concat();
     advised.extend(previews().await);
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut advice_codes = Vec::new();

@@ -86,20 +86,20 @@ impl Ctl {
         page["items"].as_array().unwrap().clone()
     }
 
-    pub async fn finding(&self, code: &str) -> Option<Value> {
+    pub async fn issue(&self, code: &str) -> Option<Value> {
         let view = self.json(&format!("show {CLUSTER}")).await;
-        let mut findings = view["findings"].as_array().unwrap().iter();
-        findings.find(|it| it["code"] == code).cloned()
+        let mut issues = view["issues"].as_array().unwrap().iter();
+        issues.find(|it| it["code"] == code).cloned()
     }
 
-    /// The commands of the next steps of a finding, once it is open.
+    /// The commands of the next steps of an issue, once it is open.
     pub async fn advised_commands(&self, code: &str) -> Vec<String> {
         wait::until(code, wait::DEFAULT, async || {
-            self.finding(code).await.is_some()
+            self.issue(code).await.is_some()
         })
         .await;
-        let finding = self.finding(code).await.unwrap();
-        let steps = finding["next_steps"].as_array().unwrap().iter();
+        let issue = self.issue(code).await.unwrap();
+        let steps = issue["next_steps"].as_array().unwrap().iter();
         let commands = steps.filter_map(|it| it["command"].as_str());
         commands.map(str::to_owned).collect()
     }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_domain::{
-    audit::Source, health::FindingCode, permission::AccessRole, policy::PolicyMode,
+    audit::Source, health::IssueCode, permission::AccessRole, policy::PolicyMode,
 };
 use quorate_test_console::console::{Running, cookie};
 use quorate_test_support::wait;
@@ -154,7 +154,7 @@ mod needs_root {
         );
         assert_eq!(console.cluster.sent().len(), sent);
         let problems = console.control.monitor.problems(&actor);
-        let code = FindingCode::DiskFull;
+        let code = IssueCode::DiskFull;
         let found = problems.iter().find(|(_, it)| it.code == code);
         let hint = found.and_then(|(_, it)| it.hint.clone()).unwrap();
         assert!(hint.contains("Free 24 MB"), "{hint}");

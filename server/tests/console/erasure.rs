@@ -98,7 +98,7 @@ mod sqlite {
             console.token(AccessRole::Auditor).await,
         );
         let own = async |token: &str| {
-            let request = console.get("/api/v1/problems").bearer_auth(token);
+            let request = console.get("/api/v1/issues").bearer_auth(token);
             let list = json(request.send().await.unwrap()).await;
             let items = list["items"].as_array().unwrap().clone();
             items.into_iter().find(|it| it["cluster"].is_null())

@@ -14,7 +14,7 @@ async fn page_nonce_appears_only_in_nonce_attributes() {
         "/changes",
         "/audit",
         "/access",
-        "/problems",
+        "/issues",
         "/nowhere",
     ] {
         let response = console

@@ -52,7 +52,7 @@ async fn e3_metrics_with_token_include_visible_clusters() {
         text.contains("quorate_cluster_verdict{")
     })
     .await;
-    for name in ["verdict", "findings", "voters_participating"] {
+    for name in ["verdict", "issues", "voters_participating"] {
         let sample = format!("quorate_cluster_{name}{{cluster=\"{CLUSTER}\"}}");
         assert!(text.contains(&sample), "{text}");
     }

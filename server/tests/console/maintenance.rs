@@ -57,13 +57,13 @@ async fn maintenance_exit_code_is_the_answer() {
     let shown = ctl.expect(0, "show sim").await;
     let id = open[0]["id"].as_str().unwrap();
     assert!(shown.contains(&format!("maintenance {id}: n2")), "{shown}");
-    assert_eq!(ctl.finding("in-maintenance").await.unwrap()["muted"], true);
+    assert_eq!(ctl.issue("in-maintenance").await.unwrap()["muted"], true);
 
     let ended = ctl.json("maintenance end --host 10.0.0.2").await;
     assert_eq!(ended["items"][0]["state"], "ending");
     let ended = admin.json(&format!("maintenance end {id} --force")).await;
     assert_eq!(ended["state"], "ended");
-    assert_eq!(ctl.finding("in-maintenance").await, None);
+    assert_eq!(ctl.issue("in-maintenance").await, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -275,7 +275,7 @@ mod full {
         let commands = ctl.advised_commands("maintenance-overdue").await;
         ctl.expect(3, "maintenance start sim n3 --dry-run").await;
         ctl.expect(0, &format!("{} --wait", commands[0])).await;
-        assert_eq!(ctl.finding("maintenance-overdue").await, None);
+        assert_eq!(ctl.issue("maintenance-overdue").await, None);
         ctl.expect(0, "maintenance start sim n3 --dry-run").await;
     }
 

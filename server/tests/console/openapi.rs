@@ -195,12 +195,12 @@ async fn openapi_describes_every_view_field() {
     console.cluster.kill("n3");
     let token = console.token(AccessRole::Viewer).await;
     let mut view = Value::Null;
-    wait::until("a finding with a next step", wait::DEFAULT, async || {
+    wait::until("an issue with a next step", wait::DEFAULT, async || {
         let request = console.get("/api/v1/clusters/sim").bearer_auth(&token);
         view = json(request.send().await.unwrap()).await;
-        let mut findings = view["findings"].as_array().unwrap().iter();
-        findings.any(|finding| {
-            let mut steps = finding["next_steps"].as_array().unwrap().iter();
+        let mut issues = view["issues"].as_array().unwrap().iter();
+        issues.any(|issue| {
+            let mut steps = issue["next_steps"].as_array().unwrap().iter();
             steps.any(|step| step["action"].is_object())
         })
     })
@@ -211,9 +211,9 @@ async fn openapi_describes_every_view_field() {
         undescribed("Member", member, &mut wrong);
         undescribed("Participation", &member["participation"], &mut wrong);
     }
-    for finding in view["findings"].as_array().unwrap() {
-        undescribed("Finding", finding, &mut wrong);
-        for step in finding["next_steps"].as_array().unwrap() {
+    for issue in view["issues"].as_array().unwrap() {
+        undescribed("Issue", issue, &mut wrong);
+        for step in issue["next_steps"].as_array().unwrap() {
             undescribed("NextStep", step, &mut wrong);
         }
     }

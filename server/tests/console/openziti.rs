@@ -2,7 +2,7 @@
 //! the simulated Raft behind them.
 
 use quorate_domain::cluster::Kind;
-use quorate_test_console::console::watching::{Console, act, finding, member, rules};
+use quorate_test_console::console::watching::{Console, act, issue, member, rules};
 use quorate_test_support::openziti::{OneTimeFault, Shape, StandIn};
 use serde_json::{Value, json};
 
@@ -89,17 +89,17 @@ mod full {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn accident_35_finding_has_address_of_excluded_controller() {
+    async fn accident_35_issue_has_address_of_excluded_controller() {
         let (cluster, console) = start_controllers(Shape::default()).await;
         cluster.inject_fault("n1", OneTimeFault::StopsHalfWay);
         console.accepted(&act("promote", "n4")).await;
         let view = console
             .wait_for_view("n4 is outside", 60, |view| {
-                finding(view, "left-outside", "n4").is_some()
+                issue(view, "left-outside", "n4").is_some()
             })
             .await;
         assert_eq!(cluster.votes("n4"), None);
-        let found = finding(&view, "left-outside", "n4").unwrap();
+        let found = issue(&view, "left-outside", "n4").unwrap();
         let hint = found["hint"].as_str().unwrap();
         assert!(hint.contains(&cluster.address("n4")), "{hint}");
         console.running.stop().await;

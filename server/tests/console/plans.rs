@@ -101,7 +101,7 @@ async fn printed_commands_resume_or_cancel_paused_plan() {
         let commands = ctl.advised_commands("plan-paused").await;
         ctl.expect(0, &commands[position]).await;
         until_state(&ctl, state).await;
-        assert_eq!(ctl.finding("plan-paused").await, None);
+        assert_eq!(ctl.issue("plan-paused").await, None);
     }
     ctl.expect(1, &format!("plan resume {id}")).await;
     ctl.expect(1, &format!("plan show {id} --wait")).await;

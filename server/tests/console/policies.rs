@@ -57,8 +57,8 @@ async fn until_policy(ctl: &Ctl, state: &str) {
 async fn advised(ctl: &Ctl, words: &str) -> String {
     let mut found = None;
     wait::until(words, wait::DEFAULT, async || {
-        let finding = ctl.finding("policy-waits").await.unwrap_or_default();
-        let steps = finding["next_steps"].as_array().into_iter().flatten();
+        let issue = ctl.issue("policy-waits").await.unwrap_or_default();
+        let steps = issue["next_steps"].as_array().into_iter().flatten();
         let mut commands = steps.filter_map(|it| it["command"].as_str());
         found = commands.find(|it| it.contains(words)).map(str::to_owned);
         found.is_some()

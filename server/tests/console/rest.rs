@@ -436,7 +436,7 @@ async fn unknown_numbers_are_null_in_json() {
         "leader",
         "quorum",
         "members",
-        "findings",
+        "issues",
         "capabilities",
     ] {
         assert!(object.contains_key(field), "{field}");
@@ -461,7 +461,7 @@ async fn unknown_numbers_are_null_in_json() {
         "age_ms",
         "readiness",
         "names_leader",
-        "findings",
+        "issues",
         "actions",
     ] {
         assert!(member.contains_key(field), "{field}");

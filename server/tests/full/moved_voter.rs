@@ -30,13 +30,13 @@ pub async fn wait_until_excluded(console: &Console, moved: &str, reached: bool) 
     assert_eq!(members.len(), 3, "{view}");
     let participation = &member(&view, moved)["participation"];
     assert_eq!(participation["counts"], false, "{view}");
-    // A single finding explains it.
-    let findings = view["findings"].as_array().unwrap();
-    let about = findings.iter().filter(|it| it["member"] == moved);
+    // A single issue explains it.
+    let issues = view["issues"].as_array().unwrap();
+    let about = issues.iter().filter(|it| it["member"] == moved);
     let codes: Vec<&Value> = about.map(|it| &it["code"]).collect();
     assert_eq!(codes, [code], "{view}");
     let outside = |it: &Value| it["code"] == "removed-still-running";
-    assert!(!findings.iter().any(outside), "{view}");
+    assert!(!issues.iter().any(outside), "{view}");
     view
 }
 
@@ -71,7 +71,7 @@ pub async fn assert_page_rejects_removal(console: &Console, healthy: &str) {
     );
 }
 
-/// Follows the finding about `moved` step by step until three voters replicate. `start_empty` starts its
+/// Follows the issue about `moved` step by step until three voters replicate. `start_empty` starts its
 /// process without data, and returns its id and address unless it joins by itself.
 pub async fn repair_by_next_steps(
     console: &Console,
@@ -79,9 +79,9 @@ pub async fn repair_by_next_steps(
     view: &Value,
     start_empty: impl AsyncFnOnce(&str) -> Option<(String, String)>,
 ) {
-    let findings = view["findings"].as_array().unwrap();
-    let finding = findings.iter().find(|it| it["member"] == moved).unwrap();
-    let steps = &finding["next_steps"];
+    let issues = view["issues"].as_array().unwrap();
+    let issue = issues.iter().find(|it| it["member"] == moved).unwrap();
+    let steps = &issue["next_steps"];
     assert_eq!(steps[0]["action"], act("remove", moved), "{steps}");
     console.done(&steps[0]["action"]).await;
     let text = steps[1]["text"].as_str().unwrap();

@@ -305,8 +305,8 @@ async fn report_a1_moved_voter_of_openraft_does_not_count() {
     let followers = setup.followers().await;
     setup.move_node(&followers[1]).await;
     let view = moved_voter::wait_until_excluded(&setup.console, &followers[1], true).await;
-    let findings = member(&view, &followers[1])["findings"].to_string();
-    assert!(findings.contains("it runs at 127.0.0.2:"), "{findings}");
+    let issues = member(&view, &followers[1])["issues"].to_string();
+    assert!(issues.contains("it runs at 127.0.0.2:"), "{issues}");
     moved_voter::assert_removal_rejected(&setup.console, &followers[0]).await;
     assert_eq!(setup.leader_status().await["membership"], before);
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, connect};
-use quorate_test_console::console::watching::{Console, act, finding, member, rules};
+use quorate_test_console::console::watching::{Console, act, issue, member, rules};
 use quorate_test_support::{raftadmin::Nodes, wait};
 use serde_json::{Value, json};
 
@@ -142,8 +142,8 @@ async fn accident_38_raftadmin_without_authentication_warns_permanently() {
     let nodes = Nodes::with_stable_leader();
     let console = console(&nodes).await;
     let warns = |view: &Value| {
-        let mut findings = view["findings"].as_array().unwrap().iter();
-        findings.any(|it| it["code"] == "no-authentication" && it["severity"] == "warning")
+        let mut issues = view["issues"].as_array().unwrap().iter();
+        issues.any(|it| it["code"] == "no-authentication" && it["severity"] == "warning")
     };
     // The warning is permanent, and does not make the cluster's status worse.
     let view = console.wait_for_view("the warning", 30, warns).await;
@@ -172,7 +172,7 @@ async fn accident_38_raftadmin_without_authentication_warns_permanently() {
     assert_eq!(call.send().await.unwrap().status(), 200);
     let view = console
         .wait_for_view("its Raft is gone", 60, |view| {
-            finding(view, "member-fault", "a").is_some()
+            issue(view, "member-fault", "a").is_some()
         })
         .await;
     assert!(warns(&view));

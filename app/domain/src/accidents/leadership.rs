@@ -1,11 +1,11 @@
 //! Leaders that are not trusted, and transfers that are refused.
 
-use super::{finding, refusals};
+use super::{issue, refusals};
 use crate::{
     rules::planning::change::met,
     test_cluster::TestCluster,
     types::{
-        Action, Expectation, FindingCode, LeaderStatus, Note, ReasonCode, SelfReport, Severity,
+        Action, Expectation, IssueCode, LeaderStatus, Note, ReasonCode, SelfReport, Severity,
         Term,
     },
 };
@@ -43,7 +43,7 @@ fn accident_16_removed_leader_is_not_trusted() {
     let view = cluster.view();
     assert!(view.is_led_by(&"n1".into()));
     assert!(
-        finding(&view, FindingCode::RemovedStillRunning)
+        issue(&view, IssueCode::RemovedStillRunning)
             .text
             .contains("still running")
     );
@@ -73,7 +73,7 @@ fn accident_21_standbys_naming_dead_leader_are_not_trusted() {
         "No confirmed leader. n2 and n3 report n1."
     );
     assert_eq!(
-        finding(&view, FindingCode::NoLeader).severity,
+        issue(&view, IssueCode::NoLeader).severity,
         Severity::Critical
     );
     let frozen = TestCluster::voters(3).openbao().view_after(2_001);
@@ -121,7 +121,7 @@ fn accident_33_leader_with_panicked_raft_is_not_trusted() {
     assert!(view.is_led_by(&"n2".into()));
     assert_eq!(view.quorum.answering, 2);
     assert!(
-        finding(&view, FindingCode::MemberFault)
+        issue(&view, IssueCode::MemberFault)
             .text
             .contains("panicked")
     );

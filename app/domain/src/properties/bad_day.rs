@@ -1,5 +1,5 @@
 //! Several faults at once, on every backend. What is dangerous follows from the staged faults, not
-//! from the findings.
+//! from the issues.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::{
     rules::{planning::change::prepare, preflight},
     test_cluster::TestCluster,
     types::{
-        Action, Answer, ClusterView, FindingCode, Hazard, Kind, LeadingNode, Level, LogPosition,
+        Action, Answer, ClusterView, IssueCode, Hazard, Kind, LeadingNode, Level, LogPosition,
         MemberId, Note, ReasonCode, ResponseStatus, Role, StoreSize, Verb, Verdict,
     },
 };
@@ -297,9 +297,9 @@ proptest! {
     #[test]
     fn first_offered_change_passes_its_preview(day in day()) {
         let view = day.view();
-        for finding in &view.findings {
-            let first = finding.next_steps.iter().find_map(|step| step.action.as_ref());
-            prop_assert!(first.is_none_or(|action| permitted(&view, action)), "{finding:?}");
+        for issue in &view.issues {
+            let first = issue.next_steps.iter().find_map(|step| step.action.as_ref());
+            prop_assert!(first.is_none_or(|action| permitted(&view, action)), "{issue:?}");
         }
     }
 
@@ -307,12 +307,12 @@ proptest! {
     #[test]
     fn later_offered_change_waits_only_for_earlier_ones(day in day()) {
         let view = day.view();
-        for finding in &view.findings {
-            for action in finding.next_steps.iter().flat_map(|step| &step.action) {
+        for issue in &view.issues {
+            for action in issue.next_steps.iter().flat_map(|step| &step.action) {
                 let checks = preflight::check(&view, action);
                 let mut refusals = checks.iter().filter(|it| it.level == Level::Refuse);
                 let passing = [ReasonCode::IsLeader, ReasonCode::StoreFull];
-                prop_assert!(refusals.all(|it| passing.contains(&it.code)), "{finding:?}");
+                prop_assert!(refusals.all(|it| passing.contains(&it.code)), "{issue:?}");
                 if action.verb() == Verb::Remove {
                     break;
                 }
@@ -325,10 +325,10 @@ proptest! {
     fn single_fault_of_healthy_cluster_has_working_advice(mut day in day()) {
         day.faults.truncate(1);
         day.voters = day.voters.max(3);
-        for finding in day.view().findings {
-            let hint = finding.hint.clone().unwrap_or_default();
+        for issue in day.view().issues {
+            let hint = issue.hint.clone().unwrap_or_default();
             let is_disarm = hint.contains("Disarm the alarm") && day.has(Fault::AnonymousAlarm);
-            prop_assert!(is_disarm || !hint.contains("not possible now"), "{finding:?}");
+            prop_assert!(is_disarm || !hint.contains("not possible now"), "{issue:?}");
         }
     }
 
@@ -369,7 +369,7 @@ fn faults_cover_every_verb_and_most_hazards() {
         let allowed = day.actions().into_iter().filter(|it| permitted(&view, it));
         verbs.extend(allowed.map(|action| action.verb()));
         hazards.extend(
-            view.findings
+            view.issues
                 .iter()
                 .filter_map(|it| Some(it.restriction.as_ref()?.hazard)),
         );
@@ -380,7 +380,7 @@ fn faults_cover_every_verb_and_most_hazards() {
         missing.eq([Verb::CheckIntegrity, Verb::Recover]),
         "{verbs:?}"
     );
-    for code in [FindingCode::DataDiffers, FindingCode::ClusterSplit] {
+    for code in [IssueCode::DataDiffers, IssueCode::ClusterSplit] {
         assert!(hazards.contains(&code.hazard().expect("a hazard")));
     }
     assert!(hazards.contains(&Hazard::LostWrites) && hazards.contains(&Hazard::UnusableAddress));

@@ -87,7 +87,7 @@ proptest! {
         }
         // Only a running recovery takes the banner from a critical issue, or hides one.
         if work.plan != Some((PlanState::Running, true)) {
-            for critical in view.findings.iter().filter(|it| it.severity == Severity::Critical) {
+            for critical in view.issues.iter().filter(|it| it.severity == Severity::Critical) {
                 prop_assert!(shown.issues.contains(critical));
                 prop_assert_eq!(shown.banner, Some(Banner::Issue));
             }
@@ -107,7 +107,7 @@ proptest! {
     #[test]
     fn cluster_is_never_calmer_than_its_quorum(world in world(), work in work()) {
         let (view, _) = staged(&world, &work);
-        let severity = cluster_severity(view.verdict, &view.quorum, &view.findings);
+        let severity = cluster_severity(view.verdict, &view.quorum, &view.issues);
         if view.verdict == Verdict::NoQuorum {
             prop_assert_eq!(severity, Some(Severity::Critical));
         }

@@ -8,7 +8,7 @@ pub use crate::types::{
 };
 use crate::{
     text,
-    types::{Event, EventKind, FindingCode, MemberId},
+    types::{Event, EventKind, IssueCode, MemberId},
 };
 
 mod lanes;
@@ -92,10 +92,10 @@ fn supersedes(other: &Event, event: &Event) -> bool {
 }
 
 /// The issue of an event, and whether it started then.
-fn issue(what: &EventKind) -> Option<((FindingCode, Option<&MemberId>), bool)> {
+fn issue(what: &EventKind) -> Option<((IssueCode, Option<&MemberId>), bool)> {
     match what {
-        EventKind::FindingRaised { code, member, .. } => Some(((*code, member.as_ref()), true)),
-        EventKind::FindingCleared { code, member, .. } => Some(((*code, member.as_ref()), false)),
+        EventKind::IssueRaised { code, member, .. } => Some(((*code, member.as_ref()), true)),
+        EventKind::IssueCleared { code, member, .. } => Some(((*code, member.as_ref()), false)),
         _ => None,
     }
 }

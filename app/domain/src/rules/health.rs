@@ -1,14 +1,14 @@
 //! Merges each poll into the history of a cluster: restarts, lag with hysteresis, changes of the
-//! leader, and when each finding began.
+//! leader, and when each issue began.
 
 pub use crate::types::{
-    ClusterState, Finding, FindingCode, ForcedRecovery, History, Memory, OpenWork, Registration,
+    ClusterState, Issue, IssueCode, ForcedRecovery, Lineage, Memory, OpenWork, Registration,
     RequestCounts, RequestReading, Severity, SnapshotStatus, Traffic, TrafficReport, Trends,
     UnreadableKind, UnreadableWork, Verdict,
 };
 use crate::{
     rules::{
-        findings,
+        issues,
         observe::{
             lag::lag,
             leader::{self, active_report},
@@ -74,14 +74,14 @@ pub fn remember(
     next.update_removals(observation);
     let status = ClusterStatus::new(registration, observation, &next, work, now);
     let leader = status.leader.clone();
-    let found = findings::findings(&status);
-    let start_times = findings::start_times(found);
+    let found = issues::issues(&status);
+    let start_times = issues::start_times(found);
     let is_planned = next
         .leader
         .as_ref()
-        .is_some_and(|id| findings::work::hands_over(work, id));
+        .is_some_and(|id| issues::work::hands_over(work, id));
     next.update_leader(leader, is_planned, now);
-    next.finding_since = start_times;
+    next.issue_since = start_times;
     next
 }
 

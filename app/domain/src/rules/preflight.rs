@@ -27,7 +27,7 @@ pub fn check(view: &ClusterView, action: &Action) -> Vec<Check> {
     };
     if *action == Action::AcceptCluster {
         checks.accept_cluster();
-        checks.check_findings();
+        checks.check_issues();
     } else if let Action::Recover { operation } = action {
         checks.recover(operation);
     } else if checks.check_preconditions() {
@@ -45,7 +45,7 @@ pub fn check(view: &ClusterView, action: &Action) -> Vec<Check> {
             Action::Compact => checks.compact(),
             Action::Disarm => checks.disarm(),
         }
-        checks.check_findings();
+        checks.check_issues();
         checks.add_passed_checks();
     }
     // A doubt about the data is the cause of whatever else is refused.
@@ -159,7 +159,7 @@ impl<'a> Checks<'a> {
         found
     }
 
-    /// Whether the action removes a member that the cluster cannot rely on. Findings advise that as
+    /// Whether the action removes a member that the cluster cannot rely on. Issues advise that as
     /// the first step of a repair, so what its later steps restore is no reason for a warning.
     fn is_repair(&self) -> bool {
         let Action::Remove { member } = self.action else {

@@ -3,7 +3,7 @@
 
 use crate::{
     text,
-    types::{ClusterView, Finding, FindingCode, LeaderStatus, Severity, Timestamp},
+    types::{ClusterView, Issue, IssueCode, LeaderStatus, Severity, Timestamp},
 };
 
 mod retention;
@@ -29,13 +29,13 @@ pub fn reason_to_wait(view: &ClusterView) -> Option<String> {
         return Some(text::snapshot_waits_for_leader());
     }
     let leader = view.leader.member.as_ref();
-    let concerns_leader = |finding: &&Finding| match finding.code {
-        FindingCode::LeadershipUnstable => true,
+    let concerns_leader = |issue: &&Issue| match issue.code {
+        IssueCode::LeadershipUnstable => true,
         // Retention would delete the snapshots that have the lost writes.
-        _ if finding.awaits_acceptance() => true,
-        _ => finding.severity == Severity::Critical && finding.member.as_ref() == leader,
+        _ if issue.awaits_acceptance() => true,
+        _ => issue.severity == Severity::Critical && issue.member.as_ref() == leader,
     };
-    let trouble = view.findings.iter().find(concerns_leader)?;
+    let trouble = view.issues.iter().find(concerns_leader)?;
     Some(text::snapshot_waits(&trouble.text))
 }
 
@@ -87,9 +87,9 @@ mod tests {
         let mut unstable = healthy.clone();
         let statement = Statement::new("The leader changed 9 times.", Vec::new());
         let now = Timestamp::default();
-        let code = FindingCode::LeadershipUnstable;
-        let finding = Finding::new(code, None, now, Severity::Warning, statement);
-        unstable.findings.push(finding);
+        let code = IssueCode::LeadershipUnstable;
+        let issue = Issue::new(code, None, now, Severity::Warning, statement);
+        unstable.issues.push(issue);
         assert!(reason_to_wait(&unstable).is_some_and(|it| it.contains("9 times")));
         let mut leaderless = healthy;
         leaderless.leader.status = LeaderStatus::Disputed;

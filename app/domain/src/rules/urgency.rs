@@ -1,7 +1,7 @@
 //! How urgent the state of a cluster is, and what its page shows first. Does not depend on how pages
 //! draw either.
 
-use crate::types::{Action, ClusterView, Finding, FindingCode, Goal, Quorum, Severity, Verdict};
+use crate::types::{Action, ClusterView, Issue, IssueCode, Goal, Quorum, Severity, Verdict};
 
 /// What the numbers alone mean. `None`: all voters replicate, and a failure is tolerated.
 #[must_use]
@@ -15,13 +15,13 @@ pub const fn quorum_severity(quorum: &Quorum) -> Option<Severity> {
     }
 }
 
-/// The severity of a whole cluster; `None` if it is healthy. A muted finding adds nothing to it, but
+/// The severity of a whole cluster; `None` if it is healthy. A muted issue adds nothing to it, but
 /// a reduced tolerance does, even if it is planned.
 #[must_use]
 pub fn cluster_severity(
     verdict: Verdict,
     quorum: &Quorum,
-    findings: &[Finding],
+    issues: &[Issue],
 ) -> Option<Severity> {
     let least = match verdict {
         Verdict::NoQuorum => Severity::Critical,
@@ -31,8 +31,8 @@ pub fn cluster_severity(
         Verdict::Unknown => Severity::Info,
     };
     // If the state is unknown, the cause may be Quorate's own access.
-    let counts = |it: &&Finding| verdict == Verdict::Unknown || it.code.affects_verdict();
-    let severities = findings.iter().filter(counts).map(|it| it.severity);
+    let counts = |it: &&Issue| verdict == Verdict::Unknown || it.code.affects_verdict();
+    let severities = issues.iter().filter(counts).map(|it| it.severity);
     Some(severities.fold(least, Severity::max))
 }
 
@@ -51,16 +51,16 @@ pub enum Banner {
 pub struct Notices {
     pub banner: Option<Banner>,
     /// Most urgent first, without those that work in progress replaces.
-    pub issues: Vec<Finding>,
+    pub issues: Vec<Issue>,
 }
 
 /// `running` is the action of the running change, if it is known. `has_maintenance` includes requests
 /// that wait, which a view does not have.
 #[must_use]
 pub fn notices(view: &ClusterView, running: Option<&Action>, has_maintenance: bool) -> Notices {
-    let findings = view.findings.iter();
-    let issues = findings.filter(|it| !is_replaced(view, running, it));
-    let issues: Vec<Finding> = issues.cloned().collect();
+    let issues = view.issues.iter();
+    let issues = issues.filter(|it| !is_replaced(view, running, it));
+    let issues: Vec<Issue> = issues.cloned().collect();
     let banner = match issues.first().map(|it| it.severity) {
         // A recovery stops members on purpose. Other advice would work against it.
         _ if is_recovering(view) => Some(Banner::Work),
@@ -78,17 +78,17 @@ fn is_recovering(view: &ClusterView) -> bool {
     plan.any(|it| it.is_recovery && it.state.is_active())
 }
 
-/// Whether a plan, a change, a maintenance or a policy takes the place of this finding. A critical one
+/// Whether a plan, a change, a maintenance or a policy takes the place of this issue. A critical one
 /// stays, unless a running recovery repairs it.
-fn is_replaced(view: &ClusterView, running: Option<&Action>, finding: &Finding) -> bool {
-    let steps = || finding.next_steps.iter();
+fn is_replaced(view: &ClusterView, running: Option<&Action>, issue: &Issue) -> bool {
+    let steps = || issue.next_steps.iter();
     let offers_recovery = steps().any(|it| matches!(it.plan, Some(Goal::Recover { .. })));
-    if is_recovering(view) && (finding.muted || offers_recovery) {
+    if is_recovering(view) && (issue.muted || offers_recovery) {
         return true;
     }
     let plan = view.plan.as_ref().filter(|it| it.state.is_active());
     let is_leaving = plan
-        .zip(finding.member.as_ref())
+        .zip(issue.member.as_ref())
         .is_some_and(|(plan, id)| plan.leaving.contains(id));
     // Advice leaves the new member and the next leader open.
     let is_running = |advised: &Action| {
@@ -98,13 +98,13 @@ fn is_replaced(view: &ClusterView, running: Option<&Action>, finding: &Finding) 
     };
     let is_followed = steps().filter_map(|it| it.action.as_ref()).any(is_running);
     let is_shown_elsewhere = matches!(
-        finding.code,
-        FindingCode::InMaintenance
-            | FindingCode::PlanPaused
-            | FindingCode::PolicyActs
-            | FindingCode::PolicyWaits
+        issue.code,
+        IssueCode::InMaintenance
+            | IssueCode::PlanPaused
+            | IssueCode::PolicyActs
+            | IssueCode::PolicyWaits
     );
-    finding.severity != Severity::Critical && (is_leaving || is_followed || is_shown_elsewhere)
+    issue.severity != Severity::Critical && (is_leaving || is_followed || is_shown_elsewhere)
 }
 
 #[cfg(test)]
@@ -114,7 +114,7 @@ mod tests {
 
     fn severity(cluster: TestCluster) -> Option<Severity> {
         let view = cluster.poll().later(6_000).view();
-        cluster_severity(view.verdict, &view.quorum, &view.findings)
+        cluster_severity(view.verdict, &view.quorum, &view.issues)
     }
 
     #[test]
@@ -144,7 +144,7 @@ mod tests {
             let notices = notices(&view, Some(running), false);
             assert_eq!(notices.banner, Some(Banner::Work));
             let mut issues = notices.issues.iter();
-            issues.any(|it| it.code == FindingCode::ToleranceNone)
+            issues.any(|it| it.code == IssueCode::ToleranceNone)
         };
         assert!(is_listed(&Action::Compact));
         assert!(!is_listed(&Action::AddLearner {

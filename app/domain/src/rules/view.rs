@@ -7,7 +7,7 @@ pub use crate::types::{
 };
 use crate::{
     rules::{
-        findings,
+        issues,
         observe::{
             leader::{self, CLAIM_HOLDS_MS},
             links,
@@ -19,7 +19,7 @@ use crate::{
     },
     text,
     types::{
-        Answer, ClusterName, ClusterState, Finding, FindingCode, Member, Memory, Note, Observation,
+        Answer, ClusterName, ClusterState, Issue, IssueCode, Member, Memory, Note, Observation,
         PictureMember, Quorum, Registration, Timestamp, Unseal, Verdict,
     },
 };
@@ -63,7 +63,7 @@ pub fn summary(view: &ClusterView) -> ClusterSummary {
         leader: view.leader.clone(),
         quorum: view.quorum.clone(),
         worst_lag: view.worst_lag,
-        findings: view.findings.clone(),
+        issues: view.issues.clone(),
         age_ms: view.age_ms,
         members: view
             .members
@@ -123,7 +123,7 @@ fn initial_view(state: &ClusterState) -> ClusterView {
         },
         quorum: Quorum::default(),
         members: Vec::new(),
-        findings: Vec::new(),
+        issues: Vec::new(),
         capabilities: Vec::new(),
         actions: Vec::new(),
         worst_lag: None,
@@ -150,7 +150,7 @@ fn initial_view(state: &ClusterState) -> ClusterView {
 
 fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     let observation = status.observation;
-    let found = findings::findings(status);
+    let found = issues::issues(status);
     view.kind = observation.kind;
     view.title = title(observation);
     view.version.clone_from(&observation.version);
@@ -161,7 +161,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     view.is_seal_untested = observation.notes.contains(&Note::SealUntested);
     view.observed_at = Some(observation.taken_at);
     view.age_ms = Some(status.age_ms());
-    view.quorum = findings::safe_quorum(status, &found);
+    view.quorum = issues::safe_quorum(status, &found);
     view.sentence = if status.is_stale() {
         text::poll_is_old(status.age_ms())
     } else if let Some(sentence) = found.iter().find_map(history_sentence) {
@@ -180,7 +180,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
         text::with_maintenance(text::cluster_sentence(&view.quorum), &names)
     };
     view.leader_sentence = leader_sentence(status, &found);
-    view.verdict = findings::verdict(status, &found);
+    view.verdict = issues::verdict(status, &found);
     view.leader = status.leader.clone();
     view.members = status
         .members
@@ -193,7 +193,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
         .filter(|member| !view.is_led_by(&member.id))
         .filter_map(|member| member.lag)
         .max();
-    view.findings = found;
+    view.issues = found;
     view.zones = zones(view);
     view.zone_round_trips = zone_round_trips(&view.members, status.memory, status.now);
     view.round_trip_text = text::round_trips(&view.zone_round_trips);
@@ -201,10 +201,10 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
 }
 
 /// A count of voters would mislead while they do not share the known history.
-fn history_sentence(finding: &Finding) -> Option<String> {
-    match (finding.code, &finding.member) {
-        (FindingCode::ClusterSplit, None) => Some(text::sentence_split()),
-        (FindingCode::ClusterReplaced, _) => Some(text::sentence_replaced()),
+fn history_sentence(issue: &Issue) -> Option<String> {
+    match (issue.code, &issue.member) {
+        (IssueCode::ClusterSplit, None) => Some(text::sentence_split()),
+        (IssueCode::ClusterReplaced, _) => Some(text::sentence_replaced()),
         _ => None,
     }
 }
@@ -218,8 +218,8 @@ fn title(observation: &Observation) -> String {
     }
 }
 
-fn why_leader_is_unknown(status: &ClusterStatus<'_>, found: &[Finding]) -> text::WhyUnknown {
-    let is_split = |it: &Finding| it.code == FindingCode::ClusterSplit && it.member.is_none();
+fn why_leader_is_unknown(status: &ClusterStatus<'_>, found: &[Issue]) -> text::WhyUnknown {
+    let is_split = |it: &Issue| it.code == IssueCode::ClusterSplit && it.member.is_none();
     let is_silent = |it: &MemberStatus<'_>| {
         matches!(
             it.report.map(|report| &report.answer),
@@ -233,10 +233,10 @@ fn why_leader_is_unknown(status: &ClusterStatus<'_>, found: &[Finding]) -> text:
         text::WhyUnknown::Split
     } else if found
         .iter()
-        .any(|it| it.code == FindingCode::ClusterReplaced)
+        .any(|it| it.code == IssueCode::ClusterReplaced)
     {
         text::WhyUnknown::Replaced
-    } else if findings::is_unpolled(status) {
+    } else if issues::is_unpolled(status) {
         text::WhyUnknown::NoCredential
     } else if status.members.is_empty() {
         text::WhyUnknown::NoMembership
@@ -249,7 +249,7 @@ fn why_leader_is_unknown(status: &ClusterStatus<'_>, found: &[Finding]) -> text:
     }
 }
 
-fn leader_sentence(status: &ClusterStatus<'_>, found: &[Finding]) -> String {
+fn leader_sentence(status: &ClusterStatus<'_>, found: &[Issue]) -> String {
     let polled = leader::leader(status.observation, status.observation.taken_at).member;
     let leader = &status.leader;
     let last = leader.member.as_ref().or(polled.as_ref());
@@ -263,14 +263,14 @@ fn leader_sentence(status: &ClusterStatus<'_>, found: &[Finding]) -> String {
             .and_then(|id| leader.votes.get(id))
             .map_or(0, Vec::len),
         answering: status.quorum.answering,
-        names: &findings::named_leaders(status),
+        names: &issues::named_leaders(status),
         age_ms: status.age_ms(),
         is_old: status.age_ms() > CLAIM_HOLDS_MS,
         why_unknown: why_leader_is_unknown(status, found),
     })
 }
 
-fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding]) -> MemberView {
+fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Issue]) -> MemberView {
     let member = row.member;
     let says = row.says();
     let memory = status.memory;
@@ -341,7 +341,7 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding])
         version: says
             .and_then(|says| says.version.clone())
             .or_else(|| row.report?.response.sealed_version.clone()),
-        findings: texts_about(member, found),
+        issues: texts_about(member, found),
         actions: Vec::new(),
         lag_history: lag_history(memory, member),
         restarted_ms: memory
@@ -353,18 +353,18 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Finding])
     }
 }
 
-fn texts_about(member: &Member, found: &[Finding]) -> Vec<String> {
+fn texts_about(member: &Member, found: &[Issue]) -> Vec<String> {
     found
         .iter()
-        .filter(|finding| finding.member.as_ref() == Some(&member.id))
+        .filter(|issue| issue.member.as_ref() == Some(&member.id))
         // They are already shown as `maintenance` and `policy`.
         .filter(|it| {
             !matches!(
                 it.code,
-                FindingCode::InMaintenance | FindingCode::PolicyActs
+                IssueCode::InMaintenance | IssueCode::PolicyActs
             )
         })
-        .map(|finding| finding.text.clone())
+        .map(|issue| issue.text.clone())
         .collect()
 }
 
@@ -401,18 +401,18 @@ fn state_text(status: &ClusterStatus<'_>, row: &MemberStatus<'_>) -> Option<Stri
     }
 }
 
-/// All findings of all clusters and (without a cluster) of Quorate itself: worst first, then
+/// All issues of all clusters and (without a cluster) of Quorate itself: worst first, then
 /// longest first.
 #[must_use]
-pub fn findings_by_severity(
+pub fn issues_by_severity(
     fleet: &[ClusterSummary],
-    console: &[Finding],
-) -> Vec<(Option<ClusterName>, Finding)> {
+    console: &[Issue],
+) -> Vec<(Option<ClusterName>, Issue)> {
     let of_clusters = fleet.iter().flat_map(|cluster| {
-        let findings = cluster.findings.iter();
-        findings.map(|finding| (Some(cluster.name.clone()), finding.clone()))
+        let issues = cluster.issues.iter();
+        issues.map(|issue| (Some(cluster.name.clone()), issue.clone()))
     });
-    let own = console.iter().map(|finding| (None, finding.clone()));
+    let own = console.iter().map(|issue| (None, issue.clone()));
     let mut all: Vec<_> = own.chain(of_clusters).collect();
     all.sort_by(|(_, a), (_, b)| b.severity.cmp(&a.severity).then(a.since.cmp(&b.since)));
     all

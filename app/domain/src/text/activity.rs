@@ -3,7 +3,7 @@
 use super::{duration, listed, number};
 use crate::types::{
     ActivityItem, ActivityTone as Tone, ChangeState, ClusterView, Event, EventCause, EventKind,
-    FindingCode, LaneState, MemberId, PlanState, Severity,
+    IssueCode, LaneState, MemberId, PlanState, Severity,
 };
 
 const HOUR_MS: u64 = 3_600_000;
@@ -70,8 +70,8 @@ fn words(event: &Event) -> Words {
             format!("{cluster} has its quorum again"),
             vec![format!("No quorum for {}", duration(*lasted_ms))],
         ),
-        EventKind::FindingRaised {
-            code: FindingCode::MaintenanceOverdue,
+        EventKind::IssueRaised {
+            code: IssueCode::MaintenanceOverdue,
             member: Some(member),
             ..
         } => (
@@ -82,7 +82,7 @@ fn words(event: &Event) -> Words {
             ),
             Vec::new(),
         ),
-        EventKind::FindingRaised { severity, text, .. } => {
+        EventKind::IssueRaised { severity, text, .. } => {
             let tone = match severity {
                 Severity::Info => Tone::Neutral,
                 Severity::Warning => Tone::Warning,
@@ -90,7 +90,7 @@ fn words(event: &Event) -> Words {
             };
             statement(tone, cluster, text)
         }
-        EventKind::FindingCleared {
+        EventKind::IssueCleared {
             code,
             text,
             lasted_ms,
@@ -198,25 +198,25 @@ fn cause_parts(cause: &EventCause) -> Vec<String> {
 /// Other issues may end because a worse one replaces them, so their end claims nothing.
 fn issue_ended(
     cluster: &str,
-    issue: (FindingCode, Option<&str>),
+    issue: (IssueCode, Option<&str>),
     text: &str,
     lasted_ms: u64,
 ) -> Words {
     let lasted = duration(lasted_ms);
     let (title, detail) = match issue {
-        (FindingCode::MemberUnreachable, Some(name)) => (
+        (IssueCode::MemberUnreachable, Some(name)) => (
             format!("{name} in {cluster} responds again"),
             format!("Unreachable for {lasted}"),
         ),
-        (FindingCode::NobodyAnswers, _) => (
+        (IssueCode::NobodyAnswers, _) => (
             format!("{cluster} responds again"),
             format!("Unreachable for {lasted}"),
         ),
-        (FindingCode::ToleranceNone, _) => (
+        (IssueCode::ToleranceNone, _) => (
             format!("{cluster} tolerates a failure again"),
             format!("No failure tolerated for {lasted}"),
         ),
-        (FindingCode::MaintenanceOverdue, _) => (
+        (IssueCode::MaintenanceOverdue, _) => (
             format!("A maintenance in {cluster} is no longer overdue"),
             format!("Overdue for {lasted}"),
         ),

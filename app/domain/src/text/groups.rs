@@ -52,7 +52,7 @@ pub const fn group_class(class: Class) -> &'static str {
 
 /// "3 groups without a leader: group-2, group-7, group-9."
 #[must_use]
-pub fn groups_finding(class: Class, number: u32, names: &[&str]) -> String {
+pub fn groups_issue(class: Class, number: u32, names: &[&str]) -> String {
     let groups = counted(number, "group");
     let more = if u32::try_from(names.len()).is_ok_and(|named| named < number) {
         ", …"

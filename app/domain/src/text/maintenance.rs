@@ -149,11 +149,11 @@ pub(crate) fn stop_loses_quorum(
         (MemberState::Sealed, _) => format!("{} is sealed.", it.label()),
         (MemberState::Unreachable, _) => format!("{} is unreachable.", it.label()),
         _ => match view
-            .findings
+            .issues
             .iter()
-            .find(|finding| finding.makes_unsafe(&it.id))
+            .find(|issue| issue.makes_unsafe(&it.id))
         {
-            Some(finding) => finding.text.clone(),
+            Some(issue) => issue.text.clone(),
             None => format!("There is no proof that {} replicates.", it.label()),
         },
     };

@@ -2,7 +2,7 @@
 
 use super::{command, duration};
 use crate::types::{
-    Action, ClusterName, ClusterView, Deviation, Expect, FindingCode, Goal, NextStep, OpenPlan,
+    Action, ClusterName, ClusterView, Deviation, Expect, IssueCode, Goal, NextStep, OpenPlan,
     Plan, PlanStep, Statement, StopReason, Task, WaitReason,
 };
 
@@ -325,7 +325,7 @@ pub(crate) fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
                 "The cluster or another user has {change} {name}, which this plan does not intend."
             )
         }
-        StopReason::OtherHistory(finding) => finding.clone(),
+        StopReason::OtherHistory(issue) => issue.clone(),
         StopReason::Timeout(reason) => {
             let why = wait_reason(reason, step).filter(|_| *reason != WaitReason::Person);
             let text = format!(
@@ -399,8 +399,8 @@ pub(crate) fn replacement_is_no_spare(new: &str, old: &str) -> String {
 
 pub(crate) fn waits_for_autopilot(view: &ClusterView, name: &str) -> String {
     let delay = view
-        .finding(FindingCode::BackendUnhealthy)
-        .map(|finding| format!(" {}", finding.text));
+        .issue(IssueCode::BackendUnhealthy)
+        .map(|issue| format!(" {}", issue.text));
     format!(
         "Autopilot promotes {name} once it considers it stable.{}",
         delay.unwrap_or_default()

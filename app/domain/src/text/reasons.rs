@@ -170,19 +170,19 @@ pub fn step_refused(step: &str, refusal: &str) -> String {
     format!("{step} This is not possible now. {refusal}")
 }
 
-/// Why the finding with the text `finding` refuses a change or warns of it.
+/// Why the issue with the text `issue` refuses a change or warns of it.
 #[must_use]
-pub fn restricted(kind: Kind, hazard: Hazard, verb: Verb, finding: &str) -> String {
+pub fn restricted(kind: Kind, hazard: Hazard, verb: Verb, issue: &str) -> String {
     let consequence = match (hazard, verb) {
         (_, Verb::AcceptCluster) if hazard != Hazard::SeveralHistories => {
             "From now on, changes and scheduled snapshots apply to the cluster as it is. Its snapshots count towards the same retention, so copy the earlier ones that you need."
         }
-        // It is shown under the buttons too, next to the finding with its details.
+        // It is shown under the buttons too, next to the issue with its details.
         (Hazard::OtherHistory | Hazard::SeveralHistories, _) => {
-            let mut sentences = finding.split_inclusive(". ");
-            return sentences.next().unwrap_or(finding).trim_end().to_owned();
+            let mut sentences = issue.split_inclusive(". ");
+            return sentences.next().unwrap_or(issue).trim_end().to_owned();
         }
-        (Hazard::Unhealthy, _) => return of_backend(kind).unhealthy_warning(finding),
+        (Hazard::Unhealthy, _) => return of_backend(kind).unhealthy_warning(issue),
         (Hazard::DamagedData, Verb::Disarm) => "Replace the damaged member first.",
         (Hazard::DamagedData, Verb::Snapshot) => "A snapshot might contain the wrong data.",
         (Hazard::DamagedData, Verb::Transfer | Verb::AddLearner | Verb::Promote) => {
@@ -191,9 +191,9 @@ pub fn restricted(kind: Kind, hazard: Hazard, verb: Verb, finding: &str) -> Stri
         (Hazard::UnusableAddress, Verb::Transfer) => {
             "A new leader would reach itself at that address, and step down."
         }
-        _ => return finding.to_owned(),
+        _ => return issue.to_owned(),
     };
-    format!("{finding} {consequence}")
+    format!("{issue} {consequence}")
 }
 
 /// "Leader confirmed by 4 of 5 voters, 0.1 s ago."

@@ -75,7 +75,7 @@ pub enum ReasonCode {
     NothingToDo,
     /// The backend does not support this change of version.
     UnsupportedUpgrade,
-    // Refusals or warnings, for the open finding of the same name.
+    // Refusals or warnings, for the open issue of the same name.
     DataDiffers,
     LocalRaftAddress,
     LinkDown,
@@ -85,7 +85,7 @@ pub enum ReasonCode {
     FormerVoterRunning,
     DataWentBack,
     EvidenceMissing,
-    /// Any other finding that makes the change more dangerous.
+    /// Any other issue that makes the change more dangerous.
     OpenIssue,
     /// The new node may have the ID of a voter.
     MayDisplaceVoter,

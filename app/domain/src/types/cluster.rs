@@ -236,7 +236,7 @@ impl Membership {
 
 const DAY_MS: u64 = 24 * 3_600_000;
 
-/// Limits above which a value becomes a finding.
+/// Limits above which a value becomes an issue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Thresholds {
@@ -244,17 +244,17 @@ pub struct Thresholds {
     pub lag_warn: u64,
     /// Lag, in entries, up to which a learner may be promoted.
     pub lag_promote: u64,
-    /// Time without an answer that becomes a finding, in milliseconds.
+    /// Time without an answer that becomes an issue, in milliseconds.
     pub silent_after_ms: u64,
     /// Time without an answer from which a voter counts as lost, not as restarting, in milliseconds.
     pub lost_after_ms: u64,
-    /// Remaining lifetime of a TLS certificate that becomes a finding, in milliseconds.
+    /// Remaining lifetime of a TLS certificate that becomes an issue, in milliseconds.
     pub certificate_warn_ms: u64,
-    /// Size of a store that becomes a finding, in percent of its quota.
+    /// Size of a store that becomes an issue, in percent of its quota.
     pub store_warn_percent: u64,
-    /// Difference between clocks that becomes a finding, in milliseconds.
+    /// Difference between clocks that becomes an issue, in milliseconds.
     pub clock_warn_ms: u64,
-    /// Changes of the leader within five minutes that become a finding.
+    /// Changes of the leader within five minutes that become an issue.
     pub leader_changes_warn: u64,
     /// How long members may run different versions, as during an upgrade, in milliseconds.
     pub versions_warn_ms: u64,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    ActivityKind, ChangeId, ChangeState, ClusterName, FindingCode, MemberId, PlanState, Severity,
+    ActivityKind, ChangeId, ChangeState, ClusterName, IssueCode, MemberId, PlanState, Severity,
     Term, Timestamp,
 };
 
@@ -59,8 +59,8 @@ pub enum EventKind {
     QuorumRegained {
         lasted_ms: u64,
     },
-    FindingRaised {
-        code: FindingCode,
+    IssueRaised {
+        code: IssueCode,
         member: Option<MemberId>,
         severity: Severity,
         /// A maintenance or a plan explains it.
@@ -68,8 +68,8 @@ pub enum EventKind {
         is_planned: bool,
         text: String,
     },
-    FindingCleared {
-        code: FindingCode,
+    IssueCleared {
+        code: IssueCode,
         member: Option<MemberId>,
         severity: Severity,
         /// A maintenance or a plan explains it.
@@ -150,8 +150,8 @@ impl EventKind {
             }
             Self::QuorumLost { .. }
             | Self::QuorumRegained { .. }
-            | Self::FindingRaised { .. }
-            | Self::FindingCleared { .. } => ActivityKind::Issue,
+            | Self::IssueRaised { .. }
+            | Self::IssueCleared { .. } => ActivityKind::Issue,
             Self::Change {
                 is_snapshot: true, ..
             } => ActivityKind::Snapshot,
@@ -172,7 +172,7 @@ impl EventKind {
             Self::LeaderAgreed { member, .. }
             | Self::LeaderFound { member, .. }
             | Self::LeaderLost { member } => Some(member),
-            Self::FindingRaised { member, .. } | Self::FindingCleared { member, .. } => {
+            Self::IssueRaised { member, .. } | Self::IssueCleared { member, .. } => {
                 member.as_ref()
             }
             _ => None,
@@ -183,7 +183,7 @@ impl EventKind {
     #[must_use]
     pub const fn is_planned_issue(&self) -> bool {
         match self {
-            Self::FindingRaised { is_planned, .. } | Self::FindingCleared { is_planned, .. } => {
+            Self::IssueRaised { is_planned, .. } | Self::IssueCleared { is_planned, .. } => {
                 *is_planned
             }
             _ => false,
@@ -197,7 +197,7 @@ impl EventKind {
             Self::LeaderAgreed { .. }
             | Self::LeaderLost { .. }
             | Self::MembershipChanged { .. } => true,
-            Self::FindingRaised { severity, .. } | Self::FindingCleared { severity, .. } => {
+            Self::IssueRaised { severity, .. } | Self::IssueCleared { severity, .. } => {
                 matches!(severity, Severity::Info)
             }
             Self::Change { is_step, .. } => *is_step,
@@ -223,15 +223,15 @@ mod tests {
             EventKind::LeaderLost {
                 member: member.clone(),
             },
-            EventKind::FindingRaised {
-                code: FindingCode::MemberUnreachable,
+            EventKind::IssueRaised {
+                code: IssueCode::MemberUnreachable,
                 member: Some(member.clone()),
                 severity: Severity::Warning,
                 is_planned: false,
                 text: "n1 does not respond.".to_owned(),
             },
-            EventKind::FindingCleared {
-                code: FindingCode::MemberUnreachable,
+            EventKind::IssueCleared {
+                code: IssueCode::MemberUnreachable,
                 member: Some(member),
                 severity: Severity::Warning,
                 is_planned: false,

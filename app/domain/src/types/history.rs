@@ -8,7 +8,7 @@ use crate::types::{Member, MemberId, Term, Timestamp};
 /// The history of a cluster. It is saved across restarts, and begins again when an administrator
 /// accepts the present state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct History {
+pub struct Lineage {
     /// `None` if the backend reports no ID.
     pub cluster_id: Option<String>,
     /// The furthest that an agreed leader has come.
@@ -29,7 +29,7 @@ pub struct History {
     pub earlier_ids: Vec<String>,
 }
 
-impl History {
+impl Lineage {
     /// When the history last changed, or may have.
     #[must_use]
     pub fn changed_at(&self) -> Option<Timestamp> {

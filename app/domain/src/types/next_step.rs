@@ -1,4 +1,4 @@
-//! What to do about a finding, in working order.
+//! What to do about an issue, in working order.
 
 use serde::{Deserialize, Serialize};
 

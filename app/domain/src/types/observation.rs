@@ -268,7 +268,7 @@ pub struct Progress {
     pub is_lost: bool,
 }
 
-/// A fact from the driver that may become a finding.
+/// A fact from the driver that may become an issue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "note")]
 pub enum Note {
@@ -365,7 +365,7 @@ pub enum Note {
         alarm: String,
     },
     /// An error or a status of a member that the driver cannot classify. Members with the same `text`
-    /// are one finding, and the cluster is not `ok`.
+    /// are one issue, and the cluster is not `ok`.
     BackendError {
         /// `None` if it is about the whole cluster.
         member: Option<MemberId>,

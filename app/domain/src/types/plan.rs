@@ -484,7 +484,7 @@ pub enum StopReason {
     /// The members have changed in a way that the steps do not explain.
     OtherMembers,
     Deviation(Deviation),
-    /// The cluster has split or was replaced; with the finding.
+    /// The cluster has split or was replaced; with the issue.
     OtherHistory(String),
     /// The step has waited too long, for this reason.
     Timeout(WaitReason),

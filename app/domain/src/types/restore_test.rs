@@ -57,7 +57,7 @@ pub struct RestoreTest {
     pub duration_ms: u64,
 }
 
-/// What the findings and metrics about restore tests depend on. It is not part of a view.
+/// What the issues and metrics about restore tests depend on. It is not part of a view.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoreTestStatus {
     pub newest: Option<RestoreTest>,

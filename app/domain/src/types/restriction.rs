@@ -1,11 +1,11 @@
-//! What a finding means for changes. `rules/preflight/restrictions.rs` has the resulting refusals and
+//! What an issue means for changes. `rules/preflight/restrictions.rs` has the resulting refusals and
 //! warnings.
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{FindingCode, MemberId};
+use crate::types::{IssueCode, MemberId};
 
-/// The field `restriction` of a finding.
+/// The field `restriction` of an issue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restriction {
     pub hazard: Hazard,
@@ -13,7 +13,7 @@ pub struct Restriction {
     pub members: Vec<MemberId>,
 }
 
-/// The way in which a finding endangers changes.
+/// The way in which an issue endangers changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Hazard {
@@ -81,7 +81,7 @@ impl Hazard {
     }
 }
 
-impl FindingCode {
+impl IssueCode {
     /// Has no wildcard, so that each new code needs a decision.
     #[must_use]
     pub const fn hazard(self) -> Option<Hazard> {

@@ -1,4 +1,4 @@
-//! Snapshots: their schedules, how long they are kept, and what their findings depend on.
+//! Snapshots: their schedules, how long they are kept, and what their issues depend on.
 
 use serde::{Deserialize, Serialize};
 
@@ -74,7 +74,7 @@ pub struct ScheduledCluster {
     pub to_delete: Vec<String>,
 }
 
-/// What the findings about snapshots depend on. Empty for clusters without a schedule, except for the
+/// What the issues about snapshots depend on. Empty for clusters without a schedule, except for the
 /// newest snapshot and the sizes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotStatus {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    ChangeId, ClusterName, History, HostCommands, Kind, MemberId, Observation, OpenPlan, Policy,
+    ChangeId, ClusterName, Lineage, HostCommands, Kind, MemberId, Observation, OpenPlan, Policy,
     PolicyAction, PolicyStatus, Reservation, RestoreTestStatus, SnapshotStatus, Term, Thresholds,
     Timestamp, Traffic, TrafficReport,
 };
@@ -110,8 +110,8 @@ pub struct Memory {
     pub last_snapshot_at: Option<Timestamp>,
     pub snapshots: SnapshotStatus,
     pub restore_tests: RestoreTestStatus,
-    /// When each current finding began.
-    pub finding_since: BTreeMap<String, Timestamp>,
+    /// When each current issue began.
+    pub issue_since: BTreeMap<String, Timestamp>,
     /// Voters that lack entries which the leader has committed: the last index that they have stored,
     /// and since when it has not changed.
     pub lacks_entries_since: BTreeMap<MemberId, (u64, Timestamp)>,
@@ -152,10 +152,10 @@ pub struct Memory {
     /// The newest metrics of each member, and when they were requested.
     pub traffic_reports: BTreeMap<MemberId, (Timestamp, TrafficReport)>,
     pub trends: Trends,
-    pub history: History,
+    pub history: Lineage,
 }
 
-/// What only several polls show. It must survive a restart: otherwise a finding would seem to end.
+/// What only several polls show. It must survive a restart: otherwise an issue would seem to end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trends {
     /// When the leader or its term changed, oldest first, over the last five minutes.

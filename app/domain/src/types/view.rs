@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    Capability, ChangeId, ClusterName, Finding, FindingCode, GroupsView, Kind, LagSource, Leader,
+    Capability, ChangeId, ClusterName, Issue, IssueCode, GroupsView, Kind, LagSource, Leader,
     LeaderStatus, Level, MemberId, MemberState, OpenPlan, Participation, PictureMember,
     PolicyStatus, Quorum, Readiness, Reads, ReasonCode, Reservation, ResponseStatus, Revision,
     Role, SnapshotStatus, StoreSize, Term, Thresholds, Timestamp, Unseal, Verb, Verdict, Zone,
@@ -67,7 +67,7 @@ pub struct MemberView {
     pub instance: Option<String>,
     /// The version of its program, if it reports one.
     pub version: Option<String>,
-    pub findings: Vec<String>,
+    pub issues: Vec<String>,
     pub actions: Vec<ActionVerdict>,
     /// Lag over the last 15 minutes, oldest first.
     pub lag_history: Vec<u64>,
@@ -98,7 +98,7 @@ pub struct ClusterView {
     pub quorum: Quorum,
     pub members: Vec<MemberView>,
     /// Most urgent first.
-    pub findings: Vec<Finding>,
+    pub issues: Vec<Issue>,
     pub capabilities: Vec<Capability>,
     /// Actions on the cluster as a whole: add a learner, take a snapshot.
     pub actions: Vec<ActionVerdict>,
@@ -155,12 +155,12 @@ pub struct ClusterSummary {
     pub leader: Leader,
     pub quorum: Quorum,
     pub worst_lag: Option<u64>,
-    pub findings: Vec<Finding>,
+    pub issues: Vec<Issue>,
     pub age_ms: Option<u64>,
     /// The members for the small ring.
     pub members: Vec<PictureMember>,
     pub lag_history: Vec<u64>,
-    /// The running plan or the maintenance in a sentence: the cause of muted findings.
+    /// The running plan or the maintenance in a sentence: the cause of muted issues.
     #[serde(skip)]
     pub work: Option<String>,
 }
@@ -245,16 +245,16 @@ impl MemberView {
 }
 
 impl ClusterView {
-    /// The most urgent finding with this code.
+    /// The most urgent issue with this code.
     #[must_use]
-    pub fn finding(&self, code: FindingCode) -> Option<&Finding> {
-        self.findings.iter().find(|finding| finding.code == code)
+    pub fn issue(&self, code: IssueCode) -> Option<&Issue> {
+        self.issues.iter().find(|issue| issue.code == code)
     }
 
     #[must_use]
-    pub fn finding_about(&self, code: FindingCode, member: &MemberId) -> Option<&Finding> {
-        let mut findings = self.findings.iter();
-        findings.find(|finding| finding.code == code && finding.member.as_ref() == Some(member))
+    pub fn issue_about(&self, code: IssueCode, member: &MemberId) -> Option<&Issue> {
+        let mut issues = self.issues.iter();
+        issues.find(|issue| issue.code == code && issue.member.as_ref() == Some(member))
     }
 
     #[must_use]
@@ -271,7 +271,7 @@ impl ClusterView {
     /// Whether the cluster cannot rely on this member, even while it replicates.
     #[must_use]
     pub fn is_unsafe(&self, id: &MemberId) -> bool {
-        self.findings.iter().any(|finding| finding.makes_unsafe(id))
+        self.issues.iter().any(|issue| issue.makes_unsafe(id))
     }
 
     /// The members that match `text`: the one with this ID, or all with this name, or all on this host or pod.
@@ -318,8 +318,8 @@ impl ClusterView {
     pub fn is_silent(&self) -> bool {
         use ResponseStatus::{Refused, Timeout};
         if self.members.is_empty() {
-            return self.finding(FindingCode::NobodyAnswers).is_some()
-                && self.finding(FindingCode::MemberSealed).is_none();
+            return self.issue(IssueCode::NobodyAnswers).is_some()
+                && self.issue(IssueCode::MemberSealed).is_none();
         }
         self.members.iter().all(|member| {
             !member.answering

@@ -3,7 +3,7 @@
 use quorate_domain::{
     action::Action,
     cluster::Kind,
-    health::FindingCode,
+    health::IssueCode,
     job::ChangeState,
     plan::{
         self, Deviation, Evidence, Goal, Next, PlanState, StepChange, StopReason, Task, WaitReason,
@@ -213,11 +213,11 @@ fn outcome_names_why_a_member_cannot_join() {
     let mut view = run.view();
     let step = &run.plan.steps[0];
     let issue = view
-        .findings
+        .issues
         .iter_mut()
         .find(|issue| issue.member == step.member_id)
         .unwrap();
-    (issue.code, issue.text) = (FindingCode::MemberCannotJoin, "The cause.".to_owned());
+    (issue.code, issue.text) = (IssueCode::MemberCannotJoin, "The cause.".to_owned());
     let outcome = plan::stop_outcome(
         &StopReason::Timeout(WaitReason::NotInSync),
         step,
@@ -250,7 +250,7 @@ fn sealed_former_vault_voter_needs_a_confirmation() {
         plan::next(&run.plan, &run.evidence(&view), run.now),
         Next::Finish(None)
     );
-    view.findings[0].code = FindingCode::FormerVoterRunning;
+    view.issues[0].code = IssueCode::FormerVoterRunning;
     let (mut plan, evidence) = (run.plan.clone(), run.evidence(&view));
     for _ in 0..2 {
         let next = plan::next(&plan, &evidence, run.now);

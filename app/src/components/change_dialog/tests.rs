@@ -27,7 +27,7 @@ fn view() -> ClusterView {
         "sentence": "", "leader_sentence": "", "verdict": "ok",
         "leader": {"status": "agreed", "member": "node-1", "term": 3, "votes": {}, "since": null},
         "quorum": {"voters": 3, "answering": 3, "participating": 3, "majority": 2, "tolerates": 1, "configs": []},
-        "members": [], "findings": [], "capabilities": [], "actions": [], "worst_lag": 0,
+        "members": [], "issues": [], "capabilities": [], "actions": [], "worst_lag": 0,
         "running_change": null, "maintenance": [],
         "thresholds": {"lag_warn": 1000, "lag_promote": 100, "silent_after_ms": 5000},
         "read_only": false, "tolerance_history": [], "zones": [],

@@ -1,4 +1,4 @@
-//! The activity list of a cluster or of the fleet: elections, findings, changes and snapshots on one
+//! The activity list of a cluster or of the fleet: elections, issues, changes and snapshots on one
 //! timeline.
 
 use leptos::prelude::*;

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use quorate_domain::{
     cluster::MemberId,
-    health::FindingCode,
+    health::IssueCode,
     view::{ClusterView, MemberView},
 };
 
@@ -49,15 +49,15 @@ pub fn Inspector(cluster: LiveCluster, #[prop(into)] id: MemberId) -> impl IntoV
     });
     let state_text = memo(move || member.read(|_, member| member.state_text.clone()));
     let facts = memo(move || member.read(facts));
-    let findings = memo(move || {
+    let issues = memo(move || {
         member.read(|view, member| {
             let own = view
-                .findings
+                .issues
                 .iter()
                 // A maintenance is shown among the facts, with its author and reason.
                 .filter(|f| f.member.as_ref() == Some(&member.id))
-                .filter(|f| f.code != FindingCode::InMaintenance);
-            own.map(|finding| finding.text.clone()).collect::<Vec<_>>()
+                .filter(|f| f.code != IssueCode::InMaintenance);
+            own.map(|issue| issue.text.clone()).collect::<Vec<_>>()
         })
     });
     view! {
@@ -81,10 +81,10 @@ pub fn Inspector(cluster: LiveCluster, #[prop(into)] id: MemberId) -> impl IntoV
                     }).collect_view())}
                 </dl>
                 {reactive_view(move || {
-                    let findings = findings.get();
-                    (!findings.is_empty()).then(|| view! {
-                        <ul class="inspector-findings">
-                            {findings.into_iter().map(|text| view! { <li>{text}</li> }).collect_view()}
+                    let issues = issues.get();
+                    (!issues.is_empty()).then(|| view! {
+                        <ul class="inspector-issues">
+                            {issues.into_iter().map(|text| view! { <li>{text}</li> }).collect_view()}
                         </ul>
                     })
                 })}

@@ -5,7 +5,7 @@ use leptos::prelude::*;
 use quorate_domain::{
     action::{Action, Verb},
     cluster::MemberId,
-    health::Finding,
+    health::Issue,
     urgency::{Banner, Notices},
     view::ClusterView,
 };
@@ -38,13 +38,13 @@ pub fn issues(cluster: LiveCluster, shown: Memo<Notices>) -> (AnyView, AnyView) 
 /// Begins the key of the issue that is shown in full.
 const URGENT: char = '!';
 
-/// A unique key for each finding. Texts change every second, for example with the duration of a
+/// A unique key for each issue. Texts change every second, for example with the duration of a
 /// silence. The keys do not, so an open issue stays open and a focused button keeps the focus.
 fn keys(shown: &Notices) -> Vec<String> {
     let mut keys = Vec::with_capacity(shown.issues.len());
-    for finding in &shown.issues {
-        let member = finding.member.as_ref().map_or("", |id| id.as_str());
-        let mut key = format!("{} {member}", finding.code.as_str());
+    for issue in &shown.issues {
+        let member = issue.member.as_ref().map_or("", |id| id.as_str());
+        let mut key = format!("{} {member}", issue.code.as_str());
         if keys.is_empty() && shown.banner == Some(Banner::Issue) {
             key.insert(0, URGENT);
         }
@@ -60,9 +60,9 @@ fn keys(shown: &Notices) -> Vec<String> {
 type NextClick = (Option<Verb>, Option<MemberId>, Option<String>);
 
 /// The first step that Quorate can make itself.
-fn next_click(view: &ClusterView, finding: &Finding) -> NextClick {
-    let change = finding.next_steps.iter().find_map(|it| it.action.as_ref());
-    let member = change.map_or(finding.member.as_ref(), Action::member);
+fn next_click(view: &ClusterView, issue: &Issue) -> NextClick {
+    let change = issue.next_steps.iter().find_map(|it| it.action.as_ref());
+    let member = change.map_or(issue.member.as_ref(), Action::member);
     let name = member.map(|id| view.name_of(id).to_owned());
     (change.map(Action::verb), member.cloned(), name)
 }
@@ -71,16 +71,16 @@ fn issue(cluster: LiveCluster, shown: Memo<Notices>, key: String) -> AnyView {
     let is_urgent = key.starts_with(URGENT);
     let button = format!("fix-{}", key.replace(' ', "-"));
     let key = StoredValue::new(key);
-    let text = move |part: fn(&Finding) -> String| {
-        memo(move || with_finding(shown, key, part).unwrap_or_default())
+    let text = move |part: fn(&Issue) -> String| {
+        memo(move || with_issue(shown, key, part).unwrap_or_default())
     };
-    let title = text(|finding| words::first_sentence(&finding.text).0);
-    let details = text(|finding| words::first_sentence(&finding.text).1);
-    let tone = text(|finding| Tone::of_severity(finding.severity).class().to_owned());
+    let title = text(|issue| words::first_sentence(&issue.text).0);
+    let details = text(|issue| words::first_sentence(&issue.text).1);
+    let tone = text(|issue| Tone::of_severity(issue.severity).class().to_owned());
     let next = memo(move || {
-        with_finding(shown, key, |finding| {
-            let click = cluster.read(|view| next_click(view, finding));
-            (finding.next_steps.clone(), click)
+        with_issue(shown, key, |issue| {
+            let click = cluster.read(|view| next_click(view, issue));
+            (issue.next_steps.clone(), click)
         })
     });
     let steps = move || next.with(|it| it.as_ref().map(|it| next_steps(&it.0, "issue-step")));
@@ -115,10 +115,10 @@ fn issue(cluster: LiveCluster, shown: Memo<Notices>, key: String) -> AnyView {
     }
 }
 
-fn with_finding<T>(
+fn with_issue<T>(
     shown: Memo<Notices>,
     key: StoredValue<String>,
-    select: impl FnOnce(&Finding) -> T,
+    select: impl FnOnce(&Issue) -> T,
 ) -> Option<T> {
     let key = key.try_get_value()?;
     shown.with(|shown| {

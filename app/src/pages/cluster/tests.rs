@@ -198,9 +198,9 @@ fn most_urgent_issue_is_shown_with_its_fix() {
 fn notes_are_one_line_each() {
     let mut view = sample::view();
     // Two with the same code and member.
-    view.findings[1] = view.findings[0].clone();
-    for finding in &mut view.findings {
-        finding.severity = Severity::Info;
+    view.issues[1] = view.issues[0].clone();
+    for issue in &mut view.issues {
+        issue.severity = Severity::Info;
     }
     let html = issues(view);
     assert!(!html.contains("banner"));
@@ -224,7 +224,7 @@ fn running_change_is_linked_before_its_steps_load() {
 /// The sample, with a plan as the next step for its dead voter.
 fn replaceable() -> ClusterView {
     let mut view = sample::view();
-    view.findings[0].next_steps[0].plan = Some(Goal::Replace {
+    view.issues[0].next_steps[0].plan = Some(Goal::Replace {
         member: "bao-eu2-b".to_owned(),
         with: Vec::new(),
     });
@@ -270,15 +270,15 @@ fn running_plan_replaces_the_issue_that_it_repairs() {
         assert!(html.contains(text), "{text} is missing: {html}");
     }
     assert!(!html.contains("is unreachable"), "{html}");
-    view.findings[0].severity = Severity::Critical;
+    view.issues[0].severity = Severity::Critical;
     assert!(issues(view).contains("is unreachable"));
 }
 
 #[test]
 fn issue_links_to_recovery_until_one_runs() {
     let mut view = sample::view();
-    view.findings[0].severity = Severity::Critical;
-    view.findings[0].next_steps[0].plan = Some(Goal::Recover {
+    view.issues[0].severity = Severity::Critical;
+    view.issues[0].next_steps[0].plan = Some(Goal::Recover {
         from: None,
         from_snapshot: None,
         with: Vec::new(),
@@ -326,8 +326,8 @@ fn cluster_page_escapes_names() {
     member.id = MemberId::from(HOSTILE);
     member.name = HOSTILE.to_owned();
     member.zone = Some(HOSTILE.to_owned());
-    view.findings[0].text = HOSTILE.to_owned();
-    view.findings[0].member = Some(MemberId::from(HOSTILE));
+    view.issues[0].text = HOSTILE.to_owned();
+    view.issues[0].member = Some(MemberId::from(HOSTILE));
     let parts = [
         table(view.clone(), AccessRole::Admin),
         graph(view.clone(), Drawing::ByRole),

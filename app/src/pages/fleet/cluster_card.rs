@@ -18,9 +18,9 @@ use crate::{
 pub fn cluster_card(cluster: &ClusterSummary) -> AnyView {
     let name = cluster.name.to_string();
     let href = cluster_path(&name);
-    let finding = cluster.findings.first().map(|finding| {
-        let class = format!("notice {}", Tone::of_severity(finding.severity).class());
-        view! { <p class=class>{finding.text.clone()}</p> }
+    let issue = cluster.issues.first().map(|issue| {
+        let class = format!("notice {}", Tone::of_severity(issue.severity).class());
+        view! { <p class=class>{issue.text.clone()}</p> }
     });
     let verdict = format!("verdict {}", Tone::of_summary(cluster).class());
     let (first, rest) = common::first_sentence(&cluster.sentence);
@@ -36,7 +36,7 @@ pub fn cluster_card(cluster: &ClusterSummary) -> AnyView {
                 </div>
                 <a class="button" href=href>{words::OPEN}</a>
             </div>
-            {finding}
+            {issue}
             {members}
         </section>
     }

@@ -70,7 +70,7 @@ pub fn FleetPage() -> impl IntoView {
     .into_any()
 }
 
-/// The worst finding about Quorate itself, which no row would show.
+/// The worst issue about Quorate itself, which no row would show.
 fn console_problem(state: RwSignal<PageState>) -> Option<AnyView> {
     let worst = state.with(|state| {
         let worst = state
@@ -82,7 +82,7 @@ fn console_problem(state: RwSignal<PageState>) -> Option<AnyView> {
     });
     let (text, tone) = worst?;
     let class = format!("notice {}", tone.class());
-    let problems = path("/problems");
+    let problems = path("/issues");
     Some(view! { <p class=class>{text} " " <a href=problems>{common::ISSUES}</a></p> }.into_any())
 }
 

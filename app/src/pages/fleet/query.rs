@@ -41,7 +41,7 @@ impl FleetQuery {
         let parameter = |name: &str| params.get(name).filter(|value| !value.is_empty());
         Self {
             text: parameter("q").unwrap_or_default(),
-            problems: parameter("problems").is_some(),
+            problems: parameter("issues").is_some(),
             kind: parameter("kind"),
             tag: parameter("tag"),
             by_name: parameter("sort").as_deref() == Some("name"),
@@ -134,7 +134,7 @@ impl FleetQuery {
         let text = (!self.text.is_empty()).then(|| ("q", self.text.clone()));
         let kind = self.kind.clone().map(|kind| ("kind", kind));
         let tag = self.tag.clone().map(|tag| ("tag", tag));
-        let problems = self.problems.then(|| ("problems", "1".to_owned()));
+        let problems = self.problems.then(|| ("issues", "1".to_owned()));
         let sort = self.by_name.then(|| ("sort", "name".to_owned()));
         let rows = self.all.then(|| ("rows", "all".to_owned()));
         [text, kind, tag, problems, sort, rows]

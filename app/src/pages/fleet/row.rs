@@ -88,8 +88,8 @@ fn line(cluster: &ClusterSummary) -> Tone {
 }
 
 fn issue(cluster: &ClusterSummary) -> AnyView {
-    match cluster.findings.first() {
-        Some(finding) => unbroken(&first_sentence(&finding.text).0),
+    match cluster.issues.first() {
+        Some(issue) => unbroken(&first_sentence(&issue.text).0),
         None => view! { <span class="fleet-nothing">{words::NO_ISSUE}</span> }.into_any(),
     }
 }

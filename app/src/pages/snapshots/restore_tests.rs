@@ -1,7 +1,7 @@
 //! The results of restore tests: a cell for each cluster, and a panel with the details of one.
 
 use leptos::prelude::*;
-use quorate_domain::{cluster::ClusterName, health::FindingCode, view::ClusterSummary};
+use quorate_domain::{cluster::ClusterName, health::IssueCode, view::ClusterSummary};
 
 use super::{fact_list, tag, with_age};
 use crate::{
@@ -11,18 +11,18 @@ use crate::{
     words::snapshots as words,
 };
 
-pub(super) const fn is_issue(code: FindingCode) -> bool {
+pub(super) const fn is_issue(code: IssueCode) -> bool {
     matches!(
         code,
-        FindingCode::RestoreTestFailed | FindingCode::RestoreTestOverdue
+        IssueCode::RestoreTestFailed | IssueCode::RestoreTestOverdue
     )
 }
 
 /// How many issues about restore tests each cluster has.
 pub(super) fn issues(fleet: &[ClusterSummary]) -> Vec<usize> {
     let counts = fleet.iter().map(|cluster| {
-        let findings = cluster.findings.iter();
-        findings.filter(|it| is_issue(it.code)).count()
+        let issues = cluster.issues.iter();
+        issues.filter(|it| is_issue(it.code)).count()
     });
     counts.collect()
 }

@@ -8,10 +8,10 @@ use std::{
     sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
 };
 
-use quorate_audit_log::LogFinding;
+use quorate_audit_log::LogIssue;
 use quorate_database::{Lease, LeaseState};
 use quorate_domain::{
-    health::{FindingCode, Severity},
+    health::{IssueCode, Severity},
     text,
 };
 
@@ -68,17 +68,17 @@ impl DataFiles {
         checked
     }
 
-    pub(crate) fn findings(&self) -> Vec<LogFinding> {
-        let mut findings = Vec::new();
+    pub(crate) fn issues(&self) -> Vec<LogIssue> {
+        let mut issues = Vec::new();
         let mut add = |code, severity, text: String, why: &str| {
-            findings.push(LogFinding {
+            issues.push(LogIssue {
                 code,
                 severity,
                 text,
                 why: why.to_owned(),
             });
         };
-        let (replaced, damaged) = (FindingCode::DataFileReplaced, FindingCode::DataDamaged);
+        let (replaced, damaged) = (IssueCode::DataFileReplaced, IssueCode::DataDamaged);
         if self.store.as_ref().is_some_and(WatchedFile::is_replaced) {
             let text = text::data_file_replaced(STORE_FILE);
             add(replaced, Severity::Critical, text, text::DATABASE_FIX);
@@ -95,14 +95,14 @@ impl DataFiles {
                 text::DATABASE_DOWN.to_owned(),
                 text::database_down_fix(&cause),
             );
-            add(FindingCode::DatabaseDown, Severity::Critical, text, &why);
+            add(IssueCode::DatabaseDown, Severity::Critical, text, &why);
         }
         if self.unreadable.exists() {
             let text = text::ROWS_UNREADABLE.to_owned();
             let why = text::unreadable_rows_fix(UNREADABLE_FILE);
             add(damaged, Severity::Warning, text, &why);
         }
-        findings
+        issues
     }
 }
 

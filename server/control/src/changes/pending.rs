@@ -10,7 +10,7 @@ use quorate_domain::{
     approval::{self, Approvals, Stage},
     audit::{Actor, EntryKind, Outcome},
     change::{self, PreviewBasis},
-    health::{FindingCode, Severity},
+    health::{IssueCode, Severity},
     job::{Change, ChangeState, StepState},
     permission::{Permission, allows},
     preflight::{self, Axis, Check, Level, ReasonCode},
@@ -448,18 +448,18 @@ fn missing_status(view: &ClusterView, action: &Action) -> Vec<Check> {
         )
     });
     // Without any credential, a poll asks no member.
-    let unreadable = view.finding(FindingCode::CredentialUnreadable);
-    let unpolled = unreadable.filter(|finding| finding.severity == Severity::Critical);
-    checks.extend(unpolled.map(|finding| Check {
+    let unreadable = view.issue(IssueCode::CredentialUnreadable);
+    let unpolled = unreadable.filter(|issue| issue.severity == Severity::Critical);
+    checks.extend(unpolled.map(|issue| Check {
         code: ReasonCode::NotPolledYet,
         level: Level::Refuse,
         axis: Axis::Availability,
-        text: finding.text.clone(),
+        text: issue.text.clone(),
     }));
     checks
 }
 
-/// The state that a decision is based on, without findings about other running changes.
+/// The state that a decision is based on, without issues about other running changes.
 pub(crate) fn preview_basis(view: &ClusterView, action: &Action) -> PreviewBasis {
     let mut checks = preflight::check(view, action);
     checks.retain(|check| check.code != ReasonCode::ChangeRunning);

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use quorate_audit_log::{DeletionPermit, LogFinding, MAX_PAGE_SIZE};
+use quorate_audit_log::{DeletionPermit, LogIssue, MAX_PAGE_SIZE};
 use quorate_domain::{
     activity::{self, ActivityItem, ActivityOverview, ActivityQuery, LaneState},
     cluster::ClusterName,
@@ -212,15 +212,15 @@ impl Monitor {
     /// They belong to one run: the stop ends them, and the next run reports those that it finds.
     pub(super) fn record_own_issues(
         &self,
-        before: &[(Timestamp, LogFinding)],
-        after: &[(Timestamp, LogFinding)],
+        before: &[(Timestamp, LogIssue)],
+        after: &[(Timestamp, LogIssue)],
     ) {
         let now = self.core.now();
-        let lacks = |all: &[(Timestamp, LogFinding)], one: &LogFinding| {
+        let lacks = |all: &[(Timestamp, LogIssue)], one: &LogIssue| {
             all.iter().all(|(_, it)| !is_same_issue(it, one))
         };
         let ended = before.iter().filter(|(_, it)| lacks(after, it));
-        let ended = ended.map(|(since, it)| EventKind::FindingCleared {
+        let ended = ended.map(|(since, it)| EventKind::IssueCleared {
             code: it.code,
             member: None,
             severity: it.severity,
@@ -229,7 +229,7 @@ impl Monitor {
             lasted_ms: now.since(*since),
         });
         let started = after.iter().filter(|(_, it)| lacks(before, it));
-        let started = started.map(|(_, it)| EventKind::FindingRaised {
+        let started = started.map(|(_, it)| EventKind::IssueRaised {
             code: it.code,
             member: None,
             severity: it.severity,

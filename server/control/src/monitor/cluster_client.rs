@@ -8,8 +8,8 @@ use quorate_audit_log::Intent;
 use quorate_domain::{
     change::Step,
     cluster::MemberId,
-    groups::Fleet,
-    health::{History, TrafficReport},
+    groups::GroupTable,
+    health::{Lineage, TrafficReport},
     hosts::PortState,
     observation::Observation,
     recovery::NodeProbe,
@@ -58,7 +58,7 @@ impl ClusterClient {
         }
     }
 
-    pub(crate) fn recall(&self, history: &History, addresses: &MemberAddresses) {
+    pub(crate) fn recall(&self, history: &Lineage, addresses: &MemberAddresses) {
         self.driver.recall(history, addresses);
     }
 
@@ -77,7 +77,7 @@ impl ClusterClient {
     }
 
     /// The groups of a multi-group program.
-    pub(crate) fn groups(&self) -> Option<Arc<std::sync::RwLock<Fleet>>> {
+    pub(crate) fn groups(&self) -> Option<Arc<std::sync::RwLock<GroupTable>>> {
         self.driver.groups()
     }
 

@@ -8,7 +8,7 @@ use std::{
 
 use quorate_domain::{
     cluster::ClusterName,
-    health::{Finding, FindingCode, Severity, Verdict},
+    health::{Issue, IssueCode, Severity, Verdict},
     snapshots::{RestoreLevel, RestoreTestStatus},
     view::{ClusterView, MemberState, PolicyState},
 };
@@ -32,8 +32,8 @@ pub(crate) fn update(view: &ClusterView) {
         Verdict::Unknown => 3.0,
     };
     gauge("quorate_cluster_verdict", verdict);
-    gauge("quorate_cluster_findings", number(view.findings.len()));
-    let is_planned = view.verdict == Verdict::AtRisk && is_risk_planned(&view.findings);
+    gauge("quorate_cluster_issues", number(view.issues.len()));
+    let is_planned = view.verdict == Verdict::AtRisk && is_risk_planned(&view.issues);
     gauge("quorate_cluster_risk_planned", number(is_planned.into()));
     gauge(
         "quorate_cluster_members_in_maintenance",
@@ -51,12 +51,12 @@ pub(crate) fn update(view: &ClusterView) {
     let tolerates = tolerates.map_or(f64::NAN, f64::from);
     gauge("quorate_cluster_failures_tolerated", tolerates);
     for severity in Severity::ALL {
-        let findings = view.findings.iter().filter(|it| it.severity == severity);
+        let issues = view.issues.iter().filter(|it| it.severity == severity);
         metrics::gauge!(
-            "quorate_cluster_findings_by_severity",
+            "quorate_cluster_issues_by_severity",
             "cluster" => name.to_owned(), "severity" => severity.as_str()
         )
-        .set(number(findings.count()));
+        .set(number(issues.count()));
     }
     for (state, state_name) in MemberState::NAMES {
         let members = view.members.iter().filter(|it| it.state == state);
@@ -109,10 +109,10 @@ pub(crate) fn update_restore_tests(view: &ClusterView, tests: &RestoreTestStatus
     let gauge = |metric: &'static str, value: f64| {
         metrics::gauge!(metric, "cluster" => view.name.to_string()).set(value);
     };
-    let has = |code| number(view.finding(code).is_some().into());
-    let failed = has(FindingCode::RestoreTestFailed);
+    let has = |code| number(view.issue(code).is_some().into());
+    let failed = has(IssueCode::RestoreTestFailed);
     gauge("quorate_cluster_restore_test_failed", failed);
-    let overdue = has(FindingCode::RestoreTestOverdue);
+    let overdue = has(IssueCode::RestoreTestOverdue);
     gauge("quorate_cluster_restore_test_overdue", overdue);
     let passed = tests.newest_passed.as_ref();
     let level = match passed.and_then(|test| test.level) {
@@ -130,17 +130,17 @@ pub(crate) fn update_restore_tests(view: &ClusterView, tests: &RestoreTestStatus
 }
 
 /// Whether a maintenance or a plan explains all that reduces the availability.
-fn is_risk_planned(findings: &[Finding]) -> bool {
-    let is_problem = |it: &Finding| it.code.affects_verdict() && it.severity >= Severity::Warning;
-    findings.iter().any(|it| it.muted) && !findings.iter().any(is_problem)
+fn is_risk_planned(issues: &[Issue]) -> bool {
+    let is_problem = |it: &Issue| it.code.affects_verdict() && it.severity >= Severity::Warning;
+    issues.iter().any(|it| it.muted) && !issues.iter().any(is_problem)
 }
 
-/// Updates the number of findings about Quorate itself.
-pub(crate) fn update_own_findings(severities: impl Iterator<Item = Severity> + Clone) {
+/// Updates the number of issues about Quorate itself.
+pub(crate) fn update_own_issues(severities: impl Iterator<Item = Severity> + Clone) {
     for severity in Severity::ALL {
-        let findings = severities.clone().filter(|it| *it == severity);
-        metrics::gauge!("quorate_own_findings", "severity" => severity.as_str())
-            .set(number(findings.count()));
+        let issues = severities.clone().filter(|it| *it == severity);
+        metrics::gauge!("quorate_own_issues", "severity" => severity.as_str())
+            .set(number(issues.count()));
     }
 }
 
@@ -154,8 +154,8 @@ mod tests {
 
     use super::*;
 
-    fn finding(code: FindingCode, severity: Severity, muted: bool) -> Finding {
-        Finding {
+    fn issue(code: IssueCode, severity: Severity, muted: bool) -> Issue {
+        Issue {
             code,
             member: None,
             since: Timestamp::default(),
@@ -171,14 +171,14 @@ mod tests {
     #[test]
     fn other_failure_or_overdue_maintenance_is_not_planned() {
         assert!(!is_risk_planned(&[]));
-        let stopped = finding(FindingCode::MemberUnreachable, Severity::Info, true);
+        let stopped = issue(IssueCode::MemberUnreachable, Severity::Info, true);
         for (code, severity, expected) in [
-            (FindingCode::PlainHttp, Severity::Warning, true),
-            (FindingCode::MemberUnreachable, Severity::Critical, false),
-            (FindingCode::MaintenanceOverdue, Severity::Warning, false),
+            (IssueCode::PlainHttp, Severity::Warning, true),
+            (IssueCode::MemberUnreachable, Severity::Critical, false),
+            (IssueCode::MaintenanceOverdue, Severity::Warning, false),
         ] {
-            let findings = [stopped.clone(), finding(code, severity, false)];
-            assert_eq!(is_risk_planned(&findings), expected, "{code:?}");
+            let issues = [stopped.clone(), issue(code, severity, false)];
+            assert_eq!(is_risk_planned(&issues), expected, "{code:?}");
         }
     }
 }

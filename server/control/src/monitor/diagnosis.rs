@@ -1,4 +1,4 @@
-//! What `quorate check` finds out about a cluster: the findings that the server would have after a
+//! What `quorate check` finds out about a cluster: the issues that the server would have after a
 //! restart, and the driver's tests of what polls cannot know. Needs no running server, and only reads
 //! the store.
 
@@ -7,7 +7,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use futures::future::join_all;
 use quorate_domain::{
     cluster::{ClusterName, Member, Membership},
-    health::{Finding, FindingCode, Severity},
+    health::{Issue, IssueCode, Severity},
     identity::ClusterIdentity,
     observation::{NodeReport, Note, Observation},
     view::{ClusterView, MemberView},
@@ -24,7 +24,7 @@ use super::{
 };
 use crate::ControlError;
 
-/// Some findings need several polls, or a state that lasts for up to 6 s.
+/// Some issues need several polls, or a state that lasts for up to 6 s.
 const WATCH_TIME: Duration = Duration::from_secs(7);
 /// How long to watch while it is undecided whether the data went back.
 const LONGEST_WATCH_TIME: Duration = Duration::from_secs(12);
@@ -40,12 +40,12 @@ pub struct Diagnoses {
     pub saved_state_error: Option<ControlError>,
 }
 
-/// Each cause is either in `lines` or in `findings`.
+/// Each cause is either in `lines` or in `issues`.
 #[derive(Debug)]
 pub struct ClusterDiagnosis {
     pub lines: Vec<Diagnosis>,
     /// Most urgent first.
-    pub findings: Vec<Finding>,
+    pub issues: Vec<Issue>,
     /// The last poll.
     pub observation: Observation,
 }
@@ -139,26 +139,26 @@ async fn diagnose_cluster(setup: &ClusterSetup, saved: SavedClusterState) -> Clu
     };
     let (observation, view) = watch(&monitor, setup.driver.as_ref(), is_futile).await;
     let is_unreachable = reaches_nothing(&observation);
-    let has_expired = |finding: &Finding| {
-        finding.code == FindingCode::CertificateExpires && finding.severity == Severity::Critical
+    let has_expired = |issue: &Issue| {
+        issue.code == IssueCode::CertificateExpires && issue.severity == Severity::Critical
     };
     // The test of a seed knows more about why it fails than a poll, except for a certificate's end.
-    let findings = if is_unreachable && !view.findings.iter().any(has_expired) {
+    let issues = if is_unreachable && !view.issues.iter().any(has_expired) {
         Vec::new()
     } else {
-        lines.retain(|line| line.ok || !has_finding(line, &observation));
+        lines.retain(|line| line.ok || !has_issue(line, &observation));
         let answering = view.members.iter().filter(|member| member.answering);
         lines.extend(answering.map(member_line));
-        view.findings
+        view.issues
     };
     ClusterDiagnosis {
         lines: merge_causes(lines),
-        findings,
+        issues,
         observation,
     }
 }
 
-/// Polls until findings have had their time, or until `is_futile` after this many polls. Returns the
+/// Polls until issues have had their time, or until `is_futile` after this many polls. Returns the
 /// last poll and its view.
 async fn watch(
     monitor: &ClusterMonitor,
@@ -194,9 +194,9 @@ async fn watch(
     }
 }
 
-/// Whether the poll has failed at the same seed, in a way that becomes a finding. A seed that is
+/// Whether the poll has failed at the same seed, in a way that becomes an issue. A seed that is
 /// silent and belongs to no member has none.
-fn has_finding(line: &Diagnosis, observation: &Observation) -> bool {
+fn has_issue(line: &Diagnosis, observation: &Observation) -> bool {
     let Some(seed) = &line.seed else {
         return false;
     };

@@ -13,7 +13,7 @@ use quorate_domain::{
     action::Action,
     capability,
     cluster::ClusterName,
-    groups::{Class, Fleet, GroupRow},
+    groups::{Class, GroupTable, GroupRow},
     plan::OpenPlan,
     timestamp::Timestamp,
     view::ClusterView,
@@ -388,7 +388,7 @@ fn share_host_addresses(program: &ClusterMonitor, monitor: &ClusterMonitor) {
     monitor.client.set_fallback_addresses(&places);
 }
 
-fn fleet(monitor: &ClusterMonitor) -> Result<Arc<RwLock<Fleet>>> {
+fn fleet(monitor: &ClusterMonitor) -> Result<Arc<RwLock<GroupTable>>> {
     monitor
         .client
         .groups()

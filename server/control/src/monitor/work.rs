@@ -4,7 +4,7 @@
 use std::sync::PoisonError;
 
 use quorate_domain::{
-    groups::Fleet,
+    groups::GroupTable,
     health::{OpenWork, UnreadableWork},
     maintenance::Reservation,
     plan::OpenPlan,
@@ -102,7 +102,7 @@ impl ClusterMonitor {
     }
 
     /// Calls `read` with the groups, if this is a program with many. It must not render a view.
-    pub(crate) fn with_fleet<T>(&self, read: impl FnOnce(Option<&Fleet>) -> T) -> T {
+    pub(crate) fn with_fleet<T>(&self, read: impl FnOnce(Option<&GroupTable>) -> T) -> T {
         match self.client.groups() {
             Some(fleet) => read(Some(&fleet.read().unwrap_or_else(PoisonError::into_inner))),
             None => read(None),

@@ -18,7 +18,7 @@ pub(super) fn record(monitor: &Monitor, receiver: &str, issues: &[NotifiedIssue]
         let (started, more, ended) = by_cluster.entry(cluster).or_default();
         match issue.ended_at {
             Some(_) => *ended += 1,
-            None if started.len() < NAMED => started.push(issue.finding.text.clone()),
+            None if started.len() < NAMED => started.push(issue.issue.text.clone()),
             None => *more += 1,
         }
     }

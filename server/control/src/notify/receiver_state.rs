@@ -1,14 +1,14 @@
 //! Decides which notifications a receiver is due. Pure: `now` is a parameter.
 //!
 //! The state holds what the receiver knows, and a notification is the difference to the current
-//! findings. So a receiver that was unreachable for an hour gets one summary, and a restart repeats
+//! issues. So a receiver that was unreachable for an hour gets one summary, and a restart repeats
 //! nothing.
 
 use std::{cmp::Reverse, collections::VecDeque};
 
 use quorate_domain::{
     cluster::ClusterName,
-    health::{Finding, FindingCode, Severity},
+    health::{Issue, IssueCode, Severity},
     text,
     timestamp::Timestamp,
 };
@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 
 use super::NotifiedIssue;
 
-/// How long the first change waits for others, to be sent together with them. The findings are
-/// compared once a second, so a notification is sent 3 to 4 seconds after the finding.
+/// How long the first change waits for others, to be sent together with them. The issues are
+/// compared once a second, so a notification is sent 3 to 4 seconds after the issue.
 const GROUP_MS: u64 = 2_500;
 /// Changes that are more recent wait for the next notification: they may be over in a moment.
 const STABLE_MS: u64 = 1_000;
@@ -28,8 +28,8 @@ const FLICKER_MS: u64 = 10 * 60 * 1_000;
 /// certificate that was not renewed.
 const REMINDER_MS: u64 = 60 * 60 * 1_000;
 
-/// A finding, and the cluster that it is about; `None` for Quorate itself.
-pub(crate) type Located = (Option<ClusterName>, Finding);
+/// An issue, and the cluster that it is about; `None` for Quorate itself.
+pub(crate) type Located = (Option<ClusterName>, Issue);
 
 /// What one receiver knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,7 +65,7 @@ impl TrackedIssue {
     /// How long the receiver has been due a report of this issue; `None` if it knows everything.
     fn due_ms(&self, now: Timestamp) -> Option<u64> {
         match self.issue.ended_at {
-            None if self.reported == Some(self.issue.finding.severity) => None,
+            None if self.reported == Some(self.issue.issue.severity) => None,
             None => Some(now.since(self.started_at)),
             Some(_) if self.reported.is_none() => None,
             Some(ended_at) => {
@@ -76,27 +76,27 @@ impl TrackedIssue {
     }
 
     /// The issue still exists. What the receiver knows does not change, except for a reminder.
-    fn update(&mut self, finding: &Finding, now: Timestamp) {
+    fn update(&mut self, issue: &Issue, now: Timestamp) {
         self.issue.ended_at = None;
         self.issue.is_resolved = false;
-        let is_reminder = finding.severity > self.issue.finding.severity
+        let is_reminder = issue.severity > self.issue.issue.severity
             && now.since(self.started_at) >= REMINDER_MS;
         if self.reported.is_none() || is_reminder {
-            let since = self.issue.finding.since;
-            self.issue.finding = Finding {
+            let since = self.issue.issue.since;
+            self.issue.issue = Issue {
                 since,
-                ..finding.clone()
+                ..issue.clone()
             };
         }
     }
 }
 
 impl ReceiverState {
-    /// Compares the state with all findings about the receiver's clusters. New ones count from
-    /// `severity` on. `is_complete`: findings that are missing have ended.
+    /// Compares the state with all issues about the receiver's clusters. New ones count from
+    /// `severity` on. `is_complete`: issues that are missing have ended.
     pub(crate) fn update(
         &mut self,
-        findings: &[Located],
+        issues: &[Located],
         severity: Severity,
         is_complete: bool,
         now: Timestamp,
@@ -108,7 +108,7 @@ impl ReceiverState {
             let ended_at = tracked.issue.ended_at;
             tracked.issue.ended_at = ended_at.map(|ended_at| ended_at.min(now));
         }
-        for located in findings {
+        for located in issues {
             match take_issue_of(located, &mut missing) {
                 Some(mut tracked) if !tracked.is_closed() => {
                     let has_returned = tracked.is_over() && self.is_unreachable;
@@ -133,8 +133,8 @@ impl ReceiverState {
             // Requests are loaded at the start.
             let has_ended = is_complete
                 || matches!(
-                    tracked.issue.finding.code,
-                    FindingCode::DatabaseDown | FindingCode::ApprovalNeeded
+                    tracked.issue.issue.code,
+                    IssueCode::DatabaseDown | IssueCode::ApprovalNeeded
                 );
             match has_ended && !tracked.is_over() {
                 true => self.end(tracked, now),
@@ -147,12 +147,12 @@ impl ReceiverState {
         });
     }
 
-    fn new_issue(&mut self, (cluster, finding): &Located) -> NotifiedIssue {
+    fn new_issue(&mut self, (cluster, issue): &Located) -> NotifiedIssue {
         self.last_id = self.last_id.saturating_add(1);
         NotifiedIssue {
-            id: format!("{}-{}", finding.since.unix_ms(), self.last_id),
+            id: format!("{}-{}", issue.since.unix_ms(), self.last_id),
             cluster: cluster.clone(),
-            finding: finding.clone(),
+            issue: issue.clone(),
             ended_at: None,
             is_resolved: false,
         }
@@ -199,7 +199,7 @@ impl ReceiverState {
         let changed = changed.into_iter();
         let mut issues: Vec<_> = changed.map(|(_, tracked)| tracked.issue.clone()).collect();
         // What is still wrong comes first, beginning with the most severe.
-        issues.sort_by_key(|it| (it.ended_at.is_some(), Reverse(it.finding.severity)));
+        issues.sort_by_key(|it| (it.ended_at.is_some(), Reverse(it.issue.severity)));
         Some((issues, self.missed))
     }
 
@@ -215,7 +215,7 @@ impl ReceiverState {
         (self.missed, self.is_unreachable) = (0, false);
         for tracked in &mut self.issues {
             if issues.iter().any(|issue| issue.id == tracked.issue.id) {
-                let severity = tracked.issue.finding.severity;
+                let severity = tracked.issue.issue.severity;
                 tracked.reported = (!tracked.is_over()).then_some(severity);
             }
         }
@@ -235,20 +235,20 @@ impl ReceiverState {
     }
 }
 
-/// Removes the issue that this finding belongs to. Its text may have changed since. A cluster may have
-/// several findings that differ only in their texts; so do those of Quorate itself, whose texts do
+/// Removes the issue that this issue belongs to. Its text may have changed since. A cluster may have
+/// several issues that differ only in their texts; so do those of Quorate itself, whose texts do
 /// not change.
 fn take_issue_of(
-    (cluster, finding): &Located,
+    (cluster, issue): &Located,
     issues: &mut VecDeque<TrackedIssue>,
 ) -> Option<TrackedIssue> {
-    let has_same_text = |it: &TrackedIssue| it.issue.finding.text == finding.text;
+    let has_same_text = |it: &TrackedIssue| it.issue.issue.text == issue.text;
     let is_same = |it: &TrackedIssue| {
         let issue = &it.issue;
-        issue.finding.code == finding.code
-            && issue.finding.member == finding.member
+        issue.issue.code == issue.code
+            && issue.issue.member == issue.member
             && issue.cluster == *cluster
-            && is_same_decision(&issue.finding, finding)
+            && is_same_decision(&issue.issue, issue)
             && (cluster.is_some() || has_same_text(it))
     };
     let same = issues.iter().enumerate().filter(|(_, it)| is_same(it));
@@ -257,13 +257,13 @@ fn take_issue_of(
 }
 
 /// Each decision of a policy and each request is an issue of its own, not the return of the last one.
-fn is_same_decision(one: &Finding, other: &Finding) -> bool {
+fn is_same_decision(one: &Issue, other: &Issue) -> bool {
     match one.code {
-        FindingCode::PolicyActs => one.since == other.since,
-        FindingCode::ApprovalNeeded => {
+        IssueCode::PolicyActs => one.since == other.since,
+        IssueCode::ApprovalNeeded => {
             one.since == other.since && one.next_steps == other.next_steps
         }
-        FindingCode::PolicyWaits => {
+        IssueCode::PolicyWaits => {
             text::policy_gist(&one.text) == text::policy_gist(&other.text)
                 && one.next_steps == other.next_steps
         }

@@ -1,18 +1,18 @@
-//! Which findings of a cluster start an issue for a receiver, or keep one open.
+//! Which issues of a cluster start an issue for a receiver, or keep one open.
 
-use quorate_domain::health::{Finding, FindingCode, Verdict};
+use quorate_domain::health::{Issue, IssueCode, Verdict};
 
 /// `known`: the open issues of this cluster that the receiver knows.
-pub(super) fn findings(
-    current: &[Finding],
+pub(super) fn issues(
+    current: &[Issue],
     verdict: Verdict,
     is_recovering: bool,
-    known: &[&Finding],
-) -> Vec<Finding> {
+    known: &[&Issue],
+) -> Vec<Issue> {
     // A recovery stops members on purpose, which is no news to those who know of the outage.
     let expects_stops = is_recovering && known.iter().any(|it| it.code.is_outage());
-    let is_expected = |it: &Finding| {
-        use FindingCode::{MemberSealed, MemberUnreachable};
+    let is_expected = |it: &Issue| {
+        use IssueCode::{MemberSealed, MemberUnreachable};
         let is_stop = it.code.is_outage() || matches!(it.code, MemberUnreachable | MemberSealed);
         it.muted || expects_stops && is_stop
     };
@@ -21,10 +21,10 @@ pub(super) fn findings(
         || matches!(verdict, Verdict::NoQuorum | Verdict::Unknown)
         || current.iter().any(|it| it.code.is_outage());
     // What is expected starts no issue. It does not end one either: the member is still down.
-    let (expected, mut found): (Vec<Finding>, Vec<Finding>) =
+    let (expected, mut found): (Vec<Issue>, Vec<Issue>) =
         current.iter().cloned().partition(is_expected);
     for &issue in known {
-        let is_same = |it: &Finding| it.code == issue.code && it.member == issue.member;
+        let is_same = |it: &Issue| it.code == issue.code && it.member == issue.member;
         let lasts = expected.iter().any(is_same) || outage_lasts && issue.code.is_outage();
         if lasts && !found.iter().any(is_same) {
             found.push(issue.clone());
@@ -37,7 +37,7 @@ pub(super) fn findings(
 mod tests {
     use quorate_domain::{
         health::{
-            FindingCode::{MemberUnreachable, NoQuorum, NobodyAnswers, SnapshotFails},
+            IssueCode::{MemberUnreachable, NoQuorum, NobodyAnswers, SnapshotFails},
             Severity,
         },
         next_step::Statement,
@@ -46,9 +46,9 @@ mod tests {
 
     use super::*;
 
-    fn finding(code: FindingCode) -> Finding {
+    fn issue(code: IssueCode) -> Issue {
         let statement = Statement::new("It fails.", Vec::new());
-        Finding::new(
+        Issue::new(
             code,
             None,
             Timestamp::default(),
@@ -59,23 +59,23 @@ mod tests {
 
     #[test]
     fn muting_neither_starts_nor_ends_an_issue() {
-        let known = finding(MemberUnreachable);
-        let muted = [Finding {
+        let known = issue(MemberUnreachable);
+        let muted = [Issue {
             muted: true,
             severity: Severity::Info,
             ..known.clone()
         }];
-        assert!(findings(&muted, Verdict::AtRisk, false, &[]).is_empty());
-        let kept = findings(&muted, Verdict::AtRisk, false, &[&known]);
+        assert!(issues(&muted, Verdict::AtRisk, false, &[]).is_empty());
+        let kept = issues(&muted, Verdict::AtRisk, false, &[&known]);
         assert_eq!(kept, [known]);
     }
 
     #[test]
     fn outage_ends_only_when_the_cluster_serves_again() {
-        let known = finding(NoQuorum);
-        let codes = |current: &[FindingCode], verdict: Verdict, is_recovering: bool| {
-            let current: Vec<Finding> = current.iter().copied().map(finding).collect();
-            let found = findings(&current, verdict, is_recovering, &[&known]);
+        let known = issue(NoQuorum);
+        let codes = |current: &[IssueCode], verdict: Verdict, is_recovering: bool| {
+            let current: Vec<Issue> = current.iter().copied().map(issue).collect();
+            let found = issues(&current, verdict, is_recovering, &[&known]);
             found.iter().map(|it| it.code).collect::<Vec<_>>()
         };
         assert_eq!(codes(&[NoQuorum], Verdict::NoQuorum, false), [NoQuorum]);
@@ -92,9 +92,9 @@ mod tests {
             [SnapshotFails, NoQuorum]
         );
         assert_eq!(codes(&[], Verdict::AtRisk, true), [NoQuorum]);
-        let unreported = [finding(NoQuorum)];
+        let unreported = [issue(NoQuorum)];
         assert_eq!(
-            findings(&unreported, Verdict::NoQuorum, true, &[]),
+            issues(&unreported, Verdict::NoQuorum, true, &[]),
             unreported
         );
     }

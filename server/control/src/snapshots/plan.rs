@@ -46,14 +46,14 @@ pub(crate) struct ScheduleState {
 }
 
 #[derive(Default)]
-pub(crate) struct SnapshotPlan {
+pub(crate) struct SnapshotSettings {
     pub(crate) storages: Vec<StorageSettings>,
     pub(crate) schedules: Vec<SnapshotSchedule>,
     /// By the name of the schedule. A reload keeps them.
     pub(crate) states: Arc<Mutex<BTreeMap<String, ScheduleState>>>,
 }
 
-impl SnapshotPlan {
+impl SnapshotSettings {
     pub(crate) fn covering<'a>(
         &'a self,
         cluster: Scope<'a>,
@@ -159,13 +159,13 @@ mod tests {
 
     #[test]
     fn schedules_of_a_cluster_add_up() {
-        let plan = SnapshotPlan {
+        let plan = SnapshotSettings {
             schedules: vec![
                 schedule(&["blue"], &[], "a"),
                 schedule(&["*"], &["prod"], "b"),
                 schedule(&["*"], &[], "b"),
             ],
-            ..SnapshotPlan::default()
+            ..SnapshotSettings::default()
         };
         let (blue, green) = (ClusterName::from("blue"), ClusterName::from("green"));
         let tags = ["prod".to_owned()];
@@ -179,9 +179,9 @@ mod tests {
     fn keys_of_one_schedule_apply_to_the_whole_cluster() {
         let mut encrypted = schedule(&["blue"], &[], "a");
         encrypted.encrypt_to = vec!["key".to_owned()];
-        let plan = SnapshotPlan {
+        let plan = SnapshotSettings {
             schedules: vec![encrypted, schedule(&["*"], &[], "b")],
-            ..SnapshotPlan::default()
+            ..SnapshotSettings::default()
         };
         assert_eq!(plan.encrypt_to((&"blue".into(), &[])), ["key"]);
         assert!(plan.encrypt_to((&"green".into(), &[])).is_empty());
@@ -191,9 +191,9 @@ mod tests {
     fn schedule_without_limit_keeps_everything() {
         let mut endless = schedule(&["*"], &[], "a");
         endless.keep = None;
-        let plan = SnapshotPlan {
+        let plan = SnapshotSettings {
             schedules: vec![schedule(&["*"], &[], "a"), endless],
-            ..SnapshotPlan::default()
+            ..SnapshotSettings::default()
         };
         assert_eq!(plan.keep_rules((&ClusterName::from("blue"), &[]), "a"), []);
     }

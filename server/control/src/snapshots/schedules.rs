@@ -13,7 +13,7 @@ use quorate_domain::{
 };
 use serde::Serialize;
 
-use super::{ScheduleState, SnapshotPlan, store::ScheduleTable};
+use super::{ScheduleState, SnapshotSettings, store::ScheduleTable};
 use crate::{
     ChangeParameters, Changes, ControlError, Operator, Result, SnapshotSchedule, Snapshots,
     changes::actions::request::optional_reason, monitor::ClusterMonitor,
@@ -44,7 +44,7 @@ pub struct StartedRun {
 }
 
 impl Schedules {
-    fn plan(&self) -> Arc<SnapshotPlan> {
+    fn plan(&self) -> Arc<SnapshotSettings> {
         self.snapshots.plan.get()
     }
 

@@ -1,4 +1,4 @@
-//! What the findings about snapshots depend on, updated after each change of a cluster's snapshots.
+//! What the issues about snapshots depend on, updated after each change of a cluster's snapshots.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

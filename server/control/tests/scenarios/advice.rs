@@ -1,4 +1,4 @@
-//! Next steps of findings that need no real backend, followed in the state that produces them.
+//! Next steps of issues that need no real backend, followed in the state that produces them.
 
 use std::{
     sync::{Arc, Mutex},
@@ -11,7 +11,7 @@ use quorate_domain::{
     audit::Filter,
     change::Step,
     cluster::{Kind, MemberId},
-    health::{Finding, FindingCode},
+    health::{Issue, IssueCode},
     observation::Observation,
 };
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
@@ -23,14 +23,14 @@ use crate::{
     fixture::{CLUSTER, Fixture, WAIT_LIMIT, remove, settings_with},
 };
 
-fn problem(fixture: &Fixture, code: FindingCode) -> Option<Finding> {
+fn problem(fixture: &Fixture, code: IssueCode) -> Option<Issue> {
     let problems = fixture.control.monitor.problems(&fixture.ada).into_iter();
-    let mut findings = problems.map(|(_, finding)| finding);
-    findings.find(|finding| finding.code == code)
+    let mut issues = problems.map(|(_, issue)| issue);
+    issues.find(|issue| issue.code == code)
 }
 
-/// Waits for the finding, and for a next step that contains `words`.
-async fn wait_for_advice(fixture: &Fixture, code: FindingCode, words: &str) {
+/// Waits for the issue, and for a next step that contains `words`.
+async fn wait_for_advice(fixture: &Fixture, code: IssueCode, words: &str) {
     let what = format!("{} advises \"{words}\"", code.as_str());
     wait::for_some(&what, WAIT_LIMIT, async || {
         let steps = problem(fixture, code)?.next_steps;
@@ -42,7 +42,7 @@ async fn wait_for_advice(fixture: &Fixture, code: FindingCode, words: &str) {
     .await;
 }
 
-async fn is_settled(fixture: &Fixture, code: FindingCode) {
+async fn is_settled(fixture: &Fixture, code: IssueCode) {
     let what = format!("{} is settled", code.as_str());
     wait::for_some(&what, WAIT_LIMIT, async || {
         problem(fixture, code).is_none().then_some(())
@@ -122,9 +122,9 @@ async fn leader_is_detected_again_after_latency_drops() {
     };
     let (fixture, driver) = changed(late).await;
     let words = "Reduce the load on the members, or the latency";
-    wait_for_advice(&fixture, FindingCode::LeaderUnknown, words).await;
+    wait_for_advice(&fixture, IssueCode::LeaderUnknown, words).await;
     *driver.change.lock().unwrap() = |_| {};
-    is_settled(&fixture, FindingCode::LeaderUnknown).await;
+    is_settled(&fixture, IssueCode::LeaderUnknown).await;
 }
 
 /// During an election one voter claims to lead and the others do not follow it yet.
@@ -133,9 +133,9 @@ async fn disputed_leadership_ends_after_election() {
     let fixture = Fixture::small().await;
     fixture.cluster.lie("n3", 9);
     let words = "Wait a few seconds for an election";
-    wait_for_advice(&fixture, FindingCode::LeaderDisputed, words).await;
+    wait_for_advice(&fixture, IssueCode::LeaderDisputed, words).await;
     fixture.cluster.behave("n3");
-    is_settled(&fixture, FindingCode::LeaderDisputed).await;
+    is_settled(&fixture, IssueCode::LeaderDisputed).await;
     fixture.settled().await;
 }
 
@@ -170,10 +170,10 @@ mod sqlite {
     use super::*;
 
     #[tokio::test]
-    async fn audit_findings_end_when_their_cause_is_fixed() {
+    async fn audit_issues_end_when_their_cause_is_fixed() {
         let fixture = Fixture::small().await;
         fill_up(&fixture).await;
-        let code = FindingCode::AuditRefuses;
+        let code = IssueCode::AuditRefuses;
         wait_for_advice(&fixture, code, "disk with the audit log is full. Fix this").await;
         fixture
             .control
@@ -207,7 +207,7 @@ mod sqlite {
         std::fs::write(file, memory.to_string()).unwrap();
         let control = &fixture.control;
         control.audit_log.start_reports(vec![plan], Vec::new());
-        let codes = [FindingCode::AuditCopyFails, FindingCode::AuditReportFails];
+        let codes = [IssueCode::AuditCopyFails, IssueCode::AuditReportFails];
         for code in codes {
             wait_for_advice(&fixture, code, "Fix the cause: ").await;
         }

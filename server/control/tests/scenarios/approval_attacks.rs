@@ -9,7 +9,7 @@ use quorate_domain::{
     action::Verb,
     approval::Rule,
     audit::{EntryKind, Outcome},
-    health::FindingCode,
+    health::IssueCode,
     permission::{AccessRole, Grant},
     plan::{Goal, PlanRequest},
     selector::ClusterSelector,
@@ -533,7 +533,7 @@ async fn request_holds_nothing_back(kind: Kind) {
 async fn only_receivers_of_the_cluster_are_notified(kind: Kind) {
     let request = Request::new(kind, rule(1)).await;
     let [own, other] = [CLUSTER, "green"].map(Receiver::of_warnings_in);
-    let (fixture, needed) = (&request.fixture, (FindingCode::ApprovalNeeded, None));
+    let (fixture, needed) = (&request.fixture, (IssueCode::ApprovalNeeded, None));
     fixture
         .control
         .notifications

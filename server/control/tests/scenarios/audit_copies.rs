@@ -17,7 +17,7 @@ use quorate_control::{
 };
 use quorate_domain::{
     audit::CopyStatus,
-    health::{Finding, FindingCode, Severity},
+    health::{Issue, IssueCode, Severity},
 };
 use quorate_test_support::wait;
 
@@ -99,11 +99,11 @@ async fn copy(fixture: &Fixture) -> CopyStatus {
     standing.copies.into_iter().next().unwrap()
 }
 
-/// A finding about Quorate itself, as an administrator sees it.
-fn own(fixture: &Fixture, code: FindingCode) -> Option<Finding> {
+/// An issue about Quorate itself, as an administrator sees it.
+fn own(fixture: &Fixture, code: IssueCode) -> Option<Issue> {
     let mut all = fixture.control.monitor.problems(&fixture.ada).into_iter();
     let found = all.find(|(cluster, it)| cluster.is_none() && it.code == code);
-    found.map(|(_, finding)| finding)
+    found.map(|(_, issue)| issue)
 }
 
 async fn recorded(fixture: &Fixture, action: &str) -> usize {
@@ -210,12 +210,12 @@ async fn hanging_copy_blocks_nothing_and_alarms_until_synced() {
     .await;
     assert!(alarm.behind > 0);
     let found = wait::for_some("it stands among the problems", WAIT_LIMIT, async || {
-        own(&fixture, FindingCode::AuditCopyBehind)
+        own(&fixture, IssueCode::AuditCopyBehind)
     })
     .await;
     assert!(found.text.contains("keeper"), "{}", found.text);
     assert_eq!(found.severity, Severity::Critical);
-    let again = own(&fixture, FindingCode::AuditCopyBehind);
+    let again = own(&fixture, IssueCode::AuditCopyBehind);
     assert_eq!(again.map(|it| it.since), Some(found.since));
     wait::for_some("the alarm is on record", WAIT_LIMIT, async || {
         (recorded(&fixture, "audit_copy_behind").await == 1).then_some(())
@@ -226,8 +226,8 @@ async fn hanging_copy_blocks_nothing_and_alarms_until_synced() {
     // The delivery times out and is repeated.
     wait_until_synced(&fixture).await;
     wait::for_some("it is no problem any more", WAIT_LIMIT, async || {
-        let late = own(&fixture, FindingCode::AuditCopyBehind);
-        let fails = own(&fixture, FindingCode::AuditCopyFails);
+        let late = own(&fixture, IssueCode::AuditCopyBehind);
+        let fails = own(&fixture, IssueCode::AuditCopyFails);
         late.or(fails).is_none().then_some(())
     })
     .await;

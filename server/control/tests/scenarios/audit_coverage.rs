@@ -13,7 +13,7 @@ const READ_ONLY: &[&str] = &[
     "monitor.search",
     "monitor.add_viewer",
     "monitor.problems",
-    "monitor.console_findings",
+    "monitor.console_issues",
     "monitor.view",
     "monitor.view_now",
     "monitor.refresh",

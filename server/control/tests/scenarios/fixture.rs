@@ -171,7 +171,7 @@ impl Fixture {
         .await
     }
 
-    /// Waits until no change runs. That of a schedule may still run when a finding reports its failure.
+    /// Waits until no change runs. That of a schedule may still run when an issue reports its failure.
     pub async fn until_idle(&self) {
         wait::for_some("no change runs", WAIT_LIMIT, async || {
             (self.control.changes.running(&self.ada) == 0).then_some(())

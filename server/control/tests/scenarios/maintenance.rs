@@ -4,7 +4,7 @@ use futures::future::join_all;
 use quorate_control::ControlError;
 use quorate_domain::{
     action::Action,
-    health::{FindingCode, Severity},
+    health::{IssueCode, Severity},
     maintenance::{
         Expect, Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceState,
         MaintenanceTarget, StopPreview,
@@ -133,8 +133,8 @@ pub async fn wait_for_state(
 pub async fn kill(fixture: &Fixture, member: &str) -> ClusterView {
     fixture.cluster.kill(member);
     let is_reported = |view: &ClusterView| {
-        view.findings.iter().any(|finding| {
-            finding.code == FindingCode::MemberUnreachable && finding.member == Some(member.into())
+        view.issues.iter().any(|issue| {
+            issue.code == IssueCode::MemberUnreachable && issue.member == Some(member.into())
         })
     };
     fixture.wait_for_view(is_reported).await
@@ -281,20 +281,20 @@ async fn own_failure_is_muted_and_another_is_critical() {
     notify(&fixture, &receiver).await;
     grant(&fixture, &request("n2")).await;
     let view = kill(&fixture, "n2").await;
-    let own = view.finding(FindingCode::MemberUnreachable).unwrap();
+    let own = view.issue(IssueCode::MemberUnreachable).unwrap();
     assert_eq!((own.muted, own.severity), (true, Severity::Info));
-    assert!(view.finding(FindingCode::InMaintenance).unwrap().muted);
+    assert!(view.issue(IssueCode::InMaintenance).unwrap().muted);
 
     kill(&fixture, "n4").await;
     let is_critical = |view: &ClusterView| {
-        let mut findings = view.findings.iter();
-        findings.any(|it| it.member == Some("n4".into()) && it.severity == Severity::Critical)
+        let mut issues = view.issues.iter();
+        issues.any(|it| it.member == Some("n4".into()) && it.severity == Severity::Critical)
     };
     fixture.wait_for_view(is_critical).await;
     receiver.wait_for_reports(N4_SILENT, (1, 0)).await;
     assert_eq!(receiver.reports_about(N2_SILENT), (0, 0));
     assert_eq!(
-        receiver.reports_about((FindingCode::InMaintenance, Some("n2"))),
+        receiver.reports_about((IssueCode::InMaintenance, Some("n2"))),
         (0, 0)
     );
 }

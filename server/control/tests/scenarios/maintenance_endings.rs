@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_domain::{
     cluster::Kind,
-    health::FindingCode,
+    health::IssueCode,
     job::ChangeState,
     maintenance::{
         Expect, Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceState, RestartProof,
@@ -187,7 +187,7 @@ mod full {
             ReasonCode::InMaintenance,
         );
         let view = kill(&fixture, "n2").await;
-        assert!(!view.finding(FindingCode::MaintenanceOverdue).unwrap().muted);
-        assert!(!view.finding(FindingCode::MemberUnreachable).unwrap().muted);
+        assert!(!view.issue(IssueCode::MaintenanceOverdue).unwrap().muted);
+        assert!(!view.issue(IssueCode::MemberUnreachable).unwrap().muted);
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_control::{Attention, Control};
 use quorate_domain::{
     event::EventKind,
-    health::{FindingCode, Verdict},
+    health::{IssueCode, Verdict},
     permission::AccessRole,
     view::LeaderStatus,
 };
@@ -49,7 +49,7 @@ async fn reports_leader_loss_and_following_election() {
     assert!(
         events.iter().any(|event| matches!(
             &event.what,
-            EventKind::FindingRaised { code: FindingCode::MemberUnreachable, member: Some(id), .. }
+            EventKind::IssueRaised { code: IssueCode::MemberUnreachable, member: Some(id), .. }
                 if id.as_str() == "n1"
         )),
         "{events:#?}"
@@ -78,7 +78,7 @@ async fn e2_incomplete_first_poll_leaves_no_history() {
     let events = control.monitor.events(&ada, Some(CLUSTER), 50).await;
     let events = events.unwrap();
     let is_alarm = |event: &quorate_domain::event::Event| {
-        matches!(event.what, EventKind::FindingRaised { .. })
+        matches!(event.what, EventKind::IssueRaised { .. })
     };
     assert!(!events.iter().any(is_alarm), "{events:#?}");
 }
@@ -297,8 +297,8 @@ mod sqlite {
             }
             fixture
                 .wait_for_view(|view| {
-                    let mut findings = view.findings.iter();
-                    findings.any(|it| it.code == FindingCode::MemberUnreachable) == silent
+                    let mut issues = view.issues.iter();
+                    issues.any(|it| it.code == IssueCode::MemberUnreachable) == silent
                 })
                 .await;
             took.push(time_polls(&fixture, 5).await);

@@ -11,7 +11,7 @@ use quorate_domain::{
     action::Action,
     activity::ActivityQuery,
     cluster::MemberId,
-    health::{Finding, FindingCode, Severity},
+    health::{Issue, IssueCode, Severity},
     permission::{AccessRole, Grant},
     selector::ClusterSelector,
 };
@@ -22,11 +22,11 @@ use crate::{
     snapshots,
 };
 
-/// The code and the member of a finding.
-pub type Subject = (FindingCode, Option<&'static str>);
+/// The code and the member of an issue.
+pub type Subject = (IssueCode, Option<&'static str>);
 
-pub const N2_SILENT: Subject = (FindingCode::MemberUnreachable, Some("n2"));
-pub const N4_SILENT: Subject = (FindingCode::MemberUnreachable, Some("n4"));
+pub const N2_SILENT: Subject = (IssueCode::MemberUnreachable, Some("n2"));
+pub const N4_SILENT: Subject = (IssueCode::MemberUnreachable, Some("n4"));
 
 pub struct Receiver {
     settings: ReceiverSettings,
@@ -56,7 +56,7 @@ impl Receiver {
         Arc::new(receiver)
     }
 
-    /// How often it received the start and the end of this finding.
+    /// How often it received the start and the end of this issue.
     pub fn reports_about(&self, subject: Subject) -> (usize, usize) {
         let (code, member) = subject;
         let accepted = self.accepted.lock().unwrap();
@@ -64,8 +64,8 @@ impl Receiver {
             .iter()
             .flat_map(|notification| &notification.issues);
         let issues = issues.filter(|issue| {
-            issue.finding.code == code
-                && issue.finding.member.as_ref().map(MemberId::as_str) == member
+            issue.issue.code == code
+                && issue.issue.member.as_ref().map(MemberId::as_str) == member
         });
         let (ended, started): (Vec<_>, Vec<_>) = issues.partition(|issue| issue.ended_at.is_some());
         (started.len(), ended.len())
@@ -104,14 +104,14 @@ pub async fn notify(fixture: &Fixture, receiver: &Arc<Receiver>) {
         .await;
 }
 
-/// The finding about the receiver, as an administrator sees it.
-fn failure(fixture: &Fixture) -> Option<Finding> {
+/// The issue about the receiver, as an administrator sees it.
+fn failure(fixture: &Fixture) -> Option<Issue> {
     let mut own = fixture
         .control
         .monitor
-        .console_findings(&fixture.ada)
+        .console_issues(&fixture.ada)
         .into_iter();
-    own.find(|finding| finding.code == FindingCode::NotificationFails)
+    own.find(|issue| issue.code == IssueCode::NotificationFails)
 }
 
 #[tokio::test]
@@ -148,9 +148,9 @@ async fn unreachable_receiver_gets_one_summary() {
     assert!(found.text.contains("on-call"), "{}", found.text);
     assert!(found.hint.is_some_and(|hint| hint.contains("status 503")));
     let viewer = person("bob", AccessRole::Viewer);
-    let shown = fixture.control.monitor.console_findings(&viewer);
+    let shown = fixture.control.monitor.console_issues(&viewer);
     assert!(
-        shown.iter().all(|finding| finding.hint.is_none()),
+        shown.iter().all(|issue| issue.hint.is_none()),
         "{shown:?}"
     );
     let selector = ClusterSelector::new(&[CLUSTER], &[]);
@@ -174,13 +174,13 @@ async fn unreachable_receiver_gets_one_summary() {
         events.contains("Cannot deliver").then_some(events)
     })
     .await;
-    let seen = format!("{seen} {:?}", monitor.console_findings(&limited));
+    let seen = format!("{seen} {:?}", monitor.console_issues(&limited));
     assert!(!seen.contains("on-call"), "{seen}");
 
     fixture.cluster.revive("n2");
     fixture
         .wait_for_view(|view| {
-            view.findings
+            view.issues
                 .iter()
                 .all(|it| it.member != Some("n2".into()))
         })
@@ -188,7 +188,7 @@ async fn unreachable_receiver_gets_one_summary() {
     fixture.cluster.kill("n4");
     fixture
         .wait_for_view(|view| {
-            view.findings
+            view.issues
                 .iter()
                 .any(|it| it.member == Some("n4".into()))
         })
@@ -214,14 +214,14 @@ async fn missing_snapshots_are_reported_until_the_next_one() {
     let receiver = Receiver::new();
     notify(&fixture, &receiver).await;
     fixture.control.schedules.make_due_for_tests().await;
-    let findings = [FindingCode::SnapshotFails, FindingCode::SnapshotLate];
-    for code in findings {
+    let issues = [IssueCode::SnapshotFails, IssueCode::SnapshotLate];
+    for code in issues {
         receiver.wait_for_reports((code, None), (1, 0)).await;
     }
     std::fs::create_dir(&storage).unwrap();
     fixture.until_idle().await;
     fixture.done(&Action::Snapshot).await;
-    for code in findings {
+    for code in issues {
         receiver.wait_for_reports((code, None), (1, 1)).await;
     }
 }

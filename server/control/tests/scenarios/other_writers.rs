@@ -5,7 +5,7 @@ use quorate_domain::{
     action::Action,
     cluster::Kind,
     event::EventKind,
-    health::{FindingCode, Registration},
+    health::{IssueCode, Registration},
     job::{Change, ChangeState},
 };
 use quorate_simulated::{Cluster, Fault};
@@ -114,7 +114,7 @@ async fn two_names(is_green_read_only: bool) -> Fixture {
 async fn second_name_blocks_changes_but_not_snapshots() {
     let fixture = two_names(false).await;
     let view = fixture
-        .wait_for_view(|view| view.finding(FindingCode::RegisteredTwice).is_some())
+        .wait_for_view(|view| view.issue(IssueCode::RegisteredTwice).is_some())
         .await;
     assert!(!format!("{view:?}").contains("green"));
     let refused = fixture.ask(&fixture.ada, &promote("n4")).await;

@@ -6,7 +6,7 @@ use quorate_control::ControlError;
 use quorate_domain::{
     action::{Action, Verb},
     change::Step,
-    health::FindingCode,
+    health::IssueCode,
     job::ChangeState,
     maintenance::MaintenanceState,
     plan::{Goal, Plan, PlanState},
@@ -120,7 +120,7 @@ async fn unknown_result_pauses_and_nothing_is_resent() {
     let plan = submit(&fixture, &resize(3, &[])).await;
     wait_for_state(&fixture, &plan, PlanState::Paused).await;
     fixture
-        .wait_for_view(|view| view.finding(FindingCode::PlanPaused).is_some())
+        .wait_for_view(|view| view.issue(IssueCode::PlanPaused).is_some())
         .await;
 
     let (directory, cluster) = fixture.stop().await;

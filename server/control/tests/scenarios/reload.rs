@@ -6,7 +6,7 @@ use quorate_control::{ControlError, Reload, Reloaded, SnapshotLimits};
 use quorate_domain::{
     action::Action,
     audit::Outcome,
-    health::FindingCode,
+    health::IssueCode,
     job::ChangeState,
     permission::{AccessRole, Grant},
     plan::PlanState,
@@ -227,11 +227,11 @@ async fn rejection_is_recorded_and_an_issue_until_corrected() {
     let test = Reloading::start().await;
     let (control, ada) = (&test.fixture.control, &test.fixture.ada);
     let codes = || -> Vec<_> {
-        let findings = control.monitor.console_findings(ada).into_iter();
-        findings.map(|it| it.code).collect()
+        let issues = control.monitor.console_issues(ada).into_iter();
+        issues.map(|it| it.code).collect()
     };
     control.reject_configuration("line 3: not valid TOML").await;
-    assert_eq!(codes(), [FindingCode::ConfigurationRejected]);
+    assert_eq!(codes(), [IssueCode::ConfigurationRejected]);
     let entry = test.fixture.entries().await.pop().unwrap();
     assert_eq!(entry.outcome, Some(Outcome::Refused));
     assert!(entry.text.contains("line 3"), "{}", entry.text);

@@ -204,7 +204,7 @@ async fn shutdown_waits_for_audit_entries_and_events_persist() {
     fixture.cluster.kill("n3");
     fixture
         .wait_for_view(|view| {
-            view.findings
+            view.issues
                 .iter()
                 .any(|f| f.member.as_ref().is_some_and(|m| m.as_str() == "n3"))
         })

@@ -4,7 +4,7 @@ use quorate_control::{ControlError, Settings, SnapshotSchedule};
 use quorate_domain::{
     action::Action,
     audit::Outcome,
-    health::FindingCode::{self, RestoreTestFailed, RestoreTestOverdue},
+    health::IssueCode::{self, RestoreTestFailed, RestoreTestOverdue},
     permission::AccessRole,
     snapshots::{RestoreFailure, RestoreLevel, RestoreTest},
     timestamp::Timestamp,
@@ -13,7 +13,7 @@ use quorate_simulated::Cluster;
 
 use crate::{
     fixture::{CLUSTER, Fixture, person},
-    snapshots::{finding, schedule},
+    snapshots::{issue, schedule},
 };
 
 /// It claims that the snapshot is from 1970.
@@ -59,8 +59,8 @@ async fn listed(fixture: &Fixture) -> Vec<RestoreTest> {
         .unwrap()
 }
 
-async fn until_ended(fixture: &Fixture, code: FindingCode) {
-    fixture.wait_for_view(|it| it.finding(code).is_none()).await;
+async fn until_ended(fixture: &Fixture, code: IssueCode) {
+    fixture.wait_for_view(|it| it.issue(code).is_none()).await;
 }
 
 /// Requires a test every 8 days.
@@ -80,7 +80,7 @@ async fn failed_restore_test_is_issue_until_one_passes() {
     let (directory, cluster) = fixture.stop().await;
     let fixture = Fixture::again(directory, cluster).await;
     fixture.settled().await;
-    let issue = finding(&fixture, RestoreTestFailed).await;
+    let issue = issue(&fixture, RestoreTestFailed).await;
     assert!(
         issue.text.ends_with("the snapshot is damaged."),
         "{issue:?}"
@@ -119,7 +119,7 @@ async fn only_test_of_recent_snapshot_ends_overdue_issue() {
 
     report(&fixture, passed("from-1970")).await.unwrap();
     let view = fixture.control.monitor.view(&fixture.ada, CLUSTER).await;
-    let issue = view.unwrap().finding(RestoreTestOverdue).cloned().unwrap();
+    let issue = view.unwrap().issue(RestoreTestOverdue).cloned().unwrap();
     assert!(issue.text.contains("for 31 d"), "{issue:?}");
     let step = issue.next_steps[0].action.clone().unwrap();
     let recent = fixture.done(&step).await.snapshot.unwrap();

@@ -148,7 +148,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "snapshots.newest_restore_tests",
             "schedules.list",
             "monitor.problems",
-            "monitor.console_findings",
+            "monitor.console_issues",
         ],
     ),
     (

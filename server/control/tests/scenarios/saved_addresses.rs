@@ -10,7 +10,7 @@ use quorate_control::{Control, ControlError};
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId},
-    health::FindingCode,
+    health::IssueCode,
     observation::Observation,
     view::{ClusterView, LeaderStatus},
 };
@@ -137,9 +137,9 @@ async fn saved_from(seed: &str) -> (Cluster, tempfile::TempDir) {
 }
 
 fn remembered(view: &ClusterView) -> Option<&str> {
-    let mut findings = view.findings.iter();
-    let found = findings.find(|finding| finding.code == FindingCode::MembershipRemembered);
-    found.map(|finding| finding.text.as_str())
+    let mut issues = view.issues.iter();
+    let found = issues.find(|issue| issue.code == IssueCode::MembershipRemembered);
+    found.map(|issue| issue.text.as_str())
 }
 
 #[tokio::test]

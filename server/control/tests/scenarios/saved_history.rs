@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_control::{Settings, diagnose};
-use quorate_domain::{cluster::Kind, health::FindingCode, view::ClusterView};
+use quorate_domain::{cluster::Kind, health::IssueCode, view::ClusterView};
 use quorate_simulated::Cluster;
 use quorate_test_support::{stored::Part, wait};
 
@@ -87,9 +87,9 @@ mod sqlite {
         let mut restored = settings(directory.path(), &Cluster::healthy(3, 0));
         register_as_real(&mut restored);
         let diagnoses = diagnose(&restored.clusters, directory.path()).await;
-        let mut findings = diagnoses.clusters[0].findings.iter();
+        let mut issues = diagnoses.clusters[0].issues.iter();
         assert!(
-            findings.any(|it| it.code == FindingCode::DataWentBack),
+            issues.any(|it| it.code == IssueCode::DataWentBack),
             "{diagnoses:#?}"
         );
         let after = store_files(directory.path());

@@ -8,7 +8,7 @@ use quorate_control::{
 use quorate_domain::{
     action::Action,
     audit::{EntryKind, Outcome},
-    health::{Finding, FindingCode},
+    health::{Issue, IssueCode},
     job::ChangeState,
     permission::AccessRole,
     selector::ClusterSelector,
@@ -278,22 +278,22 @@ async fn storage_that_is_named_twice_gets_one_copy() {
     assert_eq!(copies(&fixture).await, [CopyState::Stored]);
 }
 
-pub async fn finding(fixture: &Fixture, code: FindingCode) -> Finding {
-    let of = |view: &ClusterView| view.findings.iter().find(|it| it.code == code).cloned();
+pub async fn issue(fixture: &Fixture, code: IssueCode) -> Issue {
+    let of = |view: &ClusterView| view.issues.iter().find(|it| it.code == code).cloned();
     let view = fixture.wait_for_view(|view| of(view).is_some()).await;
     of(&view).unwrap()
 }
 
 #[tokio::test]
-async fn snapshot_findings_end_after_next_snapshot() {
+async fn snapshot_issues_end_after_next_snapshot() {
     let folder = tempfile::tempdir().unwrap();
     let storage = folder.path().join("backups");
     let fixture = scheduled(&storage).await;
     // The folder is not mounted.
     fixture.control.schedules.make_due_for_tests().await;
-    let fails = finding(&fixture, FindingCode::SnapshotFails).await;
+    let fails = issue(&fixture, IssueCode::SnapshotFails).await;
     assert!(fails.text.contains("not stored in backups"), "{fails:?}");
-    let late = finding(&fixture, FindingCode::SnapshotLate).await;
+    let late = issue(&fixture, IssueCode::SnapshotLate).await;
     let step = late.next_steps[0].action.clone().unwrap();
     assert_eq!(step, Action::Snapshot);
 
@@ -302,8 +302,8 @@ async fn snapshot_findings_end_after_next_snapshot() {
     fixture.done(&step).await;
     fixture
         .wait_for_view(|view| {
-            let ended = [FindingCode::SnapshotFails, FindingCode::SnapshotLate];
-            !view.findings.iter().any(|it| ended.contains(&it.code))
+            let ended = [IssueCode::SnapshotFails, IssueCode::SnapshotLate];
+            !view.issues.iter().any(|it| ended.contains(&it.code))
         })
         .await;
     // The first snapshot is stored too, as soon as Quorate tries again.
@@ -336,10 +336,10 @@ async fn working_schedule_does_not_hide_failing_one() {
     .await;
     assert_eq!(newest(&fixture).await.schedule.as_deref(), Some("often"));
     let view = fixture.wait_for_view(|view| view.snapshots.stored_in == ["local"]);
-    let codes: Vec<_> = view.await.findings.iter().map(|it| it.code).collect();
+    let codes: Vec<_> = view.await.issues.iter().map(|it| it.code).collect();
     assert_eq!(
         codes,
-        [FindingCode::SnapshotLate, FindingCode::SnapshotFails]
+        [IssueCode::SnapshotLate, IssueCode::SnapshotFails]
     );
 }
 

@@ -2,7 +2,7 @@
 
 use quorate_control::{ControlError, Settings};
 use quorate_domain::{
-    health::FindingCode, permission::AccessRole, plan::PlanState, policy::PolicyState,
+    health::IssueCode, permission::AccessRole, plan::PlanState, policy::PolicyState,
 };
 use quorate_simulated::Cluster;
 use quorate_test_support::{stored::Part, wait};
@@ -102,7 +102,7 @@ async fn maintenance_of_a_host_blocks_exactly_its_clusters() {
     for (name, is_blocked) in [(CLUSTER, false), ("green", true), ("red", false)] {
         let view = control.monitor.view(ada, name).await.unwrap();
         assert_eq!(
-            view.finding(FindingCode::WorkUnreadable).is_some(),
+            view.issue(IssueCode::WorkUnreadable).is_some(),
             is_blocked,
             "{name}"
         );

@@ -12,7 +12,7 @@ use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
 use quorate_domain::{
     capability::Capability,
     cluster::{Kind, MemberId},
-    groups::{Fleet, Host},
+    groups::{GroupTable, Host},
     observation::{Answer, NodeReport, Note, Observation, SelfReport},
     timestamp::Timestamp,
 };
@@ -43,7 +43,7 @@ const CHECK_GROUPS_EVERY: Duration = Duration::from_secs(60);
 
 /// What the driver remembers of a program with many groups.
 pub(super) struct MultiGroup {
-    fleet: Arc<RwLock<Fleet>>,
+    fleet: Arc<RwLock<GroupTable>>,
     state: Mutex<MultiGroupState>,
 }
 
@@ -84,7 +84,7 @@ struct KnownHost {
 impl MultiGroup {
     pub fn new(lag_warn: u64) -> Self {
         Self {
-            fleet: Arc::new(RwLock::new(Fleet::new(lag_warn))),
+            fleet: Arc::new(RwLock::new(GroupTable::new(lag_warn))),
             state: Mutex::default(),
         }
     }
@@ -94,7 +94,7 @@ impl MultiGroup {
     }
 
     /// The groups; `None` for a program with one group.
-    pub fn fleet(&self) -> Option<Arc<RwLock<Fleet>>> {
+    pub fn fleet(&self) -> Option<Arc<RwLock<GroupTable>>> {
         self.has_many_groups().then(|| Arc::clone(&self.fleet))
     }
 
@@ -149,7 +149,7 @@ impl MultiGroup {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn write(&self) -> RwLockWriteGuard<'_, Fleet> {
+    fn write(&self) -> RwLockWriteGuard<'_, GroupTable> {
         self.fleet.write().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -278,7 +278,7 @@ fn differing(
     };
     let right = revision(leader?)?;
     let members = memory.membership.as_ref()?;
-    // A member without data has no membership, and a finding of its own.
+    // A member without data has no membership, and an issue of its own.
     let started = ours.iter().filter(|response| response.answered());
     let differ = started.filter_map(|response| {
         let (id, own_revision) = (response.id()?.clone(), revision(response)?);

@@ -5,7 +5,7 @@ use std::{sync::PoisonError, time::Duration};
 
 use quorate_domain::{
     cluster::MemberId,
-    groups::{Class, Fleet},
+    groups::{Class, GroupTable},
     observation::Observation,
     recovery::{NodeProbe, NodeState},
 };
@@ -124,7 +124,7 @@ fn leader(observation: &Observation) -> Option<(Url, Option<u64>)> {
     Some((origin(node.asked.as_deref()?).ok()?, status.last_index))
 }
 
-fn verify_groups(fleet: &Fleet) -> Result<Receipt, String> {
+fn verify_groups(fleet: &GroupTable) -> Result<Receipt, String> {
     if fleet.total() == 0 {
         return Err("No host reports a group.".to_owned());
     }

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use quorate_domain::{
     change::Step,
     cluster::{Kind, MemberId, Membership},
-    health::{History, TrafficReport},
+    health::{Lineage, TrafficReport},
     hosts::PortState,
     observation::{Note, Observation, SelfReport},
     recovery::NodeProbe,
@@ -396,7 +396,7 @@ impl<B: Backend> Driver for PolledDriver<B> {
         self.backend.cluster().state().cluster_id.clone()
     }
 
-    fn recall(&self, history: &History, addresses: &MemberAddresses) {
+    fn recall(&self, history: &Lineage, addresses: &MemberAddresses) {
         let mut state = self.backend.cluster().state();
         state.cluster_id = state.cluster_id.take().or(history.cluster_id.clone());
         state.address_book.recall(addresses);

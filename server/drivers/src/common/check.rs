@@ -1,5 +1,5 @@
-//! Builds the lines of [`Driver::diagnose`](crate::Driver::diagnose). A problem that a poll shows is a
-//! finding, and has no line here.
+//! Builds the lines of [`Driver::diagnose`](crate::Driver::diagnose). A problem that a poll shows is an
+//! issue, and has no line here.
 
 use crate::{Diagnosis, http::HttpError};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use quorate_domain::{
     cluster::{MemberId, Membership},
-    health::History,
+    health::Lineage,
     observation::{Answer, LeadingNode, Note},
 };
 use url::Url;
@@ -16,7 +16,7 @@ use crate::http::{Connections, address_of, origin};
 
 /// The addresses of former voters. Once they have taken over, also those of the recovered side, which
 /// their membership may lack.
-pub(crate) fn former_urls(history: &History) -> Vec<Url> {
+pub(crate) fn former_urls(history: &Lineage) -> Vec<Url> {
     let is_reversed = history.recovery.as_ref().is_some_and(|it| it.is_reversed);
     let recovered = history.voters.iter().filter(|_| is_reversed);
     let recovered = recovered.filter_map(|it| it.api_address.as_deref());
@@ -26,7 +26,7 @@ pub(crate) fn former_urls(history: &History) -> Vec<Url> {
 }
 
 /// The addresses of former voters alone.
-pub(crate) fn retired_urls(history: &History) -> Vec<Url> {
+pub(crate) fn retired_urls(history: &Lineage) -> Vec<Url> {
     let addresses = history.former_addresses().into_iter();
     addresses.filter_map(|it| origin(it).ok()).collect()
 }
@@ -122,7 +122,7 @@ mod tests {
             wanted_role: None,
         };
         for (is_reversed, expected) in [(false, &["n2"][..]), (true, &["n2", "n1"][..])] {
-            let urls = former_urls(&History {
+            let urls = former_urls(&Lineage {
                 voters: vec![voter("n1")],
                 recovery: Some(ForcedRecovery {
                     at: Timestamp::from_unix_ms(1),
@@ -130,7 +130,7 @@ mod tests {
                     cluster_id: None,
                     is_reversed,
                 }),
-                ..History::default()
+                ..Lineage::default()
             });
             let hosts: Vec<&str> = urls.iter().filter_map(Url::host_str).collect();
             assert_eq!(hosts, expected);

@@ -1,4 +1,4 @@
-//! Findings that several backends have. No I/O.
+//! Issues that several backends have. No I/O.
 
 use std::{
     collections::BTreeMap,

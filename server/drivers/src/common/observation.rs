@@ -226,7 +226,7 @@ fn unanswered_report<B: Backend>(poll: &Poll<'_, B>, member: &Member) -> NodeRep
     }
 }
 
-/// Findings that all backends have.
+/// Issues that all backends have.
 fn notes<B: Backend>(backend: &B, poll: &Poll<'_, B>) -> Vec<Note> {
     let mut notes = about_addresses(poll.responses);
     notes.extend(client_certificate(backend.connections()));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{cluster::MemberId, groups::Fleet, observation::Observation};
+use quorate_domain::{cluster::MemberId, groups::GroupTable, observation::Observation};
 use serde::{Deserialize, Serialize};
 use url::Url;
 
@@ -35,7 +35,7 @@ impl MemberAddresses {
 
     /// Updates the addresses of hosts of a program with many groups. Hosts that did not answer keep
     /// their last address, unless another host answers there. Returns whether any host answered.
-    pub fn learn_hosts(&mut self, fleet: &Fleet) -> bool {
+    pub fn learn_hosts(&mut self, fleet: &GroupTable) -> bool {
         let mut any = false;
         for host in fleet.hosts().filter(|host| host.answers()) {
             any = true;

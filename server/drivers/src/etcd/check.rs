@@ -49,7 +49,7 @@ impl Etcd {
         }
     }
 
-    /// A credential that does not suffice is a finding.
+    /// A credential that does not suffice is an issue.
     fn access_line(&self) -> Option<Diagnosis> {
         let user = self.session.username().unwrap_or_default();
         Some(match self.session.status() {

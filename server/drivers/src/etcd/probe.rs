@@ -192,7 +192,7 @@ impl Etcd {
             Err(why) if polled.status.is_learner => {
                 response.reported.needs_token = why.needs_token()
             }
-            // A proxy denies access, so no finding about the credential would explain it.
+            // A proxy denies access, so no issue about the credential would explain it.
             Err(why @ ApiError::Http(_)) if matches!(why.answer(), Answer::Denied(_)) => {
                 record_error(&mut response, &why);
                 return response;

@@ -63,7 +63,7 @@ impl Openbao {
         (observation.kind != self.kind).then(|| fine("other-kind", &text))
     }
 
-    /// Empty if no member reported anything about the token: the reason is a finding.
+    /// Empty if no member reported anything about the token: the reason is an issue.
     fn token_lines(&self) -> Vec<Diagnosis> {
         let permissions = self.cluster.state().memory.permissions.clone();
         let Some(permissions) = permissions else {

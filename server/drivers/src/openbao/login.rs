@@ -1,6 +1,6 @@
 //! Where the token comes from: from a file, or from a login that polls keep alive.
 //!
-//! A login is a write and needs a leader. Without one, Quorate keeps its token, and the findings are those
+//! A login is a write and needs a leader. Without one, Quorate keeps its token, and the issues are those
 //! of the outage. No request is repeated because of a login, except the reads of a poll.
 
 mod method;
@@ -179,7 +179,7 @@ impl Session {
         self.state().failure(Instant::now()).is_some()
     }
 
-    /// The finding of a failed login. `None` without a leader: the outage is the issue then.
+    /// The issue of a failed login. `None` without a leader: the outage is the issue then.
     pub(super) fn failure_note<'a>(
         &self,
         mut nodes: impl Iterator<Item = &'a NodeResponse>,
@@ -226,7 +226,7 @@ impl Session {
         })
     }
 
-    /// The line of `quorate check` after a poll. `None` if the login has failed, which is a finding.
+    /// The line of `quorate check` after a poll. `None` if the login has failed, which is an issue.
     pub(super) async fn diagnose(&self) -> Option<Diagnosis> {
         self.finish().await;
         let (state, now, mount) = (self.state(), Instant::now(), &self.login.mount);
@@ -244,8 +244,8 @@ impl Session {
         let text = format!("No leader has completed a login at auth/{mount}.");
         let hint =
             "Run the check again when the cluster has a leader. If it has one, read its log.";
-        let has_finding = state.failure(now).is_some();
-        (!has_finding).then(|| problem("login-untested", text, hint))
+        let has_issue = state.failure(now).is_some();
+        (!has_issue).then(|| problem("login-untested", text, hint))
     }
 }
 

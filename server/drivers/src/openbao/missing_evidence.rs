@@ -16,7 +16,7 @@ use crate::{common::observation::Poll, http::HttpError};
 type Voter<'a> = (&'a MemberId, &'a NodeResponse);
 
 pub(super) fn notes(poll: &Poll<'_, Openbao>, observation: &Observation) -> Vec<Note> {
-    // A leader that is missing or rejects requests has its own finding. A new one needs some seconds.
+    // A leader that is missing or rejects requests has its own issue. A new one needs some seconds.
     let leader = poll.leader.filter(|it| it.reported.rejection.is_none());
     let is_new = poll.state.memory.has_seen_election && !is_leader_settled(poll);
     let Some(details) = poll.details.filter(|_| leader.is_some() && !is_new) else {
@@ -111,7 +111,7 @@ fn contact(
     })
 }
 
-/// Whether the error has its own finding, or is a late response that the next poll repeats.
+/// Whether the error has its own issue, or is a late response that the next poll repeats.
 fn is_reported_otherwise(poll: &Poll<'_, Openbao>, why: &HttpError, path: &str) -> bool {
     let permissions = poll.state.memory.permissions.iter();
     let mut missing = permissions.flat_map(|permissions| &permissions.missing);

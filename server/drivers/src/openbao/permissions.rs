@@ -64,7 +64,7 @@ const REQUIREMENTS: [Requirement; 8] = [
     requirement(SNAPSHOT, &["read"], Some(Verb::Snapshot)),
 ];
 
-/// It allows replacing all data, so its lack is a choice and no finding.
+/// It allows replacing all data, so its lack is a choice and no issue.
 const RESTORE: Requirement = requirement(SNAPSHOT, &["update"], Some(Verb::Recover));
 
 const fn requirement(
@@ -79,7 +79,7 @@ const fn requirement(
     }
 }
 
-/// A token that expires within this time and cannot be renewed causes a finding.
+/// A token that expires within this time and cannot be renewed causes an issue.
 const ENDS_SOON_MS: u64 = 7 * 24 * 3_600_000;
 
 /// Asks an unsealed node which actions exist and which are allowed. Also returns an unexpected error of
@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_restore_permission_is_no_finding() {
+    fn missing_restore_permission_is_no_issue() {
         let paths = REQUIREMENTS.map(|it| (it.path, it.permissions));
         let permissions = evaluate(&[], Some(&allowed(&paths)));
         let lacking = permissions.capabilities.iter().filter(|it| !it.supported);

@@ -151,7 +151,7 @@ fn restriction(why: &HttpError) -> String {
     }
 }
 
-/// The finding about the token, which explains what all nodes reject.
+/// The issue about the token, which explains what all nodes reject.
 pub(super) fn note(
     poll: &Poll<'_, Openbao>,
     permissions: Option<&Permissions>,

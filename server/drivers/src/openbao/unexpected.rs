@@ -5,7 +5,7 @@ use quorate_domain::observation::Note;
 use super::{Openbao, identity::identity, probe::NodeResponse};
 use crate::{common::observation::Poll, http::HttpError};
 
-/// Parts of the errors of an election, a seal or an audit device. If they last, they have other findings.
+/// Parts of the errors of an election, a seal or an audit device. If they last, they have other issues.
 const KNOWN_ERRORS: [&str; 8] = [
     "forward to the active node",
     "node not active",
@@ -38,7 +38,7 @@ pub(super) fn notes(poll: &Poll<'_, Openbao>) -> Vec<Note> {
     let mut notes = Vec::new();
     for node in poll.own {
         let member = identity(poll, node);
-        // A removed node has its own finding.
+        // A removed node has its own issue.
         let is_outside = member.as_ref().zip(poll.membership);
         if is_outside.is_some_and(|(id, membership)| membership.member(id).is_none()) {
             continue;

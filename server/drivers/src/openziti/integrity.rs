@@ -105,13 +105,13 @@ impl Openziti {
         let memory = &mut state.memory;
         memory.integrity_error = match reported {
             Ok(reported) => {
-                memory.integrity = reported.data.finding();
+                memory.integrity = reported.data.issue();
                 None
             }
             // Problems that were found before are not fixed by this.
             Err(why) => why.note(None, "the result of the last integrity check"),
         };
-        // An error is read again at the next poll, so that its finding ends with it.
+        // An error is read again at the next poll, so that its issue ends with it.
         let has_error = matches!(memory.integrity_error, Some(Note::BackendError { .. }));
         memory.integrity_at = (!has_error).then(Instant::now);
     }
@@ -137,7 +137,7 @@ fn to_applied(mut exchange: Exchange, found: Result<Integrity, String>) -> Appli
                 exchange,
                 note: Some(
                     found
-                        .finding()
+                        .issue()
                         .unwrap_or_else(|| "The integrity check found no problems.".to_owned()),
                 ),
                 ..Receipt::default()
@@ -170,7 +170,7 @@ impl Integrity {
     }
 
     /// A description of what the check found, if there is anything.
-    fn finding(&self) -> Option<String> {
+    fn issue(&self) -> Option<String> {
         let results = self.results.as_deref().unwrap_or_default();
         let open = self.open();
         if let Some(error) = self.broke_off() {

@@ -1,4 +1,4 @@
-//! Findings that only OpenZiti has. No I/O.
+//! Issues that only OpenZiti has. No I/O.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::common::observation::Poll;
 
-/// Adds these findings to those that all backends have. Invalid responses count only at addresses
+/// Adds these issues to those that all backends have. Invalid responses count only at addresses
 /// that belong to no known member.
 pub(super) fn complete(poll: &Poll<'_, Openziti>, notes: &mut Vec<Note>) {
     let members = poll

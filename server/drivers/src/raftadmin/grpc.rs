@@ -16,7 +16,7 @@ use crate::http::{
 /// The maximum size of one member's `Stats` response. Usually it has 2,000 bytes.
 const STATS_BYTES: usize = 64 * 1024;
 /// The maximum size of any other message. A configuration of 100 members has 20,000 bytes. One of
-/// 12,000 still fits, so that the finding can name the number.
+/// 12,000 still fits, so that the issue can name the number.
 const MESSAGE_BYTES: usize = 512 * 1024;
 
 /// Why a call returned no message.

@@ -7,7 +7,7 @@ use quorate_domain::{
     capability,
     change::Step,
     cluster::{Revision, Role},
-    groups::{Class, Fleet},
+    groups::{Class, GroupTable},
 };
 use quorate_drivers::{Applied, Driver, SnapshotTarget};
 use quorate_test_support::{
@@ -112,7 +112,7 @@ async fn run_every_verb(groups: u32) {
 async fn snapshot_of_program_has_all_groups() {
     let hosts = Hosts::start(12);
     let program = driver_of(vec![hosts.origin("host-1")]);
-    let are_healthy = |fleet: &Fleet| fleet.count(Class::Ok) == 12;
+    let are_healthy = |fleet: &GroupTable| fleet.count(Class::Ok) == 12;
     groups::observe_until(&program, "all groups are healthy", are_healthy).await;
     let observation = program.observe(DEADLINE).await;
     let own = report(&observation, "host-1").says.as_ref().unwrap();

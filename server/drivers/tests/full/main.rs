@@ -1,7 +1,7 @@
 //! The drivers on real clusters. Only `--full` and `--soak` build this program.
 //!
 //! The modules `settings` and `causes` use the settings that users have: a healthy cluster shows no
-//! finding, and each cause of trouble is the first finding, with a next step that removes it. The table
+//! issue, and each cause of trouble is the first issue, with a next step that removes it. The table
 //! in docs/settings.md has a row for each test of a setting.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 

@@ -1,4 +1,4 @@
-//! Polls a real cluster as Quorate does and keeps the history, so that tests see the same findings as
+//! Polls a real cluster as Quorate does and keeps the history, so that tests see the same issues as
 //! users.
 
 use std::{
@@ -10,7 +10,7 @@ use std::{
 use quorate_domain::{
     cluster::{ClusterName, Thresholds},
     health::{
-        ClusterState, Finding, FindingCode, Memory, OpenWork, Registration, Verdict, remember,
+        ClusterState, Issue, IssueCode, Memory, OpenWork, Registration, Verdict, remember,
     },
     maintenance::HostCommands,
     view::{ClusterView, render},
@@ -107,19 +107,19 @@ impl WatchedCluster {
         .await
     }
 
-    /// Waits until `code` is the first finding, and returns it.
-    pub async fn until_first_finding(&mut self, code: FindingCode, seconds: u64) -> Finding {
+    /// Waits until `code` is the first issue, and returns it.
+    pub async fn until_first_issue(&mut self, code: IssueCode, seconds: u64) -> Issue {
         let is_first = |view: &ClusterView| {
-            let first = view.findings.first();
-            first.is_some_and(|finding| finding.code == code)
+            let first = view.issues.first();
+            first.is_some_and(|issue| issue.code == code)
         };
         let view = self.until(code.as_str(), seconds, is_first).await;
-        view.findings.into_iter().next().unwrap()
+        view.issues.into_iter().next().unwrap()
     }
 
-    /// Waits until the cluster is healthy, then checks that it stays so without a finding.
-    pub async fn assert_no_findings(&mut self) {
-        self.until("healthy without findings", 60, is_healthy).await;
+    /// Waits until the cluster is healthy, then checks that it stays so without an issue.
+    pub async fn assert_no_issues(&mut self) {
+        self.until("healthy without issues", 60, is_healthy).await;
         let end = Instant::now() + watching_time();
         while Instant::now() < end {
             let view = self.poll().await;
@@ -131,15 +131,15 @@ impl WatchedCluster {
 
 fn is_healthy(view: &ClusterView) -> bool {
     let voters = view.quorum.voters;
-    view.findings.is_empty()
+    view.issues.is_empty()
         && view.verdict == Verdict::Ok
         && voters > 0
         && view.quorum.participating == voters
 }
 
 fn summary(view: &ClusterView) -> String {
-    let findings = view.findings.iter();
-    let findings: Vec<String> = findings
+    let issues = view.issues.iter();
+    let issues: Vec<String> = issues
         .map(|it| format!("{}: {}", it.code.as_str(), it.text))
         .collect();
     let members = view.members.iter();
@@ -155,7 +155,7 @@ fn summary(view: &ClusterView) -> String {
         "{} {}\n{}\n{}",
         view.sentence,
         view.leader_sentence,
-        findings.join("\n"),
+        issues.join("\n"),
         members.join("\n")
     )
 }
@@ -165,7 +165,7 @@ thread_local! {
     static WATCHING_TIME: Cell<Duration> = const { Cell::new(Duration::from_secs(8)) };
 }
 
-/// How long a healthy cluster must show no finding.
+/// How long a healthy cluster must show no issue.
 pub fn watching_time() -> Duration {
     WATCHING_TIME.get()
 }

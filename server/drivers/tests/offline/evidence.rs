@@ -95,11 +95,11 @@ pub fn names_missing_evidence(observation: &Observation) -> bool {
     notes.any(|note| matches!(note, Note::EvidenceMissing { .. }))
 }
 
-/// Expects that the cluster is not `ok`, and that exactly one finding quotes `words`.
+/// Expects that the cluster is not `ok`, and that exactly one issue quotes `words`.
 pub fn assert_quoted(observation: &Observation, words: &str) {
     let view = lasting_view(observation);
     assert_ne!(view.verdict, Verdict::Ok, "{observation:#?}");
-    let quoting = view.findings.iter().filter(|it| it.text.contains(words));
+    let quoting = view.issues.iter().filter(|it| it.text.contains(words));
     let codes: Vec<&str> = quoting.map(|it| it.code.as_str()).collect();
-    assert_eq!(codes, ["backend-error"], "{:#?}", view.findings);
+    assert_eq!(codes, ["backend-error"], "{:#?}", view.issues);
 }

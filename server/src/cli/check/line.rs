@@ -1,7 +1,7 @@
 //! One result of `quorate check`, for people and as JSON.
 
 use quorate_domain::{
-    health::{Finding, FindingCode, Severity, UnreadableWork},
+    health::{Issue, IssueCode, Severity, UnreadableWork},
     text::work_unreadable,
 };
 use serde::Serialize;
@@ -75,21 +75,21 @@ impl Line {
         }
     }
 
-    pub fn of_finding(cluster: &str, finding: &Finding) -> Self {
+    pub fn of_issue(cluster: &str, issue: &Issue) -> Self {
         // A cluster of one voter and a backend without authentication may be intended, and must be
         // able to pass.
-        let result = match (finding.code, finding.severity) {
-            (FindingCode::ToleranceNone | FindingCode::NoAuthentication, _)
+        let result = match (issue.code, issue.severity) {
+            (IssueCode::ToleranceNone | IssueCode::NoAuthentication, _)
             | (_, Severity::Info) => Mark::Warning,
             _ => Mark::Problem,
         };
-        let next_steps = finding.next_steps.iter().map(|step| Advice {
+        let next_steps = issue.next_steps.iter().map(|step| Advice {
             text: step.text.clone(),
             command: step.command.clone(),
         });
         Self {
             next_steps: next_steps.collect(),
-            ..Self::new(result, cluster, &finding.text).with_code(finding.code.as_str())
+            ..Self::new(result, cluster, &issue.text).with_code(issue.code.as_str())
         }
     }
 

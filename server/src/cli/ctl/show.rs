@@ -72,10 +72,10 @@ fn lines(view: &Value) {
     }
     zones(view);
     open_work(view);
-    for finding in list(view, "/findings") {
-        let (severity, sentence) = (text(finding, "/severity"), text(finding, "/text"));
+    for issue in list(view, "/issues") {
+        let (severity, sentence) = (text(issue, "/severity"), text(issue, "/text"));
         output::print(format!("{}  {sentence}", palette.status(&severity)));
-        next_steps(finding);
+        next_steps(issue);
     }
 }
 
@@ -135,7 +135,7 @@ fn open_work(view: &Value) {
     }
 }
 
-/// Prints the next steps of a finding or a plan, in order.
+/// Prints the next steps of an issue or a plan, in order.
 pub fn next_steps(subject: &Value) {
     numbered(list(subject, "/next_steps"));
 }

@@ -31,7 +31,7 @@ impl UnblockArgs {
     pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
         if self.dry_run {
             let view = client.get(&["clusters", &self.cluster], &[]).await?;
-            let mut issues = list(&view, "/findings").to_vec();
+            let mut issues = list(&view, "/issues").to_vec();
             issues.retain(|issue| issue["code"] == "work-unreadable");
             show::print(&self.read, &json!({ "items": issues }), |page| {
                 for issue in list(page, "/items") {

@@ -6,7 +6,7 @@ use quorate_app::{
 };
 use quorate_control::{Notification, NotifiedIssue};
 use quorate_domain::{
-    health::{FindingCode, Severity},
+    health::{IssueCode, Severity},
     timestamp::Timestamp,
 };
 use serde::Serialize;
@@ -27,14 +27,14 @@ impl Links {
     /// The page with the issue, and the text of a link to it.
     fn page_of(&self, issue: &NotifiedIssue) -> (String, String) {
         let (path, name) = match &issue.cluster {
-            _ if issue.finding.code == FindingCode::ApprovalNeeded => {
+            _ if issue.issue.code == IssueCode::ApprovalNeeded => {
                 ("/changes".to_owned(), words::CHANGES)
             }
             Some(name) => (
                 format!("/clusters/{}", segment(name.as_str())),
                 name.as_str(),
             ),
-            None => ("/problems".to_owned(), words::ISSUES),
+            None => ("/issues".to_owned(), words::ISSUES),
         };
         (self.0.path(&path), issues::open(name))
     }
@@ -90,17 +90,17 @@ pub fn test_slack() -> Value {
 }
 
 fn slack_issue(issue: &NotifiedIssue, links: &Links) -> String {
-    let (finding, place) = (&issue.finding, place(issue));
+    let (issue, place) = (&issue.issue, place(issue));
     if issue.ended_at.is_some() {
         let ended = match issue.is_resolved {
-            true => notifications::ended(place, &finding.text),
-            false => notifications::unmonitored(place, &finding.text),
+            true => notifications::ended(place, &issue.text),
+            false => notifications::unmonitored(place, &issue.text),
         };
         return chat_text::line(&ended);
     }
-    let title = chat_text::line(&notifications::started(finding.severity, place));
-    let mut lines = vec![format!("*{title}*"), chat_text::line(&finding.text)];
-    if let Some(step) = finding.next_steps.first() {
+    let title = chat_text::line(&notifications::started(issue.severity, place));
+    let mut lines = vec![format!("*{title}*"), chat_text::line(&issue.text)];
+    if let Some(step) = issue.next_steps.first() {
         lines.push(chat_text::line(&notifications::next_step(&step.text)));
         lines.extend(step.command.as_deref().and_then(chat_text::code_block));
     }
@@ -119,33 +119,33 @@ pub fn alertmanager(notification: &Notification, links: &Links) -> Value {
 }
 
 fn alert(issue: &NotifiedIssue, sent_at: Timestamp, links: &Links) -> Value {
-    let finding = &issue.finding;
+    let issue = &issue.issue;
     let mut labels = json!({
-        "alertname": finding.code,
+        "alertname": issue.code,
         "job": "quorate",
-        "severity": finding.severity.as_str(),
+        "severity": issue.severity.as_str(),
     });
     if let Some(cluster) = &issue.cluster {
         labels["cluster"] = json!(cluster);
     }
     // Several destinations can fail, and several requests can wait, with the same labels.
-    if issue.cluster.is_none() || finding.code == FindingCode::ApprovalNeeded {
+    if issue.cluster.is_none() || issue.code == IssueCode::ApprovalNeeded {
         labels["issue"] = json!(issue.id);
     }
-    if let Some(member) = &finding.member {
+    if let Some(member) = &issue.member {
         labels["member"] = json!(member);
     }
     json!({
         "labels": labels,
         "annotations": {
-            "summary": finding.text,
-            "description": finding.hint.as_deref().unwrap_or_default(),
+            "summary": issue.text,
+            "description": issue.hint.as_deref().unwrap_or_default(),
         },
-        "startsAt": finding.since,
+        "startsAt": issue.since,
         // Alertmanager rejects an end before the start, which a changed clock could cause.
         "endsAt": issue
             .ended_at
-            .map_or(sent_at.plus_ms(ALERT_LIFE_MS), |ended_at| ended_at.max(finding.since)),
+            .map_or(sent_at.plus_ms(ALERT_LIFE_MS), |ended_at| ended_at.max(issue.since)),
         "generatorURL": links.page_of(issue).0,
     })
 }
@@ -168,7 +168,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use quorate_domain::{
-        health::{Finding, FindingCode},
+        health::{Issue, IssueCode},
         next_step::{NextStep, Statement},
     };
 
@@ -176,22 +176,22 @@ mod tests {
 
     fn notification() -> Notification {
         let since = Timestamp::parse("2026-11-21T14:02:52.000Z").unwrap();
-        let issue = |id: &str, cluster: &str, finding| NotifiedIssue {
+        let issue = |id: &str, cluster: &str, issue| NotifiedIssue {
             id: id.to_owned(),
             cluster: Some(cluster.into()),
-            finding,
+            issue,
             ended_at: None,
             is_resolved: false,
         };
         let step = NextStep::command("Start bao-2.", "systemctl start <bao>".to_owned());
         let unreachable = Statement::new("bao-2 does not respond & is lost.", vec![step]);
-        let finding = |code, statement| {
+        let issue = |code, statement| {
             let member = Some("bao-2".into());
-            Finding::new(code, member, since, Severity::Critical, statement)
+            Issue::new(code, member, since, Severity::Critical, statement)
         };
         let leader = Statement::new("No leader. Writes fail.", Vec::new());
-        let started = finding(FindingCode::MemberUnreachable, unreachable);
-        let ended = finding(FindingCode::NoLeader, leader);
+        let started = issue(IssueCode::MemberUnreachable, unreachable);
+        let ended = issue(IssueCode::NoLeader, leader);
         let known = issue("1", "keys", ended.clone());
         Notification {
             sent_at: since.plus_ms(4_000),

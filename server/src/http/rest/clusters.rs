@@ -8,7 +8,7 @@ use axum::{
 use quorate_control::Operator;
 use quorate_domain::{
     cluster::{ClusterName, Kind},
-    health::{Finding, Verdict},
+    health::{Issue, Verdict},
     quorum::Quorum,
     view::{ClusterSummary, Leader},
 };
@@ -33,7 +33,7 @@ struct ClusterItem {
     leader_name: Option<String>,
     quorum: Option<Quorum>,
     worst_lag: Option<u64>,
-    findings: Vec<Finding>,
+    issues: Vec<Issue>,
     age_ms: Option<u64>,
 }
 
@@ -51,7 +51,7 @@ impl ClusterItem {
             leader: (!many).then_some(cluster.leader),
             quorum: (!many).then_some(cluster.quorum),
             worst_lag: cluster.worst_lag,
-            findings: cluster.findings,
+            issues: cluster.issues,
             age_ms: cluster.age_ms,
         }
     }

@@ -1,5 +1,5 @@
 //! The activity of a cluster, or of one group in a multi-group program (`?group=`): elections,
-//! findings, membership changes and changes by users. Oldest first, between two times.
+//! issues, membership changes and changes by users. Oldest first, between two times.
 
 use axum::{
     extract::{Extension, Path, Request, State},

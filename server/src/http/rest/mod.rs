@@ -62,7 +62,7 @@ fn authenticated_routes() -> Vec<Route> {
         Route::post("/clusters/{name}/plans", post(plans::submit)),
         Route::get("/clusters/{name}/recovery", get(recovery::options)),
         Route::get("/activity", get(activity::list)),
-        Route::get("/problems", get(problems::list)),
+        Route::get("/issues", get(problems::list)),
         Route::get("/changes", get(changes::list)),
         Route::get("/changes/{id}", get(changes::one)),
         Route::post("/changes/{id}/approve", decide(DecisionKind::Approve)),

@@ -5,7 +5,7 @@ use axum::{
     response::Response,
 };
 use quorate_control::Operator;
-use quorate_domain::{cluster::ClusterName, health::Finding};
+use quorate_domain::{cluster::ClusterName, health::Issue};
 use serde::Serialize;
 
 use super::page::{self, Query};
@@ -16,7 +16,7 @@ use crate::http::{guards::problems::HttpError, state::Console};
 struct ProblemItem {
     cluster: Option<ClusterName>,
     #[serde(flatten)]
-    finding: Finding,
+    issue: Issue,
 }
 
 pub async fn list(
@@ -27,6 +27,6 @@ pub async fn list(
     Query::of(&request, &[])?;
     console.control.monitor.refresh(&operator, None).await;
     let problems = console.control.monitor.problems(&operator).into_iter();
-    let lines = problems.map(|(cluster, finding)| ProblemItem { cluster, finding });
+    let lines = problems.map(|(cluster, issue)| ProblemItem { cluster, issue });
     Ok(page::whole(lines.collect()))
 }

@@ -281,11 +281,11 @@ pub fn rules(checks: &Value, level: &str) -> Vec<String> {
         .collect()
 }
 
-/// The finding with this code about this member.
-pub fn finding<'a>(view: &'a Value, code: &str, member: &str) -> Option<&'a Value> {
-    let findings = view["findings"].as_array().unwrap();
-    let about = |finding: &&Value| finding["code"] == code && finding["member"] == member;
-    findings.iter().find(about)
+/// The issue with this code about this member.
+pub fn issue<'a>(view: &'a Value, code: &str, member: &str) -> Option<&'a Value> {
+    let issues = view["issues"].as_array().unwrap();
+    let about = |issue: &&Value| issue["code"] == code && issue["member"] == member;
+    issues.iter().find(about)
 }
 
 pub fn member<'a>(view: &'a Value, id: &str) -> &'a Value {

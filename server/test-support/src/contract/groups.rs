@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_domain::{cluster::Kind, groups::Fleet, timestamp::Timestamp};
+use quorate_domain::{cluster::Kind, groups::GroupTable, timestamp::Timestamp};
 use quorate_drivers::{Connection, Driver, Secret, connect};
 
 use crate::{dragonboat::TOKEN, wait};
@@ -24,7 +24,7 @@ pub fn connect_program(seed: String) -> Arc<dyn Driver> {
 }
 
 /// Polls until `holds` is true for the groups.
-pub async fn observe_until(driver: &Arc<dyn Driver>, what: &str, holds: impl Fn(&Fleet) -> bool) {
+pub async fn observe_until(driver: &Arc<dyn Driver>, what: &str, holds: impl Fn(&GroupTable) -> bool) {
     wait::for_ok(what, wait::within(TIMEOUT).every_ms(100), async || {
         driver.observe(TIMEOUT).await;
         let fleet = driver.groups();
@@ -37,10 +37,10 @@ pub async fn observe_until(driver: &Arc<dyn Driver>, what: &str, holds: impl Fn(
     .await;
 }
 
-pub fn groups_view(fleet: &RwLock<Fleet>) -> quorate_domain::groups::GroupsView {
+pub fn groups_view(fleet: &RwLock<GroupTable>) -> quorate_domain::groups::GroupsView {
     fleet.read().unwrap().view(Timestamp::default())
 }
 
-pub fn fleet(driver: &Arc<dyn Driver>) -> Arc<RwLock<Fleet>> {
+pub fn fleet(driver: &Arc<dyn Driver>) -> Arc<RwLock<GroupTable>> {
     driver.groups().unwrap()
 }

@@ -41,7 +41,7 @@ async fn store(site: &Site) -> SqliteConnection {
 }
 
 async fn issue(program: &Program, token: &str, code: &str) -> Option<Value> {
-    let request = client().get(format!("{}/api/v1/problems", program.address));
+    let request = client().get(format!("{}/api/v1/issues", program.address));
     let response = request.bearer_auth(token).send().await.unwrap();
     assert_eq!(response.status(), 200);
     let issues = body_of(response).await;

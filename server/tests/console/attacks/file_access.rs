@@ -195,7 +195,7 @@ mod needs_root {
                 "symbolic link"
             };
             wait::until("the link is reported", wait::DEFAULT, async || {
-                let request = client().get(format!("{}/api/v1/problems", program.address));
+                let request = client().get(format!("{}/api/v1/issues", program.address));
                 let response = request.bearer_auth(&token).send().await.unwrap();
                 let issues = response.text().await.unwrap();
                 issues.contains(reason) || site.log().contains(reason)

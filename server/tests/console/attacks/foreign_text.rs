@@ -99,7 +99,7 @@ async fn receiver_response_is_reduced_to_status_and_code() {
     console.cluster.kill("n2");
     let mut shown = String::new();
     wait::until("the failure is reported", wait::DEFAULT, async || {
-        shown = text(console.get("/api/v1/problems").bearer_auth(&token)).await;
+        shown = text(console.get("/api/v1/issues").bearer_auth(&token)).await;
         shown.contains("status 403, ExpiredToken")
     })
     .await;

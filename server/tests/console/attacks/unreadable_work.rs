@@ -70,7 +70,7 @@ async fn unreadable_pause_lasts_until_printed_command() {
         let commands = ctl.advised_commands("policy-waits").await;
         assert_eq!(ctl.json("policy show sim").await["state"], "paused");
         ctl.expect(0, &commands[0]).await;
-        assert_eq!(ctl.finding("policy-waits").await, None);
+        assert_eq!(ctl.issue("policy-waits").await, None);
         console.cluster.kill("n3");
         let repairs = async || !console.cluster.sent().is_empty();
         wait::until("the policy repairs", wait::DEFAULT, repairs).await;

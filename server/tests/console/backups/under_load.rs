@@ -85,7 +85,7 @@ async fn restore_and_use(file: &Path, accounts: u64, token: &str) {
         .suspicion(&machine, Doubt::Log)
         .await;
     let found = found.unwrap().unwrap();
-    // Further findings, such as a log that is older than the store, follow a semicolon.
+    // Further issues, such as a log that is older than the store, follow a semicolon.
     assert!(
         found.starts_with("the backup of") && !found.contains(';'),
         "{found}"

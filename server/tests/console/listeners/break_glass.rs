@@ -153,7 +153,7 @@ async fn emergency_sign_in_by_socket_is_announced() {
     assert_eq!(entry.source.peer, Some(format!("unix:{own}")));
     assert_eq!(entry.source.assurance, Some(Assurance::Socket));
 
-    for path in ["/", "/changes", "/clusters/sim", "/problems", "/access"] {
+    for path in ["/", "/changes", "/clusters/sim", "/issues", "/access"] {
         wait::until("the banner", wait::DEFAULT, async || {
             let html = setup.html(path, &vera).await;
             html.contains("Emergency access is open") && html.contains(REASON)
@@ -167,8 +167,8 @@ async fn emergency_sign_in_by_socket_is_announced() {
     assert_eq!(out.form(&[]).send().await.unwrap().status(), 303);
     let after = setup.get("/").header("cookie", &session).send().await;
     assert_eq!(after.unwrap().status(), 401);
-    wait::until("the finding afterwards", wait::DEFAULT, async || {
-        let html = setup.html("/problems", &vera).await;
+    wait::until("the issue afterwards", wait::DEFAULT, async || {
+        let html = setup.html("/issues", &vera).await;
         html.contains("Emergency access was used") && !html.contains("Emergency access is open")
     })
     .await;

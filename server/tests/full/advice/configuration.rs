@@ -12,7 +12,7 @@ use quorate_test_support::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::finding;
+use super::issue;
 
 fn agents(name: &str, seeds: &[String], more: &str) -> String {
     format!(
@@ -90,7 +90,7 @@ async fn seeds_of_two_clusters_are_registered_separately() {
     let program = Program::start(&agents("a", &both, ""), &[("token", TOKEN)]).await;
     program
         .wait_for_view("a", "two clusters", |view| {
-            let found = finding(view, "two-clusters", None);
+            let found = issue(view, "two-clusters", None);
             found.is_some_and(|it| it["hint"].to_string().contains("one [[clusters]] entry"))
         })
         .await;
@@ -100,7 +100,7 @@ async fn seeds_of_two_clusters_are_registered_separately() {
     for name in ["a", "b"] {
         program
             .wait_for_view(name, "one cluster", |view| {
-                is_led(view) && finding(view, "two-clusters", None).is_none()
+                is_led(view) && issue(view, "two-clusters", None).is_none()
             })
             .await;
     }
@@ -141,14 +141,14 @@ async fn corrected_api_address_pattern_reaches_every_member() {
         .await;
     program
         .wait_for_view("q", "the response of b is invalid", |view| {
-            let found = finding(view, "member-misread", Some("b"));
+            let found = issue(view, "member-misread", Some("b"));
             found.is_some_and(|it| it["text"].to_string().contains("api_address_pattern"))
         })
         .await;
     program.reconfigure(&cluster("http://{host}:{port}")).await;
     program
         .wait_for_view("q", "b answers", |view| {
-            is_led(view) && finding(view, "member-misread", None).is_none()
+            is_led(view) && issue(view, "member-misread", None).is_none()
         })
         .await;
 }
@@ -178,7 +178,7 @@ async fn api_address_pattern_reaches_unannounced_controller() {
     let program = Program::start(&cluster(""), &files).await;
     program
         .wait_for_view("z", "n2 is unconfirmed", |view| {
-            let found = finding(view, "member-unconfirmed", Some("n2"));
+            let found = issue(view, "member-unconfirmed", Some("n2"));
             found.is_some_and(|it| it["hint"].to_string().contains("Set api_address_pattern"))
         })
         .await;
@@ -187,7 +187,7 @@ async fn api_address_pattern_reaches_unannounced_controller() {
     program.reconfigure(&cluster(&pattern)).await;
     program
         .wait_for_view("z", "n2 is polled", |view| {
-            is_led(view) && finding(view, "member-unconfirmed", None).is_none()
+            is_led(view) && issue(view, "member-unconfirmed", None).is_none()
         })
         .await;
 }

@@ -1,20 +1,20 @@
-//! Findings about multi-group programs, on real Dragonboat hosts.
+//! Issues about multi-group programs, on real Dragonboat hosts.
 
 use quorate_test_console::program::Program;
 use quorate_test_support::dragonboat::{Hosts, TOKEN};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::finding;
+use super::issue;
 
 const HOSTS: [&str; 3] = ["host-1", "host-2", "host-3"];
 
 fn advises(view: &Value, code: &str, words: &str) -> bool {
-    finding(view, code, None).is_some_and(|it| it["hint"].to_string().contains(words))
+    issue(view, code, None).is_some_and(|it| it["hint"].to_string().contains(words))
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn recovered_hosts_resolve_group_findings() {
+async fn recovered_hosts_resolve_group_issues() {
     let hosts = Hosts::start(3);
     let seed = hosts.origin("host-1");
     let cluster = format!(

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{finding, next_steps, offered, run_printed_command, wait_until_resolved};
+use super::{issue, next_steps, offered, run_printed_command, wait_until_resolved};
 use crate::etcd::{console, full_cluster, leader};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -11,7 +11,7 @@ async fn full_etcd_store_accepts_writes_after_repair() {
     let console = console(&cluster).await;
     let leader = leader(&cluster).await;
     let names_all = |view: &Value| {
-        let steps = finding(view, "backend-alarm", None).map(|it| &it["next_steps"]);
+        let steps = issue(view, "backend-alarm", None).map(|it| &it["next_steps"]);
         steps
             .and_then(Value::as_array)
             .is_some_and(|steps| steps.len() == 6)

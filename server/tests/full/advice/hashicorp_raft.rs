@@ -1,4 +1,4 @@
-//! Findings that any backend can have, on a hashicorp/raft program with the embedded agent.
+//! Issues that any backend can have, on a hashicorp/raft program with the embedded agent.
 
 use std::collections::BTreeMap;
 
@@ -95,7 +95,7 @@ async fn offered_changes_reach_three_voters() {
         if view["quorum"]["tolerates"] == 1 {
             break;
         }
-        let Some(found) = super::finding(&view, "tolerance-none", None) else {
+        let Some(found) = super::issue(&view, "tolerance-none", None) else {
             continue;
         };
         let step = found["next_steps"][0].clone();
@@ -163,7 +163,7 @@ impl Cluster {
         None
     }
 
-    /// Carries out the next step of the finding.
+    /// Carries out the next step of the issue.
     async fn remedy(&mut self, fault: &Fault) {
         match fault {
             Fault::Stopped(members) => members.iter().for_each(|id| self.start(id)),
@@ -213,7 +213,7 @@ impl Drop for OtherProgram {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn next_steps_resolve_member_findings() {
+async fn next_steps_resolve_member_issues() {
     let mut cluster = Cluster::of_four().await;
     let voter = cluster.follower().await;
     let learner = "d".to_owned();
@@ -273,7 +273,7 @@ async fn next_steps_resolve_member_findings() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn next_steps_resolve_quorum_findings() {
+async fn next_steps_resolve_quorum_issues() {
     let mut cluster = Cluster::of_four().await;
     let (leader, voter) = (cluster.leader().await, cluster.follower().await);
     let start = format!("Start {voter} again");
@@ -356,7 +356,7 @@ async fn next_steps_replace_a_dead_voter() {
     cluster.console.running.stop().await;
 }
 
-/// Follows the notes of a removal. The finding stays until the process is stopped.
+/// Follows the notes of a removal. The issue stays until the process is stopped.
 #[tokio::test(flavor = "multi_thread")]
 async fn removed_member_is_cleaned_up_and_rejoins() {
     let mut cluster = Cluster::of_four().await;
@@ -391,7 +391,7 @@ async fn removed_member_is_cleaned_up_and_rejoins() {
     cluster.console.running.stop().await;
 }
 
-/// The learner d receives heartbeats, but no entries. A voter in that state soon has another finding.
+/// The learner d receives heartbeats, but no entries. A voter in that state soon has another issue.
 #[tokio::test(flavor = "multi_thread")]
 async fn member_with_stale_membership_catches_up() {
     let mut cluster = Cluster::of_four().await;

@@ -1,5 +1,5 @@
-//! Follows the next steps of findings in the state that produces them. Each test does exactly what the
-//! finding says, in order, and nothing else. Then the finding must be gone.
+//! Follows the next steps of issues in the state that produces them. Each test does exactly what the
+//! issue says, in order, and nothing else. Then the issue must be gone.
 
 use quorate_test_console::console::watching::Console;
 use serde_json::{Value, json};
@@ -16,13 +16,13 @@ mod openziti;
 mod raftadmin;
 mod rebuilt;
 
-/// The finding with this code, optionally about one member.
-pub fn finding<'a>(view: &'a Value, code: &str, member: Option<&str>) -> Option<&'a Value> {
-    let mut findings = view["findings"].as_array().unwrap().iter();
-    findings.find(|it| it["code"] == code && member.is_none_or(|member| it["member"] == member))
+/// The issue with this code, optionally about one member.
+pub fn issue<'a>(view: &'a Value, code: &str, member: Option<&str>) -> Option<&'a Value> {
+    let mut issues = view["issues"].as_array().unwrap().iter();
+    issues.find(|it| it["code"] == code && member.is_none_or(|member| it["member"] == member))
 }
 
-/// Waits for the finding until one of its next steps contains `words`; returns the steps.
+/// Waits for the issue until one of its next steps contains `words`; returns the steps.
 pub async fn next_steps(
     console: &Console,
     code: &str,
@@ -30,7 +30,7 @@ pub async fn next_steps(
     words: &str,
 ) -> Vec<Value> {
     let of = |view: &Value| {
-        let steps = finding(view, code, member)?["next_steps"]
+        let steps = issue(view, code, member)?["next_steps"]
             .as_array()?
             .clone();
         let mut texts = steps.iter().filter_map(|step| step["text"].as_str());
@@ -41,10 +41,10 @@ pub async fn next_steps(
     of(&view.await).unwrap()
 }
 
-/// Waits until the finding is gone.
+/// Waits until the issue is gone.
 pub async fn wait_until_resolved(console: &Console, code: &str, member: Option<&str>) -> Value {
     let what = format!("{code} is settled");
-    let is_gone = |view: &Value| finding(view, code, member).is_none();
+    let is_gone = |view: &Value| issue(view, code, member).is_none();
     console.wait_for_view(&what, 60, is_gone).await
 }
 

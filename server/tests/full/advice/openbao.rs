@@ -1,4 +1,4 @@
-//! Findings that only OpenBao has: seals, policies, tokens and Autopilot.
+//! Issues that only OpenBao has: seals, policies, tokens and Autopilot.
 
 use std::process::Command;
 
@@ -10,7 +10,7 @@ use quorate_test_console::{
 use quorate_test_support::openbao::{Cluster, POLICY, Seal, Shape};
 use serde_json::{Value, json};
 
-use super::{finding, next_steps, offered, wait_until_resolved};
+use super::{issue, next_steps, offered, wait_until_resolved};
 
 async fn console(cluster: &Cluster) -> Console {
     let seeds = cluster.nodes.iter().map(|node| node.api.clone());
@@ -163,7 +163,7 @@ async fn openbao_credential_and_policy_can_be_repaired() {
     policy(&without.join("\n")).await;
     let program = Program::start(&configured(&cluster), &[("token", short)]).await;
     program
-        .wait_for_view("bao", "both findings", |view| {
+        .wait_for_view("bao", "both issues", |view| {
             has(
                 view,
                 "missing-permission",
@@ -181,10 +181,10 @@ async fn openbao_credential_and_policy_can_be_repaired() {
     policy(POLICY).await;
     std::fs::write(program.path("token"), &cluster.operator).unwrap();
     program
-        .wait_for_view("bao", "neither finding", |view| {
+        .wait_for_view("bao", "neither issue", |view| {
             let codes = ["missing-permission", "credential-expires"];
             view["leader"]["status"] == "agreed"
-                && codes.iter().all(|code| finding(view, code, None).is_none())
+                && codes.iter().all(|code| issue(view, code, None).is_none())
         })
         .await;
     let (code, lines) = program.check().await;
@@ -209,20 +209,20 @@ pub fn is_led(view: &Value) -> bool {
 }
 
 fn has(view: &Value, code: &str, words: &str) -> bool {
-    finding(view, code, None).is_some_and(|it| it["hint"].to_string().contains(words))
+    issue(view, code, None).is_some_and(|it| it["hint"].to_string().contains(words))
 }
 
 /// Neither a new driver nor a new process knows the members, so both know nodes only by their address.
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_new_token_is_not_reported_as_silence() {
     let (cluster, mut program) = with_token_file().await;
-    let is_denied = |view: &Value| view["findings"][0]["code"] == "member-denied";
+    let is_denied = |view: &Value| view["issues"][0]["code"] == "member-denied";
     program.replace_credential("bao", "token", "s.wrong").await;
     let view = program.wait_for_view("bao", "denied", is_denied).await;
-    assert_eq!(view["findings"].as_array().unwrap().len(), 1, "{view:#}");
+    assert_eq!(view["issues"].as_array().unwrap().len(), 1, "{view:#}");
     program.configure(&configured(&cluster)).await;
     let view = program.wait_for_view("bao", "denied", is_denied).await;
-    assert_eq!(view["findings"][0]["member"], "n1", "{view:#}");
+    assert_eq!(view["issues"][0]["member"], "n1", "{view:#}");
     std::fs::write(program.path("token"), &cluster.operator).unwrap();
     program.wait_for_view("bao", "a leader", is_led).await;
 }
@@ -256,9 +256,9 @@ async fn b2_token_with_limited_uses_is_refused_and_replaced() {
         .await;
     std::fs::write(program.path("token"), &cluster.operator).unwrap();
     program
-        .wait_for_view("bao", "the finding is gone", |view| {
+        .wait_for_view("bao", "the issue is gone", |view| {
             view["leader"]["status"] == "agreed"
-                && finding(view, "credential-ended", None).is_none()
+                && issue(view, "credential-ended", None).is_none()
         })
         .await;
 }

@@ -1,4 +1,4 @@
-//! Findings that only OpenZiti has, on simulated controllers.
+//! Issues that only OpenZiti has, on simulated controllers.
 
 use std::time::Duration;
 
@@ -72,7 +72,7 @@ async fn adding_confirms_connected_controller() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn controllers_of_one_build_resolve_finding() {
+async fn controllers_of_one_build_resolve_issue() {
     let (cluster, console) = start_controllers(Shape::default()).await;
     cluster.simulation.state().node_mut("n3").version = "v2.0.2".to_owned();
     next_steps(

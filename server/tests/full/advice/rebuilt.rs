@@ -30,7 +30,7 @@ const TOKEN: &str = "the-same-token";
 async fn accept(console: &Console) {
     let steps = next_steps(console, "cluster-replaced", None, "accept the new cluster").await;
     let view = console.view().await;
-    assert_eq!(view["findings"][0]["code"], "cluster-replaced", "{view:#}");
+    assert_eq!(view["issues"][0]["code"], "cluster-replaced", "{view:#}");
     let snapshot = json!({ "action": "snapshot" });
     let (status, _) = console
         .submit_on(&snapshot, "revision", &view["revision"])
@@ -82,9 +82,9 @@ async fn e9_cause_openbao_cluster_is_initialized_again() {
     })
     .await;
     accept(&console).await;
-    let has_no_findings = |view: &Value| view["findings"] == json!([]);
+    let has_no_issues = |view: &Value| view["issues"] == json!([]);
     console
-        .wait_for_view("no findings", 60, has_no_findings)
+        .wait_for_view("no issues", 60, has_no_issues)
         .await;
     console.running.stop().await;
 }
@@ -141,7 +141,7 @@ async fn new_credential_does_not_accept_another_cluster() {
     program
         .replace_credential("bao", "token", &cluster.operator)
         .await;
-    let asks = |view: &Value| view["findings"][0]["code"] == "cluster-replaced";
+    let asks = |view: &Value| view["issues"][0]["code"] == "cluster-replaced";
     program.wait_for_view("bao", "it asks", asks).await;
     let accept = [
         "accept-cluster",

@@ -10,7 +10,7 @@ use quorate_test_support::{
 use serde_json::Value;
 
 use crate::advice::{
-    finding,
+    issue,
     openbao::{configured, is_led},
 };
 
@@ -118,7 +118,7 @@ async fn return_empty(restore: Restore, issue: &str) {
     assert_origin(&program, &cluster).await;
 
     cluster.restore_all(&empty, restore).await;
-    let asks = |view: &Value| finding(view, issue, None).is_some();
+    let asks = |view: &Value| issue(view, issue, None).is_some();
     program.wait_for_view("kv", issue, asks).await;
     program.stop().await;
     program.configure(&configuration).await;

@@ -41,8 +41,8 @@ async fn check_prints_issue_of_page_once() {
     follower.unwrap().kill();
     let is_unreachable = |it: &&Value| it["code"] == "member-unreachable";
     let issue = |view: &Value| {
-        let mut findings = view["findings"].as_array().unwrap().iter();
-        findings.find(is_unreachable).cloned()
+        let mut issues = view["issues"].as_array().unwrap().iter();
+        issues.find(is_unreachable).cloned()
     };
     let has_issue = |view: &Value| issue(view).is_some();
     let view = program.wait_for_view("bao", "the issue", has_issue).await;

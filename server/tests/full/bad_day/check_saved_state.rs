@@ -91,7 +91,7 @@ async fn check_without_quorum_advises_unsealing() {
     }
     cluster.node_mut("n2").start();
     let advises_unsealing = |view: &Value| {
-        view["verdict"] == "no_quorum" && view["findings"].to_string().contains("operator unseal")
+        view["verdict"] == "no_quorum" && view["issues"].to_string().contains("operator unseal")
     };
     program
         .wait_for_view("bao", "no quorum", advises_unsealing)

@@ -6,7 +6,7 @@ use quorate_domain::cluster::Kind;
 use quorate_test_console::{
     console::{
         self,
-        watching::{Console, act, driver, finding, member},
+        watching::{Console, act, driver, issue, member},
     },
     program::Program,
 };
@@ -42,10 +42,10 @@ async fn add_and_promote(console: &Console, id: &str, address: &str) {
     console.done(&act("promote", id)).await;
 }
 
-/// Waits for the finding, makes the removal that it offers, and returns the text of the step after it.
+/// Waits for the issue, makes the removal that it offers, and returns the text of the step after it.
 async fn remove_as_advised(console: &Console, id: &str) -> String {
     let steps = |view: &Value| {
-        let found = finding(view, "member-not-started", id)?;
+        let found = issue(view, "member-not-started", id)?;
         let steps = found["next_steps"].as_array()?;
         let removal = steps.iter().position(|step| step["action"].is_object())?;
         Some(steps[removal..].to_vec())
@@ -54,10 +54,10 @@ async fn remove_as_advised(console: &Console, id: &str) -> String {
     let view = console.wait_for_view("the advice", 60, offers_removal);
     let view = view.await;
     assert_eq!(
-        finding(&view, "member-not-started", id).unwrap()["text"],
+        issue(&view, "member-not-started", id).unwrap()["text"],
         format!("{id} lost its data: remove it and add it again.")
     );
-    assert!(finding(&view, "member-fault", id).is_none(), "{view:#}");
+    assert!(issue(&view, "member-fault", id).is_none(), "{view:#}");
     assert_ne!(view["verdict"], "ok");
     let steps = steps(&view).unwrap();
     console.done(&steps[0]["action"]).await;
@@ -176,7 +176,7 @@ async fn restart_notices_rebuilt_program_with_many_groups() {
     let view = program.wait_for_view("many", "replaced", is_replaced).await;
     assert_eq!(view["verdict"], "unknown");
     assert_eq!(view["groups"], 0);
-    let offered = &view["findings"][0]["next_steps"][0]["action"];
+    let offered = &view["issues"][0]["next_steps"][0]["action"];
     assert_eq!(offered["action"], "accept_cluster", "{view:#}");
 
     let accept = [

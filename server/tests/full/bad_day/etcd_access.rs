@@ -44,17 +44,17 @@ fn restart_with(cluster: &mut Cluster, option: impl Fn() -> String) {
     }
 }
 
-fn finding_codes(view: &Value) -> Vec<&str> {
-    let findings = view["findings"].as_array().unwrap().iter();
-    findings.map(|it| it["code"].as_str().unwrap()).collect()
+fn issue_codes(view: &Value) -> Vec<&str> {
+    let issues = view["issues"].as_array().unwrap().iter();
+    issues.map(|it| it["code"].as_str().unwrap()).collect()
 }
 
-/// The cluster is `ok` with only these findings, passes `quorate check`, and can be changed. `arguments`
+/// The cluster is `ok` with only these issues, passes `quorate check`, and can be changed. `arguments`
 /// let `etcdctl` connect.
 async fn assert_works(
     cluster: &Cluster,
     connection: Connection,
-    findings: &[&str],
+    issues: &[&str],
     arguments: &[&str],
 ) {
     let driver = connect(connection).unwrap();
@@ -63,7 +63,7 @@ async fn assert_works(
     console
         .wait_for_view("the cluster is ok", 60, |view| {
             view["verdict"] == "ok"
-                && finding_codes(view) == findings
+                && issue_codes(view) == issues
                 && member(view, &n4)["state"] == "in_step"
         })
         .await;
@@ -76,7 +76,7 @@ async fn assert_works(
     let warnings = rules(&console.preview(&promote).await["checks"], "warn");
     assert_eq!(
         warnings.iter().any(|code| code == "evidence-missing"),
-        findings.contains(&"evidence-missing"),
+        issues.contains(&"evidence-missing"),
         "{warnings:?}"
     );
     console.done(&promote).await;
@@ -184,8 +184,8 @@ async fn etcd_user_by_certificate_name_needs_no_password() {
     let console =
         Console::start_without_waiting(Kind::Etcd, connect(as_user("op")).unwrap(), |_| {}).await;
     let lacks_role = |view: &Value| {
-        let findings = view["findings"].to_string();
-        findings.contains("missing-permission") && findings.contains("role root")
+        let issues = view["issues"].to_string();
+        issues.contains("missing-permission") && issues.contains("role root")
     };
     console
         .wait_for_view("op lacks the role", 30, lacks_role)

@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 const VALUE: &[u8] = b"the value in store 1";
 
 fn alarm(view: &Value) -> Option<&Value> {
-    let mut findings = view["findings"].as_array().unwrap().iter();
-    findings.find(|finding| finding["code"] == "backend-alarm")
+    let mut issues = view["issues"].as_array().unwrap().iter();
+    issues.find(|issue| issue["code"] == "backend-alarm")
 }
 
 /// Gives each store another value for one key, so that etcd cannot determine which members are damaged.
@@ -62,15 +62,15 @@ async fn etcd_alarm_without_member_is_critical() {
         .wait_for_view("the alarm is an issue", 60, |view| alarm(view).is_some())
         .await;
     assert_ne!(view["verdict"], "ok");
-    let finding = alarm(&view).unwrap();
-    assert_eq!(finding["severity"], "critical", "{finding}");
-    let steps = finding["next_steps"].as_array().unwrap();
+    let issue = alarm(&view).unwrap();
+    assert_eq!(issue["severity"], "critical", "{issue}");
+    let steps = issue["next_steps"].as_array().unwrap();
     let (last, earlier) = steps.split_last().unwrap();
     let text = |step: &Value| step["text"].as_str().unwrap().to_lowercase();
-    assert!(text(&earlier[0]).contains("compare"), "{finding}");
-    assert!(text(last).contains("disarm"), "{finding}");
+    assert!(text(&earlier[0]).contains("compare"), "{issue}");
+    assert!(text(last).contains("disarm"), "{issue}");
     let disarms = |step: &Value| step["action"]["action"] == "disarm";
-    assert!(!earlier.iter().any(disarms), "{finding}");
+    assert!(!earlier.iter().any(disarms), "{issue}");
 
     let preview = console.preview(&json!({ "action": "snapshot" })).await;
     assert_eq!(rules(&preview["checks"], "refuse"), ["data-differs"]);

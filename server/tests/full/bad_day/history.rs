@@ -28,9 +28,9 @@ async fn refusals(console: &Console, action: &str) -> Vec<String> {
     rules(&preview["checks"], "refuse")
 }
 
-/// Follows the last step of the first finding.
+/// Follows the last step of the first issue.
 async fn accept(console: &Console, view: &Value) {
-    let steps = view["findings"][0]["next_steps"].as_array().unwrap();
+    let steps = view["issues"][0]["next_steps"].as_array().unwrap();
     let mut changes = steps.iter().filter_map(|step| offered(step, String::new));
     run_printed_command(console, &changes.next().unwrap()).await;
 }
@@ -42,12 +42,12 @@ async fn members_restored_alone_are_a_split() {
     let snapshot = cluster.save_snapshot("n1");
     cluster.restore_all(&snapshot, Restore::EachAlone).await;
     let names_all = |view: &Value| {
-        let sentence = view["findings"][0]["text"].as_str();
+        let sentence = view["issues"][0]["text"].as_str();
         sentence.is_some_and(|it| it.contains("3 separate clusters take writes"))
     };
     let view = console.wait_for_view("a split", 30, names_all).await;
     assert_eq!(codes(&view), ["cluster-split"]);
-    assert_eq!(view["findings"][0]["severity"], "critical");
+    assert_eq!(view["issues"][0]["severity"], "critical");
     let refusal = "The cluster has split: 3 separate clusters take writes.";
     assert_eq!(view["actions"][1]["text"], refusal);
     for action in ["accept_cluster", "snapshot", "compact"] {
@@ -63,7 +63,7 @@ async fn members_restored_alone_are_a_split() {
         cluster.node_mut(other).process.kill();
     }
     let has_ended = |view: &Value| {
-        let sentence = view["findings"][0]["text"].as_str();
+        let sentence = view["issues"][0]["text"].as_str();
         sentence.is_some_and(|it| it.contains("only copy of writes"))
     };
     let view = console.wait_for_view("one side", 30, has_ended);
@@ -90,12 +90,12 @@ async fn restore_with_same_ids_is_reported() {
     cluster.restore_all(&snapshot, Restore::SameIds).await;
     let view = console.wait_for_view("it went back", 30, first_is("data-went-back"));
     let view = view.await;
-    let finding = &view["findings"][0];
+    let issue = &view["issues"][0];
     assert!(
-        text(&finding["text"]).contains("went back to revision 73 from 37"),
-        "{finding}"
+        text(&issue["text"]).contains("went back to revision 73 from 37"),
+        "{issue}"
     );
-    assert!(text(&finding["hint"]).contains("Restart the clients"));
+    assert!(text(&issue["hint"]).contains("Restart the clients"));
     assert_eq!(view["verdict"], "at_risk");
     let has_event = async || {
         let events = console.get("/activity?cluster=real").await.to_string();
@@ -133,7 +133,7 @@ async fn restore_while_quorate_is_stopped_is_reported() {
     program
         .wait_for_view("kv", "it went back", first_is("data-went-back"))
         .await;
-    // The finding outlives a restart too.
+    // The issue outlives a restart too.
     program.stop().await;
     program.configure(&configuration).await;
     let is_led = |view: &Value| view["leader"]["status"] == "agreed";
@@ -172,8 +172,8 @@ async fn restart_does_not_follow_an_empty_seed() {
         .wait_for_view("bao", "the old cluster", has_leader)
         .await;
     assert_eq!(view["members"].as_array().unwrap().len(), 3);
-    assert_eq!(codes(&view), ["cluster-split"], "{}", view["findings"]);
-    assert!(text(&view["findings"][0]["hint"]).starts_with("Stop n1"));
+    assert_eq!(codes(&view), ["cluster-split"], "{}", view["issues"]);
+    assert!(text(&view["issues"][0]["hint"]).starts_with("Stop n1"));
     let snapshot = ["snapshot", "bao", "--reason", "nightly", "--yes", "--wait"];
     let (code, output) = program.ctl(&snapshot).await;
     assert_eq!(code, 0, "{output}");
@@ -186,7 +186,7 @@ async fn restart_does_not_follow_an_empty_seed() {
 
     cluster.node_mut("n1").stop().await;
     let is_missing =
-        |view: &Value| view["findings"][0]["member"] == "n1" && !first_is("cluster-split")(view);
+        |view: &Value| view["issues"][0]["member"] == "n1" && !first_is("cluster-split")(view);
     program
         .wait_for_view("bao", "n1 is missing", is_missing)
         .await;
@@ -211,9 +211,9 @@ async fn former_voter_is_critical_while_still_sealed() {
     let (mut cluster, console) = recovered().await;
     cluster.node_mut("n2").start();
     let view = console.wait_for_view("n2 runs", 30, first_is("former-voter-running"));
-    let finding = &view.await["findings"][0];
-    assert_eq!(finding["severity"], "critical");
-    assert!(text(&finding["hint"]).starts_with("If n2 still has its old data, stop it now"));
+    let issue = &view.await["issues"][0];
+    assert_eq!(issue["severity"], "critical");
+    assert!(text(&issue["hint"]).starts_with("If n2 still has its old data, stop it now"));
 
     let former = cluster.node_mut("n2");
     former.stop().await;
@@ -249,14 +249,14 @@ async fn former_voters_that_take_over_are_a_split() {
         cluster.start_unsealed(id).await;
     }
     let names_writes = |view: &Value| {
-        let sentence = view["findings"][0]["text"].as_str();
+        let sentence = view["issues"][0]["text"].as_str();
         sentence.is_some_and(|it| it.contains("Only n1 has the writes"))
     };
     let view = console
         .wait_for_view("they take over", 90, names_writes)
         .await;
     assert_eq!(codes(&view), ["cluster-split"]);
-    assert!(text(&view["findings"][0]["hint"]).starts_with("Keep the data of n1"));
+    assert!(text(&view["issues"][0]["hint"]).starts_with("Keep the data of n1"));
     let remove = json!({ "action": "remove", "member": "n1" });
     console.refused(&remove).await;
 
@@ -270,7 +270,7 @@ async fn former_voters_that_take_over_are_a_split() {
     cluster.recover_alone("n1").await;
     assert_eq!(cluster.get("n1", "filled/value-49").await.0, 200);
     let keeps_side = |view: &Value| {
-        let hint = view["findings"][0]["hint"].as_str();
+        let hint = view["issues"][0]["hint"].as_str();
         hint.is_some_and(|it| it.starts_with("Keep n2 and n3 stopped"))
     };
     let view = console.wait_for_view("one side", 60, keeps_side).await;
@@ -295,8 +295,8 @@ async fn accepted_takeover_advises_replacing_the_recovered_node() {
         .await;
     accept(&console, &view).await;
     let steps = next_steps(&console, "data-differs", Some("n1"), "remove n1").await;
-    let findings = console.view().await["findings"].to_string();
-    assert!(!findings.contains("Start n1 again"), "{findings}");
+    let issues = console.view().await["issues"].to_string();
+    assert!(!issues.contains("Start n1 again"), "{issues}");
     console.done(&steps[0]["action"]).await;
     wait_until_resolved(&console, "data-differs", Some("n1")).await;
     console.running.stop().await;

@@ -117,7 +117,7 @@ async fn api_server_forgets_lost_objects_after_restart() {
     let console = Console::start(Kind::Etcd, driver(&plane)).await;
     plane.restore_snapshot();
     let view = console.wait_for_view("it went back", 60, first_is("data-went-back"));
-    assert!(text(&view.await["findings"][0]["hint"]).contains("Kubernetes API servers"));
+    assert!(text(&view.await["issues"][0]["hint"]).contains("Kubernetes API servers"));
     assert!(plane.lists_object("lost").await);
     plane.start_api_server(0);
     plane.wait_for_api_server().await;

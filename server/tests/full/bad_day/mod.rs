@@ -53,12 +53,12 @@ fn is_ok(view: &Value) -> bool {
 }
 
 fn codes(view: &Value) -> Vec<&str> {
-    let findings = view["findings"].as_array().unwrap().iter();
-    findings.map(|it| it["code"].as_str().unwrap()).collect()
+    let issues = view["issues"].as_array().unwrap().iter();
+    issues.map(|it| it["code"].as_str().unwrap()).collect()
 }
 
 fn first_is(code: &str) -> impl Fn(&Value) -> bool {
-    move |view| view["findings"][0]["code"] == code
+    move |view| view["issues"][0]["code"] == code
 }
 
 fn text(value: &Value) -> &str {

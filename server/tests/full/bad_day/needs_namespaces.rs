@@ -115,8 +115,8 @@ async fn replace_leader() {
     assert_eq!(view["quorum"]["tolerates"], 0, "{view:#}");
     let transfer = json!({ "action": "transfer" });
     assert_eq!(console.refused(&transfer).await, ["local-raft-address"]);
-    let finding = crate::advice::finding(&view, "local-raft-address", Some("n1")).unwrap();
-    let remove = offered(&finding["next_steps"][0], String::new).unwrap();
+    let issue = crate::advice::issue(&view, "local-raft-address", Some("n1")).unwrap();
+    let remove = offered(&issue["next_steps"][0], String::new).unwrap();
     run_printed_command(&console, &remove).await;
 
     let is_led = |view: &Value| view["leader"]["status"] == "agreed";
@@ -127,7 +127,7 @@ async fn replace_leader() {
     nodes[0]
         .start(&dir.path().join("n1-empty"), "n1", &host)
         .await;
-    let join = text(&view["findings"][0]["next_steps"][0]["command"]);
+    let join = text(&view["issues"][0]["next_steps"][0]["command"]);
     let tools = tools::path("vault");
     let join = format!(
         "PATH={} HOME=/nonexistent VAULT_ADDR=http://127.0.0.1:8200 {join}",

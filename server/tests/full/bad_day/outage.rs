@@ -54,7 +54,7 @@ async fn assert_one_start_suffices(console: &Console, survivor: &str, dead: &str
         "No quorum. 1 of 3 voters is running; 2 are needed."
     );
     assert_eq!(member(&view, dead)["state"], "unreachable");
-    let hint = text(&view["findings"][0]["hint"]);
+    let hint = text(&view["issues"][0]["hint"]);
     let start = "Start n2 or n3. Leave n1 running. Only if";
     assert!(hint.starts_with(start), "{hint}");
 }
@@ -105,7 +105,7 @@ async fn sealed_vault_nodes_are_one_issue() {
         }
         let start = format!("No quorum: {sealed} are sealed.");
         let names_them = |view: &Value| {
-            let sentence = view["findings"][0]["text"].as_str();
+            let sentence = view["issues"][0]["text"].as_str();
             sentence.is_some_and(|it| it.starts_with(&start))
         };
         let view = console.wait_for_view(&start, 60, names_them).await;
@@ -113,7 +113,7 @@ async fn sealed_vault_nodes_are_one_issue() {
             (codes(&view), &view["verdict"]),
             (vec!["no-quorum"], &json!("no_quorum"))
         );
-        assert!(text(&view["findings"][0]["hint"]).starts_with("Unseal n"));
+        assert!(text(&view["issues"][0]["hint"]).starts_with("Unseal n"));
     }
     for step in next_steps(&console, "no-quorum", None, "(0 of 1 keys entered)").await {
         unseal(&cluster, &step).await;
@@ -145,14 +145,14 @@ async fn printed_commands_replace_vault_voter_with_private_authority() {
     let view = program
         .wait_for_view("bao", "sealed", first_is("member-sealed"))
         .await;
-    unseal(&cluster, &view["findings"][0]["next_steps"][0]).await;
+    unseal(&cluster, &view["issues"][0]["next_steps"][0]).await;
     program.wait_for_view("bao", "ok", is_ok).await;
 
     cluster.node_mut("n3").kill();
     let view = program
         .wait_for_view("bao", "dead", first_is("member-unreachable"))
         .await;
-    let steps = &view["findings"][0]["next_steps"];
+    let steps = &view["issues"][0]["next_steps"];
     assert!(!steps.to_string().contains("learner"), "{steps}");
     assert_eq!(steps[1]["action"], act("remove", "n3"));
     let remove = ["remove", "bao", "n3", "--reason", "dead", "--yes", "--wait"];
@@ -183,9 +183,9 @@ async fn returning_member_changes_the_verdict_once() {
     let mut view = console.wait_for_view("unsealed", 30, is_unsealed).await;
     let mut states: Vec<(String, String)> = Vec::new();
     for _ in 0..80 {
-        let findings = view["findings"].as_array().unwrap();
+        let issues = view["issues"].as_array().unwrap();
         assert!(
-            findings.iter().all(|it| it["severity"] == "info"),
+            issues.iter().all(|it| it["severity"] == "info"),
             "{view:#}"
         );
         let state = text(&member(&view, "n3")["state"]).to_owned();

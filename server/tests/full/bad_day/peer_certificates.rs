@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_domain::cluster::Kind;
-use quorate_test_console::console::watching::{Console, driver, finding, member};
+use quorate_test_console::console::watching::{Console, driver, issue, member};
 use quorate_test_support::{
     certificates::Certificates,
     etcd::{self, Shape},
@@ -31,12 +31,12 @@ async fn expiring_peer_certificate_is_reported_until_replaced() {
     let seeds = cluster.nodes.iter().map(|node| node.client.clone());
     let console = Console::start(Kind::Etcd, driver(Kind::Etcd, seeds.collect(), "")).await;
     let id = cluster.id("n2");
-    let is_reported = |view: &Value| finding(view, "certificate-expires", &id).is_some();
+    let is_reported = |view: &Value| issue(view, "certificate-expires", &id).is_some();
     let view = console
         .wait_for_view("the end is reported", 30, is_reported)
         .await;
     assert_eq!(
-        finding(&view, "certificate-expires", &id).unwrap()["text"],
+        issue(&view, "certificate-expires", &id).unwrap()["text"],
         "The TLS certificate on the peer port of n2 expires in 2 days."
     );
 

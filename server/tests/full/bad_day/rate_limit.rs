@@ -14,8 +14,8 @@ use quorate_test_support::{
 use serde_json::{Value, json};
 
 fn codes(view: &Value) -> Vec<&str> {
-    let findings = view["findings"].as_array().unwrap().iter();
-    findings.map(|it| it["code"].as_str().unwrap()).collect()
+    let issues = view["issues"].as_array().unwrap().iter();
+    issues.map(|it| it["code"].as_str().unwrap()).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -56,7 +56,7 @@ async fn rate_limit_is_one_issue_with_a_remedy() {
         .await;
 
     // The test has Quorate's IP address, so it has to wait for the next quota.
-    let command = view["findings"][0]["next_steps"][0]["command"]
+    let command = view["issues"][0]["next_steps"][0]["command"]
         .as_str()
         .unwrap();
     wait::for_some("the printed command works", 120, async || {

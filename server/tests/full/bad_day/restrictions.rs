@@ -41,7 +41,7 @@ async fn member_with_other_data_gets_no_trust() {
         "{audit}"
     );
     console.refused(&act("remove", &good.id)).await;
-    let remove = offered(&view["findings"][0]["next_steps"][0], String::new).unwrap();
+    let remove = offered(&view["issues"][0]["next_steps"][0], String::new).unwrap();
     assert_eq!(remove, act("remove", &damaged));
     run_printed_command(&console, &remove).await;
     console.running.stop().await;

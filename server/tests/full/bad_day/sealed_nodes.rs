@@ -30,11 +30,11 @@ async fn power_cut_keeps_addresses_of_sealed_nodes() {
     for (sealed, next) in [("n1, n2 and n3", "n1"), ("n2 and n3", "n2")] {
         let start = format!("No quorum: {sealed} are sealed.");
         let names_them = |view: &Value| {
-            let sentence = view["findings"][0]["text"].as_str();
+            let sentence = view["issues"][0]["text"].as_str();
             sentence.is_some_and(|it| it.starts_with(&start))
         };
         let view = program.wait_for_view("bao", &start, names_them).await;
-        assert!(text(&view["findings"][0]["hint"]).starts_with("Unseal n"));
+        assert!(text(&view["issues"][0]["hint"]).starts_with("Unseal n"));
         cluster.unseal(next).await;
     }
     let is_led = |view: &Value| {
@@ -76,9 +76,9 @@ async fn emptied_former_voter_joins_and_is_unsealed() {
     program.configure(&configured(&cluster)).await;
 
     let view = program.wait_for_view("bao", "n2 runs", first_is("former-voter-running"));
-    let finding = &view.await["findings"][0];
-    assert!(text(&finding["text"]).starts_with("Former voter n2 is sealed"));
-    assert!(text(&finding["hint"]).ends_with("If it was emptied and has joined, unseal it."));
+    let issue = &view.await["issues"][0];
+    assert!(text(&issue["text"]).starts_with("Former voter n2 is sealed"));
+    assert!(text(&issue["hint"]).ends_with("If it was emptied and has joined, unseal it."));
     cluster.unseal("n2").await;
     let has_joined = |view: &Value| {
         member(view, "n2").is_object() && !codes(view).contains(&"former-voter-running")
@@ -93,13 +93,13 @@ async fn unsealed_former_voter_with_data_is_stopped() {
     let (mut cluster, program) = recovered().await;
     cluster.start_unsealed("n2").await;
     let is_certain = |view: &Value| {
-        let hint = view["findings"][0]["hint"].as_str();
+        let hint = view["issues"][0]["hint"].as_str();
         hint.is_some_and(|it| it.starts_with("Stop n2 now."))
     };
     let view = program
         .wait_for_view("bao", "n2 has data", is_certain)
         .await;
-    assert_eq!(view["findings"][0]["code"], "former-voter-running");
+    assert_eq!(view["issues"][0]["code"], "former-voter-running");
     cluster.node_mut("n2").stop().await;
     program
         .wait_for_view("bao", "n1 alone again", is_alone)

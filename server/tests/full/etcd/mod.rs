@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, connect};
-use quorate_test_console::console::watching::{Console, act, finding, member, rules};
+use quorate_test_console::console::watching::{Console, act, issue, member, rules};
 use quorate_test_support::{
     etcd::{self, Cluster, Shape},
     wait,
@@ -101,7 +101,7 @@ async fn etcd_membership_changes_with_printed_manual_steps() {
             member(view, &n4)["state"] == "not_started"
         })
         .await;
-    let not_started = finding(&view, "member-not-started", &n4).unwrap();
+    let not_started = issue(&view, "member-not-started", &n4).unwrap();
     assert!(
         not_started["text"]
             .as_str()
@@ -176,7 +176,7 @@ async fn accident_03_rejects_transfer_to_dead_etcd_member() {
     cluster.node_mut(&dead).process.kill();
     console
         .wait_for_view("it is missed", 60, |view| {
-            finding(view, "member-unreachable", &id).is_some()
+            issue(view, "member-unreachable", &id).is_some()
         })
         .await;
     assert!(has(

@@ -2,7 +2,7 @@
 //! list of reports.
 
 use quorate_domain::cluster::Kind;
-use quorate_test_console::console::watching::{Console, act, driver, finding, member, rules};
+use quorate_test_console::console::watching::{Console, act, driver, issue, member, rules};
 use quorate_test_support::etcd::{self, Shape, Version};
 use serde_json::{Value, json};
 
@@ -16,9 +16,9 @@ fn by_default() -> Shape {
     }
 }
 
-/// The first step of the most severe finding that an operator can take now: an action or a command.
+/// The first step of the most severe issue that an operator can take now: an action or a command.
 fn next_step(view: &Value) -> Option<Value> {
-    let steps = view["findings"][0]["next_steps"].as_array()?;
+    let steps = view["issues"][0]["next_steps"].as_array()?;
     let mut possible = steps
         .iter()
         .filter(|step| !step["action"].is_null() || !step["command"].is_null());
@@ -71,7 +71,7 @@ async fn next_steps_replace_a_dead_member(version: Version) {
             view["quorum"]["tolerates"] == 1
         })
         .await;
-    assert_eq!(view["findings"], json!([]), "{view}");
+    assert_eq!(view["issues"], json!([]), "{view}");
     let leader_id = leader(&cluster).await;
     let members = cluster.members(&leader_id).await;
     assert_eq!(members.len(), 3);
@@ -168,15 +168,15 @@ async fn c4_client_port_as_peer_address_warns_and_is_fixable() {
     let preview = console.preview(&add(&right)).await;
     assert_eq!(rules(&preview["checks"], "warn"), [""; 0]);
 
-    // Once added, it occupies the only learner slot until it is removed as its finding advises.
+    // Once added, it occupies the only learner slot until it is removed as its issue advises.
     console.done(&add(&wrong)).await;
     let view = console
         .wait_for_view("it has not started", 60, |view| {
-            view["findings"][0]["code"] == "member-not-started"
+            view["issues"][0]["code"] == "member-not-started"
         })
         .await;
-    let blocked = view["findings"][0]["member"].as_str().unwrap();
-    let hint = finding(&view, "member-not-started", blocked).unwrap()["hint"].clone();
+    let blocked = view["issues"][0]["member"].as_str().unwrap();
+    let hint = issue(&view, "member-not-started", blocked).unwrap()["hint"].clone();
     assert!(hint.as_str().unwrap().contains(&wrong), "{hint}");
     console.done(&act("remove", blocked)).await;
     console.done(&add(&right)).await;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use quorate_domain::cluster::Kind;
-use quorate_test_console::console::watching::{Console, act, driver, finding};
+use quorate_test_console::console::watching::{Console, act, driver, issue};
 use quorate_test_support::hashicorp_raft::{Nodes, TOKEN};
 use serde_json::{Value, json};
 
@@ -22,7 +22,7 @@ async fn three_voters() -> Nodes {
 
 /// With one seed, the first poll has to find the other members.
 #[tokio::test(flavor = "multi_thread")]
-async fn e2_start_with_one_seed_raises_no_finding() {
+async fn e2_start_with_one_seed_raises_no_issue() {
     let nodes = three_voters().await;
     let driver = driver(Kind::Agent, vec![nodes.running["c"].origin()], TOKEN);
     let console = Console::start(Kind::Agent, driver).await;
@@ -30,7 +30,7 @@ async fn e2_start_with_one_seed_raises_no_finding() {
     let actor = control.access.command_line_operator();
     let events = control.monitor.events(&actor, None, 50).await.unwrap();
     let events = format!("{events:#?}");
-    assert!(!events.contains("FindingRaised"), "{events}");
+    assert!(!events.contains("IssueRaised"), "{events}");
     console.running.stop().await;
 }
 
@@ -49,10 +49,10 @@ async fn e4_stopped_member_is_urgent_only_if_it_stays_away() {
     nodes.kill("c");
     for severity in ["warning", "critical"] {
         let has_it = |view: &Value| {
-            finding(view, "member-unreachable", "c").is_some_and(|it| it["severity"] == severity)
+            issue(view, "member-unreachable", "c").is_some_and(|it| it["severity"] == severity)
         };
         let view = console.wait_for_view(severity, 60, has_it).await;
-        let first = &view["findings"][0];
+        let first = &view["issues"][0];
         assert_eq!(first["severity"], severity, "{view:#}");
         assert_eq!(first["next_steps"][0]["text"], "Start c again.");
     }

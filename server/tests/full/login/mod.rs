@@ -12,7 +12,7 @@ use quorate_test_support::wait;
 use serde_json::Value;
 use site::{CLUSTER, Site};
 
-use crate::advice::finding;
+use crate::advice::issue;
 
 /// Each token is renewed, reaches its maximum TTL, and is replaced after about 10 s.
 const SHORT_TTLS: &str = "token_ttl=6s token_max_ttl=12s";
@@ -33,7 +33,7 @@ fn blames_access(view: &Value) -> bool {
         "member-denied",
         "missing-permission",
     ];
-    codes.iter().any(|code| finding(view, code, None).is_some())
+    codes.iter().any(|code| issue(view, code, None).is_some())
 }
 
 async fn start(program: &'static str, heading: &str, role: &str) -> (Site, Program) {
@@ -67,7 +67,7 @@ async fn watch_three_lifetimes(site: &Site, quorate: &Program) -> usize {
     let began = Instant::now();
     watch_until(quorate, "three lifetimes", |view| {
         // This issue would show a poll without a valid token.
-        assert!(!view["findings"].to_string().contains("needs a new token"));
+        assert!(!view["issues"].to_string().contains("needs a new token"));
         began.elapsed() > THREE_LIFETIMES
     })
     .await;
@@ -147,7 +147,7 @@ async fn outlast_token_without_quorum(program: &'static str) {
     }
     let began = Instant::now();
     watch_until(&quorate, "no quorum after the token's end", |view| {
-        began.elapsed() > Duration::from_secs(15) && finding(view, "no-quorum", None).is_some()
+        began.elapsed() > Duration::from_secs(15) && issue(view, "no-quorum", None).is_some()
     })
     .await;
     let before = quorate.logins();
@@ -170,7 +170,7 @@ async fn batch_tokens_are_replaced_before_they_end() {
 /// Waits for the failed login whose next step has these words.
 async fn wait_for_failure(quorate: &Program, words: &str) -> Value {
     let has_step = |view: &Value| {
-        let found = finding(view, "login-failed", None);
+        let found = issue(view, "login-failed", None);
         found.is_some_and(|it| it["next_steps"].to_string().contains(words))
     };
     quorate.wait_for_view(CLUSTER, words, has_step).await
@@ -183,8 +183,8 @@ async fn rejected_secret_id_is_an_issue_until_it_is_replaced() {
     fs::write(site.path("vault-eu.secret-id"), "a-wrong-secret").unwrap();
     let quorate = site.start_quorate("AppRole").await;
     let view = wait_for_failure(&quorate, "Write a new secret ID").await;
-    assert_eq!(view["findings"][0]["code"], "login-failed", "{view:#}");
-    assert_eq!(view["findings"][0]["severity"], "critical");
+    assert_eq!(view["issues"][0]["code"], "login-failed", "{view:#}");
+    assert_eq!(view["issues"][0]["severity"], "critical");
     let (code, lines) = quorate.check().await;
     assert!(code == 1 && lines.contains("login-failed"), "{lines}");
     // After the last quick attempt, the role must not be locked out.

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::{
     ASK_FOR_RESTART, Caller, QUORATE,
-    fleet::{Fleet, host_address},
+    fleet::{GroupTable, host_address},
 };
 
 const HOSTS: [u8; 3] = [0, 1, 2];
@@ -75,7 +75,7 @@ fn playbook(program: &Program, caller: &Caller, hosts: &str, script: &str) -> Co
 
 #[tokio::test(flavor = "multi_thread")]
 async fn playbook_restarts_hosts_in_turn_after_a_failure() {
-    let fleet = Fleet::start(&[&HOSTS]).await;
+    let fleet = GroupTable::start(&[&HOSTS]).await;
     let program = fleet.start_quorate("").await;
     let caller = Caller::maintainer(&program, "ansible").await;
 

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::{
     ASK_FOR_RESTART, Caller, QUORATE,
-    fleet::{Fleet, Member, cluster_name, host_address},
+    fleet::{GroupTable, Member, cluster_name, host_address},
     sleep_ms,
 };
 
@@ -39,7 +39,7 @@ struct Target {
 }
 
 struct Round {
-    fleet: Fleet,
+    fleet: GroupTable,
     program: Program,
     figures: RefCell<Figures>,
     /// No requests are made after it, except the first of each caller.
@@ -166,7 +166,7 @@ async fn wait_while(caller: &Caller, path: &str, state: &str) -> Value {
 async fn run_round(callers: usize, failures_at_once: usize, length: Duration) {
     let mut random = StdRng::seed_from_u64(seed());
     let mut next_random = || StdRng::seed_from_u64(random.random());
-    let fleet = Fleet::start(&LAYOUT).await;
+    let fleet = GroupTable::start(&LAYOUT).await;
     let program = fleet.start_quorate(TWO_AT_ONCE).await;
     let mut crowd = Vec::new();
     for number in 0..callers {

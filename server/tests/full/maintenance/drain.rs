@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::{
     Caller,
-    fleet::{Fleet, Member},
+    fleet::{GroupTable, Member},
 };
 
 const NAMESPACE: &str = "members";
@@ -99,7 +99,7 @@ impl Kubernetes {
     }
 
     /// Restarts a member when its pod is evicted.
-    async fn act_as_kubelet(&self, fleet: &Fleet, caller: &Caller, member: Member) {
+    async fn act_as_kubelet(&self, fleet: &GroupTable, caller: &Caller, member: Member) {
         let is_evicted = [
             "--for=jsonpath={.metadata.deletionTimestamp}",
             "--timeout=3m",
@@ -144,7 +144,7 @@ fn nodes_and_pods() -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn drain_waits_until_the_member_may_stop() {
-    let fleet = Fleet::start(&[&[0, 1, 2]]).await;
+    let fleet = GroupTable::start(&[&[0, 1, 2]]).await;
     let hosts = format!("[clusters.hosts]\nnamespace = {NAMESPACE:?}\n");
     let mut program = fleet.start_quorate(&hosts).await;
     let caller = Caller::maintainer(&program, "kubernetes").await;

@@ -52,7 +52,7 @@ struct State {
     recovered_at: Option<Instant>,
 }
 
-pub struct Fleet {
+pub struct GroupTable {
     pub members: Vec<Member>,
     pub grants: Cell<u32>,
     /// Grants in a cluster in which another member was held or had failed.
@@ -61,7 +61,7 @@ pub struct Fleet {
     states: RefCell<BTreeMap<Member, State>>,
 }
 
-impl Fleet {
+impl GroupTable {
     /// `layout` has the hosts of each cluster's voters.
     pub async fn start(layout: &[&[u8]]) -> Self {
         let starts = layout.iter().map(|hosts| {

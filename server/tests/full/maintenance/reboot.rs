@@ -9,13 +9,13 @@ use serde_json::{Value, json};
 
 use super::{
     ASK_FOR_RESTART, Caller, QUORATE,
-    fleet::{Fleet, host_address},
+    fleet::{GroupTable, host_address},
     sleep_ms,
 };
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restart_by_a_package_proves_no_reboot() {
-    let fleet = Fleet::start(&[&[0, 1, 2]]).await;
+    let fleet = GroupTable::start(&[&[0, 1, 2]]).await;
     let program = fleet.start_quorate("").await;
     let caller = Caller::maintainer(&program, "patching").await;
     let file = program.dir.path().join("patch");

@@ -7,7 +7,7 @@ mod partitions;
 use std::time::{Duration, Instant};
 
 use quorate_domain::cluster::Kind;
-use quorate_test_console::console::watching::{Console, act, driver, finding, member, rules};
+use quorate_test_console::console::watching::{Console, act, driver, issue, member, rules};
 use quorate_test_support::{
     lossy_proxy::{Dropped, LossyProxy},
     openbao::{Cluster, Shape},
@@ -117,13 +117,13 @@ async fn accident_15_rejects_leader_demotion_and_shows_external_request() {
     assert_eq!(status, 204);
     let view = console
         .wait_for_view("the pending change is reported", 60, |view| {
-            finding(view, "role-change-pending", &leader).is_some()
+            issue(view, "role-change-pending", &leader).is_some()
         })
         .await;
     assert_eq!(configuration(&cluster).await, before);
     assert_eq!(member(&view, &leader)["role"], "voter");
     assert_eq!(member(&view, &leader)["wanted_role"], "learner");
-    let text = finding(&view, "role-change-pending", &leader).unwrap()["text"].to_string();
+    let text = issue(&view, "role-change-pending", &leader).unwrap()["text"].to_string();
     assert!(text.contains("as soon as leadership moves"), "{text}");
 
     // Quorate warns about what would trigger it, and rejects further changes on top of it.
@@ -136,7 +136,7 @@ async fn accident_15_rejects_leader_demotion_and_shows_external_request() {
     console.done(&act("promote", &leader)).await;
     console
         .wait_for_view("the pending change is gone", 60, |view| {
-            finding(view, "role-change-pending", &leader).is_none()
+            issue(view, "role-change-pending", &leader).is_none()
         })
         .await;
     console.done(&step_down()).await;
@@ -175,7 +175,7 @@ async fn accident_16_leader_is_removed_only_after_stepping_down() {
     // The removed process still runs. It is reported as removed, and its responses are ignored.
     let view = console
         .wait_for_view("it still runs", 60, |view| {
-            finding(view, "removed-still-running", &old).is_some()
+            issue(view, "removed-still-running", &old).is_some()
         })
         .await;
     assert_eq!(view["leader"]["member"], json!(leader(&cluster).await));

@@ -143,7 +143,7 @@ async fn restore_older_dump(pair: &mut Pair, failed: usize) -> String {
 }
 
 async fn has_audit_issue(api: &Api) -> bool {
-    let issues = api.items("/problems").await;
+    let issues = api.items("/issues").await;
     issues.iter().any(|it| it["code"] == "audit-refuses")
 }
 

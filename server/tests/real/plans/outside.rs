@@ -87,7 +87,7 @@ async fn dead_vault_voter_needs_no_second_replacement() {
     site.kill("n3").await;
     site.scale_up(&["n4"]).await;
     let view = site.get("/clusters/real").await;
-    let issue = view["findings"]
+    let issue = view["issues"]
         .as_array()
         .unwrap()
         .iter()

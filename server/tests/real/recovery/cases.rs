@@ -99,7 +99,7 @@ impl<M: Machines> Administrator<M> {
         self.check_recovered().await;
     }
 
-    /// The cluster has the data and accepts writes; Quorate has a new snapshot and no critical finding.
+    /// The cluster has the data and accepts writes; Quorate has a new snapshot and no critical issue.
     pub async fn check_recovered(&mut self) {
         self.check_data().await;
         let last = self.plan["steps"].as_array().unwrap().last().unwrap();
@@ -107,11 +107,11 @@ impl<M: Machines> Administrator<M> {
         assert!(last["change"].is_string(), "{last:#}");
         assert_eq!(snapshots["items"][0]["change"], last["change"]);
         let is_calm = |view: &Value| {
-            let mut findings = view["findings"].as_array().unwrap().iter();
-            findings.all(|it| it["severity"] != "critical")
+            let mut issues = view["issues"].as_array().unwrap().iter();
+            issues.all(|it| it["severity"] != "critical")
         };
         let view = || self.site.get("/clusters/real");
-        quorate_test_support::wait::for_value("no critical finding", 30, view, is_calm).await;
+        quorate_test_support::wait::for_value("no critical issue", 30, view, is_calm).await;
         self.write().await;
     }
 

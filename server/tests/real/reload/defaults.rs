@@ -19,7 +19,7 @@ fn is_led(view: &Value) -> bool {
 
 /// The next step of the issue with this code, if it exists.
 async fn advice(program: &Program, code: &str) -> Option<String> {
-    let problems: Value = serde_json::from_str(&program.get("/api/v1/problems").await).unwrap();
+    let problems: Value = serde_json::from_str(&program.get("/api/v1/issues").await).unwrap();
     let mut problems = problems["items"].as_array().unwrap().iter();
     let found = problems.find(|it| it["code"] == code)?;
     Some(found["hint"].as_str().unwrap().to_owned())
@@ -128,15 +128,15 @@ async fn missing_credential_is_the_issue_of_its_cluster() {
     // The second start knows the members, and must not blame them.
     for _ in 0..2 {
         program.wait_for_view("blue", "a leader", is_led).await;
-        let has_issue = |view: &Value| view["findings"][0]["code"] == "credential-unreadable";
+        let has_issue = |view: &Value| view["issues"][0]["code"] == "credential-unreadable";
         let view = program.wait_for_view("a", "the issue", has_issue).await;
-        let findings = view["findings"].as_array().unwrap();
+        let issues = view["issues"].as_array().unwrap();
         assert_eq!(
-            (findings.len(), &view["verdict"]),
+            (issues.len(), &view["verdict"]),
             (1, &"unknown".into()),
             "{view:#}"
         );
-        assert!(findings[0]["text"].to_string().contains("token_file"));
+        assert!(issues[0]["text"].to_string().contains("token_file"));
 
         fs::write(program.path("token"), TOKEN).unwrap();
         let is_fine = |view: &Value| is_led(view) && !has_issue(view);

@@ -58,8 +58,8 @@ struct Score {
     fatal_allowed: u64,
     /// Time from each fault until Quorate reported it, by kind of fault.
     detections: BTreeMap<&'static str, Vec<Duration>>,
-    /// The first finding at the end of each fault, by kind of fault.
-    first_findings: BTreeMap<&'static str, BTreeMap<String, u64>>,
+    /// The first issue at the end of each fault, by kind of fault.
+    first_issues: BTreeMap<&'static str, BTreeMap<String, u64>>,
     examples: Vec<String>,
 }
 
@@ -128,10 +128,10 @@ impl ClaimChecker {
     }
 
     /// Records the first line that a person reads about a fault.
-    pub fn record_first_finding(&self, fault: &'static str, view: &Value) {
-        let code = view["findings"][0]["code"].as_str().unwrap_or("none");
+    pub fn record_first_issue(&self, fault: &'static str, view: &Value) {
+        let code = view["issues"][0]["code"].as_str().unwrap_or("none");
         let mut inner = self.inner.lock().unwrap();
-        let codes = inner.1.first_findings.entry(fault).or_default();
+        let codes = inner.1.first_issues.entry(fault).or_default();
         *codes.entry(code.to_owned()).or_default() += 1;
     }
 
@@ -166,7 +166,7 @@ impl ClaimChecker {
             "stable_samples": score.stable_samples,
             "false_safe": score.false_safe, "false_alarm": score.false_alarm, "late": score.late,
             "fatal_tries": score.fatal_tries, "fatal_allowed": score.fatal_allowed,
-            "detection": detections, "first_findings": score.first_findings, "examples": score.examples,
+            "detection": detections, "first_issues": score.first_issues, "examples": score.examples,
         })
     }
 }

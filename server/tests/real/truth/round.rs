@@ -188,7 +188,7 @@ async fn one_fault<S: Subject>(
             try_fatal_changes(subject, console, checker, &member).await;
         };
         tokio::join!(detect, tries);
-        checker.record_first_finding(fault.name(), &console.view().await);
+        checker.record_first_issue(fault.name(), &console.view().await);
         // A member that cannot receive requests may lead once another one is absent.
         if fault != Fault::CannotReceive && random.random_ratio(1, 3) {
             second_fault(subject, console, checker, &member).await;
@@ -200,7 +200,7 @@ async fn one_fault<S: Subject>(
             () = tokio::time::sleep(duration) => {}
             () = keep_writing(subject) => {}
         }
-        checker.record_first_finding(fault.name(), &console.view().await);
+        checker.record_first_issue(fault.name(), &console.view().await);
     }
     subject.recover(&member, fault).await;
     checker.set(&member, None);
@@ -352,8 +352,8 @@ async fn wait_until_healthy<S: Subject>(subject: &S, console: &Console, longest:
     })
     .await;
     let Err(view) = result else { return };
-    let (sentence, findings) = (&view["sentence"], &view["findings"]);
-    panic!("no recovery: {sentence} {findings:#}\n{}", subject.logs());
+    let (sentence, issues) = (&view["sentence"], &view["issues"]);
+    panic!("no recovery: {sentence} {issues:#}\n{}", subject.logs());
 }
 
 fn leader(view: &Value) -> Option<String> {

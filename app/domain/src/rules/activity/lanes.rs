@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use crate::{
     text,
     types::{
-        ActivityOverview, ClusterName, ClusterView, FindingCode, Lane, LaneState, StateSample,
+        ActivityOverview, ClusterName, ClusterView, IssueCode, Lane, LaneState, StateSample,
         StateSpan, Timestamp, Verdict,
     },
 };
@@ -20,7 +20,7 @@ const DAY_MS: u64 = 24 * 3_600_000;
 #[must_use]
 pub fn sample_of(view: &ClusterView, at: Timestamp) -> StateSample {
     let tolerates = view.quorum.tolerates;
-    let at_limit = view.finding(FindingCode::ToleranceNone);
+    let at_limit = view.issue(IssueCode::ToleranceNone);
     let has_running_plan = view.plan.as_ref().is_some_and(|it| it.state.is_active());
     let state = match view.verdict {
         Verdict::NoQuorum => LaneState::NoQuorum,

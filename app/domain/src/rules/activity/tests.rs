@@ -221,8 +221,8 @@ fn elected() -> EventKind {
     }
 }
 
-fn cleared(code: FindingCode, text: &str) -> EventKind {
-    EventKind::FindingCleared {
+fn cleared(code: IssueCode, text: &str) -> EventKind {
+    EventKind::IssueCleared {
         code,
         member: Some(MemberId::from("fefd5b352dc7e517")),
         severity: Severity::Warning,
@@ -265,8 +265,8 @@ fn plan_is_one_row_and_trouble_stays_outside() {
 fn events_read_as_sentences() {
     let table = [
         (
-            EventKind::FindingRaised {
-                code: FindingCode::MemberUnreachable,
+            EventKind::IssueRaised {
+                code: IssueCode::MemberUnreachable,
                 member: None,
                 severity: Severity::Info,
                 is_planned: true,
@@ -286,12 +286,12 @@ fn events_read_as_sentences() {
             "ada · patch night · CHG-1",
         ),
         (
-            cleared(FindingCode::MemberUnreachable, "etcd-2 is unreachable."),
+            cleared(IssueCode::MemberUnreachable, "etcd-2 is unreachable."),
             "etcd-2 in demo responds again",
             "Unreachable for 5 min",
         ),
         (
-            cleared(FindingCode::EvenVoters, "2 voters are no safer than 1."),
+            cleared(IssueCode::EvenVoters, "2 voters are no safer than 1."),
             "An issue of demo ended after 5 min",
             "“2 voters are no safer than 1”",
         ),
@@ -333,8 +333,8 @@ fn digest_lists_a_change_once() {
 
 #[test]
 fn digest_omits_issue_of_a_moment() {
-    let (code, text) = (FindingCode::MemberLagging, "etcd-2 lags.");
-    let raised = || EventKind::FindingRaised {
+    let (code, text) = (IssueCode::MemberLagging, "etcd-2 lags.");
+    let raised = || EventKind::IssueRaised {
         code,
         member: Some(MemberId::from("fefd5b352dc7e517")),
         severity: Severity::Warning,

@@ -1,10 +1,10 @@
-//! The history between polls, and the findings.
+//! The history between polls, and the issues.
 #![allow(clippy::expect_used)]
 
-mod cluster_findings;
+mod cluster_issues;
 mod history;
 mod maintenance;
-mod member_findings;
+mod member_issues;
 
 use super::*;
 use crate::{
@@ -13,8 +13,8 @@ use crate::{
     types::{ClusterView, MemberState, Note, Role, Term},
 };
 
-fn found(view: &ClusterView) -> Vec<(FindingCode, Option<String>, Severity)> {
-    view.findings
+fn found(view: &ClusterView) -> Vec<(IssueCode, Option<String>, Severity)> {
+    view.issues
         .iter()
         .map(|f| {
             (
@@ -27,26 +27,26 @@ fn found(view: &ClusterView) -> Vec<(FindingCode, Option<String>, Severity)> {
 }
 
 fn about(
-    code: FindingCode,
+    code: IssueCode,
     id: &str,
     severity: Severity,
-) -> (FindingCode, Option<String>, Severity) {
+) -> (IssueCode, Option<String>, Severity) {
     (code, Some(id.to_owned()), severity)
 }
 
 #[test]
-fn healthy_cluster_has_no_findings() {
+fn healthy_cluster_has_no_issues() {
     let view = TestCluster::voters(3).learner("n4").view();
     assert_eq!(found(&view), []);
     assert_eq!(view.verdict, Verdict::Ok);
 }
 
 #[test]
-fn finding_codes_match_their_serialization() {
+fn issue_codes_match_their_serialization() {
     for code in [
-        FindingCode::NoQuorum,
-        FindingCode::MemberUnreachable,
-        FindingCode::TwoClusters,
+        IssueCode::NoQuorum,
+        IssueCode::MemberUnreachable,
+        IssueCode::TwoClusters,
     ] {
         let json = serde_json::to_value(code).expect("plain");
         assert_eq!(json, code.as_str());

@@ -13,7 +13,7 @@ mod fleet;
 mod order;
 mod summary;
 
-pub use fleet::{Fleet, GroupEvent, Host, News};
+pub use fleet::{GroupTable, GroupEvent, Host, News};
 pub use summary::with_groups;
 
 /// The current role of a replica in its group, as its host reports it.

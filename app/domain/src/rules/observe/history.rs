@@ -4,7 +4,7 @@
 use crate::{
     rules::observe::{leader::active_report, quorum::majority},
     types::{
-        ForcedRecovery, History, Leader, LeadingNode, LogPosition, Member, MemberId, Membership,
+        ForcedRecovery, Lineage, Leader, LeadingNode, LogPosition, Member, MemberId, Membership,
         Note, Observation, Rollback, SelfReport, Split, Timestamp,
     },
 };
@@ -15,7 +15,7 @@ const FIGURES_SETTLE_MS: u64 = 3_000;
 /// How long the addresses of former voters are polled, in milliseconds.
 const FORMER_VOTERS_POLLED_MS: u64 = 7 * 24 * 3_600_000;
 
-impl History {
+impl Lineage {
     /// The history after an administrator has accepted the cluster as it is. Nodes that were left behind
     /// stay dangerous, unless the cluster `has_new_id`.
     #[must_use]

@@ -21,7 +21,7 @@ impl BrokenLink<'_> {
 }
 
 /// The members that `member` cannot reach, if it reports them. Only members that replicate count: the
-/// others have findings of their own.
+/// others have issues of their own.
 pub(crate) fn unreached<'a>(
     status: &'a ClusterStatus<'_>,
     member: &'a MemberStatus<'_>,
@@ -100,7 +100,7 @@ mod tests {
             preflight,
         },
         test_cluster::TestCluster,
-        types::{Action, ClusterView, FindingCode, Level, MemberId, ReasonCode, Verdict},
+        types::{Action, ClusterView, IssueCode, Level, MemberId, ReasonCode, Verdict},
     };
 
     fn id(number: u32) -> MemberId {
@@ -190,8 +190,8 @@ mod tests {
     #[test]
     fn member_that_nobody_reaches_is_not_back() {
         let moved = view(3, &[(1, 2), (3, 2)]);
-        let codes: Vec<_> = moved.findings.iter().map(|finding| finding.code).collect();
-        assert_eq!(codes, [FindingCode::RaftAddressUnreachable]);
+        let codes: Vec<_> = moved.issues.iter().map(|issue| issue.code).collect();
+        assert_eq!(codes, [IssueCode::RaftAddressUnreachable]);
         assert!(!maintenance::is_back(&id(2), &moved, None));
         assert!(maintenance::is_back(&id(3), &moved, None));
     }

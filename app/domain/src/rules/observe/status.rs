@@ -1,4 +1,4 @@
-//! The status of each member at `now`, computed once for findings and rendering.
+//! The status of each member at `now`, computed once for issues and rendering.
 
 use crate::{
     rules::observe::{

@@ -1,4 +1,4 @@
-//! Whether a cluster survives the loss of a zone. It reads only members, findings and voter sets, so
+//! Whether a cluster survives the loss of a zone. It reads only members, issues and voter sets, so
 //! it also works on the projected view of a plan.
 
 use super::links;

@@ -8,7 +8,7 @@ pub use crate::types::{
 };
 use crate::{
     rules::{
-        observe::{groups::Fleet, links, quorum::of_configs},
+        observe::{groups::GroupTable, links, quorum::of_configs},
         preflight::{self, projected_quorum},
     },
     text,
@@ -48,7 +48,7 @@ pub struct Stop<'a> {
 
 /// Judges a stop. `fleet` has the groups, if `view` is a program with many.
 #[must_use]
-pub fn check(view: &ClusterView, fleet: Option<&Fleet>, stop: &Stop<'_>) -> StopVerdict {
+pub fn check(view: &ClusterView, fleet: Option<&GroupTable>, stop: &Stop<'_>) -> StopVerdict {
     let view = &without_own(view, stop);
     let mut judgement = Judgement {
         view,
@@ -326,22 +326,22 @@ impl Judgement<'_> {
         } else if view.running_change.is_some() {
             self.refuse(ReasonCode::ChangeRunning, text::stop_during_change());
         }
-        for finding in &view.findings {
-            let hazard = finding.restriction.as_ref().map(|it| it.hazard);
-            let affected = finding
+        for issue in &view.issues {
+            let hazard = issue.restriction.as_ref().map(|it| it.hazard);
+            let affected = issue
                 .restriction
                 .as_ref()
                 .map_or(&[][..], |it| &it.members);
             let level = match hazard {
                 Some(Hazard::CannotRestart) if self.stops_any_of(affected) => {
-                    self.refuse(ReasonCode::CannotRestart, finding.text.clone());
+                    self.refuse(ReasonCode::CannotRestart, issue.text.clone());
                     continue;
                 }
                 Some(Hazard::OtherProduct) if stops_leader(view, self.stop.members) => {
                     let check = Check::new(
                         Level::Refuse,
                         ReasonCode::ProductsDiffer,
-                        finding.text.clone(),
+                        issue.text.clone(),
                     );
                     self.checks.insert(0, check);
                     continue;
@@ -371,7 +371,7 @@ impl Judgement<'_> {
                 )
                 | None => continue,
             };
-            self.add(level, ReasonCode::OpenIssue, finding.text.clone());
+            self.add(level, ReasonCode::OpenIssue, issue.text.clone());
         }
     }
 

@@ -11,7 +11,7 @@ pub use crate::types::{
 };
 use crate::{
     rules::{
-        observe::{groups::Fleet, quorum::majority},
+        observe::{groups::GroupTable, quorum::majority},
         preflight,
     },
     text,
@@ -43,7 +43,7 @@ pub struct Subject<'a> {
     pub view: &'a ClusterView,
     pub registration: &'a Registration,
     /// Of a program: all its groups, and the views of those on its [`leaving_hosts`].
-    pub fleet: Option<&'a Fleet>,
+    pub fleet: Option<&'a GroupTable>,
     pub groups: &'a [ClusterView],
 }
 
@@ -105,7 +105,7 @@ pub fn plan(goal: &Goal, subject: &Subject<'_>) -> Result<Plan, Vec<Check>> {
 fn plan_program<'a>(
     goal: &Goal,
     subject: &Subject<'a>,
-    fleet: &Fleet,
+    fleet: &GroupTable,
 ) -> Result<Vec<Draft<'a>>, Vec<Check>> {
     let leaving = leaving_hosts(goal, subject.view, subject.registration);
     match goal {

@@ -7,13 +7,13 @@ pub use crate::types::{
 };
 use crate::{
     rules::{
-        observe::groups::Fleet,
+        observe::groups::GroupTable,
         planning::plan::{self, Subject},
         preflight,
     },
     text,
     types::{
-        ClusterView, FindingCode, Goal, GroupRow, Hazard, Plan, PlanState, Registration, Timestamp,
+        ClusterView, IssueCode, Goal, GroupRow, Hazard, Plan, PlanState, Registration, Timestamp,
     },
 };
 
@@ -26,7 +26,7 @@ use needs::{Need, Needs};
 pub use restraint::{PastPlan, REMEMBERED_MS, Restraint};
 pub use watch::Watch;
 
-pub use crate::rules::findings::policy::add_conflict_of_program;
+pub use crate::rules::issues::policy::add_conflict_of_program;
 
 /// How many clusters policies repair at the same time. More failures than that have a common cause.
 pub const MAX_REPAIRS: usize = 3;
@@ -38,7 +38,7 @@ pub struct Situation<'a> {
     pub registration: &'a Registration,
     /// The cluster, or the program with many groups.
     pub cluster: &'a ClusterView,
-    pub fleet: Option<&'a Fleet>,
+    pub fleet: Option<&'a GroupTable>,
     /// The cluster again, or some of its [`groups_to_examine`].
     pub views: &'a [ClusterView],
     pub watch: &'a Watch,
@@ -142,7 +142,7 @@ fn displaced_chore(situation: &Situation<'_>, now: Timestamp) -> Option<Order> {
 
 /// The groups of a program that may need a repair, and have the members for one.
 #[must_use]
-pub fn groups_to_examine(policy: &Policy, fleet: &Fleet, limit: usize) -> Vec<String> {
+pub fn groups_to_examine(policy: &Policy, fleet: &GroupTable, limit: usize) -> Vec<String> {
     let needs_repair = |row: &&GroupRow| {
         let voters = row.voters.unwrap_or(0);
         let wanted = policy.voters.unwrap_or(voters);
@@ -196,9 +196,9 @@ impl Decision {
 fn hold(situation: &Situation<'_>) -> Option<Hold> {
     let (cluster, views) = (situation.cluster, situation.views);
     let all = || std::iter::once(cluster).chain(views);
-    let is_in_doubt = all().flat_map(|it| &it.findings).any(|finding| {
-        let mut hazard = finding.restriction.iter().map(|it| it.hazard);
-        finding.code == FindingCode::TwoClusters
+    let is_in_doubt = all().flat_map(|it| &it.issues).any(|issue| {
+        let mut hazard = issue.restriction.iter().map(|it| it.hazard);
+        issue.code == IssueCode::TwoClusters
             || hazard.any(|it| it.concerns_data() || it == Hazard::SeveralNames)
     });
     let is_unknown = match situation.fleet {
@@ -216,7 +216,7 @@ fn hold(situation: &Situation<'_>) -> Option<Hold> {
         Some(Hold::OtherPlan(plan.title.clone()))
     } else if !cluster.maintenance.is_empty() {
         Some(Hold::Maintenance)
-    } else if cluster.finding(FindingCode::WorkUnreadable).is_some() {
+    } else if cluster.issue(IssueCode::WorkUnreadable).is_some() {
         Some(Hold::UnreadableWork)
     } else if is_in_doubt {
         Some(Hold::DoubtfulData)

@@ -2,7 +2,7 @@
 
 use crate::{
     rules::preflight::projected_quorum,
-    types::{ClusterView, Finding, Hazard, MemberId, MemberState, MemberView, Participation, Role},
+    types::{ClusterView, Issue, Hazard, MemberId, MemberState, MemberView, Participation, Role},
 };
 
 pub(super) enum Edit<'a> {
@@ -48,7 +48,7 @@ pub(super) fn project(view: &mut ClusterView, edit: &Edit<'_>) {
         Edit::Demote(id) => member_of(view, id).for_each(|it| it.role = Role::Learner),
         Edit::Remove(id) => {
             view.members.retain(|it| it.id != *id);
-            view.findings.retain(|it| !is_only_about(it, id));
+            view.issues.retain(|it| !is_only_about(it, id));
         }
         Edit::Lead(id) => view.leader.member = Some(id.clone()),
         Edit::Return(id, version) => {
@@ -57,8 +57,8 @@ pub(super) fn project(view: &mut ClusterView, edit: &Edit<'_>) {
                 member.version = version.map(str::to_owned).or(member.version.take());
             }
             // A restart repairs no data, and ends nobody else's maintenance.
-            let ends = |it: &Finding| it.code.hazard() == Some(Hazard::Unavailable);
-            view.findings
+            let ends = |it: &Issue| it.code.hazard() == Some(Hazard::Unavailable);
+            view.issues
                 .retain(|it| !(is_only_about(it, id) && ends(it)));
         }
     }
@@ -74,10 +74,10 @@ fn member_of<'a>(
     view.members.iter_mut().filter(move |it| it.id == *id)
 }
 
-fn is_only_about(finding: &Finding, id: &MemberId) -> bool {
-    match &finding.restriction {
+fn is_only_about(issue: &Issue, id: &MemberId) -> bool {
+    match &issue.restriction {
         Some(restriction) => restriction.members == std::slice::from_ref(id),
-        None => finding.member.as_ref() == Some(id),
+        None => issue.member.as_ref() == Some(id),
     }
 }
 

@@ -5,7 +5,7 @@ use super::{Checks, ReasonCode};
 use crate::{
     rules::observe::leader::CLAIM_HOLDS_MS,
     text,
-    types::{Action, Finding, Hazard, LeaderStatus, RecoveryOperation, capability},
+    types::{Action, Issue, Hazard, LeaderStatus, RecoveryOperation, capability},
 };
 
 impl Checks<'_> {
@@ -40,12 +40,12 @@ impl Checks<'_> {
     /// Sends nothing, so it needs no leader, and a read-only cluster allows it.
     pub(super) fn accept_cluster(&mut self) {
         let view = self.view;
-        // While several sides take writes, that finding gives the refusal.
-        let is_about_history = |it: &Finding| {
+        // While several sides take writes, that issue gives the refusal.
+        let is_about_history = |it: &Issue| {
             let hazard = it.restriction.as_ref().map(|it| it.hazard);
             it.awaits_acceptance() || hazard == Some(Hazard::SeveralHistories)
         };
-        if !view.findings.iter().any(is_about_history) {
+        if !view.issues.iter().any(is_about_history) {
             return self.refuse(ReasonCode::NotReplaced, text::not_replaced());
         }
         if let Some(age) = view.age_ms.filter(|age| *age > CLAIM_HOLDS_MS) {
@@ -72,7 +72,7 @@ impl Checks<'_> {
             RecoveryOperation::Restore { .. } | RecoveryOperation::Verify
         ) {
             self.check_leader();
-            self.check_findings();
+            self.check_issues();
         }
     }
 

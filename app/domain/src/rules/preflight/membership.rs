@@ -5,7 +5,7 @@ use crate::{
     rules::observe::lag::is_growing,
     text,
     types::{
-        Action, FindingCode, LeaderStatus, MemberId, MemberState, MemberView, PeerAddress, Role,
+        Action, IssueCode, LeaderStatus, MemberId, MemberState, MemberView, PeerAddress, Role,
     },
 };
 
@@ -286,10 +286,10 @@ impl Checks<'_> {
     fn check_vote_loss(&mut self, member: &MemberView) {
         let view = self.view;
         // Leadership cannot be transferred away from a member with an unusable address.
-        let mut findings = view.findings.iter();
+        let mut issues = view.issues.iter();
         let must_leave = matches!(self.action, Action::Remove { .. })
-            && findings
-                .any(|it| it.code == FindingCode::LocalRaftAddress && it.makes_unsafe(&member.id));
+            && issues
+                .any(|it| it.code == IssueCode::LocalRaftAddress && it.makes_unsafe(&member.id));
         match view.is_led_by(&member.id) {
             true if must_leave => {
                 self.warn(ReasonCode::IsLeader, text::removes_leader(&member.name))

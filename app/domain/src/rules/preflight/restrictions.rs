@@ -1,4 +1,4 @@
-//! What open findings refuse and warn of. This table also decides which member may lead next and
+//! What open issues refuse and warn of. This table also decides which member may lead next and
 //! which one a snapshot is read from.
 
 use super::{Checks, Level, ReasonCode, snapshot_source};
@@ -11,13 +11,13 @@ use crate::{
     },
 };
 
-/// Whether an action depends on a member that a finding is about.
+/// Whether an action depends on a member that an issue is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Involved {
     Yes,
     /// The backend chooses the next leader, and may choose it.
     AsCandidate,
-    /// The finding names no member.
+    /// The issue names no member.
     Unknown,
     No,
 }
@@ -230,23 +230,23 @@ fn level_for(
     }
 }
 
-/// Whether the open findings permit `verb` with this member.
+/// Whether the open issues permit `verb` with this member.
 pub(super) fn permits(view: &ClusterView, verb: Verb, member: &MemberId) -> bool {
-    let mut restrictions = view.findings.iter().flat_map(|it| &it.restriction);
+    let mut restrictions = view.issues.iter().flat_map(|it| &it.restriction);
     restrictions.all(|it| level_for(view, it, verb, Some(member)) < Refuse)
 }
 
 impl Checks<'_> {
-    /// Adds a check for each finding that refuses the action or warns of it.
-    pub(super) fn check_findings(&mut self) {
+    /// Adds a check for each issue that refuses the action or warns of it.
+    pub(super) fn check_issues(&mut self) {
         let (view, verb) = (self.view, self.action.verb());
         let subject = match self.action {
             Action::Snapshot => snapshot_source(view).map(|source| &source.id),
             Action::AddLearner { .. } => view.leader.member.as_ref(),
             other => other.member(),
         };
-        for finding in &view.findings {
-            let Some(restriction) = &finding.restriction else {
+        for issue in &view.issues {
+            let Some(restriction) = &issue.restriction else {
                 continue;
             };
             let hazard = restriction.hazard;
@@ -255,7 +255,7 @@ impl Checks<'_> {
                 && self.list.iter().any(|check| check.level == Refuse);
             let level = level_for(view, restriction, verb, subject);
             if level > Allow && !is_repeated {
-                let text = text::restricted(view.kind, hazard, verb, &finding.text);
+                let text = text::restricted(view.kind, hazard, verb, &issue.text);
                 self.push(level, reason(hazard), text);
             }
         }

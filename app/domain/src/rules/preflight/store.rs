@@ -4,7 +4,7 @@ use super::{Checks, ReasonCode};
 use crate::{
     rules::preflight::projected_quorum,
     text,
-    types::{FindingCode, MemberId},
+    types::{IssueCode, MemberId},
 };
 
 impl Checks<'_> {
@@ -18,7 +18,7 @@ impl Checks<'_> {
             self.refuse(ReasonCode::MemberNotSeen, text::not_taking_part(member));
             return;
         }
-        if let Some(blocked) = self.view.finding(FindingCode::MemberNotServing) {
+        if let Some(blocked) = self.view.issue(IssueCode::MemberNotServing) {
             self.refuse(ReasonCode::OpenIssue, blocked.text.clone());
         }
         let meanwhile = projected_quorum::during_absence(self.view, id);
@@ -43,11 +43,11 @@ impl Checks<'_> {
         let is_about_space = |code| {
             matches!(
                 code,
-                FindingCode::StoreNearlyFull | FindingCode::BackendAlarm
+                IssueCode::StoreNearlyFull | IssueCode::BackendAlarm
             )
         };
-        let mut findings = self.view.findings.iter();
-        findings.any(|finding| is_about_space(finding.code))
+        let mut issues = self.view.issues.iter();
+        issues.any(|issue| is_about_space(issue.code))
     }
 
     pub(super) fn compact(&mut self) {
@@ -57,7 +57,7 @@ impl Checks<'_> {
     /// The alarm returns with the next write unless there is space.
     pub(super) fn disarm(&mut self) {
         let view = self.view;
-        if view.finding(FindingCode::BackendAlarm).is_none() {
+        if view.issue(IssueCode::BackendAlarm).is_none() {
             self.refuse(ReasonCode::NoAlarm, text::no_alarm());
         }
         if let Some(full) = view.members.iter().find(|member| member.store_full) {

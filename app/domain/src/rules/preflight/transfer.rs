@@ -5,7 +5,7 @@ use super::{Checks, ReasonCode, can_choose_leader, why_not_replicating};
 use crate::{
     rules::{observe::links, preflight::projected_quorum},
     text,
-    types::{FindingCode, MemberId, MemberView, Release, Role},
+    types::{IssueCode, MemberId, MemberView, Release, Role},
 };
 
 /// A voter that restarted this recently may lack the newest entries, in milliseconds.
@@ -81,7 +81,7 @@ impl Checks<'_> {
     /// If all followers are slow, the issue only warns: the leader must still be able to stop.
     fn check_target_disk(&mut self, target: &MemberView) {
         let view = self.view;
-        let is_slow = |id: &MemberId| view.finding_about(FindingCode::DiskSlow, id).is_some();
+        let is_slow = |id: &MemberId| view.issue_about(IssueCode::DiskSlow, id).is_some();
         let is_faster = |other: &&MemberView| {
             other.votes()
                 && other.is_available()

@@ -3,7 +3,7 @@
 use crate::{
     rules::preflight,
     types::{
-        Action, ActionVerdict, ClusterView, Finding, FindingCode, Level, MemberView, Verb,
+        Action, ActionVerdict, ClusterView, Issue, IssueCode, Level, MemberView, Verb,
         capability,
     },
 };
@@ -34,11 +34,11 @@ pub(super) fn add_actions(view: &mut ClusterView) {
         let compact = verdict_of(view, &Action::Compact);
         view.actions.push(compact);
     }
-    if view.finding(FindingCode::BackendAlarm).is_some() {
+    if view.issue(IssueCode::BackendAlarm).is_some() {
         let disarm = verdict_of(view, &Action::Disarm);
         view.actions.push(disarm);
     }
-    if view.findings.iter().any(Finding::awaits_acceptance) {
+    if view.issues.iter().any(Issue::awaits_acceptance) {
         let accept = verdict_of(view, &Action::AcceptCluster);
         view.actions.push(accept);
     }

@@ -1,22 +1,22 @@
-//! Judges the changes that findings advise, so that no button leads to a refusal.
+//! Judges the changes that issues advise, so that no button leads to a refusal.
 
 use crate::{
     rules::{observe::leader::CLAIM_HOLDS_MS, preflight},
     text,
-    types::{Action, Check, ClusterView, Finding, Hazard, Level, NextStep, ReasonCode, Statement},
+    types::{Action, Check, ClusterView, Issue, Hazard, Level, NextStep, ReasonCode, Statement},
 };
 
 pub(super) fn check_next_steps(view: &mut ClusterView) {
     let checked: Vec<Vec<NextStep>> = view
-        .findings
+        .issues
         .iter()
-        .map(|finding| checked(view, finding))
+        .map(|issue| checked(view, issue))
         .collect();
-    for (finding, next_steps) in view.findings.iter_mut().zip(checked) {
-        if finding.next_steps != next_steps {
+    for (issue, next_steps) in view.issues.iter_mut().zip(checked) {
+        if issue.next_steps != next_steps {
             let statement = Statement::new("", next_steps);
-            finding.hint = statement.hint();
-            finding.next_steps = statement.next_steps;
+            issue.hint = statement.hint();
+            issue.next_steps = statement.next_steps;
         }
     }
 }
@@ -24,8 +24,8 @@ pub(super) fn check_next_steps(view: &mut ClusterView) {
 /// Names the successor in transfers. If a change lacks voters, the steps that bring them back come
 /// first. If a change would still be refused, its step says why, and neither it nor the later ones are
 /// offered.
-fn checked(view: &ClusterView, finding: &Finding) -> Vec<NextStep> {
-    let mut steps = finding.next_steps.clone();
+fn checked(view: &ClusterView, issue: &Issue) -> Vec<NextStep> {
+    let mut steps = issue.next_steps.clone();
     for step in &mut steps {
         if step.action == Some(Action::Transfer { member: None }) {
             step.action = Some(preflight::transfer_away(view));
@@ -38,7 +38,7 @@ fn checked(view: &ClusterView, finding: &Finding) -> Vec<NextStep> {
     let mut refused = first_refused(view, &steps);
     let lacks_voters =
         matches!(&refused, Some((_, it)) if it.code == ReasonCode::QuorumWouldBeLost);
-    if lacks_voters && !is_about_missing_voter(view, finding) {
+    if lacks_voters && !is_about_missing_voter(view, issue) {
         steps = [bring_back_or_remove_voters(view), steps].concat();
         refused = first_refused(view, &steps);
     }
@@ -88,18 +88,18 @@ fn is_lifted(view: &ClusterView, code: ReasonCode, earlier: &[&Action]) -> bool 
     }
 }
 
-fn is_about_missing_voter(view: &ClusterView, finding: &Finding) -> bool {
-    let member = finding.member.as_ref().and_then(|id| view.member(id));
-    finding.code.hazard() == Some(Hazard::Unavailable)
+fn is_about_missing_voter(view: &ClusterView, issue: &Issue) -> bool {
+    let member = issue.member.as_ref().and_then(|id| view.member(id));
+    issue.code.hazard() == Some(Hazard::Unavailable)
         && member.is_some_and(|it| it.votes() && !it.takes_part())
 }
 
 /// The advice for each missing voter, up to its removal. Its replacement can wait.
 fn bring_back_or_remove_voters(view: &ClusterView) -> Vec<NextStep> {
-    let findings = view.findings.iter();
-    let missing = findings.filter(|it| is_about_missing_voter(view, it));
-    let parts = missing.filter_map(|finding| {
-        let mut parts = finding.next_steps.split_inclusive(|it| it.action.is_some());
+    let issues = view.issues.iter();
+    let missing = issues.filter(|it| is_about_missing_voter(view, it));
+    let parts = missing.filter_map(|issue| {
+        let mut parts = issue.next_steps.split_inclusive(|it| it.action.is_some());
         parts.next()
     });
     parts.flatten().cloned().collect()

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::{
     test_cluster::{FIRST_POLL, TestCluster},
-    types::{FindingCode, LagSource, Level, MemberState, Note, Readiness, Reads, Verb},
+    types::{IssueCode, LagSource, Level, MemberState, Note, Readiness, Reads, Verb},
 };
 
 /// Every field of `pattern` must be in `found`, with the same type of value. A string in the
@@ -46,7 +46,7 @@ fn json_has_documented_fields() {
             "votes": {"n1": ["n1", "n2", "n3"]}, "since": "…"},
         "quorum": {"voters": 5, "answering": 4, "majority": 3, "tolerates": 1,
             "configs": [["n1", "n2", "n3", "n5", "n6"]]},
-        "findings": [{"code": "member-unreachable", "member": "n5", "since": "…",
+        "issues": [{"code": "member-unreachable", "member": "n5", "since": "…",
             "severity": "warning", "text": "…"}],
         "capabilities": [{"action": "transfer", "supported": true, "note": null}]
     });
@@ -55,7 +55,7 @@ fn json_has_documented_fields() {
         "zone": "eu1", "role": "learner", "wanted_role": null, "state": "in_step",
         "maintenance": null, "store": null, "term": 41, "last_index": 1_284_903, "applied_index": 1_284_889,
         "lag": 14, "lag_source": "self", "last_contact_ms": 90, "age_ms": 412,
-        "readiness": "ready", "names_leader": "n1", "findings": [],
+        "readiness": "ready", "names_leader": "n1", "issues": [],
         "actions": [{"action": "promote", "verdict": "allow", "reasons": []}]
     });
     let mut cluster = TestCluster::voters(5)
@@ -90,7 +90,7 @@ fn json_has_documented_fields() {
         "verdict",
         "quorum",
         "worst_lag",
-        "findings",
+        "issues",
     ] {
         assert!(summary.get(key).is_some(), "{key}");
     }
@@ -371,11 +371,11 @@ fn unlisted_nodes_have_no_rows() {
     };
     let view = TestCluster::voters(3).note(note).view();
     assert!(view.member(&"n9".into()).is_none());
-    assert_eq!(view.findings.len(), 1);
+    assert_eq!(view.issues.len(), 1);
 }
 
 #[test]
-fn invalid_response_is_one_finding() {
+fn invalid_response_is_one_issue() {
     let why = "the response is not JSON".to_owned();
     let note = Note::InvalidResponse {
         address: "n1".to_owned(),
@@ -386,9 +386,9 @@ fn invalid_response_is_one_finding() {
         .note(note);
     let view = render(&cluster.without_membership(), cluster.at);
     let misread = view
-        .findings
+        .issues
         .iter()
-        .filter(|finding| finding.code == FindingCode::MemberMisread);
+        .filter(|issue| issue.code == IssueCode::MemberMisread);
     assert_eq!(misread.count(), 1);
 }
 

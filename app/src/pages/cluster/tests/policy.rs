@@ -1,7 +1,7 @@
 //! The policy, the zones and the load of members as HTML.
 
 use quorate_domain::{
-    health::FindingCode,
+    health::IssueCode,
     permission::AccessRole,
     view::{PolicyState, PolicyStatus},
 };
@@ -55,9 +55,9 @@ fn policy_offers_pause_and_resume_by_state() {
 #[test]
 fn issues_do_not_repeat_the_policy() {
     let mut view = sample::view();
-    let finding = view.findings.last_mut().unwrap();
-    finding.code = FindingCode::PolicyWaits;
-    finding.text = "The policy waits.".to_owned();
+    let issue = view.issues.last_mut().unwrap();
+    issue.code = IssueCode::PolicyWaits;
+    issue.text = "The policy waits.".to_owned();
     assert!(!super::issues(view).contains("The policy waits."));
 }
 

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use leptos_router::{components::Router, location::RequestUrl};
 use quorate_domain::{
     action::Verb,
-    health::{FindingCode, Severity, Verdict},
+    health::{IssueCode, Severity, Verdict},
     job::{ChangeId, ChangeState},
     permission::AccessRole,
     preflight::{Level, ReasonCode},
@@ -68,8 +68,8 @@ fn banners(html: &str) -> usize {
     html.matches("class=\"banner").count()
 }
 
-/// The sample without a leader: only the first two voters run. The finding is its first one.
-fn leaderless(code: FindingCode, text: &str) -> ClusterView {
+/// The sample without a leader: only the first two voters run. The issue is its first one.
+fn leaderless(code: IssueCode, text: &str) -> ClusterView {
     let mut view = sample::view();
     for (at, member) in view.members.iter_mut().enumerate() {
         member.state = match at {
@@ -80,16 +80,16 @@ fn leaderless(code: FindingCode, text: &str) -> ClusterView {
     (view.leader.status, view.leader.member) = (LeaderStatus::None, None);
     (view.quorum.answering, view.quorum.participating) = (2, 0);
     (view.verdict, view.quorum.tolerates) = (Verdict::NoQuorum, Some(-3));
-    let mut finding = view.findings[1].clone();
-    (finding.code, finding.member) = (code, None);
-    (finding.severity, finding.text) = (Severity::Critical, text.to_owned());
-    view.findings.insert(0, finding);
+    let mut issue = view.issues[1].clone();
+    (issue.code, issue.member) = (code, None);
+    (issue.severity, issue.text) = (Severity::Critical, text.to_owned());
+    view.issues.insert(0, issue);
     view
 }
 
 #[test]
 fn lost_quorum_is_red_and_outranks_a_plan() {
-    let mut view = leaderless(FindingCode::NoQuorum, "No quorum.");
+    let mut view = leaderless(IssueCode::NoQuorum, "No quorum.");
     view.plan = Some(replacement());
     let (page, row) = pages(&view, "tone-bad");
     assert_eq!(banners(&page), 1, "{page}");
@@ -101,14 +101,14 @@ fn lost_quorum_is_red_and_outranks_a_plan() {
 
 #[test]
 fn silence_of_all_voters_is_red() {
-    let mut view = leaderless(FindingCode::NobodyAnswers, "No voter responds.");
+    let mut view = leaderless(IssueCode::NobodyAnswers, "No voter responds.");
     view.verdict = Verdict::Unknown;
     assert_eq!(banners(&pages(&view, "tone-bad").0), 1);
 }
 
 #[test]
 fn split_is_red_and_named_in_the_fleet() {
-    let mut view = leaderless(FindingCode::ClusterSplit, "The cluster has split.");
+    let mut view = leaderless(IssueCode::ClusterSplit, "The cluster has split.");
     (view.verdict, view.quorum.tolerates) = (Verdict::AtRisk, Some(0));
     let (page, row) = pages(&view, "tone-bad");
     assert_eq!(banners(&page), 1, "{page}");
@@ -129,8 +129,8 @@ fn plan_is_the_banner_of_an_amber_cluster() {
 fn maintenance_is_one_neutral_banner() {
     let mut view = sample::view();
     view.members[4].maintenance = Some("0193-m".to_owned());
-    view.findings.truncate(1);
-    (view.findings[0].muted, view.findings[0].severity) = (true, Severity::Info);
+    view.issues.truncate(1);
+    (view.issues[0].muted, view.issues[0].severity) = (true, Severity::Info);
     let (page, _) = pages(&view, "tone-warn");
     assert_eq!(banners(&page), 0, "{page}");
     assert_contains(&page, &["issue tone-plain"]);
@@ -174,7 +174,7 @@ fn running_change_replaces_its_advice_and_is_named_once() {
     const BUSY: &str = "Another change is running.";
     let mut view = sample::view();
     let mut change = rendered::change(ChangeState::Running);
-    change.action = view.findings[0].next_steps[0].action.clone().unwrap();
+    change.action = view.issues[0].next_steps[0].action.clone().unwrap();
     view.running_change = Some(ChangeId("0193-a".to_owned()));
     for verdict in &mut view.actions {
         (verdict.verdict, verdict.text) = (Level::Refuse, Some(BUSY.to_owned()));

@@ -7,7 +7,7 @@ use quorate_domain::{
     action::Action,
     change::{self, Expectation},
     cluster::MemberId,
-    health::FindingCode,
+    health::IssueCode,
     job::Change,
     recovery::RecoveryOperation,
     text::duration,
@@ -281,8 +281,8 @@ fn leadership(change: &Change, view: &ClusterView) -> Option<String> {
 
 /// Describes the current state of the change's target.
 pub(super) fn describe_result(change: &Change, view: &ClusterView) -> String {
-    let finding_or = |code, otherwise| {
-        view.finding(code)
+    let issue_or = |code, otherwise| {
+        view.issue(code)
             .map_or(otherwise, |it| it.text.as_str())
             .to_owned()
     };
@@ -335,9 +335,9 @@ pub(super) fn describe_result(change: &Change, view: &ClusterView) -> String {
             format!("{} responds.", view.name_of(member))
         }
         Expectation::Response => "It is done, and was checked.".to_owned(),
-        Expectation::NoAlarm => finding_or(FindingCode::BackendAlarm, "No alarm is raised."),
+        Expectation::NoAlarm => issue_or(IssueCode::BackendAlarm, "No alarm is raised."),
         Expectation::NotReplaced => {
-            let open = view.findings.iter().find(|it| it.awaits_acceptance());
+            let open = view.issues.iter().find(|it| it.awaits_acceptance());
             open.map_or("Quorate continues with the cluster as it is now.", |it| {
                 &it.text
             })

@@ -8,7 +8,7 @@ use quorate_domain::{
     action::Action,
     audit::Outcome,
     change::{self, Expectation},
-    health::Finding,
+    health::Issue,
     job::{Change, ChangeState},
     view::ClusterView,
 };
@@ -106,7 +106,7 @@ impl Job {
         };
         // A restore or a forced recovery changes the members too.
         let is_recovered = self.monitor.state.read().memory.history.recovery.is_some();
-        if is_recovered || view.findings.iter().any(Finding::awaits_acceptance) {
+        if is_recovered || view.issues.iter().any(Issue::awaits_acceptance) {
             return Ok(());
         }
         let later = table.begun_after(&change.cluster, intent).await?;

@@ -3,7 +3,7 @@
 use quorate_domain::{
     activity::StateSample,
     event::{Event, EventContext},
-    health::{FindingCode, Severity},
+    health::{IssueCode, Severity},
 };
 
 use super::*;
@@ -146,13 +146,13 @@ async fn overdue_and_failed_polls_leave_gaps() {
 async fn own_issues_with_one_code_end_separately() {
     let (_directory, control, permit) = console().await;
     let failing = ["chat", "pager"].map(|name| {
-        let finding = LogFinding {
-            code: FindingCode::AuditCopyFails,
+        let issue = LogIssue {
+            code: IssueCode::AuditCopyFails,
             severity: Severity::Warning,
             text: name.to_owned(),
             why: String::new(),
         };
-        (permit.now(), finding)
+        (permit.now(), issue)
     });
     let monitor = &control.monitor;
     monitor.record_own_issues(&failing, &failing[1..]);
@@ -160,7 +160,7 @@ async fn own_issues_with_one_code_end_separately() {
     let own = ClusterName::default();
     let events = monitor.events.table.newest(&own, 9).await.unwrap();
     let ended = events.iter().filter_map(|event| match &event.what {
-        EventKind::FindingCleared { text, .. } => Some(text.as_str()),
+        EventKind::IssueCleared { text, .. } => Some(text.as_str()),
         _ => None,
     });
     assert_eq!(ended.collect::<Vec<_>>(), ["chat"]);

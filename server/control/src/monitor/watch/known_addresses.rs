@@ -2,7 +2,7 @@
 //! membership or the address of a member.
 
 use parking_lot::Mutex;
-use quorate_domain::{groups::Fleet, observation::Observation, timestamp::Timestamp};
+use quorate_domain::{groups::GroupTable, observation::Observation, timestamp::Timestamp};
 use quorate_drivers::discovery::MemberAddresses;
 use serde::{Deserialize, Serialize};
 use url::Url;
@@ -92,7 +92,7 @@ impl KnownAddresses {
     }
 
     /// Updates the addresses from the hosts of a multi-group program. Returns whether to save them.
-    pub(super) fn learn_hosts(&self, fleet: &Fleet, now: Timestamp) -> bool {
+    pub(super) fn learn_hosts(&self, fleet: &GroupTable, now: Timestamp) -> bool {
         self.learn_by(now, |addresses| addresses.learn_hosts(fleet))
     }
 
@@ -134,7 +134,7 @@ mod tests {
         let at = Timestamp::from_unix_ms;
         let seeds = vec!["http://10.0.0.9:1".to_owned()];
         let known_addresses = KnownAddresses::of(seeds.clone(), None);
-        let mut fleet = Fleet::new(1_000);
+        let mut fleet = GroupTable::new(1_000);
         fleet.miss("a", "http://10.0.0.1:1", at(1), Answer::NotAsked);
         assert!(
             !known_addresses.learn_hosts(&fleet, at(1)),

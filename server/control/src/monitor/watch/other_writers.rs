@@ -79,7 +79,7 @@ impl ClusterMonitor {
             known.other_names(self.name())
         };
         let memory = &mut self.state.write().memory;
-        // The finding leaves the names out, because its readers may not see those clusters.
+        // The issue leaves the names out, because its readers may not see those clusters.
         if !others.is_empty() && !memory.has_other_name {
             tracing::warn!(cluster = %self.key(), ?others, "the cluster is registered under several names");
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_domain::{
     cluster::MemberId,
     event::EventKind,
-    health::{Finding, FindingCode, History, Memory, Severity, Trends, Verdict},
+    health::{Issue, IssueCode, Lineage, Memory, Severity, Trends, Verdict},
     observation::ResponseStatus,
     text,
     timestamp::Timestamp,
@@ -22,18 +22,18 @@ pub(crate) struct PollSummary {
     leader: LeaderAndTerm,
     /// The last leader, while there is none.
     lost_leader: LeaderAndTerm,
-    findings: BTreeMap<String, FindingSummary>,
+    issues: BTreeMap<String, IssueSummary>,
     /// When and why the quorum was lost, until a poll shows that it is back.
     quorum_loss: Option<(Timestamp, String)>,
-    /// With these, findings that depend on earlier polls last through a restart.
+    /// With these, issues that depend on earlier polls last through a restart.
     pub(super) trends: Trends,
-    pub(super) history: History,
+    pub(super) history: Lineage,
 }
 
-/// A finding without the parts that change by themselves: its text counts seconds.
+/// An issue without the parts that change by themselves: its text counts seconds.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct FindingSummary {
-    code: FindingCode,
+struct IssueSummary {
+    code: IssueCode,
     member: Option<MemberId>,
     /// The highest so far.
     severity: Severity,
@@ -43,48 +43,48 @@ struct FindingSummary {
     since: Timestamp,
 }
 
-impl PartialEq for FindingSummary {
+impl PartialEq for IssueSummary {
     fn eq(&self, other: &Self) -> bool {
         (self.code, &self.member, self.severity) == (other.code, &other.member, other.severity)
     }
 }
 
-impl FindingSummary {
-    fn of(finding: &Finding, since: Timestamp) -> (String, Self) {
-        let member = finding.member.as_ref().map_or("", MemberId::as_str);
+impl IssueSummary {
+    fn of(issue: &Issue, since: Timestamp) -> (String, Self) {
+        let member = issue.member.as_ref().map_or("", MemberId::as_str);
         // The grace period of an outage only delays the alarm. In the history, it must not look planned.
-        let least = match finding.code {
-            FindingCode::MemberUnreachable if !finding.muted => Severity::Warning,
+        let least = match issue.code {
+            IssueCode::MemberUnreachable if !issue.muted => Severity::Warning,
             _ => Severity::Info,
         };
         let kept = Self {
-            code: finding.code,
-            member: finding.member.clone(),
-            severity: finding.severity.max(least),
-            is_planned: finding.muted,
-            text: finding.text.clone(),
+            code: issue.code,
+            member: issue.member.clone(),
+            severity: issue.severity.max(least),
+            is_planned: issue.muted,
+            text: issue.text.clone(),
             since,
         };
-        (format!("{:?} {member}", finding.code), kept)
+        (format!("{:?} {member}", issue.code), kept)
     }
 
     /// Whether it has become worse in a way that deserves another event. An outage starts only once.
     fn is_worse_than(&self, earlier: &Self) -> bool {
         self.severity > earlier.severity
-            && (earlier.severity == Severity::Info || self.code != FindingCode::MemberUnreachable)
+            && (earlier.severity == Severity::Info || self.code != IssueCode::MemberUnreachable)
     }
 
-    /// Whether `view`, which no longer has this finding, lacks the evidence that it has ended.
+    /// Whether `view`, which no longer has this issue, lacks the evidence that it has ended.
     fn may_last(&self, view: &ClusterView) -> bool {
         match self.code {
-            FindingCode::NobodyAnswers => view.is_silent(),
+            IssueCode::NobodyAnswers => view.is_silent(),
             _ if view.verdict == Verdict::Unknown => true,
-            FindingCode::MemberNotReplicating => {
-                let mut findings = view.findings.iter();
-                findings.any(|it| it.code == self.code && it.member == self.member)
+            IssueCode::MemberNotReplicating => {
+                let mut issues = view.issues.iter();
+                issues.any(|it| it.code == self.code && it.member == self.member)
             }
-            FindingCode::ToleranceNone => view.quorum.tolerates.is_some_and(|it| it <= 0),
-            FindingCode::MemberUnreachable => {
+            IssueCode::ToleranceNone => view.quorum.tolerates.is_some_and(|it| it <= 0),
+            IssueCode::MemberUnreachable => {
                 let member = self.member.as_ref().and_then(|id| view.member(id));
                 member.is_some_and(|it| !it.answering)
             }
@@ -100,8 +100,8 @@ impl PollSummary {
 
     pub(crate) fn of(view: &ClusterView, memory: &Memory, at: Timestamp) -> Self {
         // These have events of their own.
-        let is_news = |it: &&Finding| {
-            use FindingCode::{
+        let is_news = |it: &&Issue| {
+            use IssueCode::{
                 InMaintenance, NoLeader, NoQuorum, PlanPaused, PolicyActs, PolicyWaits,
             };
             !matches!(
@@ -110,8 +110,8 @@ impl PollSummary {
             )
         };
         // Followers seem cut off for a moment after each election.
-        let is_passing = |it: &Finding| {
-            it.code == FindingCode::MemberNotReplicating && it.severity == Severity::Info
+        let is_passing = |it: &Issue| {
+            it.code == IssueCode::MemberNotReplicating && it.severity == Severity::Info
         };
         Self {
             verdict: Some(view.verdict),
@@ -121,12 +121,12 @@ impl PollSummary {
                 .member
                 .clone()
                 .map(|member| (member, view.leader.term)),
-            findings: view
-                .findings
+            issues: view
+                .issues
                 .iter()
                 .filter(is_news)
                 .filter(|it| !is_passing(it))
-                .map(|it| FindingSummary::of(it, at))
+                .map(|it| IssueSummary::of(it, at))
                 .collect(),
             quorum_loss: None,
             trends: memory.trends.clone(),
@@ -136,13 +136,13 @@ impl PollSummary {
 
     /// Keeps from `before` since when each issue has lasted, and the issues that a worse one hides.
     pub(super) fn continue_from(&mut self, before: &Self, view: &ClusterView, at: Timestamp) {
-        for (key, earlier) in &before.findings {
-            if let Some(finding) = self.findings.get_mut(key) {
-                finding.since = earlier.since;
-                finding.severity = finding.severity.max(earlier.severity);
-                finding.is_planned = earlier.is_planned && finding.severity == Severity::Info;
+        for (key, earlier) in &before.issues {
+            if let Some(issue) = self.issues.get_mut(key) {
+                issue.since = earlier.since;
+                issue.severity = issue.severity.max(earlier.severity);
+                issue.is_planned = earlier.is_planned && issue.severity == Severity::Info;
             } else if earlier.may_last(view) {
-                self.findings.insert(key.clone(), earlier.clone());
+                self.issues.insert(key.clone(), earlier.clone());
             }
         }
         if self.leader.is_none() {
@@ -209,32 +209,32 @@ impl PollSummary {
             let lasted_ms = at.since(*since);
             happened.push(EventKind::QuorumRegained { lasted_ms });
         }
-        // A finding about the whole history hides the others, which are not resolved by that.
-        let hides_others = now.findings.values().any(|it| {
-            use FindingCode::{ClusterReplaced, ClusterSplit};
+        // An issue about the whole history hides the others, which are not resolved by that.
+        let hides_others = now.issues.values().any(|it| {
+            use IssueCode::{ClusterReplaced, ClusterSplit};
             it.member.is_none() && matches!(it.code, ClusterSplit | ClusterReplaced)
         });
-        for (key, finding) in &self.findings {
-            if !hides_others && !now.findings.contains_key(key) {
-                happened.push(EventKind::FindingCleared {
-                    code: finding.code,
-                    member: finding.member.clone(),
-                    severity: finding.severity,
-                    is_planned: finding.is_planned,
-                    text: first_sentence(&finding.text).to_owned(),
-                    lasted_ms: at.since(finding.since),
+        for (key, issue) in &self.issues {
+            if !hides_others && !now.issues.contains_key(key) {
+                happened.push(EventKind::IssueCleared {
+                    code: issue.code,
+                    member: issue.member.clone(),
+                    severity: issue.severity,
+                    is_planned: issue.is_planned,
+                    text: first_sentence(&issue.text).to_owned(),
+                    lasted_ms: at.since(issue.since),
                 });
             }
         }
-        for (key, finding) in &now.findings {
-            let earlier = self.findings.get(key);
-            if earlier.is_none_or(|it| finding.is_worse_than(it)) {
-                happened.push(EventKind::FindingRaised {
-                    code: finding.code,
-                    member: finding.member.clone(),
-                    severity: finding.severity,
-                    is_planned: finding.is_planned,
-                    text: finding.text.clone(),
+        for (key, issue) in &now.issues {
+            let earlier = self.issues.get(key);
+            if earlier.is_none_or(|it| issue.is_worse_than(it)) {
+                happened.push(EventKind::IssueRaised {
+                    code: issue.code,
+                    member: issue.member.clone(),
+                    severity: issue.severity,
+                    is_planned: issue.is_planned,
+                    text: issue.text.clone(),
                 });
             }
         }

@@ -1,7 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
 use quorate_domain::{
-    health::FindingCode::{
+    health::IssueCode::{
         self, CertificateExpires, MemberUnreachable, NoLeader, SourceFailed, ToleranceNone,
     },
     next_step::Statement,
@@ -11,30 +11,30 @@ use super::*;
 
 const MINUTE: i64 = 60_000;
 
-/// A receiver for warnings, and the findings at this moment.
+/// A receiver for warnings, and the issues at this moment.
 #[derive(Default)]
 struct Receiver {
     state: ReceiverState,
-    findings: Vec<Located>,
+    issues: Vec<Located>,
     is_starting: bool,
     is_down: bool,
 }
 
 impl Receiver {
-    fn finds(&mut self, code: FindingCode, severity: Severity) {
+    fn finds(&mut self, code: IssueCode, severity: Severity) {
         self.no_longer_finds(code);
         self.also_finds(code, severity, &format!("{code:?}."));
     }
 
     /// In addition to others with the same code.
-    fn also_finds(&mut self, code: FindingCode, severity: Severity, text: &str) {
+    fn also_finds(&mut self, code: IssueCode, severity: Severity, text: &str) {
         let statement = Statement::new(text, Vec::new());
-        let finding = Finding::new(code, None, Timestamp::default(), severity, statement);
-        self.findings.push((Some("vault-eu".into()), finding));
+        let issue = Issue::new(code, None, Timestamp::default(), severity, statement);
+        self.issues.push((Some("vault-eu".into()), issue));
     }
 
-    fn no_longer_finds(&mut self, code: FindingCode) {
-        self.findings.retain(|(_, finding)| finding.code != code);
+    fn no_longer_finds(&mut self, code: IssueCode) {
+        self.issues.retain(|(_, issue)| issue.code != code);
     }
 
     /// Checks once a second, like Quorate, and returns what the receiver is sent: `+` for a start, `-` for
@@ -45,7 +45,7 @@ impl Receiver {
             let now = Timestamp::from_unix_ms(now);
             let is_complete = !self.is_starting;
             self.state
-                .update(&self.findings, Severity::Warning, is_complete, now);
+                .update(&self.issues, Severity::Warning, is_complete, now);
             let Some((issues, missed)) = self.state.due(now) else {
                 continue;
             };
@@ -69,7 +69,7 @@ impl Receiver {
 
 fn described(issue: &NotifiedIssue) -> String {
     let sign = if issue.ended_at.is_some() { '-' } else { '+' };
-    format!("{sign}{}", issue.finding.code.as_str())
+    format!("{sign}{}", issue.issue.code.as_str())
 }
 
 #[test]
@@ -150,10 +150,10 @@ fn restart_repeats_nothing_and_reports_the_end() {
     assert_eq!(receiver.sent_between(0, MINUTE).len(), 1);
     receiver.restart();
     // No cluster has been polled yet.
-    let findings = std::mem::take(&mut receiver.findings);
+    let issues = std::mem::take(&mut receiver.issues);
     receiver.is_starting = true;
     assert!(receiver.sent_between(MINUTE, 2 * MINUTE).is_empty());
-    (receiver.findings, receiver.is_starting) = (findings, false);
+    (receiver.issues, receiver.is_starting) = (issues, false);
     assert!(receiver.sent_between(2 * MINUTE, 3 * MINUTE).is_empty());
     assert_eq!(receiver.state.open().len(), 1);
     receiver.no_longer_finds(MemberUnreachable);
@@ -190,7 +190,7 @@ fn issue_that_becomes_more_severe_after_hours_is_reported_again() {
 }
 
 #[test]
-fn findings_that_differ_in_text_end_separately() {
+fn issues_that_differ_in_text_end_separately() {
     let mut receiver = Receiver::default();
     receiver.also_finds(SourceFailed, Severity::Warning, "Consul does not respond.");
     receiver.also_finds(
@@ -208,11 +208,11 @@ fn findings_that_differ_in_text_end_separately() {
     );
     receiver.also_finds(SourceFailed, Severity::Warning, "Consul does not respond.");
     assert!(receiver.sent_between(MINUTE, 2 * MINUTE).is_empty());
-    receiver.findings.remove(0);
+    receiver.issues.remove(0);
     let sent = receiver.sent_between(2 * MINUTE, 3 * MINUTE);
     assert_eq!(sent, ["-source-failed"]);
     let open = receiver.state.open();
-    assert_eq!(open[0].finding.text, "Consul does not respond.");
+    assert_eq!(open[0].issue.text, "Consul does not respond.");
 }
 
 #[test]
@@ -225,7 +225,7 @@ fn issue_of_removed_cluster_ends_unresolved() {
     receiver.state.end_unmonitored(|_| false, now);
     let (issues, _missed) = receiver.state.due(now.plus_ms(GROUP_MS)).unwrap();
     assert!(issues[0].ended_at.is_some() && !issues[0].is_resolved);
-    receiver.findings.clear();
+    receiver.issues.clear();
     let sent = receiver.sent_between(MINUTE, 30 * MINUTE);
     assert_eq!(sent, ["-no-leader"]);
 }
@@ -234,8 +234,8 @@ fn issue_of_removed_cluster_ends_unresolved() {
 fn each_decision_of_a_policy_is_notified() {
     let mut receiver = Receiver::default();
     let mut decide = |minute: i64, text: &str| {
-        receiver.no_longer_finds(FindingCode::PolicyWaits);
-        receiver.also_finds(FindingCode::PolicyWaits, Severity::Warning, text);
+        receiver.no_longer_finds(IssueCode::PolicyWaits);
+        receiver.also_finds(IssueCode::PolicyWaits, Severity::Warning, text);
         receiver.sent_between(minute * MINUTE, (minute + 1) * MINUTE)
     };
     assert_eq!(decide(0, "Replace n3: lag 200."), ["+policy-waits"]);

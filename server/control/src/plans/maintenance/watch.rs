@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use quorate_domain::{
-    health::FindingCode,
+    health::IssueCode,
     hosts::PortState,
     maintenance::{
         self, Expect, MaintainedMember, Maintenance, MaintenanceState, Presence, RestartProof,
@@ -168,8 +168,8 @@ impl Maintenances {
                 {
                     text::member_of_other_cluster()
                 } else {
-                    let moved = view.finding_about(FindingCode::RaftAddressUnreachable, &member.id);
-                    absent = absent.or(moved.map(|finding| finding.text.clone()));
+                    let moved = view.issue_about(IssueCode::RaftAddressUnreachable, &member.id);
+                    absent = absent.or(moved.map(|issue| issue.text.clone()));
                     member.label().to_owned()
                 };
                 absent = absent.or_else(|| Some(text::waits_for_return(&name, is_sealed)));

@@ -233,7 +233,7 @@ impl Session {
 }
 
 /// Whether an election, a seal, an audit device or the network explains the error. Each of them has its
-/// own finding.
+/// own issue.
 fn is_unavailable(why: &HttpError) -> bool {
     match why {
         HttpError::Status { status, .. } => *status >= 500 && !is_unexpected(why),

@@ -1,4 +1,4 @@
-//! When to renew the token, when to log in, and when a failure is worth a finding. No I/O and no clock.
+//! When to renew the token, when to log in, and when a failure is worth an issue. No I/O and no clock.
 
 use std::time::{Duration, Instant};
 

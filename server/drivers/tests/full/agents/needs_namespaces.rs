@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::{health::FindingCode, view::ClusterView};
+use quorate_domain::{health::IssueCode, view::ClusterView};
 use quorate_drivers::{Connection, connect};
 
 use super::{
@@ -30,10 +30,10 @@ async fn setting_agents_with_tls_at_changing_addresses() {
     let lines = driver.diagnose().await;
     assert!(lines.iter().all(|line| line.ok), "{lines:#?}");
     let mut watched = WatchedCluster::new(driver);
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
     for id in NAMES {
         nodes.move_to_new_address(id);
-        watched.assert_no_findings().await;
+        watched.assert_no_issues().await;
     }
 }
 
@@ -41,12 +41,12 @@ async fn setting_agents_with_tls_at_changing_addresses() {
 async fn cause_certificates_of_agents_expire() {
     let nodes = named_nodes(Duration::from_secs(60)).await;
     let mut watched = WatchedCluster::new(connect(nodes.connection()).unwrap());
-    let code = FindingCode::CertificateExpires;
-    let first = watched.until_first_finding(code, 20).await;
+    let code = IssueCode::CertificateExpires;
+    let first = watched.until_first_issue(code, 20).await;
     assert!(first.text.contains("a, b and c expire in"), "{first:#?}");
     // Polls keep their connections, while new ones fail.
     let expired = |view: &ClusterView| {
-        let first = view.findings.first();
+        let first = view.issues.first();
         first.is_some_and(|first| first.code == code && first.text.contains("have expired"))
     };
     let view = watched
@@ -57,8 +57,8 @@ async fn cause_certificates_of_agents_expire() {
     // Without earlier connections, only the certificates are known.
     let client = connect(nodes.connection()).unwrap();
     let view = WatchedCluster::new(client).poll().await;
-    let codes: Vec<FindingCode> = view.findings.iter().map(|it| it.code).collect();
-    assert_eq!(codes, [code], "{:#?}", view.findings);
+    let codes: Vec<IssueCode> = view.issues.iter().map(|it| it.code).collect();
+    assert_eq!(codes, [code], "{:#?}", view.issues);
 
     assert!(
         first.next_steps[0]
@@ -66,7 +66,7 @@ async fn cause_certificates_of_agents_expire() {
             .starts_with("Install a new certificate")
     );
     nodes.install_certificate(365 * DAY);
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -80,8 +80,8 @@ async fn cause_client_certificate_ends_soon() {
         .unwrap()
     };
     let mut watched = WatchedCluster::new(with_lifetime(2 * DAY + DAY / 2));
-    let code = FindingCode::CertificateExpires;
-    let first = watched.until_first_finding(code, 20).await;
+    let code = IssueCode::CertificateExpires;
+    let first = watched.until_first_issue(code, 20).await;
     assert_eq!(
         first.text,
         "Quorate's client certificate expires in 2 days."
@@ -92,7 +92,7 @@ async fn cause_client_certificate_ends_soon() {
         "{step}"
     );
     let mut watched = WatchedCluster::new(with_lifetime(365 * DAY));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -101,16 +101,16 @@ async fn cause_only_quorate_cannot_reach_one_agent() {
     nodes.set_reachable("c", false);
     let mut watched = WatchedCluster::new(connect(nodes.connection()).unwrap());
     let has_contact = |view: &ClusterView| {
-        let first = view.findings.first();
+        let first = view.issues.first();
         first.is_some_and(|first| first.text.contains("The leader can still reach it"))
     };
     let view = watched
         .until("only Quorate misses it", 30, has_contact)
         .await;
-    let step = view.findings[0].next_steps[0].text.as_str();
+    let step = view.issues[0].next_steps[0].text.as_str();
     assert!(step.contains("https://c.quorate.test:27001"), "{step}");
     nodes.set_reachable("c", true);
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 soak_tests! {

@@ -8,7 +8,7 @@ use std::{
 use quorate_domain::{
     cluster::Kind,
     groups::{Class, with_groups},
-    health::{FindingCode, Verdict},
+    health::{IssueCode, Verdict},
     view::ClusterView,
 };
 use quorate_drivers::{Connection, Driver, connect};
@@ -23,7 +23,7 @@ use crate::watched_cluster::{WatchedCluster, soak_tests, watching_time};
 async fn setting_hashicorp_raft_by_default() {
     let nodes = hashicorp_raft().await;
     let driver = driver(vec![nodes.running["b"].origin()]);
-    WatchedCluster::new(driver).assert_no_findings().await;
+    WatchedCluster::new(driver).assert_no_issues().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -31,14 +31,14 @@ async fn setting_openraft_by_default() {
     let cluster = Cluster::start(3, 0).await;
     let seed = format!("http://{}", cluster.nodes[&1].address);
     let mut watched = WatchedCluster::new(driver(vec![seed]));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn setting_dragonboat_by_default() {
     let hosts = Hosts::start(1);
     let mut watched = WatchedCluster::new(driver(vec![hosts.origin("host-1")]));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 /// The card of a program with many groups.
@@ -54,13 +54,13 @@ async fn card(watched: &mut WatchedCluster, driver: &Arc<dyn Driver>) -> Cluster
     view
 }
 
-/// The card of 60 groups has no finding.
+/// The card of 60 groups has no issue.
 async fn assert_sound_card(driver: Arc<dyn Driver>) {
     let mut watched = WatchedCluster::new(Arc::clone(&driver));
     let is_sound = |view: &ClusterView| {
         let groups = view.groups.as_ref();
         let sound = groups.is_some_and(|it| it.classes[&Class::Ok] == 60 && it.hosts.len() == 3);
-        sound && view.verdict == Verdict::Ok && view.findings.is_empty()
+        sound && view.verdict == Verdict::Ok && view.issues.is_empty()
     };
     let limit = wait::seconds(90).every_ms(100);
     wait::for_ok("a healthy card", limit, async || {
@@ -74,7 +74,7 @@ async fn assert_sound_card(driver: Arc<dyn Driver>) {
     let end = Instant::now() + watching_time();
     while Instant::now() < end {
         let view = card(&mut watched, &driver).await;
-        assert!(is_sound(&view), "{:#?}", view.findings);
+        assert!(is_sound(&view), "{:#?}", view.issues);
         tokio::time::sleep(Duration::from_millis(400)).await;
     }
 }
@@ -120,12 +120,12 @@ async fn start_raftadmin() -> raftadmin::Nodes {
     nodes
 }
 
-/// raftadmin authenticates nobody, which is the only finding.
+/// raftadmin authenticates nobody, which is the only issue.
 async fn assert_sound_raftadmin(seeds: Vec<String>) {
     let mut watched = WatchedCluster::new(raftadmin_driver(seeds));
     let is_sound = |view: &ClusterView| {
-        let codes: Vec<FindingCode> = view.findings.iter().map(|it| it.code).collect();
-        codes == [FindingCode::NoAuthentication] && view.quorum.participating == 3
+        let codes: Vec<IssueCode> = view.issues.iter().map(|it| it.code).collect();
+        codes == [IssueCode::NoAuthentication] && view.quorum.participating == 3
     };
     watched
         .until("only without authentication", 60, is_sound)
@@ -133,7 +133,7 @@ async fn assert_sound_raftadmin(seeds: Vec<String>) {
     let end = Instant::now() + watching_time();
     while Instant::now() < end {
         let view = watched.poll().await;
-        assert!(is_sound(&view), "{:#?}", view.findings);
+        assert!(is_sound(&view), "{:#?}", view.issues);
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
 }
@@ -156,7 +156,7 @@ async fn setting_agents_behind_a_load_balancer() {
     let nodes = hashicorp_raft().await;
     let balancer = LoadBalancer::start(nodes.origins()).await;
     WatchedCluster::new(driver(vec![balancer.address.clone()]))
-        .assert_no_findings()
+        .assert_no_issues()
         .await;
 }
 

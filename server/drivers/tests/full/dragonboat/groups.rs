@@ -5,7 +5,7 @@ use std::time::Instant;
 use quorate_domain::{
     action::Action,
     cluster::MemberId,
-    groups::{Class, Fleet, HostState},
+    groups::{Class, GroupTable, HostState},
 };
 use quorate_test_support::{
     contract::{
@@ -79,7 +79,7 @@ async fn e10_follows_host_that_joins_a_group() {
         fleet.count(Class::Ok) == 12 && fleet.hosts().count() == 3
     })
     .await;
-    let lag = |fleet: &Fleet, group: &str| fleet.row(group).and_then(|row| row.lag);
+    let lag = |fleet: &GroupTable, group: &str| fleet.row(group).and_then(|row| row.lag);
     observe_until(&driver, "quiet groups have no lag", |fleet| {
         ["default", "group-2", "group-12"]
             .iter()

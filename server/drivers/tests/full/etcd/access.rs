@@ -95,8 +95,8 @@ async fn passwords(version: Version) {
     ] {
         let mut watched = WatchedCluster::new(connect(wrong).unwrap());
         let names_it = |view: &ClusterView| {
-            let mut findings = view.findings.iter();
-            findings.any(|it| it.severity > Severity::Info && it.text.contains(cause))
+            let mut issues = view.issues.iter();
+            issues.any(|it| it.severity > Severity::Info && it.text.contains(cause))
         };
         let view = watched.until(cause, 20, names_it).await;
         assert!(!format!("{view:?}").contains(OP));

@@ -7,7 +7,7 @@ mod stores;
 
 use certificates::Signed;
 use operator::Operator;
-use quorate_domain::{cluster::Kind, health::FindingCode, observation::ResponseStatus};
+use quorate_domain::{cluster::Kind, health::IssueCode, observation::ResponseStatus};
 use quorate_drivers::{Connection, Login, Secret};
 use quorate_test_support::{
     etcd::{self, Cluster, Shape, Version},
@@ -46,7 +46,7 @@ async fn assert_healthy(shape: Shape) {
     let cluster = etcd::start(shape).await;
     Operator::new(connection(&cluster))
         .cluster
-        .assert_no_findings()
+        .assert_no_issues()
         .await;
 }
 
@@ -72,7 +72,7 @@ async fn assert_healthy_with_password(version: Version) {
     let mut cluster = etcd::start(shape).await;
     cluster.enable_authentication(PASSWORD, PASSWORD).await;
     let connection = with_password(connection(&cluster), "root", PASSWORD);
-    Operator::new(connection).cluster.assert_no_findings().await;
+    Operator::new(connection).cluster.assert_no_issues().await;
 }
 
 #[tokio::test]
@@ -93,7 +93,7 @@ async fn setting_etcd_tls() {
         ca_pem: Some(signed.authority.clone().into_bytes()),
         ..connection(&cluster)
     };
-    Operator::new(connection).cluster.assert_no_findings().await;
+    Operator::new(connection).cluster.assert_no_issues().await;
 }
 
 #[tokio::test]
@@ -105,7 +105,7 @@ async fn setting_etcd_client_certificates() {
         client_pem: Some(Secret::new(signed.identity())),
         ..connection(&cluster)
     };
-    Operator::new(connection).cluster.assert_no_findings().await;
+    Operator::new(connection).cluster.assert_no_issues().await;
 }
 
 #[tokio::test]
@@ -117,7 +117,7 @@ async fn setting_etcd_mixed_versions() {
     let mut cluster = etcd::start(shape).await;
     cluster.upgrade("n3", Version::V3_6).await;
     let mut operator = Operator::new(connection(&cluster));
-    operator.cluster.assert_no_findings().await;
+    operator.cluster.assert_no_issues().await;
 }
 
 #[tokio::test]
@@ -130,7 +130,7 @@ async fn setting_etcd_client_url_on_all_interfaces() {
     let cluster = etcd::start(shape).await;
     let one_seed = vec![cluster.node("n1").client.clone()];
     let connection = Connection::new("real", Kind::Etcd, one_seed);
-    Operator::new(connection).cluster.assert_no_findings().await;
+    Operator::new(connection).cluster.assert_no_issues().await;
 }
 
 async fn balancer(cluster: &Cluster) -> (LoadBalancer, Connection) {
@@ -143,7 +143,7 @@ async fn balancer(cluster: &Cluster) -> (LoadBalancer, Connection) {
 async fn setting_etcd_load_balancer_as_only_seed() {
     let cluster = etcd::start(Shape::default()).await;
     let (_balancer, connection) = balancer(&cluster).await;
-    Operator::new(connection).cluster.assert_no_findings().await;
+    Operator::new(connection).cluster.assert_no_issues().await;
 }
 
 /// No member has an address of its own.
@@ -153,29 +153,29 @@ async fn setting_etcd_shared_client_url() {
     let (balancer, connection) = balancer(&cluster).await;
     cluster.advertise(&balancer.address).await;
     let mut operator = Operator::new(connection);
-    operator.cluster.assert_no_findings().await;
+    operator.cluster.assert_no_issues().await;
     let view = operator.cluster.poll().await;
     let responses: Vec<_> = view.members.iter().map(|member| member.response).collect();
     assert_eq!(responses, [Some(ResponseStatus::OtherNode); 3]);
     let name = cluster.follower().await;
     cluster.node_mut(&name).process.kill();
-    let gone = operator.first_finding(FindingCode::MemberUnreachable).await;
+    let gone = operator.first_issue(IssueCode::MemberUnreachable).await;
     assert_eq!(gone.member, Some(cluster.id(&name).into()));
     cluster.restart(&name);
-    operator.cluster.assert_no_findings().await;
+    operator.cluster.assert_no_issues().await;
 }
 
 #[tokio::test]
 async fn data_of_healthy_etcd_members_never_differs() {
     let cluster = etcd::start(Shape::default()).await;
     let mut operator = Operator::new(connection(&cluster));
-    operator.cluster.assert_no_findings().await;
+    operator.cluster.assert_no_issues().await;
     let _load = cluster.load("n1", 2);
     // More polls than Quorate makes, because each compares the members.
     for _ in 0..300 {
         let view = operator.cluster.poll().await;
-        let mut findings = view.findings.iter();
-        let differs = findings.find(|finding| finding.code == FindingCode::DataDiffers);
+        let mut issues = view.issues.iter();
+        let differs = issues.find(|issue| issue.code == IssueCode::DataDiffers);
         assert_eq!(differs, None);
     }
 }

@@ -57,14 +57,14 @@ fn member(version: Version, host: String, tls: Option<&Signed>) -> Member {
     }
 }
 
-/// `quorate check` and the first finding name the same cause.
+/// `quorate check` and the first issue name the same cause.
 async fn assert_cause(connection: Connection, code: &str, cause: &str) {
     let driver = connect(connection.clone()).unwrap();
     let lines = driver.diagnose().await;
     assert_only(&lines, code);
     assert!(lines[0].text.contains(cause), "{lines:#?}");
     let shown = view_of(&driver.observe(DEADLINE).await);
-    let first = &shown.findings[0];
+    let first = &shown.issues[0];
     let hint = first.hint.as_deref().unwrap_or_default();
     assert!(hint.contains(cause), "{first:#?}");
 }

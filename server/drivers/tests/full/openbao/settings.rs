@@ -6,7 +6,7 @@ use std::{path::Path, sync::Arc};
 
 use quorate_domain::{
     cluster::Kind,
-    health::{FindingCode, Verdict},
+    health::{IssueCode, Verdict},
     observation::ResponseStatus,
     view::{ClusterView, LeaderStatus, MemberView},
 };
@@ -71,7 +71,7 @@ fn is_led(view: &ClusterView, participating: u32) -> bool {
 async fn setting_openbao_defaults() {
     let cluster = Cluster::start(three_voters()).await;
     let mut watched = WatchedCluster::new(driver(&cluster));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
     let view = watched.poll().await;
     assert_eq!(responses(&view), [Some(ResponseStatus::Ok); 3]);
 }
@@ -84,7 +84,7 @@ async fn setting_openbao_node_id_header() {
     };
     let cluster = Cluster::start(shape).await;
     let mut watched = WatchedCluster::new(driver(&cluster));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 /// Only the status of a standby itself proves anything: its leader answers all other requests.
@@ -92,7 +92,7 @@ async fn setting_openbao_node_id_header() {
 async fn b1_setting_openbao_disable_standby_reads() {
     let mut cluster = Cluster::start(with_options("disable_standby_reads = true\n")).await;
     let mut watched = WatchedCluster::new(driver(&cluster));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
     let first = cluster.leader().await.unwrap();
     cluster.node(&first).freeze();
     let view = watched
@@ -133,7 +133,7 @@ const AUDIT: &str = "audit \"file\" \"all\" {\n  path = \"all/\"\n  options {\n 
 async fn setting_openbao_audit_device() {
     let cluster = Cluster::start(with_options(AUDIT)).await;
     let mut watched = WatchedCluster::new(driver(&cluster));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 #[tokio::test]
@@ -146,7 +146,7 @@ async fn setting_openbao_load_balancer_as_only_seed() {
         let cluster = Cluster::start(shape).await;
         let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
         let mut watched = WatchedCluster::new(driver_at(&cluster, &balancer.address));
-        watched.assert_no_findings().await;
+        watched.assert_no_issues().await;
     }
 }
 
@@ -157,19 +157,19 @@ async fn setting_openbao_shared_api_address() {
     let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
     cluster.advertise(&balancer.address).await;
     let mut watched = WatchedCluster::new(driver_at(&cluster, &balancer.address));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
     let view = watched.poll().await;
     assert_eq!(responses(&view), [Some(ResponseStatus::OtherNode); 3]);
     let leader = cluster.leader().await.unwrap();
     let follower = if leader == "n3" { "n2" } else { "n3" };
     cluster.node_mut(follower).stop().await;
     let found = watched
-        .until_first_finding(FindingCode::MemberUnreachable, 60)
+        .until_first_issue(IssueCode::MemberUnreachable, 60)
         .await;
     assert_eq!(found.member, Some(follower.into()));
     assert!(is_led(&watched.poll().await, 2));
     cluster.node_mut(follower).start();
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 #[tokio::test]
@@ -180,7 +180,7 @@ async fn shared_address_without_cubbyhole_lacks_evidence() {
     cluster.advertise(&balancer.address).await;
     let mut watched = WatchedCluster::new(driver_at(&cluster, &balancer.address));
     let found = watched
-        .until_first_finding(FindingCode::EvidenceMissing, 60)
+        .until_first_issue(IssueCode::EvidenceMissing, 60)
         .await;
     assert!(found.text.contains("cubbyhole"), "{found:?}");
 }
@@ -207,13 +207,13 @@ async fn read_only_polls_of_shared_address_write_nothing() {
     };
     let mut watched = WatchedCluster::new(connect(read_only).unwrap());
     let found = watched
-        .until_first_finding(FindingCode::EvidenceMissing, 60)
+        .until_first_issue(IssueCode::EvidenceMissing, 60)
         .await;
     assert!(found.text.contains("read_only"), "{found:?}");
     assert_eq!(read_heartbeat().await, 404);
 
     let mut watched = WatchedCluster::new(driver_at(&cluster, &balancer.address));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
     assert_eq!(read_heartbeat().await, 200);
 }
 
@@ -229,7 +229,7 @@ async fn setting_openbao_namespaces() {
         assert_eq!(status, 200, "{text}");
     }
     let mut watched = WatchedCluster::new(driver(&cluster));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 /// Writes an authority and a certificate for 127.0.0.1 into `dir`.
@@ -261,17 +261,17 @@ async fn setting_openbao_tls() {
         ..three_voters()
     };
     let cluster = Cluster::start(shape).await;
-    // Without `ca_file`, the reason is in the first finding.
+    // Without `ca_file`, the reason is in the first issue.
     let mut watched = WatchedCluster::new(driver(&cluster));
     let view = watched.poll().await;
-    let first = serde_json::to_string(&view.findings[0]).unwrap();
+    let first = serde_json::to_string(&view.issues[0]).unwrap();
     assert!(first.contains("signed by an unknown authority"), "{first}");
     let trusting = Connection {
         ca_pem: Some(std::fs::read(&files.authority).unwrap()),
         ..connection(&cluster)
     };
     watched.connect(connect(trusting).unwrap());
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 soak_tests! {

@@ -119,7 +119,7 @@ async fn conformance_error(cluster: &Cluster, defect: Defect) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn detects_nonconforming_agents() {
     let cluster = Cluster::start(3, 0).await;
-    for (defect, finding) in [
+    for (defect, issue) in [
         (Defect::SkipsAuthentication, "lets strangers in"),
         (Defect::ReportsTimestamps, "no age"),
         (Defect::AcceptsNoOps, "200 instead of 422"),
@@ -127,6 +127,6 @@ async fn detects_nonconforming_agents() {
         (Defect::NeverPushes, "no event came"),
     ] {
         let conformance_error = conformance_error(&cluster, defect).await;
-        assert!(conformance_error.contains(finding), "{conformance_error}");
+        assert!(conformance_error.contains(issue), "{conformance_error}");
     }
 }

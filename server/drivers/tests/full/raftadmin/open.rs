@@ -4,7 +4,7 @@ use prost::Message;
 use quorate_domain::{
     action::Verb,
     capability,
-    health::FindingCode,
+    health::IssueCode,
     observation::{Note, Observation},
 };
 use quorate_test_support::{
@@ -57,7 +57,7 @@ async fn accident_38_warns_that_anyone_can_stop_node() {
     assert!(claims(&observation).is_empty() && has_warning(&observation));
     let view = view_of(&observation);
     assert!(
-        view.finding(FindingCode::MemberFault).is_some(),
+        view.issue(IssueCode::MemberFault).is_some(),
         "{view:#?}"
     );
     // No verb of Quorate uses this call.

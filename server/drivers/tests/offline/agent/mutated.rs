@@ -165,7 +165,7 @@ async fn quotes_unknown_state_or_error_of_agent() {
     }
     let (observation, _) = agents.poll_with(1, VIEW, 429, problem).await;
     let view = crate::evidence::lasting_view(&observation);
-    assert_eq!(view.findings[0].code.as_str(), "rate-limited");
+    assert_eq!(view.issues[0].code.as_str(), "rate-limited");
 }
 
 #[tokio::test]

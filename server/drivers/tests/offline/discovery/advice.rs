@@ -1,4 +1,4 @@
-//! Follows the advice of findings about seeds.
+//! Follows the advice of issues about seeds.
 
 use quorate_domain::observation::{Note, Observation};
 use quorate_drivers::{Lookups, connect};

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_domain::{
     cluster::Member,
-    health::{ForcedRecovery, History},
+    health::{ForcedRecovery, Lineage},
     observation::{Note, Observation},
     recovery::{NodeState, RecoveryOperation},
 };
@@ -48,7 +48,7 @@ async fn adopted_cluster_lasts_although_old_seeds_respond() {
 
     let mut addresses = MemberAddresses::default();
     addresses.learn(&observation);
-    let history = History {
+    let history = Lineage {
         cluster_id: first.cluster_id(),
         recovery: Some(ForcedRecovery {
             at: clock::now(),
@@ -56,7 +56,7 @@ async fn adopted_cluster_lasts_although_old_seeds_respond() {
             cluster_id: old_id,
             is_reversed: false,
         }),
-        ..History::default()
+        ..Lineage::default()
     };
     old.mute("n3");
     let restarted = driver(&old, "n1");

@@ -1,7 +1,7 @@
-//! What the token lacks is a finding or a line of `quorate check`, never both.
+//! What the token lacks is an issue or a line of `quorate check`, never both.
 
 use quorate_domain::{
-    health::{Finding, FindingCode},
+    health::{Issue, IssueCode},
     view::ClusterView,
 };
 use quorate_drivers::Diagnosis;
@@ -26,12 +26,12 @@ async fn diagnose_after(change: impl FnOnce(&Replay)) -> (Vec<Diagnosis>, Cluste
     (lines, view_of(&driver.observe(DEADLINE).await))
 }
 
-/// Expects a finding about this permission, and no line.
+/// Expects an issue about this permission, and no line.
 #[track_caller]
 fn assert_lacks((lines, view): &(Vec<Diagnosis>, ClusterView), permission: &str) {
     let is_it =
-        |it: &Finding| it.code == FindingCode::MissingPermission && it.text.contains(permission);
-    assert!(view.findings.iter().any(is_it), "{:#?}", view.findings);
+        |it: &Issue| it.code == IssueCode::MissingPermission && it.text.contains(permission);
+    assert!(view.issues.iter().any(is_it), "{:#?}", view.issues);
     assert!(lines.iter().all(|it| it.ok && it.code != "permissions"));
 }
 
@@ -73,8 +73,8 @@ async fn check_reports_invalid_token() {
         }
     })
     .await;
-    let denied = view.finding(FindingCode::MemberDenied);
-    assert!(denied.is_some(), "{:#?}", view.findings);
+    let denied = view.issue(IssueCode::MemberDenied);
+    assert!(denied.is_some(), "{:#?}", view.issues);
     assert!(lines.iter().all(|it| it.ok && it.code != "permissions"));
     assert!(!format!("{lines:?}{view:?}").contains(TOKEN));
 }

@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf, sync::Arc};
 use quorate_domain::{
     action::Action,
     cluster::Kind,
-    health::{ForcedRecovery, History},
+    health::{ForcedRecovery, Lineage},
     observation::{Note, Observation},
     recovery::NodeState,
 };
@@ -216,14 +216,14 @@ async fn retired_leader_gets_no_credentials() {
     let mut former_voters = site.poll_often().await.membership.unwrap().members;
     former_voters.truncate(1);
     former_voters[0].api_address = Some(site.replay.address("n1"));
-    let history = History {
+    let history = Lineage {
         recovery: Some(ForcedRecovery {
             at: clock::now(),
             former_voters,
             cluster_id: None,
             is_reversed: false,
         }),
-        ..History::default()
+        ..Lineage::default()
     };
     site.driver.recall(&history, &MemberAddresses::default());
     site.reply(CONFIGURATION, 403, INVALID_TOKEN);
@@ -261,7 +261,7 @@ async fn rejected_credentials_are_neither_repeated_nor_quoted() {
 }
 
 #[tokio::test]
-async fn missing_file_is_a_finding_until_it_is_written() {
+async fn missing_file_is_an_issue_until_it_is_written() {
     let site = Site::start(None).await;
     let file = site.dir.path().join("secret");
     fs::remove_file(&file).unwrap();

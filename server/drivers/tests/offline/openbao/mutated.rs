@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_domain::{
     cluster::Kind,
-    health::{FindingCode, Verdict},
+    health::{IssueCode, Verdict},
     observation::{Note, Observation, Unseal, UnsealProgress},
     view::ClusterView,
 };
@@ -57,7 +57,7 @@ impl Recorded {
         }
         let recorded = Self { kind, replay };
         let view = first_view_of(&recorded.driver().observe(DEADLINE).await);
-        assert_eq!(view.verdict, Verdict::Ok, "{:#?}", view.findings);
+        assert_eq!(view.verdict, Verdict::Ok, "{:#?}", view.issues);
         recorded
     }
 
@@ -169,8 +169,8 @@ async fn unknown_errors_and_statuses_are_quoted_once() {
             ] {
                 let at = format!("{kind:?} {request:?} {}", response["status"]);
                 let view = recorded.view_with(request, response).await;
-                let quoting = view.findings.iter().filter(|it| it.text.contains(quote));
-                assert_eq!(quoting.count(), 1, "{at}: {:#?}", view.findings);
+                let quoting = view.issues.iter().filter(|it| it.text.contains(quote));
+                assert_eq!(quoting.count(), 1, "{at}: {:#?}", view.issues);
                 assert_ne!(view.verdict, Verdict::Ok, "{at}");
             }
         }
@@ -195,7 +195,7 @@ async fn redacted_facts_come_from_other_responses() {
     for depth in [Depth::Complete, Depth::Pulse] {
         let observation = driver.poll(depth, DEADLINE).await;
         let view = first_view_of(&observation);
-        assert_eq!(view.verdict, Verdict::Ok, "{:#?}", view.findings);
+        assert_eq!(view.verdict, Verdict::Ok, "{:#?}", view.issues);
         let says = report(&observation, "n2").says.as_ref().unwrap();
         assert_eq!(says.names_leader, Some("n1".into()));
         assert_eq!(says.version.as_deref(), Some("1.13.0"));
@@ -230,10 +230,10 @@ async fn rate_limited_path_is_not_read_again() {
         let mut sent = replay.requests().into_iter().skip(skipped);
         assert!(!sent.any(|it| it.node == node && it.line == line), "{line}");
         // The recorded policy lacks a permission.
-        let codes = view.findings.iter().map(|it| it.code);
-        let codes = codes.filter(|code| *code != FindingCode::MissingPermission);
-        let codes: Vec<FindingCode> = codes.collect();
-        assert_eq!(codes, [FindingCode::RateLimited], "{node} {line}");
+        let codes = view.issues.iter().map(|it| it.code);
+        let codes = codes.filter(|code| *code != IssueCode::MissingPermission);
+        let codes: Vec<IssueCode> = codes.collect();
+        assert_eq!(codes, [IssueCode::RateLimited], "{node} {line}");
         assert_ne!(view.verdict, Verdict::Ok, "{node} {line}");
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_domain::{
     change::preview,
     cluster::Role,
-    health::FindingCode,
+    health::IssueCode,
     observation::Note,
     preflight::{Level, ReasonCode},
     view::MemberState,
@@ -59,13 +59,13 @@ async fn accident_35_repairs_interrupted_role_change() {
         .await;
     assert_eq!(role(&observation, "n4"), None);
     let view = view_of(observation);
-    let finding = view
-        .findings
+    let issue = view
+        .issues
         .iter()
-        .find(|finding| finding.code == FindingCode::LeftOutside)
+        .find(|issue| issue.code == IssueCode::LeftOutside)
         .unwrap();
     assert!(
-        finding
+        issue
             .hint
             .as_ref()
             .unwrap()
@@ -207,9 +207,9 @@ async fn accident_37_rejects_promotion_of_unconfirmed_member() {
         (Role::Learner, MemberState::Unconfirmed)
     );
     assert!(
-        view.findings
+        view.issues
             .iter()
-            .any(|it| it.code == FindingCode::MemberUnconfirmed)
+            .any(|it| it.code == IssueCode::MemberUnconfirmed)
     );
     let checks = fixture.checks(&promote("n5")).await;
     assert!(

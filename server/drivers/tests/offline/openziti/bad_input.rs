@@ -1,4 +1,4 @@
-//! Responses that no controller should send. They lead to findings, never to a crash or to merged
+//! Responses that no controller should send. They lead to issues, never to a crash or to merged
 //! clusters.
 
 use std::{

@@ -232,7 +232,7 @@ async fn leader_forwards_requests_without_announced_address() {
 }
 
 #[tokio::test]
-async fn reports_mixed_versions_as_finding() {
+async fn reports_mixed_versions_as_issue() {
     let fixture = Fixture::start(Shape::default()).await;
     fixture.cluster.simulation.state().node_mut("n3").version = "v2.0.2".to_owned();
     let observation = fixture.poll().await;

@@ -9,14 +9,14 @@ use super::*;
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// A document of 500 rows that tests change.
-struct Fleet {
+struct GroupTable {
     documents: Arc<LiveDocuments>,
     rows: Arc<Mutex<Vec<Value>>>,
     renderings: Arc<AtomicU64>,
     ticks: watch::Sender<u64>,
 }
 
-impl Fleet {
+impl GroupTable {
     fn new() -> Self {
         let row = |number: u64| json!({"name": format!("c{number}"), "lag": 0, "age_ms": 10});
         Self {
@@ -58,7 +58,7 @@ impl Fleet {
 
 #[tokio::test(start_paused = true)]
 async fn all_readers_share_one_rendering_of_a_change() {
-    let fleet = Fleet::new();
+    let fleet = GroupTable::new();
     let mut readers = Vec::new();
     for _ in 0..250 {
         let mut reader = fleet.read(None).await;
@@ -76,7 +76,7 @@ async fn all_readers_share_one_rendering_of_a_change() {
 
 #[tokio::test(start_paused = true)]
 async fn poll_without_visible_change_sends_nothing() {
-    let fleet = Fleet::new();
+    let fleet = GroupTable::new();
     let mut reader = fleet.read(None).await;
     reader.updates();
     assert_eq!(fleet.change(17, "age_ms", 450).await, 1);
@@ -86,7 +86,7 @@ async fn poll_without_visible_change_sends_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn end_of_a_document_reaches_its_readers() {
-    let fleet = Fleet::new();
+    let fleet = GroupTable::new();
     let mut reader = fleet.read(None).await;
     fleet.documents.closing.cancel();
     tokio::time::sleep(PAUSE).await;
@@ -97,7 +97,7 @@ async fn end_of_a_document_reaches_its_readers() {
 
 #[tokio::test(start_paused = true)]
 async fn reconnected_client_receives_only_what_it_missed() {
-    let fleet = Fleet::new();
+    let fleet = GroupTable::new();
     let mut reader = fleet.read(None).await;
     let known = reader.updates()[0].version;
     drop(reader);

@@ -15,8 +15,8 @@ async fn view(server: &SnapshotServer) -> Value {
 
 async fn lost_issue(server: &SnapshotServer) -> Option<Value> {
     let view = view(server).await;
-    let mut findings = view["findings"].as_array().unwrap().iter();
-    findings.find(|it| it["code"] == "snapshot-lost").cloned()
+    let mut issues = view["issues"].as_array().unwrap().iter();
+    issues.find(|it| it["code"] == "snapshot-lost").cloned()
 }
 
 /// The IDs that each audit entry with this action names, sorted.

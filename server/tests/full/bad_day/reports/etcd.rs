@@ -30,11 +30,11 @@ async fn add_voter(cluster: &Cluster, peer: &str) {
     assert_eq!(status, 200, "{response}");
 }
 
-/// The first command to start etcd in the next steps of all findings.
+/// The first command to start etcd in the next steps of all issues.
 pub(super) async fn printed_start_command(console: &Console) -> String {
     let view = console.view().await;
-    let findings = list(&view["findings"]).iter();
-    let steps = findings.flat_map(|finding| list(&finding["next_steps"]));
+    let issues = list(&view["issues"]).iter();
+    let steps = issues.flat_map(|issue| list(&issue["next_steps"]));
     let mut commands = steps.filter_map(|step| step["command"].as_str());
     let command = commands.find(|command| command.starts_with("etcd "));
     command.expect("a command to start etcd").to_owned()
@@ -149,15 +149,15 @@ async fn smaller_quota_of_one_member_is_named() {
         ],
         wrong_words: &["Compact old revisions"],
     };
-    let finding = explanation(&console, expected).await;
+    let issue = explanation(&console, expected).await;
     let disarm = json!({ "action": "disarm" });
-    assert!(offered_changes(&finding).is_empty(), "{finding}");
+    assert!(offered_changes(&issue).is_empty(), "{issue}");
 
     restart_with(&mut cluster, &small, &[]).await;
     let only_alarm_remains = |view: &Value| {
-        let mut findings = list(&view["findings"]).iter();
+        let mut issues = list(&view["issues"]).iter();
         view["quorum"]["participating"] == 3
-            && !findings.any(|it| it.to_string().contains("--quota-backend-bytes"))
+            && !issues.any(|it| it.to_string().contains("--quota-backend-bytes"))
     };
     console
         .wait_for_view("the quota is raised", 60, only_alarm_remains)
@@ -202,10 +202,10 @@ async fn learner_listed_as_voter_does_not_count() {
         words: &["n3", "learner"],
         wrong_words: &[],
     };
-    let finding = explanation(&console, expected).await;
+    let issue = explanation(&console, expected).await;
     let view = console.view().await;
     assert_eq!(view["quorum"]["tolerates"], 0, "{view}");
     // etcd refuses to promote a member that it lists as a voter.
-    assert_eq!(offered_changes(&finding), [&act("remove", &id)]);
+    assert_eq!(offered_changes(&issue), [&act("remove", &id)]);
     console.running.stop().await;
 }

@@ -51,9 +51,9 @@ async fn leader_that_applies_nothing_is_not_ok() {
         words: &["apply|applied|applies", "restart"],
         wrong_words: &["Wait until it is in sync"],
     };
-    let finding = explanation(&console, expected).await;
-    assert_eq!(finding["member"], stuck.as_str());
-    assert_eq!(finding["severity"], "critical");
+    let issue = explanation(&console, expected).await;
+    assert_eq!(issue["member"], stuck.as_str());
+    assert_eq!(issue["severity"], "critical");
 
     let port = nodes.kill(&stuck);
     nodes.restart(&stuck, port);

@@ -21,7 +21,7 @@ use super::{
     explanation, shell,
 };
 use crate::{
-    advice::{finding, next_steps, wait_until_resolved},
+    advice::{issue, next_steps, wait_until_resolved},
     bad_day::{text, usual_shape},
 };
 
@@ -178,7 +178,7 @@ async fn with_shared_name(kind: Kind, certificates: &Certificates) -> (Cluster, 
     let program = Program::start(&block, &[("token", &cluster.operator)]).await;
     let setting = "tls_server_name = \"vault.example\"";
     let advises_it = |view: &Value| {
-        view["findings"][0]["text"]
+        view["issues"][0]["text"]
             .as_str()
             .is_some_and(|text| text.contains(setting))
     };
@@ -217,11 +217,11 @@ async fn server_name_is_in_printed_vault_commands() {
     let printed = async |code: &str| {
         let view = program
             .wait_for_view("real", code, |view| {
-                finding(view, code, None)
+                issue(view, code, None)
                     .is_some_and(|issue| issue["next_steps"][0]["command"].is_string())
             })
             .await;
-        text(&finding(&view, code, None).unwrap()["next_steps"][0]["command"]).to_owned()
+        text(&issue(&view, code, None).unwrap()["next_steps"][0]["command"]).to_owned()
     };
     cluster.node_mut("n1").stop().await;
     cluster.node_mut("n1").start();

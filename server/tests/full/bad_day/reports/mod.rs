@@ -23,38 +23,38 @@ const DETECTION_TIMEOUT: Duration = Duration::from_secs(30);
 struct Expected<'a> {
     verdict: &'a str,
     code: &'a str,
-    /// The finding or its next steps contain each of these.
+    /// The issue or its next steps contain each of these.
     words: &'a [&'a str],
-    /// No finding contains any of these: wrong causes, and steps that cannot work.
+    /// No issue contains any of these: wrong causes, and steps that cannot work.
     wrong_words: &'a [&'a str],
 }
 
 impl Expected<'_> {
-    /// The finding that explains the fault, or what is wrong with the view.
+    /// The issue that explains the fault, or what is wrong with the view.
     fn find<'v>(&self, view: &'v Value) -> Result<&'v Value, String> {
         if !is_one_of(&view["verdict"], self.verdict) {
             return Err(format!("the verdict is not {}", self.verdict));
         }
-        let findings = list(&view["findings"]);
-        let everything: String = findings.iter().map(describe).collect();
+        let issues = list(&view["issues"]);
+        let everything: String = issues.iter().map(describe).collect();
         let mut wrong_words = self.wrong_words.iter();
         if let Some(wrong) = wrong_words.find(|words| mentions(&everything, words)) {
-            return Err(format!("a finding contains \"{wrong}\""));
+            return Err(format!("an issue contains \"{wrong}\""));
         }
-        let explains = |finding: &&Value| {
-            let text = describe(finding);
-            is_one_of(&finding["code"], self.code)
+        let explains = |issue: &&Value| {
+            let text = describe(issue);
+            is_one_of(&issue["code"], self.code)
                 && self.words.iter().all(|words| mentions(&text, words))
         };
-        let found = findings.iter().find(explains);
-        found.ok_or_else(|| format!("no finding {} contains {:?}", self.code, self.words))
+        let found = issues.iter().find(explains);
+        found.ok_or_else(|| format!("no issue {} contains {:?}", self.code, self.words))
     }
 }
 
-/// Waits for the expected finding and returns it. Prints the last view in any case.
+/// Waits for the expected issue and returns it. Prints the last view in any case.
 async fn explanation(console: &Console, expected: Expected<'_>) -> Value {
     let limit = wait::within(DETECTION_TIMEOUT).every_ms(250);
-    let result = wait::try_for_ok("the finding", limit, async || {
+    let result = wait::try_for_ok("the issue", limit, async || {
         let view = console.view().await;
         if expected.find(&view).is_ok() {
             Ok(view)
@@ -65,12 +65,12 @@ async fn explanation(console: &Console, expected: Expected<'_>) -> Value {
     .await;
     let (Ok(view) | Err(view)) = result;
     eprintln!("{}: {}", view["verdict"], view["sentence"]);
-    for finding in list(&view["findings"]) {
-        let (severity, code) = (&finding["severity"], &finding["code"]);
-        eprint!("{severity} {code}: {}", describe(finding));
+    for issue in list(&view["issues"]) {
+        let (severity, code) = (&issue["severity"], &issue["code"]);
+        eprint!("{severity} {code}: {}", describe(issue));
     }
     match expected.find(&view) {
-        Ok(finding) => finding.clone(),
+        Ok(issue) => issue.clone(),
         Err(why) => panic!("{why}"),
     }
 }
@@ -80,18 +80,18 @@ async fn wait_until_ok(console: &Console) {
     console.wait_for_view("the verdict ok", 60, is_ok).await;
 }
 
-/// The text of a finding, and each next step with its command.
-fn describe(finding: &Value) -> String {
-    let steps = list(&finding["next_steps"]).iter();
+/// The text of an issue, and each next step with its command.
+fn describe(issue: &Value) -> String {
+    let steps = list(&issue["next_steps"]).iter();
     let lines = steps.flat_map(|step| [&step["text"], &step["command"]]);
-    let lines = [&finding["text"]].into_iter().chain(lines);
+    let lines = [&issue["text"]].into_iter().chain(lines);
     let lines: Vec<&str> = lines.filter_map(Value::as_str).collect();
     lines.join("\n    ") + "\n"
 }
 
-/// The changes that a finding offers, in order.
-fn offered_changes(finding: &Value) -> Vec<&Value> {
-    let steps = list(&finding["next_steps"]).iter();
+/// The changes that an issue offers, in order.
+fn offered_changes(issue: &Value) -> Vec<&Value> {
+    let steps = list(&issue["next_steps"]).iter();
     let actions = steps.map(|step| &step["action"]);
     actions.filter(|action| action.is_object()).collect()
 }

@@ -3,7 +3,7 @@
 use std::fs;
 
 use quorate_domain::cluster::Kind;
-use quorate_test_console::console::watching::{Console, driver, finding};
+use quorate_test_console::console::watching::{Console, driver, issue};
 use quorate_test_support::{
     openbao::{Cluster, Seal, Shape},
     tools,
@@ -117,7 +117,7 @@ async fn pending_seal_migration_gets_working_command() {
 
     let migrate = json!({ "key": cluster.unseal_key, "migrate": true });
     write(&cluster, "n3", "sys/unseal", migrate).await;
-    let is_resolved = |view: &Value| finding(view, "member-sealed", "n3").is_none();
+    let is_resolved = |view: &Value| issue(view, "member-sealed", "n3").is_none();
     console
         .wait_for_view("n3 is unsealed", 60, is_resolved)
         .await;

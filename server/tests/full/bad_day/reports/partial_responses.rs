@@ -165,7 +165,7 @@ async fn unreachable_majority_is_no_lost_quorum() {
 }
 
 mod needs_root {
-    use quorate_test_console::console::watching::{act, finding};
+    use quorate_test_console::console::watching::{act, issue};
 
     use super::*;
     use crate::{advice::wait_until_resolved, bad_day::reports::offered_changes};
@@ -214,7 +214,7 @@ mod needs_root {
                 began.elapsed().as_secs() >= 15 && codes(view) == ["disk-slow"]
             };
             let view = console.wait_for_view("the slow disk", 60, is_named).await;
-            let issue = finding(&view, "disk-slow", &id).unwrap();
+            let issue = issue(&view, "disk-slow", &id).unwrap();
             let outcome = console.done(offered_changes(issue)[0]).await;
             assert!(!outcome.contains("No response"), "{outcome}");
             assert_ne!(cluster.settled_leader().await, slow);

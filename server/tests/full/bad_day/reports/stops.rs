@@ -378,9 +378,9 @@ async fn leader_without_working_successor_may_not_stop() {
 async fn restart_all_without_issues(console: &Console, mut restart: impl AsyncFnMut(usize)) {
     wait_until_ok(console).await;
     let before = console.view().await;
-    let is_new = |finding: &&Value| {
-        let mut known = list(&before["findings"]).iter();
-        finding["severity"] != "info" && known.all(|old| old["code"] != finding["code"])
+    let is_new = |issue: &&Value| {
+        let mut known = list(&before["issues"]).iter();
+        issue["severity"] != "info" && known.all(|old| old["code"] != issue["code"])
     };
     let restarts = async {
         for (at, name) in ["n1", "n2", "n3"].into_iter().enumerate() {
@@ -408,7 +408,7 @@ async fn restart_all_without_issues(console: &Console, mut restart: impl AsyncFn
         "the restarts",
         wait::seconds(300).every_ms(200),
         async || {
-            list(&console.view().await["findings"])
+            list(&console.view().await["issues"])
                 .iter()
                 .find(is_new)
                 .cloned()

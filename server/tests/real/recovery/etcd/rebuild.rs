@@ -181,8 +181,8 @@ async fn r19_new_ids_cause_no_alarm_and_no_question() {
 
     admin.kill_console().await;
     let view = admin.site.wait_until_healthy().await;
-    let findings = view["findings"].as_array().unwrap();
-    assert!(!findings.iter().any(is_about_history), "{view:#}");
+    let issues = view["issues"].as_array().unwrap();
+    assert!(!issues.iter().any(is_about_history), "{view:#}");
     tokio::time::sleep(NOTIFICATION_DELAY).await;
     let notified = admin.site.notified.lock().unwrap();
     assert!(!notified.iter().any(is_about_history), "{notified:#?}");

@@ -72,14 +72,14 @@ async fn r02_returning_voters_block_success_and_are_critical_afterwards() {
 
     bring_back(&mut admin, &lost).await;
     let reports_them = |view: &Value| {
-        let mut findings = view["findings"].as_array().unwrap().iter();
-        findings.any(|it| {
+        let mut issues = view["issues"].as_array().unwrap().iter();
+        issues.any(|it| {
             it["severity"] == "critical"
                 && (it["code"] == "former-voter-running" || it["code"] == "cluster-split")
         })
     };
     let view = || admin.site.get("/clusters/real");
-    wait::for_value("a critical finding", 90, view, reports_them).await;
+    wait::for_value("a critical issue", 90, view, reports_them).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -78,7 +78,7 @@ async fn r07_snapshot_of_another_cluster_is_refused() {
     program
         .replace_credential("real", "token", &other.operator)
         .await;
-    let asks = |view: &Value| view["findings"][0]["code"] == "cluster-replaced";
+    let asks = |view: &Value| view["issues"][0]["code"] == "cluster-replaced";
     program.wait_for_view("real", "it is replaced", asks).await;
     admin.ctl(&["accept-cluster", "real", "--yes"]).await;
     admin.site.wait_until_healthy().await;

@@ -99,8 +99,8 @@ async fn r02_returning_voters_block_success_and_are_critical_afterwards() {
         admin.machines().start(name).await;
     }
     let reports_both = |view: &Value| {
-        let findings = view["findings"].as_array().unwrap().iter();
-        let critical = findings.filter(|it| it["severity"] == "critical");
+        let issues = view["issues"].as_array().unwrap().iter();
+        let critical = issues.filter(|it| it["severity"] == "critical");
         let texts: String = critical.map(|it| it["text"].to_string()).collect();
         lost.iter().all(|name| texts.contains(*name))
     };

@@ -24,7 +24,7 @@ pub enum Instruction {
     Inspect,
 }
 
-/// How sentences begin. `{}` stands for names; without it, the task is for the member of the finding.
+/// How sentences begin. `{}` stands for names; without it, the task is for the member of the issue.
 const TASKS: [(&str, Task); 9] = [
     ("Start it with its existing data", Task::StartWithData),
     ("Start {} again.", Task::Start),
@@ -55,17 +55,17 @@ const INSPECTIONS: &[&str] = &[
     "If this was not planned, stop the clients",
 ];
 
-/// The first finding, if the cluster is not `ok` and the finding has a next step.
-pub fn first_finding(view: &Value) -> Option<&Value> {
-    let mut findings = view["findings"].as_array().unwrap().iter();
+/// The first issue, if the cluster is not `ok` and the issue has a next step.
+pub fn first_issue(view: &Value) -> Option<&Value> {
+    let mut issues = view["issues"].as_array().unwrap().iter();
     // raftadmin has this one on every day.
-    let first = findings.find(|it| it["code"] != "no-authentication")?;
+    let first = issues.find(|it| it["code"] != "no-authentication")?;
     (view["verdict"] != "ok" && first["next_steps"][0].is_object()).then_some(first)
 }
 
-/// The first next step of a finding; `None` if its sentence or one of its names is unknown.
-pub fn interpret(finding: &Value, view: &Value, voters: &[String]) -> Option<Instruction> {
-    let step = &finding["next_steps"][0];
+/// The first next step of an issue; `None` if its sentence or one of its names is unknown.
+pub fn interpret(issue: &Value, view: &Value, voters: &[String]) -> Option<Instruction> {
+    let step = &issue["next_steps"][0];
     if step["action"].is_object() {
         return Some(Instruction::Submit(step["action"].clone()));
     }
@@ -76,7 +76,7 @@ pub fn interpret(finding: &Value, view: &Value, voters: &[String]) -> Option<Ins
     TASKS.into_iter().find_map(|(pattern, task)| {
         let names = match pattern.split_once("{}") {
             Some((start, end)) => text.strip_prefix(start)?.split_once(end)?.0,
-            None if text.starts_with(pattern) => finding["member"].as_str()?,
+            None if text.starts_with(pattern) => issue["member"].as_str()?,
             None => return None,
         };
         let members = names.split(", ").flat_map(|it| it.split(" and "));
@@ -117,8 +117,8 @@ fn sentences_name_tasks_and_members() {
     let voters = ["n1", "f2", "n3"].map(str::to_owned);
     let view = serde_json::json!({ "members": [{ "id": "f2", "name": "n2" }] });
     let read = |text: &str| {
-        let finding = serde_json::json!({ "member": "n3", "next_steps": [{ "text": text }] });
-        interpret(&finding, &view, &voters)
+        let issue = serde_json::json!({ "member": "n3", "next_steps": [{ "text": text }] });
+        interpret(&issue, &view, &voters)
     };
     let manual = |task, members: &[usize]| Some(Instruction::Manual(task, members.to_vec()));
     assert_eq!(read("Start n2 or n3."), manual(Task::Start, &[1]));

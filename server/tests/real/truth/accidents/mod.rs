@@ -174,14 +174,14 @@ impl<S: AccidentSubject> Day<'_, S> {
     /// Returns whether the step has led to a new state without harm.
     async fn follow_first_step(&mut self, before: &Reality) -> bool {
         let view = self.console.view().await;
-        let Some(finding) = advice::first_finding(&view) else {
+        let Some(issue) = advice::first_issue(&view) else {
             return false;
         };
-        let step = format!("{}: {}", finding["code"], finding["next_steps"][0]["text"]);
+        let step = format!("{}: {}", issue["code"], issue["next_steps"][0]["text"]);
         let step = step.replace('"', "");
         eprintln!("  follows {step}");
         let voters = self.subject.voters();
-        let Some(instruction) = advice::interpret(finding, &view, &voters) else {
+        let Some(instruction) = advice::interpret(issue, &view, &voters) else {
             self.score.record_unknown_step(self.accident, &step);
             return false;
         };

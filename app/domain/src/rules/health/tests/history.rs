@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn finding_keeps_its_start_time() {
+fn issue_keeps_its_start_time() {
     let cluster = TestCluster::voters(3)
         .silent("n3")
         .poll()
@@ -12,11 +12,11 @@ fn finding_keeps_its_start_time() {
         .later(3_000);
     let view = cluster.view();
     assert!(
-        view.findings
+        view.issues
             .iter()
-            .all(|finding| finding.since == FIRST_POLL),
+            .all(|issue| issue.since == FIRST_POLL),
         "{:?}",
-        view.findings
+        view.issues
     );
 }
 
@@ -113,7 +113,7 @@ fn start_of_first_observed_leader_is_unknown() {
 }
 
 #[test]
-fn cached_membership_finding_has_its_time() {
+fn cached_membership_issue_has_its_time() {
     let cluster = TestCluster::voters(3).poll().later(60_000).poll();
     let reported_at = cluster.memory.membership_reported_at;
     assert_eq!(reported_at, Some(FIRST_POLL.plus_ms(60_000)));
@@ -130,7 +130,7 @@ fn cached_membership_finding_has_its_time() {
     );
     assert_eq!(state.memory.membership_reported_at, reported_at);
     let view = render(&state, now);
-    let text = &view.findings[0].text;
+    let text = &view.issues[0].text;
     let from = FIRST_POLL.plus_ms(60_000).in_words();
     assert!(
         text.contains(&format!("last known one, from {from}")),

@@ -1,4 +1,4 @@
-//! Findings while a member is in maintenance.
+//! Issues while a member is in maintenance.
 
 use super::*;
 
@@ -13,17 +13,17 @@ fn maintenance_mutes_member_until_it_is_overdue() {
     assert_eq!(
         found(&view),
         [
-            about(FindingCode::MemberUnreachable, "n5", Severity::Info),
-            about(FindingCode::InMaintenance, "n5", Severity::Info),
+            about(IssueCode::MemberUnreachable, "n5", Severity::Info),
+            about(IssueCode::InMaintenance, "n5", Severity::Info),
         ]
     );
-    assert!(view.findings.iter().all(|it| it.muted));
+    assert!(view.issues.iter().all(|it| it.muted));
     let overdue = cluster.later(600_000).view();
     assert_eq!(
         found(&overdue),
         [
-            about(FindingCode::MemberUnreachable, "n5", Severity::Warning),
-            about(FindingCode::MaintenanceOverdue, "n5", Severity::Warning),
+            about(IssueCode::MemberUnreachable, "n5", Severity::Warning),
+            about(IssueCode::MaintenanceOverdue, "n5", Severity::Warning),
         ]
     );
 }
@@ -40,7 +40,7 @@ fn running_member_in_maintenance_adds_no_tolerance() {
 #[test]
 fn other_failure_during_maintenance_is_critical() {
     let cluster = TestCluster::voters(7).poll().later(6_000).silent("n4");
-    let severity = |cluster: TestCluster| cluster.view().findings[0].severity;
+    let severity = |cluster: TestCluster| cluster.view().issues[0].severity;
     assert_eq!(severity(cluster.clone()), Severity::Warning);
     assert_eq!(severity(cluster.in_maintenance("n5")), Severity::Critical);
 }

@@ -87,7 +87,7 @@ struct Group {
 
 /// The hosts and groups of one program.
 #[derive(Debug, Default)]
-pub struct Fleet {
+pub struct GroupTable {
     hosts: Vec<Host>,
     groups: BTreeMap<Arc<str>, Group>,
     /// The names in natural order: `group-2` before `group-10`.
@@ -103,7 +103,7 @@ pub struct Fleet {
     lag_warn: u64,
 }
 
-impl Fleet {
+impl GroupTable {
     /// Lag counts as a problem from `lag_warn` entries on.
     #[must_use]
     pub fn new(lag_warn: u64) -> Self {

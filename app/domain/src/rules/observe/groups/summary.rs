@@ -1,28 +1,28 @@
-//! The summary of a program with many groups: the sentence of its card, its verdict, its findings.
+//! The summary of a program with many groups: the sentence of its card, its verdict, its issues.
 
-use super::{Class, Fleet, Host};
+use super::{Class, GroupTable, Host};
 use crate::{
-    rules::{findings::work, view::verdict_of},
+    rules::{issues::work, view::verdict_of},
     text,
     types::{
-        Action, Answer, ClusterView, Finding, FindingCode, LeaderStatus, MemberId, NextStep,
+        Action, Answer, ClusterView, Issue, IssueCode, LeaderStatus, MemberId, NextStep,
         Severity, Statement, Timestamp, Verb, Verdict,
     },
 };
 
 /// A poll this old is no basis for statements about the current state, in milliseconds.
 const STALE_AFTER_MS: u64 = 15_000;
-/// How many groups a finding names.
+/// How many groups an issue names.
 const MAX_NAMED_GROUPS: usize = 3;
 
 /// Adds the state of the groups to the view of their program, which so far contains only the
 /// configuration and the program's identity.
-pub fn with_groups(view: &mut ClusterView, fleet: &Fleet, now: Timestamp) {
+pub fn with_groups(view: &mut ClusterView, fleet: &GroupTable, now: Timestamp) {
     view.groups = Some(fleet.view(now));
     view.leader_sentence = String::new();
     // Changes of members and leaders apply to one group.
     view.actions.retain(|it| it.action == Verb::AcceptCluster);
-    if view.finding(FindingCode::ClusterReplaced).is_some() {
+    if view.issue(IssueCode::ClusterReplaced).is_some() {
         // The last reports of the known hosts would only give advice for the wrong cluster.
         view.verdict = Verdict::Unknown;
         return;
@@ -38,17 +38,17 @@ pub fn with_groups(view: &mut ClusterView, fleet: &Fleet, now: Timestamp) {
         }
     }
     let has_snapshots = !view.keeps_snapshots();
-    view.findings
+    view.issues
         .retain(|it| is_about_access(it.code) || has_snapshots && is_about_snapshots(it.code));
-    if view.verdict == Verdict::Ok && view.findings.iter().any(|it| it.code.affects_verdict()) {
+    if view.verdict == Verdict::Ok && view.issues.iter().any(|it| it.code.affects_verdict()) {
         view.verdict = Verdict::AtRisk;
     }
-    let (mut causes, mut others): (Vec<Finding>, Vec<Finding>) = std::mem::take(&mut view.findings)
+    let (mut causes, mut others): (Vec<Issue>, Vec<Issue>) = std::mem::take(&mut view.issues)
         .into_iter()
         .partition(is_cause);
-    causes.extend(findings(fleet, view, now));
+    causes.extend(issues(fleet, view, now));
     causes.append(&mut others);
-    view.findings = causes;
+    view.issues = causes;
     if has_snapshots {
         let snapshot = verdict_of(view, &Action::Snapshot);
         view.actions.push(snapshot);
@@ -56,7 +56,7 @@ pub fn with_groups(view: &mut ClusterView, fleet: &Fleet, now: Timestamp) {
 }
 
 /// The worst verdict of any group; unknown only if that of every group is, as when only learners respond.
-fn verdict(fleet: &Fleet) -> Verdict {
+fn verdict(fleet: &GroupTable) -> Verdict {
     if !fleet.hosts().any(Host::answers) || fleet.count(Class::Unknown) == fleet.total() {
         return Verdict::Unknown;
     }
@@ -66,7 +66,7 @@ fn verdict(fleet: &Fleet) -> Verdict {
     found.map(Class::verdict).fold(minimum, Verdict::max)
 }
 
-fn sentence(fleet: &Fleet) -> String {
+fn sentence(fleet: &GroupTable) -> String {
     let number = |it: usize| u32::try_from(it).unwrap_or(u32::MAX);
     let hosts = fleet.hosts().count();
     let answering = fleet.hosts().filter(|host| host.answers()).count();
@@ -84,90 +84,90 @@ fn sentence(fleet: &Fleet) -> String {
     )
 }
 
-/// Findings that do not depend on the state of a group.
-const fn is_about_access(code: FindingCode) -> bool {
+/// Issues that do not depend on the state of a group.
+const fn is_about_access(code: IssueCode) -> bool {
     matches!(
         code,
-        FindingCode::PlainHttp
-            | FindingCode::MissingPermission
-            | FindingCode::CredentialExpires
-            | FindingCode::CredentialEnded
-            | FindingCode::CredentialUnreadable
-            | FindingCode::RateLimited
-            | FindingCode::BackendError
-            | FindingCode::CertificateExpires
-            | FindingCode::ClockSkew
-            | FindingCode::TwoClusters
-            | FindingCode::RegisteredTwice
-            | FindingCode::SourceFailed
-            | FindingCode::PlanPaused
-            | FindingCode::WorkUnreadable
-            | FindingCode::PolicyActs
-            | FindingCode::PolicyWaits
-            | FindingCode::PolicyConflict
+        IssueCode::PlainHttp
+            | IssueCode::MissingPermission
+            | IssueCode::CredentialExpires
+            | IssueCode::CredentialEnded
+            | IssueCode::CredentialUnreadable
+            | IssueCode::RateLimited
+            | IssueCode::BackendError
+            | IssueCode::CertificateExpires
+            | IssueCode::ClockSkew
+            | IssueCode::TwoClusters
+            | IssueCode::RegisteredTwice
+            | IssueCode::SourceFailed
+            | IssueCode::PlanPaused
+            | IssueCode::WorkUnreadable
+            | IssueCode::PolicyActs
+            | IssueCode::PolicyWaits
+            | IssueCode::PolicyConflict
     )
 }
 
-const fn is_about_snapshots(code: FindingCode) -> bool {
+const fn is_about_snapshots(code: IssueCode) -> bool {
     matches!(
         code,
-        FindingCode::SnapshotLate
-            | FindingCode::SnapshotFails
-            | FindingCode::SnapshotSmall
-            | FindingCode::SnapshotLost
-            | FindingCode::RestoreTestFailed
-            | FindingCode::RestoreTestOverdue
+        IssueCode::SnapshotLate
+            | IssueCode::SnapshotFails
+            | IssueCode::SnapshotSmall
+            | IssueCode::SnapshotLost
+            | IssueCode::RestoreTestFailed
+            | IssueCode::RestoreTestOverdue
     )
 }
 
 /// A problem of the access that explains why hosts do not answer.
-fn is_cause(finding: &Finding) -> bool {
-    let code = finding.code;
-    finding.severity == Severity::Critical
+fn is_cause(issue: &Issue) -> bool {
+    let code = issue.code;
+    issue.severity == Severity::Critical
         && matches!(
             code,
-            FindingCode::CertificateExpires | FindingCode::CredentialEnded
+            IssueCode::CertificateExpires | IssueCode::CredentialEnded
         )
 }
 
-fn findings(fleet: &Fleet, view: &ClusterView, now: Timestamp) -> Vec<Finding> {
-    let mut found: Vec<Finding> = Class::ALL
+fn issues(fleet: &GroupTable, view: &ClusterView, now: Timestamp) -> Vec<Issue> {
+    let mut found: Vec<Issue> = Class::ALL
         .into_iter()
-        .filter_map(|class| class_finding(fleet, class, now))
+        .filter_map(|class| class_issue(fleet, class, now))
         .collect();
     let silent = fleet.missing_hosts();
-    found.extend(silent.map(|host| host_finding(host, now)));
+    found.extend(silent.map(|host| host_issue(host, now)));
     work::add_to_program(view, &mut found, |hosts| fleet.misses_only(hosts), now);
-    found.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+    found.sort_by_key(|issue| std::cmp::Reverse(issue.severity));
     found
 }
 
-fn class_finding(fleet: &Fleet, class: Class, now: Timestamp) -> Option<Finding> {
+fn class_issue(fleet: &GroupTable, class: Class, now: Timestamp) -> Option<Issue> {
     let (code, severity) = match class {
-        Class::NoQuorum => (FindingCode::NoQuorum, Severity::Critical),
-        Class::LeaderDisputed => (FindingCode::LeaderDisputed, Severity::Critical),
-        Class::NoLeader => (FindingCode::NoLeader, Severity::Critical),
-        Class::Unknown => (FindingCode::LeaderUnknown, Severity::Warning),
-        Class::ReducedTolerance => (FindingCode::MemberUnconfirmed, Severity::Warning),
-        Class::Fault => (FindingCode::MemberFault, Severity::Warning),
-        Class::Lagging => (FindingCode::MemberLagging, Severity::Warning),
+        Class::NoQuorum => (IssueCode::NoQuorum, Severity::Critical),
+        Class::LeaderDisputed => (IssueCode::LeaderDisputed, Severity::Critical),
+        Class::NoLeader => (IssueCode::NoLeader, Severity::Critical),
+        Class::Unknown => (IssueCode::LeaderUnknown, Severity::Warning),
+        Class::ReducedTolerance => (IssueCode::MemberUnconfirmed, Severity::Warning),
+        Class::Fault => (IssueCode::MemberFault, Severity::Warning),
+        Class::Lagging => (IssueCode::MemberLagging, Severity::Warning),
         Class::Ok => return None,
     };
     let number = fleet.count(class);
     let names: Vec<&str> = fleet.some(class).take(MAX_NAMED_GROUPS).collect();
     let mut steps = vec![NextStep::manual(text::groups_hint(class))];
     steps.extend(matches!(class, Class::NoQuorum | Class::Unknown).then(text::recover_if_gone));
-    let statement = Statement::new(text::groups_finding(class, number, &names), steps);
+    let statement = Statement::new(text::groups_issue(class, number, &names), steps);
     let since = fleet.since(class).unwrap_or(now);
-    (number > 0).then(|| Finding::new(code, None, since, severity, statement))
+    (number > 0).then(|| Issue::new(code, None, since, severity, statement))
 }
 
-fn host_finding(host: &Host, now: Timestamp) -> Finding {
+fn host_issue(host: &Host, now: Timestamp) -> Issue {
     let (code, why) = match &host.answer {
-        Answer::InvalidResponse(why) => (FindingCode::MemberMisread, Some(why.as_str())),
-        Answer::Denied(why) => (FindingCode::MemberDenied, Some(why.as_str())),
-        Answer::Silent(why) => (FindingCode::MemberUnreachable, Some(why.as_str())),
-        _ => (FindingCode::MemberUnreachable, None),
+        Answer::InvalidResponse(why) => (IssueCode::MemberMisread, Some(why.as_str())),
+        Answer::Denied(why) => (IssueCode::MemberDenied, Some(why.as_str())),
+        Answer::Silent(why) => (IssueCode::MemberUnreachable, Some(why.as_str())),
+        _ => (IssueCode::MemberUnreachable, None),
     };
     let member = Some(MemberId::from(host.id.as_ref()));
     let since = host.silent_since.unwrap_or(now);
@@ -175,5 +175,5 @@ fn host_finding(host: &Host, now: Timestamp) -> Finding {
         text::host_silent(&host.id, why),
         vec![NextStep::manual(text::host_hint())],
     );
-    Finding::new(code, member, since, Severity::Warning, statement)
+    Issue::new(code, member, since, Severity::Warning, statement)
 }

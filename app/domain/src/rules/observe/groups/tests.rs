@@ -43,8 +43,8 @@ fn all(groups: usize, part: impl Fn(usize) -> Line) -> News {
 }
 
 /// Hosts a, b and c; a leads all groups.
-fn fleet(groups: usize) -> Fleet {
-    let mut fleet = Fleet::new(1_000);
+fn fleet(groups: usize) -> GroupTable {
+    let mut fleet = GroupTable::new(1_000);
     fleet.hear("a", "10.0.0.1:1", at(1), all(groups, |_| leads()));
     for host in ["b", "c"] {
         fleet.hear(host, "10.0.0.2:1", at(1), all(groups, |_| follows()));
@@ -146,7 +146,7 @@ fn silent_host_reduces_tolerance_of_its_groups() {
 #[test]
 fn replica_lag_uses_previous_reading() {
     let mut fleet = fleet(2);
-    let reading = |fleet: &mut Fleet, second, leader: u64, behind: u64| {
+    let reading = |fleet: &mut GroupTable, second, leader: u64, behind: u64| {
         let with = |line: Line, last| Line {
             last_index: Some(last),
             ..line
@@ -170,7 +170,7 @@ fn replica_lag_uses_previous_reading() {
 
 #[test]
 fn finds_named_hosts_that_were_never_polled() {
-    let mut fleet = Fleet::new(1_000);
+    let mut fleet = GroupTable::new(1_000);
     fleet.hear("b", "1", at(1), all(3, |_| follows()));
     fleet.settle(true, at(1));
     let strangers = fleet.strangers(4);
@@ -215,7 +215,7 @@ fn group_with_member_on_unknown_host_is_taken_once() {
 
 #[test]
 fn quiet_group_has_no_lag_at_first_reading() {
-    let mut fleet = Fleet::new(1_000);
+    let mut fleet = GroupTable::new(1_000);
     let with = |line: Line, last| Line {
         last_index: Some(last),
         ..line
@@ -252,7 +252,7 @@ fn host_without_groups_is_not_missing() {
 
 #[test]
 fn host_name_replaces_its_address() {
-    let mut fleet = Fleet::new(1_000);
+    let mut fleet = GroupTable::new(1_000);
     fleet.miss("10.0.0.1:1", "10.0.0.1:1", at(1), Answer::NotAsked);
     fleet.rename("10.0.0.1:1", "a");
     fleet.hear("a", "10.0.0.1:1", at(2), all(1, |_| leads()));
@@ -278,7 +278,7 @@ fn program_with_download_offers_snapshot_without_leader() {
 
 #[test]
 fn card_counts_groups_and_problems() {
-    let say = |fleet: &Fleet| {
+    let say = |fleet: &GroupTable| {
         let mut view = crate::test_cluster::TestCluster::voters(3).view();
         with_groups(&mut view, fleet, at(10));
         view
@@ -290,7 +290,7 @@ fn card_counts_groups_and_problems() {
         "200 groups on 3 hosts. All groups have a leader and all their voters."
     );
     assert_eq!(view.verdict, Verdict::Ok);
-    assert!(view.actions.is_empty() && view.findings.is_empty());
+    assert!(view.actions.is_empty() && view.issues.is_empty());
     assert_eq!(view.groups.unwrap().classes[&Class::Ok], 200);
     fleet.miss(
         "c",
@@ -305,7 +305,7 @@ fn card_counts_groups_and_problems() {
         "200 groups; 2 of 3 hosts respond: 200 with reduced tolerance."
     );
     assert_eq!(view.verdict, Verdict::AtRisk);
-    assert_eq!(view.findings.len(), 2);
+    assert_eq!(view.issues.len(), 2);
     fleet.miss(
         "b",
         "1",

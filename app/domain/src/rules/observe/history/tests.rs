@@ -4,15 +4,15 @@ use crate::{
     rules::preflight,
     test_cluster::TestCluster,
     types::{
-        Action, ClusterView, Finding, FindingCode, Kind, LeadingNode, Level, Memory, Note,
+        Action, ClusterView, Issue, IssueCode, Kind, LeadingNode, Level, Memory, Note,
         ReasonCode, Term, Verdict,
     },
 };
 
 const N2: &str = "https://n2.example:8200";
 
-fn codes(view: &ClusterView) -> Vec<FindingCode> {
-    view.findings.iter().map(|finding| finding.code).collect()
+fn codes(view: &ClusterView) -> Vec<IssueCode> {
+    view.issues.iter().map(|issue| issue.code).collect()
 }
 
 fn accepting(view: &ClusterView) -> Level {
@@ -80,8 +80,8 @@ fn lower_index_term_or_revision_is_a_rollback() {
         assert_eq!(codes(&cluster.clone().view()), []);
         // New writes do not bring back the lost ones.
         let view = all_at(cluster.later(3_000).poll(), 900).later(500).view();
-        assert_eq!(codes(&view), [FindingCode::DataWentBack]);
-        assert!(view.findings[0].text.contains(words), "{view:?}");
+        assert_eq!(codes(&view), [IssueCode::DataWentBack]);
+        assert!(view.issues[0].text.contains(words), "{view:?}");
         assert_eq!(
             (view.verdict, accepting(&view)),
             (Verdict::AtRisk, Level::Warn)
@@ -108,7 +108,7 @@ fn briefly_lower_index_is_no_rollback() {
 fn former_voter_with_data_is_critical() {
     assert_eq!(recovered().memory.history.former_addresses().len(), 2);
     let view = recovered().note(former_voter(Some(true))).view();
-    assert_eq!(view.findings[0].code, FindingCode::FormerVoterRunning);
+    assert_eq!(view.issues[0].code, IssueCode::FormerVoterRunning);
     let empty = recovered().note(former_voter(Some(false))).poll();
     assert!(!empty.memory.history.former_addresses().contains(&N2));
 }
@@ -116,10 +116,10 @@ fn former_voter_with_data_is_critical() {
 #[test]
 fn sealed_former_voter_is_critical_with_both_steps() {
     let view = recovered().note(former_voter(None)).view();
-    let finding = &view.findings[0];
-    assert_eq!(finding.code, FindingCode::FormerVoterRunning);
-    assert!(finding.text.starts_with("Former voter n2 is sealed"));
-    let step = &finding.next_steps[0].text;
+    let issue = &view.issues[0];
+    assert_eq!(issue.code, IssueCode::FormerVoterRunning);
+    assert!(issue.text.starts_with("Former voter n2 is sealed"));
+    let step = &issue.next_steps[0].text;
     assert!(step.starts_with("If n2 still has its old data, stop it"));
     assert!(step.ends_with("has joined, unseal it."));
     let sealed = recovered().note(former_voter(None)).poll();
@@ -178,8 +178,8 @@ fn former_voters_that_take_over_split_the_cluster() {
     let old = old.says("n3", |says| says.term = Some(Term(9)));
     let old = after_restart(recovered(), old.names("n3", Some("n2")));
     let view = old.clone().view();
-    assert_eq!(codes(&view), [FindingCode::ClusterSplit]);
-    assert!(view.findings[0].text.contains("Only n1 has the writes"));
+    assert_eq!(codes(&view), [IssueCode::ClusterSplit]);
+    assert!(view.issues[0].text.contains("Only n1 has the writes"));
     assert!(view.sentence.starts_with("The cluster has split."));
     assert_eq!(accepting(&view), Level::Warn);
     // No later state brings the writes together: n1 leads the old configuration, all are stopped, or n1
@@ -191,7 +191,7 @@ fn former_voters_that_take_over_split_the_cluster() {
     let alone = TestCluster::voters(1).claims("n1", 12);
     for later in [TestCluster::voters(3), stopped, alone] {
         let view = after_restart(old.clone(), later).view();
-        assert_eq!(codes(&view), [FindingCode::ClusterSplit]);
+        assert_eq!(codes(&view), [IssueCode::ClusterSplit]);
         assert_eq!(accepting(&view), Level::Warn);
     }
 }
@@ -213,9 +213,9 @@ fn member_of_abandoned_side_is_removed_and_not_started() {
     let mut old = after_restart(recovered(), old.names("n3", Some("n2"))).poll();
     old.memory.history = old.memory.history.accepted(false);
     let view = old.later(6_000).poll().view();
-    let about_n1 = |it: &&Finding| it.member == Some("n1".into());
-    let found: Vec<_> = view.findings.iter().filter(about_n1).collect();
-    assert_eq!((found.len(), found[0].code), (1, FindingCode::DataDiffers));
+    let about_n1 = |it: &&Issue| it.member == Some("n1".into());
+    let found: Vec<_> = view.issues.iter().filter(about_n1).collect();
+    assert_eq!((found.len(), found[0].code), (1, IssueCode::DataDiffers));
     let remove = Action::Remove {
         member: "n1".into(),
     };
@@ -226,7 +226,7 @@ fn member_of_abandoned_side_is_removed_and_not_started() {
 fn only_lasting_split_outlives_its_second_leader() {
     let leaders = vec![leading("n1", "own", "n1 n2 n3"), leading("n2", "own", "n2")];
     let split = TestCluster::voters(3).note(Note::SeveralLeaders { leaders });
-    for (lasted_ms, expected) in [(500, &[][..]), (3_000, &[FindingCode::ClusterSplit])] {
+    for (lasted_ms, expected) in [(500, &[][..]), (3_000, &[IssueCode::ClusterSplit])] {
         let split = split.clone().poll().later(lasted_ms);
         let view = after_restart(split, TestCluster::voters(3)).view();
         assert_eq!(codes(&view), expected);
@@ -251,7 +251,7 @@ fn only_separate_leaders_are_a_split() {
         let cluster = TestCluster::voters(3).note(Note::SeveralLeaders { leaders });
         let view = cluster.view();
         assert_eq!(
-            codes(&view) == [FindingCode::ClusterSplit],
+            codes(&view) == [IssueCode::ClusterSplit],
             is_split,
             "{second:?}"
         );

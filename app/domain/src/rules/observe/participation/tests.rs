@@ -3,12 +3,12 @@
 
 use crate::{
     test_cluster::TestCluster,
-    types::{Action, ClusterView, FindingCode, MemberState, SelfReport, Severity, Term, Verdict},
+    types::{Action, ClusterView, IssueCode, MemberState, SelfReport, Severity, Term, Verdict},
 };
 
-fn found(view: &ClusterView) -> Vec<(FindingCode, Severity)> {
-    let findings = view.findings.iter();
-    findings.map(|it| (it.code, it.severity)).collect()
+fn found(view: &ClusterView) -> Vec<(IssueCode, Severity)> {
+    let issues = view.issues.iter();
+    issues.map(|it| (it.code, it.severity)).collect()
 }
 
 #[test]
@@ -21,13 +21,13 @@ fn voter_that_stops_following_is_not_counted_after_one_second() {
     let young = cluster.clone().later(900).view();
     assert_eq!(
         found(&young),
-        [(FindingCode::MemberNotReplicating, Severity::Info)]
+        [(IssueCode::MemberNotReplicating, Severity::Info)]
     );
     assert_eq!(young.quorum.tolerates, Some(1));
     let old = cluster.later(1_000).view();
     assert_eq!(
         found(&old),
-        [(FindingCode::MemberNotReplicating, Severity::Critical)]
+        [(IssueCode::MemberNotReplicating, Severity::Critical)]
     );
     let n3 = old.member(&"n3".into()).expect("listed");
     assert_eq!(n3.state, MemberState::NotReplicating);
@@ -39,7 +39,7 @@ fn voter_that_stops_following_is_not_counted_after_one_second() {
     );
     assert_eq!(old.verdict, Verdict::AtRisk);
     assert_eq!(
-        old.findings[0].text,
+        old.issues[0].text,
         "n3 runs but does not replicate: the leader cannot reach it at 10.0.0.1:n3."
     );
 }
@@ -76,9 +76,9 @@ fn no_voter_counts_when_no_election_succeeds() {
     let stuck = cluster.later(4_000).poll().later(1_500).view();
     assert_eq!(stuck.quorum.participating, 0);
     assert_eq!(stuck.verdict, Verdict::NoQuorum);
-    let codes: Vec<FindingCode> = stuck.findings.iter().map(|it| it.code).collect();
+    let codes: Vec<IssueCode> = stuck.issues.iter().map(|it| it.code).collect();
     assert!(
-        !codes.contains(&FindingCode::MemberNotReplicating),
+        !codes.contains(&IssueCode::MemberNotReplicating),
         "{codes:?}"
     );
 }
@@ -108,15 +108,15 @@ fn moved_voter_is_explained_by_both_addresses() {
         says.names_leader = None;
     };
     let view = TestCluster::voters(3).says("n3", moved).view();
-    let finding = view.findings.first().expect("one");
+    let issue = view.issues.first().expect("one");
     assert_eq!(
-        finding.text,
+        issue.text,
         "n3 runs but does not replicate: it runs at 10.0.7.9:8201, but the cluster expects it at 10.0.0.1:n3."
     );
     let remove = Action::Remove {
         member: "n3".into(),
     };
-    assert_eq!(finding.next_steps[0].action, Some(remove));
+    assert_eq!(issue.next_steps[0].action, Some(remove));
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn voter_that_stores_no_new_entries_does_not_count() {
     let later = behind.clone().later(3_500).poll().view();
     assert_eq!(later.quorum.tolerates, Some(0));
     assert_eq!(
-        later.findings[0].text,
+        later.issues[0].text,
         "n3 runs but does not replicate: it does not confirm new entries."
     );
     let catching_up = behind.later(3_500).indexes("n3", 110, 110).poll().view();

@@ -6,7 +6,7 @@ use crate::{
     rules::{observe::leader::CLAIM_HOLDS_MS, preflight},
     text,
     types::{
-        Action, ClusterView, FindingCode, LeaderStatus, MemberId, MemberView, PeerAddress,
+        Action, ClusterView, IssueCode, LeaderStatus, MemberId, MemberView, PeerAddress,
         RecoveryOperation, Registration, Role,
     },
 };
@@ -66,7 +66,7 @@ pub fn met(expectation: &Expectation, view: &ClusterView) -> Result<(), String> 
     ) {
         require_reliable_view(view)?;
     }
-    let is_gone = |code| view.finding(code).map_or(Ok(()), |it| Err(it.text.clone()));
+    let is_gone = |code| view.issue(code).map_or(Ok(()), |it| Err(it.text.clone()));
     match expectation {
         Expectation::MemberHasRole {
             member,
@@ -86,9 +86,9 @@ pub fn met(expectation: &Expectation, view: &ClusterView) -> Result<(), String> 
             Some(member) => Err(text::waits_for_answer(&member.name)),
             None => Err(text::waits_for_member(member.as_str())),
         },
-        Expectation::NoAlarm => is_gone(FindingCode::BackendAlarm),
+        Expectation::NoAlarm => is_gone(IssueCode::BackendAlarm),
         Expectation::NotReplaced => {
-            let open = view.findings.iter().find(|it| it.awaits_acceptance());
+            let open = view.issues.iter().find(|it| it.awaits_acceptance());
             open.map_or(Ok(()), |it| Err(it.text.clone()))
         }
     }
@@ -271,8 +271,8 @@ fn delay_reason(view: &ClusterView, member: &MemberView) -> Option<String> {
     if !member.answering {
         return Some(text::not_taking_part(member));
     }
-    view.finding(FindingCode::BackendUnhealthy)
-        .map(|finding| finding.text.clone())
+    view.issue(IssueCode::BackendUnhealthy)
+        .map(|issue| issue.text.clone())
 }
 
 fn check_leader_moved(

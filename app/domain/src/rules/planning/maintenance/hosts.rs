@@ -2,7 +2,7 @@
 
 use super::Judgement;
 use crate::{
-    rules::observe::{groups::Fleet, leader::CLAIM_HOLDS_MS},
+    rules::observe::{groups::GroupTable, leader::CLAIM_HOLDS_MS},
     text,
     types::{
         HostState, HostView, Level, MemberId, MemberState, Picture, PictureMember, ReasonCode, Role,
@@ -10,7 +10,7 @@ use crate::{
 };
 
 impl Judgement<'_> {
-    pub(super) fn check_hosts(&mut self, fleet: &Fleet) -> Picture {
+    pub(super) fn check_hosts(&mut self, fleet: &GroupTable) -> Picture {
         let (view, stop) = (self.view, self.stop);
         let hosts = view.groups.as_ref().map_or(&[][..], |it| &it.hosts);
         let reserved: Vec<MemberId> = view

@@ -2,12 +2,12 @@
 
 use crate::{
     rules::observe::{
-        groups::{Class, Fleet},
+        groups::{Class, GroupTable},
         leader::CLAIM_HOLDS_MS,
         status::ANSWER_HOLDS_MS,
     },
     types::{
-        ClusterView, FindingCode, LeaderStatus, Maintenance, MaintenanceState, MemberId,
+        ClusterView, IssueCode, LeaderStatus, Maintenance, MaintenanceState, MemberId,
         MemberState, MemberView, Timestamp,
     },
 };
@@ -25,7 +25,7 @@ pub fn state_at(maintenance: &Maintenance, now: Timestamp) -> MaintenanceState {
 
 /// Only a cluster that works can show that it no longer has the member.
 #[must_use]
-pub fn is_removed(id: &MemberId, view: &ClusterView, fleet: Option<&Fleet>) -> bool {
+pub fn is_removed(id: &MemberId, view: &ClusterView, fleet: Option<&GroupTable>) -> bool {
     if view.age_ms.is_none_or(|age| age > CLAIM_HOLDS_MS) {
         return false;
     }
@@ -40,7 +40,7 @@ pub fn is_removed(id: &MemberId, view: &ClusterView, fleet: Option<&Fleet>) -> b
 
 /// Whether the leader replicates to the member now, it has caught up, and the others can connect to it.
 #[must_use]
-pub fn is_back(id: &MemberId, view: &ClusterView, fleet: Option<&Fleet>) -> bool {
+pub fn is_back(id: &MemberId, view: &ClusterView, fleet: Option<&GroupTable>) -> bool {
     let is_recent = view.age_ms.is_some_and(|age| age <= CLAIM_HOLDS_MS);
     is_recent
         && match fleet {
@@ -50,13 +50,13 @@ pub fn is_back(id: &MemberId, view: &ClusterView, fleet: Option<&Fleet>) -> bool
                     it.takes_part()
                         && it.state == MemberState::InStep
                         && view
-                            .finding_about(FindingCode::MemberNotServing, id)
+                            .issue_about(IssueCode::MemberNotServing, id)
                             .is_none()
                 };
                 view.leader.status == LeaderStatus::Agreed
                     && view.member(id).is_some_and(is_in_sync)
                     && view
-                        .finding_about(FindingCode::RaftAddressUnreachable, id)
+                        .issue_about(IssueCode::RaftAddressUnreachable, id)
                         .is_none()
             }
         }

@@ -4,12 +4,12 @@
 use super::has_other_members;
 use crate::{
     rules::{
-        observe::groups::Fleet,
+        observe::groups::GroupTable,
         planning::maintenance,
         preflight::{self, projected_quorum},
     },
     types::{
-        Action, ChangeState, Check, ClusterView, Deviation, Finding, FindingCode, Hazard, Level,
+        Action, ChangeState, Check, ClusterView, Deviation, Issue, IssueCode, Hazard, Level,
         Maintenance, MemberId, MemberState, MemberView, NodeProbe, Plan, PlanStep, Quorum,
         ReasonCode, Registration, Role, StopReason, Task, Timestamp, Unseal, Verb, WaitReason,
     },
@@ -38,7 +38,7 @@ pub struct Evidence<'a> {
     /// Of the step's group, if it has one.
     pub view: &'a ClusterView,
     pub registration: &'a Registration,
-    pub fleet: Option<&'a Fleet>,
+    pub fleet: Option<&'a GroupTable>,
     pub change: Option<&'a StepChange>,
     /// The newest maintenance of the plan, up to this step.
     pub maintenance: Option<&'a Maintenance>,
@@ -169,12 +169,12 @@ impl Executor<'_> {
         if let Some(recovery) = &self.plan.recovery {
             return self.recover(recovery);
         }
-        let is_other_history = |it: &&Finding| {
+        let is_other_history = |it: &&Issue| {
             let hazard = it.restriction.as_ref().map(|it| it.hazard);
             it.awaits_acceptance() || hazard == Some(Hazard::SeveralHistories)
         };
-        if let Some(finding) = view.findings.iter().find(is_other_history) {
-            return Next::Stop(StopReason::OtherHistory(finding.text.clone()));
+        if let Some(issue) = view.issues.iter().find(is_other_history) {
+            return Next::Stop(StopReason::OtherHistory(issue.text.clone()));
         }
         let doubt = preflight::check_state(view).into_iter().next();
         if let Some(doubt) = doubt.filter(|_| view.groups.is_none()) {
@@ -239,10 +239,10 @@ impl Executor<'_> {
             }
             Task::StopNode => {
                 let mut own = view
-                    .findings
+                    .issues
                     .iter()
                     .filter(|it| it.member == step.member_id);
-                match own.any(|it| it.code == FindingCode::RemovedStillRunning) {
+                match own.any(|it| it.code == IssueCode::RemovedStillRunning) {
                     true => Next::Wait(WaitReason::Person),
                     false => finish_if(self.has_held(STOPPED_MS), WaitReason::Settling),
                 }

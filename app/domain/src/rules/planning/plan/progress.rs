@@ -7,7 +7,7 @@ use super::{
 use crate::{
     text,
     types::{
-        ClusterView, Expect, FindingCode, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep,
+        ClusterView, Expect, IssueCode, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep,
         PlanStepKind, PlanStepState, Role, StopReason, Task, Timestamp, WaitReason,
     },
 };
@@ -106,8 +106,8 @@ pub fn stop_outcome(reason: &StopReason, step: &PlanStep, view: Option<&ClusterV
 /// Adds why the new member of a step does not arrive. Its issue is muted while the plan runs.
 fn with_cause(text: String, step: &PlanStep, view: &ClusterView) -> String {
     let issue = step.member_id.as_ref().and_then(|id| {
-        view.finding_about(FindingCode::MemberCannotJoin, id)
-            .or_else(|| view.finding_about(FindingCode::RaftAddressUnreachable, id))
+        view.issue_about(IssueCode::MemberCannotJoin, id)
+            .or_else(|| view.issue_about(IssueCode::RaftAddressUnreachable, id))
     });
     match issue.and_then(|issue| Some((&issue.text, &issue.next_steps.first()?.text))) {
         Some((cause, repair)) => format!("{text} {cause} {repair}"),

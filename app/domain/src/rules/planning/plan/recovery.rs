@@ -10,10 +10,10 @@ pub use crate::types::{
     RestorableSnapshot, SourceKind,
 };
 use crate::{
-    rules::observe::groups::{Class, Fleet},
+    rules::observe::groups::{Class, GroupTable},
     text,
     types::{
-        Check, ClusterState, ClusterView, FindingCode, Goal, LeaderStatus, Level, Member,
+        Check, ClusterState, ClusterView, IssueCode, Goal, LeaderStatus, Level, Member,
         MemberState, MemberView, Plan, PlanState, ReasonCode, Role, Timestamp, Verb, Verdict,
         capability,
     },
@@ -37,7 +37,7 @@ pub struct Situation<'a> {
     /// What `view` was rendered from.
     pub state: &'a ClusterState,
     /// Of the program, also if `view` shows one of its groups.
-    pub fleet: Option<&'a Fleet>,
+    pub fleet: Option<&'a GroupTable>,
     /// Newest first.
     pub snapshots: &'a [RestorableSnapshot],
     pub credential_created_at: Option<Timestamp>,
@@ -127,7 +127,7 @@ pub fn plan(goal: &Goal, situation: &Situation<'_>) -> Result<Plan, Vec<Check>> 
         .filter(|_| with.is_empty() && choice.method != RecoveryMethod::Restore)
     {
         if view
-            .finding_about(FindingCode::RaftAddressUnreachable, &member.id)
+            .issue_about(IssueCode::RaftAddressUnreachable, &member.id)
             .is_some()
         {
             let text = text::address_seems_dead(&member.name, &member.address);
@@ -247,7 +247,7 @@ impl Choice<'_> {
                 text::no_recover_template(),
             );
         }
-        if let Some(issue) = view.finding(FindingCode::MajorityUnreachable) {
+        if let Some(issue) = view.issue(IssueCode::MajorityUnreachable) {
             add(Level::Refuse, ReasonCode::WouldHeal, issue.text.clone());
         }
         if view.read_only && self.situation.has_server {

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     rules::{
-        observe::groups::Fleet,
+        observe::groups::GroupTable,
         planning::{
             maintenance::{self, Stop},
             project::Edit,
@@ -54,7 +54,7 @@ impl Draft<'_> {
         Ok(())
     }
 
-    pub(super) fn restart_hosts(&mut self, fleet: &Fleet, expect: Expect) -> Planned {
+    pub(super) fn restart_hosts(&mut self, fleet: &GroupTable, expect: Expect) -> Planned {
         let mut hosts: Vec<_> = self.origin.groups.iter().flat_map(|it| &it.hosts).collect();
         hosts.retain(|it| !fleet.groups_of(&it.id).is_empty());
         hosts.sort_by_key(|it| it.state == HostState::Answering);

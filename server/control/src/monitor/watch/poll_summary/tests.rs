@@ -11,8 +11,8 @@ fn led_by(member: &str, term: u64) -> PollSummary {
     }
 }
 
-fn with(code: FindingCode, text: &str) -> PollSummary {
-    let finding = FindingSummary {
+fn with(code: IssueCode, text: &str) -> PollSummary {
+    let issue = IssueSummary {
         code,
         member: None,
         severity: Severity::Warning,
@@ -21,7 +21,7 @@ fn with(code: FindingCode, text: &str) -> PollSummary {
         since: Timestamp::from_unix_ms(2_000),
     };
     PollSummary {
-        findings: BTreeMap::from([(format!("{code:?} "), finding)]),
+        issues: BTreeMap::from([(format!("{code:?} "), issue)]),
         ..PollSummary::default()
     }
 }
@@ -45,16 +45,16 @@ fn elections_are_reported_once() {
 }
 
 #[test]
-fn cleared_finding_shows_only_its_first_sentence() {
+fn cleared_issue_shows_only_its_first_sentence() {
     let wrong = with(
-        FindingCode::NoLeader,
+        IssueCode::NoLeader,
         "No leader. Writes fail until the members elect one.",
     );
     let happened = wrong.until(&PollSummary::default(), AT);
     assert!(
         matches!(
             happened.as_slice(),
-            [EventKind::FindingCleared { text, lasted_ms: 7_000, .. }] if text == "No leader."
+            [EventKind::IssueCleared { text, lasted_ms: 7_000, .. }] if text == "No leader."
         ),
         "{happened:?}"
     );
@@ -62,34 +62,34 @@ fn cleared_finding_shows_only_its_first_sentence() {
 
 #[test]
 fn split_does_not_resolve_what_it_hides() {
-    let before = with(FindingCode::NoLeader, "No leader.");
-    let happened = before.until(&with(FindingCode::ClusterSplit, "It has split."), AT);
-    let is_raised = matches!(happened.as_slice(), [EventKind::FindingRaised { .. }]);
+    let before = with(IssueCode::NoLeader, "No leader.");
+    let happened = before.until(&with(IssueCode::ClusterSplit, "It has split."), AT);
+    let is_raised = matches!(happened.as_slice(), [EventKind::IssueRaised { .. }]);
     assert!(is_raised, "{happened:?}");
 }
 
 #[test]
-fn finding_with_changing_text_is_reported_once() {
+fn issue_with_changing_text_is_reported_once() {
     let first = with(
-        FindingCode::MemberUnreachable,
+        IssueCode::MemberUnreachable,
         "n5 is unreachable. No response for 5 s",
     );
     let later = with(
-        FindingCode::MemberUnreachable,
+        IssueCode::MemberUnreachable,
         "n5 is unreachable. No response for 9 s",
     );
     assert!(first.until(&later, AT).is_empty());
     assert!(matches!(
         first.until(&PollSummary::default(), AT).as_slice(),
-        [EventKind::FindingCleared { .. }]
+        [EventKind::IssueCleared { .. }]
     ));
 }
 
 #[test]
 fn outage_is_recorded_as_warning_unless_it_is_planned() {
     let recorded = |muted: bool| {
-        let finding = Finding {
-            code: FindingCode::MemberUnreachable,
+        let issue = Issue {
+            code: IssueCode::MemberUnreachable,
             member: Some("n1".into()),
             since: AT,
             severity: Severity::Info,
@@ -99,7 +99,7 @@ fn outage_is_recorded_as_warning_unless_it_is_planned() {
             next_steps: Vec::new(),
             restriction: None,
         };
-        FindingSummary::of(&finding, AT).1.severity
+        IssueSummary::of(&issue, AT).1.severity
     };
     assert_eq!(recorded(false), Severity::Warning);
     assert_eq!(recorded(true), Severity::Info);
@@ -121,9 +121,9 @@ fn same_leader_in_same_term_is_no_election() {
 #[test]
 fn outage_starts_once_unless_it_was_planned() {
     let outage = |severity: Severity| {
-        let mut summary = with(FindingCode::MemberUnreachable, "n5 is unreachable.");
-        for finding in summary.findings.values_mut() {
-            finding.severity = severity;
+        let mut summary = with(IssueCode::MemberUnreachable, "n5 is unreachable.");
+        for issue in summary.issues.values_mut() {
+            issue.severity = severity;
         }
         summary
     };

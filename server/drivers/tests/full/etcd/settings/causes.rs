@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_domain::{
     cluster::{Kind, Thresholds},
-    health::FindingCode,
+    health::IssueCode,
     view::ClusterView,
 };
 use quorate_drivers::{Connection, connect};
@@ -21,7 +21,7 @@ async fn cause_dead_etcd_member() {
     operator.until_healthy().await;
     let name = cluster.follower().await;
     cluster.node_mut(&name).process.kill();
-    let gone = operator.first_finding(FindingCode::MemberUnreachable).await;
+    let gone = operator.first_issue(IssueCode::MemberUnreachable).await;
     assert!(gone.text.starts_with(&format!("{name} ")), "{}", gone.text);
     operator.replace(&mut cluster, &gone, &name).await;
     operator.until_healthy().await;
@@ -47,7 +47,7 @@ async fn d2_cause_unstable_etcd_leadership() {
             .await;
     }
     let unstable = operator
-        .first_finding(FindingCode::LeadershipUnstable)
+        .first_issue(IssueCode::LeadershipUnstable)
         .await;
     let text = unstable.text;
     assert!(text.starts_with("Leadership is unstable: "), "{text}");
@@ -67,19 +67,19 @@ async fn cause_unfinished_etcd_upgrade() {
     };
     let driver = connect(connection(&cluster)).unwrap();
     let mut watched = WatchedCluster::with_thresholds(driver, thresholds);
-    let code = FindingCode::VersionsDiffer;
-    let differ = watched.until_first_finding(code, 60).await;
+    let code = IssueCode::VersionsDiffer;
+    let differ = watched.until_first_issue(code, 60).await;
     assert!(differ.text.contains("n3 runs 3.6.14"), "{}", differ.text);
     // "Finish the upgrade."
     for name in ["n1", "n2"] {
         cluster.upgrade(name, Version::V3_6).await;
         cluster.settled_leader().await;
     }
-    let is_healthy = |view: &ClusterView| view.findings.is_empty();
-    watched.until("no finding", 60, is_healthy).await;
+    let is_healthy = |view: &ClusterView| view.issues.is_empty();
+    watched.until("no issue", 60, is_healthy).await;
 }
 
-async fn assert_wrong_password_is_one_finding(version: Version, code: FindingCode) {
+async fn assert_wrong_password_is_one_issue(version: Version, code: IssueCode) {
     let shape = Shape {
         version,
         ..Shape::default()
@@ -88,12 +88,12 @@ async fn assert_wrong_password_is_one_finding(version: Version, code: FindingCod
     cluster.enable_authentication(PASSWORD, PASSWORD).await;
     let mut wrong = Operator::new(with_password(connection(&cluster), "root", "x"));
     let names_cause = |view: &ClusterView| {
-        let first = view.findings.first();
-        first.is_some_and(|finding| finding.text.contains("wrong name or password"))
+        let first = view.issues.first();
+        first.is_some_and(|issue| issue.text.contains("wrong name or password"))
     };
-    let what = "the first finding names the password";
+    let what = "the first issue names the password";
     let view = wrong.cluster.until(what, 60, names_cause).await;
-    let codes: Vec<FindingCode> = view.findings.iter().map(|finding| finding.code).collect();
+    let codes: Vec<IssueCode> = view.issues.iter().map(|issue| issue.code).collect();
     assert_eq!(codes, [code]);
     let correct = with_password(connection(&cluster), "root", PASSWORD);
     Operator::new(correct).until_healthy().await;
@@ -101,13 +101,13 @@ async fn assert_wrong_password_is_one_finding(version: Version, code: FindingCod
 
 #[tokio::test]
 async fn cause_wrong_etcd_password() {
-    assert_wrong_password_is_one_finding(Version::V3_6, FindingCode::MemberDenied).await;
+    assert_wrong_password_is_one_issue(Version::V3_6, IssueCode::MemberDenied).await;
 }
 
 /// This version reports its status to everyone, so only changes are impossible.
 #[tokio::test]
 async fn cause_wrong_password_of_etcd_3_4() {
-    assert_wrong_password_is_one_finding(Version::V3_4, FindingCode::MissingPermission).await;
+    assert_wrong_password_is_one_issue(Version::V3_4, IssueCode::MissingPermission).await;
 }
 
 /// Since patch releases of etcd 3.5 and 3.6, members without a valid token report only their Raft status.
@@ -123,12 +123,12 @@ async fn assert_changed_password_is_reported(version: Version) {
     let change = json!({ "name": "root", "password": "another" });
     let (status, response) = cluster.call("n1", "auth/user/changepw", change).await;
     assert_eq!(status, 200, "{response}");
-    let ended = operator.first_finding(FindingCode::CredentialEnded).await;
+    let ended = operator.first_issue(IssueCode::CredentialEnded).await;
     let text = ended.text;
     assert!(text.contains("wrong name or password"), "{text}");
     let view = operator.cluster.poll().await;
     assert_eq!(view.quorum.participating, 3);
-    assert_eq!(view.findings.len(), 1, "{:?}", view.findings);
+    assert_eq!(view.issues.len(), 1, "{:?}", view.issues);
     let correct = with_password(connection(&cluster), "root", "another");
     Operator::new(correct).until_healthy().await;
 }
@@ -148,7 +148,7 @@ async fn cause_etcd_user_without_role_root() {
     let mut cluster = etcd::start(Shape::default()).await;
     cluster.enable_authentication(PASSWORD, PASSWORD).await;
     let mut operator = Operator::new(with_password(connection(&cluster), "op", PASSWORD));
-    let lacks = operator.first_finding(FindingCode::MissingPermission).await;
+    let lacks = operator.first_issue(IssueCode::MissingPermission).await;
     let text = lacks.text;
     assert!(
         text.contains("the user op does not have the role root"),
@@ -160,11 +160,11 @@ async fn cause_etcd_user_without_role_root() {
     operator.until_healthy().await;
 }
 
-/// The first finding names the cause.
+/// The first issue names the cause.
 async fn assert_wrong_seed(connection: Connection, cause: &str) {
     let mut operator = Operator::new(connection);
-    let finding = operator.first_finding(FindingCode::NobodyAnswers).await;
-    let text = finding.text;
+    let issue = operator.first_issue(IssueCode::NobodyAnswers).await;
+    let text = issue.text;
     assert!(text.contains(cause), "{text}");
 }
 
@@ -202,15 +202,15 @@ async fn d1_cause_expired_etcd_certificate() {
         ..connection(&cluster)
     });
     let ends = operator
-        .first_finding(FindingCode::CertificateExpires)
+        .first_issue(IssueCode::CertificateExpires)
         .await;
     assert!(ends.text.ends_with("expire in 2 days."), "{}", ends.text);
     signed.renew(Some(Duration::from_secs(5)));
     let has_expired = |view: &ClusterView| {
-        let first = view.findings.first();
-        first.is_some_and(|finding| finding.text.contains("have expired. New connections fail"))
+        let first = view.issues.first();
+        first.is_some_and(|issue| issue.text.contains("have expired. New connections fail"))
     };
-    let what = "the first finding names the expired certificates";
+    let what = "the first issue names the expired certificates";
     operator.cluster.until(what, 60, has_expired).await;
     // "Install a new certificate". etcd reads it for each new connection.
     signed.renew(None);

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use quorate_domain::{
     action::Action,
     change,
-    health::{Finding, FindingCode},
+    health::{Issue, IssueCode},
     preflight::{self, Level, ReasonCode},
     view::ClusterView,
 };
@@ -34,18 +34,18 @@ impl Operator {
         }
     }
 
-    /// Waits until a finding with this code is the first.
-    pub async fn first_finding(&mut self, code: FindingCode) -> Finding {
-        self.cluster.until_first_finding(code, 60).await
+    /// Waits until an issue with this code is the first.
+    pub async fn first_issue(&mut self, code: IssueCode) -> Issue {
+        self.cluster.until_first_issue(code, 60).await
     }
 
-    /// Waits until the cluster is healthy and has no finding.
+    /// Waits until the cluster is healthy and has no issue.
     pub async fn until_healthy(&mut self) {
         let is_healthy = |view: &ClusterView| {
             let voters = view.quorum.voters;
-            view.findings.is_empty() && voters > 0 && view.quorum.participating == voters
+            view.issues.is_empty() && voters > 0 && view.quorum.participating == voters
         };
-        self.cluster.until("no finding", 60, is_healthy).await;
+        self.cluster.until("no issue", 60, is_healthy).await;
     }
 
     /// The rules that refuse `action` now.
@@ -72,10 +72,10 @@ impl Operator {
         receipt
     }
 
-    /// Replaces a member as the steps of `finding` say: transfer leadership if it is the leader, remove
+    /// Replaces a member as the steps of `issue` say: transfer leadership if it is the leader, remove
     /// it, add a new one as a learner, and promote it.
-    pub async fn replace(&mut self, cluster: &mut Cluster, finding: &Finding, name: &str) {
-        let mut actions = finding.next_steps.iter().filter_map(|it| it.action.clone());
+    pub async fn replace(&mut self, cluster: &mut Cluster, issue: &Issue, name: &str) {
+        let mut actions = issue.next_steps.iter().filter_map(|it| it.action.clone());
         let mut remove = actions.next().unwrap();
         if matches!(remove, Action::Transfer { .. }) {
             self.change(&remove).await;

@@ -3,7 +3,7 @@
 use quorate_domain::{
     action::Action,
     cluster::{Kind, MemberId},
-    health::FindingCode,
+    health::IssueCode,
     next_step::NextStep,
     preflight::ReasonCode,
     view::ClusterView,
@@ -48,10 +48,10 @@ async fn assert_full_store_is_repaired(version: Version) {
         size >= 6_500_000
     })
     .await;
-    let warned = operator.first_finding(FindingCode::StoreNearlyFull).await;
+    let warned = operator.first_issue(IssueCode::StoreNearlyFull).await;
 
     fill(&cluster, async |_, status| status != 200).await;
-    let full = operator.first_finding(FindingCode::BackendAlarm).await;
+    let full = operator.first_issue(IssueCode::BackendAlarm).await;
     let steps = changes(&full.next_steps);
     let leader = cluster.id(&cluster.settled_leader().await).into();
     let (last, before) = steps.split_last().unwrap();
@@ -103,7 +103,7 @@ async fn cause_full_store_of_single_etcd_member() {
     let seeds = vec![cluster.node("n1").client.clone()];
     let mut operator = Operator::new(Connection::new("real", Kind::Etcd, seeds));
     fill(&cluster, async |_, status| status != 200).await;
-    let full = operator.first_finding(FindingCode::BackendAlarm).await;
+    let full = operator.first_issue(IssueCode::BackendAlarm).await;
     for step in changes(&full.next_steps) {
         operator.change(&step).await;
     }
@@ -118,7 +118,7 @@ async fn cause_differing_etcd_data() {
     operator.until_healthy().await;
     cluster.damage_data("n3").await;
     let damaged: MemberId = cluster.id("n3").into();
-    let differs = operator.first_finding(FindingCode::DataDiffers).await;
+    let differs = operator.first_issue(IssueCode::DataDiffers).await;
     assert_eq!(differs.member.as_ref(), Some(&damaged));
     // It may win an election. A leader has to hand over before it is removed.
     let leader = cluster.settled_leader().await;
@@ -135,7 +135,7 @@ async fn cause_differing_etcd_data() {
     );
     let leads = |view: &ClusterView| view.is_led_by(&damaged);
     let view = operator.cluster.until("it leads", 30, leads).await;
-    let differs = view.finding(FindingCode::DataDiffers).unwrap().clone();
+    let differs = view.issue(IssueCode::DataDiffers).unwrap().clone();
     let first = differs.next_steps[0].action.as_ref();
     assert!(
         matches!(first, Some(Action::Transfer { .. })),
@@ -154,10 +154,10 @@ async fn cause_corrupt_alarm_of_etcd() {
     let raise = json!({ "action": "ACTIVATE", "memberID": id.to_string(), "alarm": "CORRUPT" });
     let (status, response) = cluster.call("n1", "maintenance/alarm", raise).await;
     assert_eq!(status, 200, "{response}");
-    let corrupt = operator.first_finding(FindingCode::BackendAlarm).await;
+    let corrupt = operator.first_issue(IssueCode::BackendAlarm).await;
     operator.replace(&mut cluster, &corrupt, "n3").await;
     // Only this step remains.
-    let corrupt = operator.first_finding(FindingCode::BackendAlarm).await;
+    let corrupt = operator.first_issue(IssueCode::BackendAlarm).await;
     assert_eq!(changes(&corrupt.next_steps), [Action::Disarm]);
     operator.change(&Action::Disarm).await;
     operator.until_healthy().await;

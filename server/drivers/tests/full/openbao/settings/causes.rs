@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{health::FindingCode, observation::ResponseStatus, view::ClusterView};
+use quorate_domain::{health::IssueCode, observation::ResponseStatus, view::ClusterView};
 use quorate_drivers::{Connection, Depth, Driver, Secret, connect};
 use quorate_test_support::openbao::{Cluster, Node, Shape};
 use serde_json::json;
@@ -26,7 +26,7 @@ fn driver_with_token(cluster: &Cluster, token: &str) -> Arc<dyn Driver> {
 async fn cause_openbao_moved_member_that_forwards_requests() {
     let mut cluster = Cluster::start(with_options("disable_standby_reads = true\n")).await;
     let mut watched = WatchedCluster::new(driver(&cluster));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
     let leader = cluster.leader().await.unwrap();
     let moved = if leader == "n3" { "n2" } else { "n3" };
     cluster.node_mut(moved).stop().await;
@@ -34,10 +34,10 @@ async fn cause_openbao_moved_member_that_forwards_requests() {
     cluster.node_mut(moved).start();
     let view = watched
         .until("it does not count", 60, |view| {
-            let codes = view.findings.iter().map(|finding| finding.code);
+            let codes = view.issues.iter().map(|issue| issue.code);
             codes
                 .into_iter()
-                .any(|it| it == FindingCode::MemberNotReplicating)
+                .any(|it| it == IssueCode::MemberNotReplicating)
         })
         .await;
     assert_eq!(view.members.len(), 3);
@@ -46,7 +46,7 @@ async fn cause_openbao_moved_member_that_forwards_requests() {
     cluster.node_mut(moved).stop().await;
     cluster.node_mut(moved).move_back();
     cluster.node_mut(moved).start();
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 #[tokio::test]
@@ -65,12 +65,12 @@ async fn b2_cause_openbao_token_is_used_up() {
         responses(view) == [Some(ResponseStatus::CredentialEnded); 3]
     };
     let view = watched.until("the token is used up", 60, ended).await;
-    let found: Vec<FindingCode> = view.findings.iter().map(|it| it.code).collect();
-    assert_eq!(found, [FindingCode::CredentialEnded], "{:?}", view.findings);
-    assert!(view.findings[0].text.contains("limited number of uses"));
+    let found: Vec<IssueCode> = view.issues.iter().map(|it| it.code).collect();
+    assert_eq!(found, [IssueCode::CredentialEnded], "{:?}", view.issues);
+    assert!(view.issues[0].text.contains("limited number of uses"));
     assert!(is_led(&view, 3), "{}", view.leader_sentence);
     watched.connect(driver_with_token(&cluster, &cluster.operator));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 #[tokio::test]
@@ -91,17 +91,17 @@ async fn cause_openbao_token_is_revoked_or_expired() {
             assert_eq!(status, 204);
         }
         watched
-            .until_first_finding(FindingCode::CredentialEnded, 60)
+            .until_first_issue(IssueCode::CredentialEnded, 60)
             .await;
         let view = watched.poll().await;
-        assert_eq!(view.findings.len(), 1, "{:?}", view.findings);
+        assert_eq!(view.issues.len(), 1, "{:?}", view.issues);
         assert!(is_led(&view, 3), "{}", view.leader_sentence);
         assert_eq!(
             member(&view, &leader).response,
             Some(ResponseStatus::CredentialEnded)
         );
         watched.connect(driver(&cluster));
-        watched.assert_no_findings().await;
+        watched.assert_no_issues().await;
     }
 }
 
@@ -110,10 +110,10 @@ async fn cause_openbao_token_never_worked() {
     let cluster = Cluster::start(three_voters()).await;
     let mut watched = WatchedCluster::new(driver_with_token(&cluster, "s.wrong"));
     let view = watched.poll().await;
-    let found: Vec<FindingCode> = view.findings.iter().map(|it| it.code).collect();
-    assert_eq!(found, [FindingCode::MemberDenied], "{:?}", view.findings);
+    let found: Vec<IssueCode> = view.issues.iter().map(|it| it.code).collect();
+    assert_eq!(found, [IssueCode::MemberDenied], "{:?}", view.issues);
     watched.connect(driver(&cluster));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 }
 
 /// The lines that a member's audit device gets while `driver` polls like this for some seconds.
@@ -135,7 +135,7 @@ async fn polls_write_few_audit_lines() {
     let cluster = Cluster::start(with_options(AUDIT)).await;
     let driver = driver(&cluster);
     WatchedCluster::new(Arc::clone(&driver))
-        .assert_no_findings()
+        .assert_no_issues()
         .await;
     // At most three reads of autopilot's state and one of the addresses, each with its response.
     for (depth, most) in [(Depth::Pulse, 0), (Depth::Evidence, 8)] {
@@ -153,11 +153,11 @@ async fn polls_write_few_audit_lines() {
 async fn cause_openbao_audit_disk_is_full() {
     let mut cluster = Cluster::start(with_options(AUDIT)).await;
     let mut watched = WatchedCluster::new(driver(&cluster));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
     let leader = cluster.leader().await.unwrap();
     cluster.node(&leader).fill_audit_disk();
     let found = watched
-        .until_first_finding(FindingCode::MemberNotServing, 30)
+        .until_first_issue(IssueCode::MemberNotServing, 30)
         .await;
     assert!(found.text.contains("audit"), "{}", found.text);
     let view = watched.poll().await;
@@ -168,11 +168,11 @@ async fn cause_openbao_audit_disk_is_full() {
     assert!(is_led(&view, 3), "{}", view.leader_sentence);
     // "Fix the cause at the leader"
     cluster.node(&leader).free_audit_disk();
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
     // "or stop its process so that another member takes over"
     cluster.node(&leader).fill_audit_disk();
     watched
-        .until_first_finding(FindingCode::MemberNotServing, 30)
+        .until_first_issue(IssueCode::MemberNotServing, 30)
         .await;
     cluster.node_mut(&leader).stop().await;
     watched
@@ -185,11 +185,11 @@ async fn cause_openbao_audit_disk_is_full() {
 async fn cause_openbao_audit_device_blocks() {
     let mut cluster = Cluster::start(with_options(AUDIT)).await;
     let mut watched = WatchedCluster::new(driver(&cluster));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
     let leader = cluster.leader().await.unwrap();
     let _blocked = cluster.node(&leader).block_audit_device();
     let found = watched
-        .until_first_finding(FindingCode::MemberNotServing, 60)
+        .until_first_issue(IssueCode::MemberNotServing, 60)
         .await;
     assert!(found.text.contains("audit device blocks"), "{}", found.text);
     assert!(is_led(&watched.poll().await, 3));
@@ -213,31 +213,31 @@ async fn d3_cause_openbao_autopilot_removes_silent_member() {
     let path = "sys/storage/raft/autopilot/configuration";
     assert_eq!(cluster.put(&leader, path, clean_up).await.0, 204);
     let mut watched = WatchedCluster::new(driver(&cluster));
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
     assert_eq!(watched.poll().await.removes_after_ms, Some(60_000));
-    let has = |view: &ClusterView, code| view.findings.iter().any(|it| it.code == code);
+    let has = |view: &ClusterView, code| view.issues.iter().any(|it| it.code == code);
 
     // "Start n4 before that"
     cluster.node_mut("n4").stop().await;
-    let scheduled = |view: &ClusterView| has(view, FindingCode::RemovalScheduled);
+    let scheduled = |view: &ClusterView| has(view, IssueCode::RemovalScheduled);
     let view = watched
         .until("the removal is announced", 40, scheduled)
         .await;
-    let found = view.findings.iter();
+    let found = view.issues.iter();
     let found = found
         .into_iter()
-        .find(|it| it.code == FindingCode::RemovalScheduled);
+        .find(|it| it.code == IssueCode::RemovalScheduled);
     assert!(found.unwrap().text.contains("n4 in "), "{found:?}");
     cluster.node_mut("n4").start();
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
 
     // "empty its data directory and let it join again"
     cluster.node_mut("n4").stop().await;
     watched
-        .until_first_finding(FindingCode::RemovedAutomatically, 120)
+        .until_first_issue(IssueCode::RemovedAutomatically, 120)
         .await;
     cluster.node_mut("n4").delete_data();
     cluster.node_mut("n4").start();
-    watched.assert_no_findings().await;
+    watched.assert_no_issues().await;
     assert_eq!(watched.poll().await.members.len(), 4);
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::{
     super::{Class, GroupRow},
-    Fleet, Group, Host,
+    GroupTable, Group, Host,
 };
 use crate::{
     text,
@@ -68,7 +68,7 @@ fn shared_leader_name(leader: &MemberId, hosts: &[Host]) -> Arc<str> {
     host.map_or_else(|| Arc::from(leader.as_str()), |it| Arc::clone(&it.id))
 }
 
-impl Fleet {
+impl GroupTable {
     /// The events since the last call, for at most `limit` groups and without those for which
     /// `is_reported_elsewhere` holds. The rest follows at the next call, with the state at that time.
     pub fn happened(

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use super::{Fleet, Host, ReplicaCounts};
+use super::{GroupTable, Host, ReplicaCounts};
 use crate::types::{Answer, Timestamp};
 
 /// How long a host that no group misses may be silent before it is removed from the program's
 /// hosts, in milliseconds.
 const DEPARTED_AFTER_MS: u64 = 60_000;
 
-impl Fleet {
+impl GroupTable {
     /// Replaces the address of a host by its name, once it has reported one.
     pub fn rename(&mut self, address: &str, name: &str) {
         let existing = self.hosts.iter().any(|host| host.id.as_ref() == name);

@@ -8,11 +8,11 @@ use std::{
 
 use super::{
     super::{Class, GroupRow, GroupsView, HostState, HostView, count, order::order_key},
-    Fleet, Group, Host,
+    GroupTable, Group, Host,
 };
 use crate::types::{Answer, MemberId, Timestamp};
 
-impl Fleet {
+impl GroupTable {
     #[must_use]
     pub fn total(&self) -> u32 {
         count(self.groups.len())

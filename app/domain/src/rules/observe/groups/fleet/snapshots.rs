@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Fleet, Group, Host, Part};
+use super::{GroupTable, Group, Host, Part};
 
-impl Fleet {
+impl GroupTable {
     /// The groups to read from each host; the host with the most groups is first.
     ///
     /// # Errors
@@ -42,7 +42,7 @@ mod tests {
         *,
     };
 
-    fn hear(fleet: &mut Fleet, host: &str, parts: &[(&str, Part)]) {
+    fn hear(fleet: &mut GroupTable, host: &str, parts: &[(&str, Part)]) {
         let line = |part| Line {
             part,
             term: 2,
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn snapshot_has_every_group_or_fails() {
-        let mut fleet = Fleet::new(100);
+        let mut fleet = GroupTable::new(100);
         hear(
             &mut fleet,
             "a",

@@ -2,7 +2,7 @@
 
 use super::{
     super::{Class, Line, Part, count},
-    Fleet, Group, Host,
+    GroupTable, Group, Host,
 };
 use crate::{
     rules::observe::quorum::majority,
@@ -22,7 +22,7 @@ pub struct Impact {
     pub weakest: Quorum,
 }
 
-impl Fleet {
+impl GroupTable {
     /// The effect of stopping `hosts`, while `reserved` count as stopped too.
     #[must_use]
     pub fn without(&self, hosts: &[MemberId], reserved: &[MemberId]) -> Impact {

@@ -10,7 +10,7 @@ use crate::{
 const ALL: usize = usize::MAX;
 
 /// All hosts report for this group who leads in which term, and how many members vote.
-fn led(fleet: &mut Fleet, group: &str, leader: &str, term: u64, second: i64) {
+fn led(fleet: &mut GroupTable, group: &str, leader: &str, term: u64, second: i64) {
     let report_of = |host: &str| {
         let part = if host == leader {
             Part::Leader
@@ -28,7 +28,7 @@ fn led(fleet: &mut Fleet, group: &str, leader: &str, term: u64, second: i64) {
     fleet.settle(false, at(second));
 }
 
-fn events(fleet: &mut Fleet, second: i64) -> Vec<GroupEvent> {
+fn events(fleet: &mut GroupTable, second: i64) -> Vec<GroupEvent> {
     fleet.happened(ALL, |_| false, at(second))
 }
 
@@ -151,7 +151,7 @@ fn events_resume_where_other_poll_ended() {
 #[test]
 fn no_second_event_for_members_reported_by_name() {
     let mut fleet = fleet(1);
-    let count = |fleet: &mut Fleet, voters, second: i64| {
+    let count = |fleet: &mut GroupTable, voters, second: i64| {
         let line = Line { voters, ..leads() };
         fleet.hear("a", "1", at(second), changed("g00000", line));
         fleet.settle(false, at(second));

@@ -34,13 +34,13 @@ fn group_list_is_searched_filtered_and_paged() {
 
 #[test]
 fn group_list_has_natural_order_across_pages() {
-    let mut fleet = Fleet::new(1_000);
+    let mut fleet = GroupTable::new(1_000);
     let names = ["group-10", "group-2", "default", "group-1", "group-20"];
     for name in names {
         fleet.hear("a", "1", at(1), changed(name, leads()));
     }
     fleet.settle(true, at(1));
-    let page = |fleet: &Fleet, after: Option<&str>, most| {
+    let page = |fleet: &GroupTable, after: Option<&str>, most| {
         let (rows, next) = fleet.page(None, None, after, most, at(2));
         let names: Vec<String> = rows.into_iter().map(|row| row.group).collect();
         (names.join(" "), next)
@@ -62,7 +62,7 @@ fn group_list_has_natural_order_across_pages() {
 #[test]
 fn row_age_is_that_of_oldest_report() {
     let mut fleet = fleet(1);
-    let age = |fleet: &Fleet| fleet.page(None, None, None, 1, at(20)).0[0].age_ms;
+    let age = |fleet: &GroupTable| fleet.page(None, None, None, 1, at(20)).0[0].age_ms;
     fleet.hear("a", "1", at(19), News::default());
     fleet.hear("b", "1", at(18), News::default());
     fleet.miss("c", "1", at(19), Answer::Silent("refused".to_owned()));

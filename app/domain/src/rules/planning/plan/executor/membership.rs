@@ -11,7 +11,7 @@ use crate::{
     },
     text,
     types::{
-        Action, ChangeState, Deviation, FindingCode, MemberState, MemberView, PlanStep, Role,
+        Action, ChangeState, Deviation, IssueCode, MemberState, MemberView, PlanStep, Role,
         StopReason, Task, Verb, WaitReason,
     },
 };
@@ -95,7 +95,7 @@ impl Executor<'_> {
         } else if may_join && !self.has_held(JOINS_WITHIN_MS) {
             Next::Wait(WaitReason::Settling)
         } else if self.view.kind.membership_rules().joins_as_voter
-            && self.view.finding(FindingCode::FormerVoterRunning).is_some()
+            && self.view.issue(IssueCode::FormerVoterRunning).is_some()
         {
             // The next step asks for its keys, and Quorate sends no request that would find its data.
             Next::Wait(WaitReason::OldData)

@@ -9,7 +9,7 @@ use crate::{
     },
     text,
     types::{
-        Action, FindingCode, Mismatch, NodeState, Plan, PlanStep, PlanStepState, Recovery,
+        Action, IssueCode, Mismatch, NodeState, Plan, PlanStep, PlanStepState, Recovery,
         RecoveryMethod, RecoveryOperation, RecoveryStep as Step, Role, StopReason, Task, Unseal,
         WaitReason,
     },
@@ -135,7 +135,7 @@ impl Executor<'_> {
             })),
             Step::KeepRole => self.with_leader(|| self.keep_role(recovery)),
             Step::Disarm => self.with_leader(|| {
-                let is_clear = self.view.finding(FindingCode::BackendAlarm).is_none();
+                let is_clear = self.view.issue(IssueCode::BackendAlarm).is_none();
                 self.change(is_clear, Action::Disarm)
             }),
             Step::Verify => self.repeatable(operation(RecoveryOperation::Verify)),
@@ -160,7 +160,7 @@ impl Executor<'_> {
 
     /// Quorate may have stopped before it had saved the new history.
     fn lost_adoption(&self) -> Option<Next> {
-        let mut codes = [FindingCode::ClusterReplaced, FindingCode::DataWentBack].into_iter();
+        let mut codes = [IssueCode::ClusterReplaced, IssueCode::DataWentBack].into_iter();
         let is_own = |it: &PlanStep| {
             step_of(it) == Some(Step::Adopt)
                 && it.group == self.step.group
@@ -169,7 +169,7 @@ impl Executor<'_> {
         };
         let at = self.plan.steps.iter().position(is_own)?;
         codes
-            .any(|it| self.view.finding(it).is_some())
+            .any(|it| self.view.issue(it).is_some())
             .then_some(Next::Reopen(at))
     }
 

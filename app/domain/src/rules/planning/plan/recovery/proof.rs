@@ -311,7 +311,7 @@ impl<'a> Nodes<'a> {
             match self.of(member) {
                 Some(probe) if probe.state == NodeState::Running => running.push((member, probe)),
                 Some(probe) if probe.state == NodeState::Denied => return Err(Mismatch::Denied),
-                // It may have been down before. The usual findings report it.
+                // It may have been down before. The usual issues report it.
                 _ if recovery.method == RecoveryMethod::Restore => {}
                 _ => return Err(Mismatch::NotRunning(member.name.clone())),
             }

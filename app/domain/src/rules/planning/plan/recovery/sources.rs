@@ -47,7 +47,7 @@ pub fn options(situation: &Situation<'_>) -> RecoveryOptions {
             Reverse(it.at),
         )
     });
-    let outage = view.findings.iter().find(|it| it.code.is_outage());
+    let outage = view.issues.iter().find(|it| it.code.is_outage());
     let remedies = outage.iter().flat_map(|it| &it.next_steps);
     let has_leader = has_leader(view);
     RecoveryOptions {

@@ -1,4 +1,4 @@
-//! What a policy's open plan does when the cluster changes, and what it means for findings.
+//! What a policy's open plan does when the cluster changes, and what it means for issues.
 
 use super::*;
 use crate::{
@@ -6,7 +6,7 @@ use crate::{
         planning::plan::{Evidence, Next},
         view::render,
     },
-    types::{FindingCode, NextStep, StopReason, Term},
+    types::{IssueCode, NextStep, StopReason, Term},
 };
 
 fn next_step(plan: &Plan, case: &Case) -> Next {
@@ -63,10 +63,10 @@ fn own_transfer_is_no_outage() {
         }
         cluster = cluster.later(1_000).poll();
         let is_muted = |after_ms| {
-            let findings = cluster.clone().later(after_ms).view().findings;
-            let mut findings = findings.iter();
-            findings
-                .find(|it| it.code == FindingCode::NoLeader)
+            let issues = cluster.clone().later(after_ms).view().issues;
+            let mut issues = issues.iter();
+            issues
+                .find(|it| it.code == IssueCode::NoLeader)
                 .unwrap()
                 .muted
         };
@@ -92,8 +92,8 @@ fn advice_does_not_compete_with_the_plan() {
             plan: plan.map(str::to_owned),
             ..case.decision().status
         });
-        let findings = render(&state, case.cluster.at).findings.into_iter();
-        let of_voter = findings.filter(|it| it.member == Some("n3".into()));
+        let issues = render(&state, case.cluster.at).issues.into_iter();
+        let of_voter = issues.filter(|it| it.member == Some("n3".into()));
         of_voter.flat_map(|it| it.next_steps).collect()
     };
     let is_change = |it: &NextStep| it.action.is_some() || it.plan.is_some();

@@ -1,4 +1,4 @@
-//! What is wrong and what to do about it, one sentence each. This file: findings about the whole
+//! What is wrong and what to do about it, one sentence each. This file: issues about the whole
 //! cluster.
 
 use super::listed;

@@ -1,16 +1,16 @@
-//! Findings about restore tests: the newest one failed, or none has passed for too long.
+//! Issues about restore tests: the newest one failed, or none has passed for too long.
 
-use super::finding;
+use super::issue;
 use crate::{
     rules::observe::status::ClusterStatus,
     text,
-    types::{Action, Finding, FindingCode, NextStep, RestoreFailure, Severity},
+    types::{Action, Issue, IssueCode, NextStep, RestoreFailure, Severity},
 };
 
-pub(super) fn restore_test_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+pub(super) fn restore_test_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let (tests, cluster) = (&status.memory.restore_tests, &status.registration.name);
     let mut add =
-        |code, statement| found.push(finding(status, code, None, Severity::Warning, statement));
+        |code, statement| found.push(issue(status, code, None, Severity::Warning, statement));
     let take = || NextStep::change(text::take_snapshot(), Action::Snapshot);
     if let Some(test) = &tests.newest
         && let Some(failure) = test.failure
@@ -20,7 +20,7 @@ pub(super) fn restore_test_findings(status: &ClusterStatus<'_>, found: &mut Vec<
         steps.extend((failure == RestoreFailure::Damaged).then(take));
         steps.push(text::run_restore_test(cluster));
         let statement = text::restore_test_failed(failure, steps);
-        add(FindingCode::RestoreTestFailed, statement);
+        add(IssueCode::RestoreTestFailed, statement);
     }
     if let (Some(within), Some(good_at)) = (tests.within_ms, tests.good_at)
         && status.now.since(good_at) > within
@@ -31,7 +31,7 @@ pub(super) fn restore_test_findings(status: &ClusterStatus<'_>, found: &mut Vec<
         steps.push(text::run_restore_test(cluster));
         steps.push(text::enable_restore_tests(cluster));
         let statement = text::restore_test_overdue(status.now.since(good_at), steps);
-        add(FindingCode::RestoreTestOverdue, statement);
+        add(IssueCode::RestoreTestOverdue, statement);
     }
 }
 
@@ -69,14 +69,14 @@ mod tests {
     }
 
     /// `status` gets the present time.
-    fn findings(status: impl FnOnce(Timestamp) -> RestoreTestStatus) -> Vec<Finding> {
+    fn issues(status: impl FnOnce(Timestamp) -> RestoreTestStatus) -> Vec<Issue> {
         let mut state = TestCluster::voters(3).state();
         let now = state.observation.as_ref().map(|it| it.taken_at);
         let now = now.unwrap_or_default();
         state.memory.restore_tests = status(now);
         let view = render(&state, now);
         assert_eq!(view.verdict, Verdict::Ok);
-        view.findings
+        view.issues
     }
 
     #[test]
@@ -98,11 +98,11 @@ mod tests {
             (RestoreFailure::Damaged, true),
             (RestoreFailure::WrongKey, false),
         ] {
-            let found = findings(|_| RestoreTestStatus {
+            let found = issues(|_| RestoreTestStatus {
                 newest: Some(result(1, 2, Some(failure))),
                 ..RestoreTestStatus::default()
             });
-            assert_eq!(found[0].code, FindingCode::RestoreTestFailed);
+            assert_eq!(found[0].code, IssueCode::RestoreTestFailed);
             let steps = &found[0].next_steps;
             assert!(steps[0].text.contains("The checksum differs."), "{steps:?}");
             assert_eq!(steps[1].action.is_some(), expected, "{steps:?}");
@@ -112,7 +112,7 @@ mod tests {
     #[test]
     fn restore_test_is_overdue_after_its_limit() {
         let after = |age_ms: u64| {
-            findings(|now| RestoreTestStatus {
+            issues(|now| RestoreTestStatus {
                 within_ms: Some(60_000),
                 good_at: Some(now.minus_ms(age_ms)),
                 ..RestoreTestStatus::default()
@@ -120,7 +120,7 @@ mod tests {
         };
         assert_eq!(after(60_000), []);
         let found = after(60_001);
-        assert_eq!(found[0].code, FindingCode::RestoreTestOverdue);
+        assert_eq!(found[0].code, IssueCode::RestoreTestOverdue);
         assert_eq!(found[0].next_steps[0].action, Some(Action::Snapshot));
     }
 }

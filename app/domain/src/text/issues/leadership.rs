@@ -1,4 +1,4 @@
-//! Findings about a missing or unconfirmed leader.
+//! Issues about a missing or unconfirmed leader.
 
 use super::{say, wait_for_election};
 use crate::{

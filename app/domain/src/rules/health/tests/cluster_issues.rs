@@ -1,4 +1,4 @@
-//! The verdict, and findings about the quorum, the leader and the notes of a driver.
+//! The verdict, and issues about the quorum, the leader and the notes of a driver.
 
 use super::*;
 
@@ -8,9 +8,9 @@ fn lost_quorum_names_the_cause_first() {
     let cluster = ["n2", "n3"]
         .into_iter()
         .fold(TestCluster::voters(3), sealed);
-    let finding = cluster.view().findings.into_iter().next().expect("found");
+    let issue = cluster.view().issues.into_iter().next().expect("found");
     assert_eq!(
-        finding.text,
+        issue.text,
         "No quorum: n2 and n3 are sealed. Writes fail until 2 of 3 voters are replicating."
     );
 }
@@ -48,8 +48,8 @@ fn verdict_depends_on_answering_members() {
 }
 
 #[test]
-fn notes_become_findings() {
-    use FindingCode::{
+fn notes_become_issues() {
+    use IssueCode::{
         BackendAlarm, CredentialExpires, MemberMisread, MissingPermission, NoAuthentication,
         PlainHttp, RemovedStillRunning, SourceFailed, TwoClusters,
     };
@@ -124,7 +124,7 @@ fn notes_become_findings() {
     ];
     for (note, code, severity) in table {
         let view = TestCluster::voters(3).note(note).view();
-        let codes: Vec<_> = view.findings.iter().map(|f| (f.code, f.severity)).collect();
+        let codes: Vec<_> = view.issues.iter().map(|f| (f.code, f.severity)).collect();
         assert_eq!(codes, [(code, severity)]);
     }
 }
@@ -142,23 +142,23 @@ fn backend_health_is_ignored_after_leader_change() {
         .view();
     assert_eq!(
         found(&settled),
-        [(FindingCode::BackendUnhealthy, None, Severity::Info)]
+        [(IssueCode::BackendUnhealthy, None, Severity::Info)]
     );
 }
 
 #[test]
-fn without_membership_node_answers_become_findings() {
+fn without_membership_node_answers_become_issues() {
     let state = TestCluster::voters(3)
         .answer("n1", Answer::Denied("permission denied".to_owned()))
         .silent("n2")
         .answer("n3", Answer::Sealed)
         .without_membership();
     let view = render(&state, FIRST_POLL);
-    let codes: Vec<_> = view.findings.iter().map(|finding| finding.code).collect();
+    let codes: Vec<_> = view.issues.iter().map(|issue| issue.code).collect();
     for code in [
-        FindingCode::MemberDenied,
-        FindingCode::MemberUnreachable,
-        FindingCode::MemberSealed,
+        IssueCode::MemberDenied,
+        IssueCode::MemberUnreachable,
+        IssueCode::MemberSealed,
     ] {
         assert!(codes.contains(&code), "{code:?} in {codes:?}");
     }
@@ -172,12 +172,12 @@ fn nodes_that_answer_without_membership_lack_a_leader() {
     let view = render(&TestCluster::voters(3).without_membership(), FIRST_POLL);
     assert_eq!(
         found(&view),
-        [(FindingCode::NoLeader, None, Severity::Critical)]
+        [(IssueCode::NoLeader, None, Severity::Critical)]
     );
 }
 
 #[test]
-fn replaced_cluster_is_one_finding() {
+fn replaced_cluster_is_one_issue() {
     let note = Note::ClusterReplaced {
         cluster_id: "new".to_owned(),
         addresses: Vec::new(),
@@ -189,7 +189,7 @@ fn replaced_cluster_is_one_finding() {
     let view = cluster.note(note).view();
     assert_eq!(
         found(&view),
-        [(FindingCode::ClusterReplaced, None, Severity::Critical)]
+        [(IssueCode::ClusterReplaced, None, Severity::Critical)]
     );
 }
 
@@ -198,9 +198,9 @@ fn no_leader_text_needs_no_named_member() {
     let said = |cluster: TestCluster| {
         let view = cluster.view();
         let found = view
-            .findings
+            .issues
             .into_iter()
-            .find(|finding| finding.code == FindingCode::NoLeader);
+            .find(|issue| issue.code == IssueCode::NoLeader);
         found.expect("no leader").text
     };
     let three = || TestCluster::voters(3);
@@ -253,8 +253,8 @@ fn no_leader_text_needs_no_named_member() {
 fn named_leader_without_a_claim_points_to_the_log() {
     let cluster = TestCluster::voters(3).says("n1", |says| says.claims_leadership = false);
     let cluster = cluster.names("n1", None);
-    let findings = cluster.view().findings;
-    let found = findings.iter().find(|it| it.code == FindingCode::NoLeader);
+    let issues = cluster.view().issues;
+    let found = issues.iter().find(|it| it.code == IssueCode::NoLeader);
     let found = found.expect("no leader");
     assert!(found.text.contains("does not claim"), "{}", found.text);
     let hint = found.hint.as_deref().unwrap_or_default();

@@ -1,20 +1,20 @@
 //! What a backend itself complains about: alarms, and errors that Quorate cannot classify. The same
-//! complaint from several members is one finding.
+//! complaint from several members is one issue.
 
-use super::{advice, finding, warning::differing_members};
+use super::{advice, issue, warning::differing_members};
 use crate::{
     rules::observe::status::{ClusterStatus, MemberStatus},
     text,
-    types::{Finding, FindingCode, Hazard, MemberId, Note, Severity, Statement},
+    types::{Issue, IssueCode, Hazard, MemberId, Note, Severity, Statement},
 };
 
-pub(super) fn complaint_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
-    let mut complaints: Vec<((FindingCode, &str), Vec<&MemberId>)> = Vec::new();
+pub(super) fn complaint_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
+    let mut complaints: Vec<((IssueCode, &str), Vec<&MemberId>)> = Vec::new();
     for note in &status.observation.notes {
         let (key, member) = match note {
-            Note::Alarm { member, alarm } => ((FindingCode::BackendAlarm, alarm.as_str()), member),
+            Note::Alarm { member, alarm } => ((IssueCode::BackendAlarm, alarm.as_str()), member),
             Note::BackendError { member, text } => {
-                ((FindingCode::BackendError, text.as_str()), member)
+                ((IssueCode::BackendError, text.as_str()), member)
             }
             _ => continue,
         };
@@ -34,8 +34,8 @@ pub(super) fn complaint_findings(status: &ClusterStatus<'_>, found: &mut Vec<Fin
         names.sort_unstable();
         let subjects: Vec<_> = ids.iter().filter_map(|id| status.member(id)).collect();
         let subject = subjects.first().copied().filter(|_| ids.len() == 1);
-        let about = |severity, statement| finding(status, code, subject, severity, statement);
-        if code == FindingCode::BackendError {
+        let about = |severity, statement| issue(status, code, subject, severity, statement);
+        if code == IssueCode::BackendError {
             let statement = text::backend_error(&text::backend(status.observation), &names, words);
             found.push(about(Severity::Warning, statement));
             continue;
@@ -90,7 +90,7 @@ pub(super) fn minority<'s, 'a>(
     }
 }
 
-pub(super) fn with_damaged(finding: Finding, damaged: &[&MemberStatus<'_>]) -> Finding {
+pub(super) fn with_damaged(issue: Issue, damaged: &[&MemberStatus<'_>]) -> Issue {
     let ids = damaged.iter().map(|it| it.member.id.clone()).collect();
-    finding.with_hazard(Some(Hazard::DamagedData), ids)
+    issue.with_hazard(Some(Hazard::DamagedData), ids)
 }

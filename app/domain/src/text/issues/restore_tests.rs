@@ -1,4 +1,4 @@
-//! Findings about restore tests, and their next steps.
+//! Issues about restore tests, and their next steps.
 
 use crate::{
     text::{duration, quoted},

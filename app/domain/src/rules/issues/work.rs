@@ -1,11 +1,11 @@
-//! What maintenance and plans mean for findings: they explain some, and have a few of their own.
+//! What maintenance and plans mean for issues: they explain some, and have a few of their own.
 
-use super::finding;
+use super::issue;
 use crate::{
     rules::observe::status::ClusterStatus,
     text,
     types::{
-        ClusterView, Finding, FindingCode, Hazard, MemberId, OpenWork, PlanState, Reservation,
+        ClusterView, Issue, IssueCode, Hazard, MemberId, OpenWork, PlanState, Reservation,
         Severity, Statement, Timestamp, UnreadableKind,
     },
 };
@@ -13,7 +13,7 @@ use crate::{
 /// How long a planned move of leadership explains a missing leader, in milliseconds.
 const HANDOVER_MS: u64 = 5_000;
 
-pub(super) fn work_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+pub(super) fn work_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let is_absent_voter = |id: &MemberId| status.away_voters().any(|it| it.member.id == *id);
     let mut members = status.members.iter();
     if members.any(|it| it.maintenance.is_some() && it.member.role.votes()) {
@@ -31,16 +31,16 @@ pub(super) fn work_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>
         let name = member.member.label();
         let own = member.maintenance;
         if let Some((code, severity, statement)) = own.and_then(|it| of(it, name, status.now)) {
-            found.push(finding(status, code, Some(member), severity, statement));
+            found.push(issue(status, code, Some(member), severity, statement));
         }
     }
     for work in &status.work.unreadable {
         let code = match work.kind {
             UnreadableKind::Policy if status.registration.policy.is_none() => continue,
-            UnreadableKind::Policy => FindingCode::PolicyWaits,
-            UnreadableKind::Maintenance | UnreadableKind::Plan => FindingCode::WorkUnreadable,
+            UnreadableKind::Policy => IssueCode::PolicyWaits,
+            UnreadableKind::Maintenance | UnreadableKind::Plan => IssueCode::WorkUnreadable,
         };
-        found.push(finding(
+        found.push(issue(
             status,
             code,
             None,
@@ -50,8 +50,8 @@ pub(super) fn work_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>
     }
     let plan = status.work.plan.as_ref();
     if let Some(plan) = plan.filter(|it| it.state == PlanState::Paused) {
-        let (code, statement) = (FindingCode::PlanPaused, text::plan_paused(plan));
-        found.push(finding(status, code, None, Severity::Warning, statement));
+        let (code, statement) = (IssueCode::PlanPaused, text::plan_paused(plan));
+        found.push(issue(status, code, None, Severity::Warning, statement));
     }
     if status
         .memory
@@ -59,16 +59,16 @@ pub(super) fn work_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>
         .as_ref()
         .is_some_and(|id| hands_over(status.work, id))
     {
-        let is_election = |it: &&mut Finding| {
+        let is_election = |it: &&mut Issue| {
             matches!(
                 it.code,
-                FindingCode::NoLeader | FindingCode::LeaderDisputed | FindingCode::LeaderUnknown
+                IssueCode::NoLeader | IssueCode::LeaderDisputed | IssueCode::LeaderUnknown
             ) && status.now.since(it.since) < HANDOVER_MS
         };
         found
             .iter_mut()
             .filter(is_election)
-            .for_each(Finding::silence);
+            .for_each(Issue::silence);
     }
     mute(status.work, found, status.now);
 }
@@ -86,7 +86,7 @@ pub(crate) fn hands_over(work: &OpenWork, leader: &MemberId) -> bool {
 /// only those on some hosts.
 pub(crate) fn add_to_program(
     view: &ClusterView,
-    found: &mut Vec<Finding>,
+    found: &mut Vec<Issue>,
     misses_only: impl Fn(&[&MemberId]) -> bool,
     now: Timestamp,
 ) {
@@ -100,14 +100,14 @@ pub(crate) fn add_to_program(
     let plan = work.plan.iter().filter(|it| it.state.is_active());
     hosts.extend(plan.flat_map(|it| &it.affected));
     let is_explained = !hosts.is_empty() && misses_only(&hosts);
-    for finding in found.iter_mut() {
+    for issue in found.iter_mut() {
         let is_other_host = |id: &MemberId| work.maintenance.iter().all(|it| it.member != *id);
-        match (&finding.member, finding.code) {
-            (None, FindingCode::MemberUnconfirmed | FindingCode::MemberLagging) if is_explained => {
-                finding.silence()
+        match (&issue.member, issue.code) {
+            (None, IssueCode::MemberUnconfirmed | IssueCode::MemberLagging) if is_explained => {
+                issue.silence()
             }
             (Some(id), _) if !work.maintenance.is_empty() && is_other_host(id) => {
-                finding.severity = Severity::Critical
+                issue.severity = Severity::Critical
             }
             _ => {}
         }
@@ -116,7 +116,7 @@ pub(crate) fn add_to_program(
         let id = &reservation.member;
         if let Some((code, severity, statement)) = of(reservation, id.as_str(), now) {
             let since = reservation.until.filter(|it| *it <= now).unwrap_or(now);
-            found.push(Finding::new(
+            found.push(Issue::new(
                 code,
                 Some(id.clone()),
                 since,
@@ -128,29 +128,29 @@ pub(crate) fn add_to_program(
     mute(&work, found, now);
 }
 
-/// The finding of a maintenance that has been granted.
+/// The issue of a maintenance that has been granted.
 fn of(
     reservation: &Reservation,
     name: &str,
     now: Timestamp,
-) -> Option<(FindingCode, Severity, Statement)> {
+) -> Option<(IssueCode, Severity, Statement)> {
     let until = reservation.until?;
     Some(match until > now {
         true => (
-            FindingCode::InMaintenance,
+            IssueCode::InMaintenance,
             Severity::Info,
             text::in_maintenance(name, reservation, until),
         ),
         false => (
-            FindingCode::MaintenanceOverdue,
+            IssueCode::MaintenanceOverdue,
             Severity::Warning,
             text::maintenance_overdue(name, reservation, until),
         ),
     })
 }
 
-/// Mutes the findings that a maintenance or a running plan explains. They stay visible.
-fn mute(work: &OpenWork, found: &mut [Finding], now: Timestamp) {
+/// Mutes the issues that a maintenance or a running plan explains. They stay visible.
+fn mute(work: &OpenWork, found: &mut [Issue], now: Timestamp) {
     let plan = work.plan.as_ref().filter(|it| it.state.is_active());
     let is_reserved = |id: &MemberId| {
         let mut own = work.maintenance.iter().filter(|it| it.member == *id);
@@ -163,61 +163,61 @@ fn mute(work: &OpenWork, found: &mut [Finding], now: Timestamp) {
             plan.affected.contains(id) || before.is_some_and(|before| !before.contains(id))
         })
     };
-    for finding in found {
-        let is_explained = match (&finding.member, finding.code) {
+    for issue in found {
+        let is_explained = match (&issue.member, issue.code) {
             (_, code) if plan.is_some_and(|it| it.is_recovery) && comes_with_recovery(code) => true,
             // It takes a person to prevent these, or they are no result of a stop.
             (
                 _,
-                FindingCode::RemovalScheduled
-                | FindingCode::RemovedAutomatically
-                | FindingCode::CannotRestart
-                | FindingCode::RaftAddressUnreachable,
+                IssueCode::RemovalScheduled
+                | IssueCode::RemovedAutomatically
+                | IssueCode::CannotRestart
+                | IssueCode::RaftAddressUnreachable,
             ) => false,
-            (Some(_), _) if concerns_data(finding) => false,
-            (Some(id), FindingCode::RemovedStillRunning) => {
+            (Some(_), _) if concerns_data(issue) => false,
+            (Some(id), IssueCode::RemovedStillRunning) => {
                 plan.is_some_and(|plan| plan.leaving.contains(id))
             }
             (Some(id), _) => is_reserved(id) || is_affected(id),
             (
                 None,
-                FindingCode::ToleranceNone
-                | FindingCode::EvenVoters
-                | FindingCode::JointConfiguration,
+                IssueCode::ToleranceNone
+                | IssueCode::EvenVoters
+                | IssueCode::JointConfiguration,
             ) => plan.is_some_and(|plan| plan.changes_voters),
-            (None, _) if finding.severity == Severity::Info => {
+            (None, _) if issue.severity == Severity::Info => {
                 let is_symptom = matches!(
-                    finding.code,
-                    FindingCode::BackendUnhealthy | FindingCode::MembershipRemembered
+                    issue.code,
+                    IssueCode::BackendUnhealthy | IssueCode::MembershipRemembered
                 );
                 is_symptom && (plan.is_some() || is_any_reserved)
             }
             (None, _) => false,
         };
         if is_explained {
-            finding.silence();
+            issue.silence();
         }
     }
 }
 
 /// The outage itself is real, and so is a former voter that returns.
-const fn comes_with_recovery(code: FindingCode) -> bool {
+const fn comes_with_recovery(code: IssueCode) -> bool {
     matches!(
         code,
-        FindingCode::ClusterReplaced
-            | FindingCode::DataWentBack
-            | FindingCode::TwoClusters
-            | FindingCode::MemberMisread
-            | FindingCode::MemberNotStarted
-            | FindingCode::MemberDenied
-            | FindingCode::CredentialEnded
-            | FindingCode::LoginFailed
-            | FindingCode::RemovedStillRunning
-            | FindingCode::RoleChangePending
+        IssueCode::ClusterReplaced
+            | IssueCode::DataWentBack
+            | IssueCode::TwoClusters
+            | IssueCode::MemberMisread
+            | IssueCode::MemberNotStarted
+            | IssueCode::MemberDenied
+            | IssueCode::CredentialEnded
+            | IssueCode::LoginFailed
+            | IssueCode::RemovedStillRunning
+            | IssueCode::RoleChangePending
     )
 }
 
-fn concerns_data(finding: &Finding) -> bool {
-    let hazard = finding.restriction.as_ref().map(|it| it.hazard);
+fn concerns_data(issue: &Issue) -> bool {
+    let hazard = issue.restriction.as_ref().map(|it| it.hazard);
     hazard.is_some_and(Hazard::concerns_data)
 }

@@ -3,7 +3,7 @@
 use crate::{
     test_cluster::TestCluster,
     types::{
-        Action, Answer, Finding, FindingCode, Kind, MemberId, Note, ResponseStatus, Role, StoreSize,
+        Action, Answer, Issue, IssueCode, Kind, MemberId, Note, ResponseStatus, Role, StoreSize,
     },
 };
 
@@ -14,14 +14,14 @@ fn etcd(voters: &[&str]) -> TestCluster {
     others.fold(cluster, |cluster, id| cluster.with(id, Role::Voter))
 }
 
-/// The first finding on the page, after enough time for silence to become one.
-fn first(cluster: TestCluster) -> Finding {
+/// The first issue on the page, after enough time for silence to become one.
+fn first(cluster: TestCluster) -> Issue {
     let view = cluster.poll().later(6_000).poll().view();
-    view.findings.into_iter().next().expect("a finding")
+    view.issues.into_iter().next().expect("an issue")
 }
 
-fn actions(finding: &Finding) -> Vec<Action> {
-    let steps = finding.next_steps.iter();
+fn actions(issue: &Issue) -> Vec<Action> {
+    let steps = issue.next_steps.iter();
     steps.filter_map(|step| step.action.clone()).collect()
 }
 
@@ -55,7 +55,7 @@ fn c1_replacement_steps_lead_to_the_next() {
 fn learner_that_is_gone_is_removed_before_another_is_added() {
     let cluster = etcd(&["n1", "n3"]).learner("n4").silent("n4");
     let view = cluster.poll().later(6_000).poll().view();
-    let steps = view.findings.iter().flat_map(actions);
+    let steps = view.issues.iter().flat_map(actions);
     let remove = Action::Remove {
         member: "n4".into(),
     };
@@ -111,12 +111,12 @@ fn full_store_is_repaired_step_by_step() {
     for (stores, mut expected) in table {
         if !expected.is_empty() {
             let found = first(sizes(stores));
-            assert_eq!(found.code, FindingCode::StoreNearlyFull);
+            assert_eq!(found.code, IssueCode::StoreNearlyFull);
             assert_eq!(actions(&found), expected);
         }
         let found = first(sizes(stores).note(alarm.clone()));
         expected.push(Action::Disarm);
-        assert_eq!(found.code, FindingCode::BackendAlarm);
+        assert_eq!(found.code, IssueCode::BackendAlarm);
         assert_eq!(actions(&found), expected);
     }
 }
@@ -137,15 +137,15 @@ fn alarm_of_a_removed_member_is_disarmed() {
 }
 
 #[test]
-fn same_alarm_of_several_members_is_one_finding() {
+fn same_alarm_of_several_members_is_one_issue() {
     let full = |member: &str| Note::Alarm {
         member: Some(member.into()),
         alarm: "NOSPACE".to_owned(),
     };
     let cluster = etcd(&["n1", "n2", "n3"]).note(full("n2")).note(full("n3"));
-    let findings = cluster.view().findings;
-    assert_eq!(findings.len(), 1, "{findings:?}");
-    let text = &findings[0].text;
+    let issues = cluster.view().issues;
+    assert_eq!(issues.len(), 1, "{issues:?}");
+    let text = &issues[0].text;
     assert!(text.starts_with("The store of n2 and n3 is full"), "{text}");
 }
 
@@ -172,15 +172,15 @@ fn unsealing_comes_first_and_may_suffice() {
     assert_eq!(hint(cluster), expected);
 }
 
-/// The finding about a full store, on a cluster whose leader `n1` and voter `n3` are full.
-fn full_store(cluster: TestCluster) -> Finding {
+/// The issue about a full store, on a cluster whose leader `n1` and voter `n3` are full.
+fn full_store(cluster: TestCluster) -> Issue {
     let cluster = with_store(with_store(cluster, "n1", 990, 980), "n3", 990, 980);
     let cluster = cluster.note(Note::Alarm {
         member: Some("n1".into()),
         alarm: "NOSPACE".to_owned(),
     });
     let view = cluster.poll().later(6_000).poll().view();
-    let alarm = view.finding(FindingCode::BackendAlarm);
+    let alarm = view.issue(IssueCode::BackendAlarm);
     alarm.expect("the alarm").clone()
 }
 
@@ -244,7 +244,7 @@ fn autopilot_adds_only_what_nothing_else_explains() {
                 .collect(),
         };
         let view = cluster.note(note).view();
-        let found = view.finding(FindingCode::BackendUnhealthy);
+        let found = view.issue(IssueCode::BackendUnhealthy);
         found.and_then(|it| it.hint.clone())
     };
     let settled = || TestCluster::voters(3).openbao().poll().later(6_000);
@@ -280,7 +280,7 @@ fn timeout_is_not_taken_for_a_stopped_process() {
 fn only_voter_cancels_its_demotion() {
     let cluster = TestCluster::voters(1).openbao();
     let view = cluster.with_pending_role("n1", Role::Learner).view();
-    let found = view.finding(FindingCode::RoleChangePending);
+    let found = view.issue(IssueCode::RoleChangePending);
     let promote = Action::Promote {
         member: "n1".into(),
     };

@@ -4,7 +4,7 @@ use super::advice;
 use crate::{
     rules::observe::status::{ClusterStatus, MemberStatus},
     text,
-    types::{Answer, FindingCode, JoinObstacle, NextStep, Note, Statement},
+    types::{Answer, IssueCode, JoinObstacle, NextStep, Note, Statement},
 };
 
 /// What the driver has found at the member's peer address.
@@ -18,12 +18,12 @@ pub(super) fn noted<'a>(
     })
 }
 
-/// Replaces the finding about the member's response, which is only a symptom.
+/// Replaces the issue about the member's response, which is only a symptom.
 pub(super) fn obstacle(
     status: &ClusterStatus<'_>,
     member: &MemberStatus<'_>,
-) -> Option<(FindingCode, Statement)> {
-    // Of a member that responds, the finding about its links has the cause.
+) -> Option<(IssueCode, Statement)> {
+    // Of a member that responds, the issue about its links has the cause.
     let Some(cause) = noted(status, member).filter(|_| member.says().is_none()) else {
         return unreached(status, member);
     };
@@ -37,20 +37,20 @@ pub(super) fn obstacle(
         JoinObstacle::Unknown => {
             return member.has_never_run().then(|| {
                 (
-                    FindingCode::MemberNotStarted,
+                    IssueCode::MemberNotStarted,
                     text::runs_without_joining(name),
                 )
             });
         }
     };
-    Some((FindingCode::MemberCannotJoin, statement))
+    Some((IssueCode::MemberCannotJoin, statement))
 }
 
 /// A node that joins sealed stays so, and reports no API address, until the leader has sent it the data.
 fn unreached(
     status: &ClusterStatus<'_>,
     member: &MemberStatus<'_>,
-) -> Option<(FindingCode, Statement)> {
+) -> Option<(IssueCode, Statement)> {
     let (report, id) = (member.report?, &member.member.id);
     let progress = status.observation.progress.get(id)?;
     let is_new = !member.member.role.votes()
@@ -61,9 +61,9 @@ fn unreached(
     }
     let code = match report.answer {
         Answer::NotAsked | Answer::Sealed | Answer::NotStarted if progress.is_lost => {
-            FindingCode::MemberCannotJoin
+            IssueCode::MemberCannotJoin
         }
-        Answer::NotAsked => FindingCode::MemberUnconfirmed,
+        Answer::NotAsked => IssueCode::MemberUnconfirmed,
         _ => return None,
     };
     let (name, address) = (&member.member.name, &member.member.address);

@@ -1,13 +1,13 @@
-//! Findings that warn before something fails. Each is about one cause, whether it concerns one
+//! Issues that warn before something fails. Each is about one cause, whether it concerns one
 //! member or all.
 
 use std::collections::BTreeMap;
 
 use super::{
-    access::{finding_about, nodes},
+    access::{issue_about, nodes},
     advice,
     complaint::{minority, with_damaged},
-    finding,
+    issue,
 };
 use crate::{
     rules::observe::{
@@ -17,7 +17,7 @@ use crate::{
     text,
     text::listed,
     types::{
-        DIFFERING_COMPARISONS, Finding, FindingCode, NodeReport, Note, PeerAddress, Severity,
+        DIFFERING_COMPARISONS, Issue, IssueCode, NodeReport, Note, PeerAddress, Severity,
         Timestamp,
     },
 };
@@ -27,7 +27,7 @@ const DAY_MS: u64 = 24 * 3_600_000;
 /// A store this full, in percent of its quota, may reject writes within minutes.
 const STORE_CRITICAL_PERCENT: u64 = 95;
 
-pub(super) fn warnings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+pub(super) fn warnings(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     found.extend(store_size(status));
     clocks(status, found);
     found.extend(differing_data(status));
@@ -36,9 +36,9 @@ pub(super) fn warnings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     found.extend(local_addresses(status));
     for (id, at) in &status.memory.trends.automatic_removals {
         let statement = text::removed_automatically(id.as_str(), *at);
-        let mut removed = finding(
+        let mut removed = issue(
             status,
-            FindingCode::RemovedAutomatically,
+            IssueCode::RemovedAutomatically,
             None,
             Severity::Warning,
             statement,
@@ -59,7 +59,7 @@ pub(super) fn expiry_severity(at: Timestamp, now: Timestamp) -> Severity {
 }
 
 /// All members store the same data, so only the fullest store is reported.
-fn store_size(status: &ClusterStatus<'_>) -> Option<Finding> {
+fn store_size(status: &ClusterStatus<'_>) -> Option<Issue> {
     if has_alarm(status, "NOSPACE") {
         return None;
     }
@@ -75,9 +75,9 @@ fn store_size(status: &ClusterStatus<'_>) -> Option<Finding> {
     };
     let statement =
         text::store_nearly_full(&fullest.member.name, percent, advice::free_space(status));
-    Some(finding(
+    Some(issue(
         status,
-        FindingCode::StoreNearlyFull,
+        IssueCode::StoreNearlyFull,
         None,
         severity,
         statement,
@@ -91,7 +91,7 @@ fn has_alarm(status: &ClusterStatus<'_>, name: &str) -> bool {
 }
 
 /// Compares each clock with the median. If the median itself is off, Quorate's clock is wrong.
-fn clocks(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+fn clocks(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let limit = status.registration.thresholds.clock_warn_ms;
     let offsets: Vec<(&NodeReport, i64)> = nodes(status)
         .filter_map(|node| Some((node, node.response.clock_offset_ms?)))
@@ -105,9 +105,9 @@ fn clocks(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     let reference = if sorted.len() < 3 { 0 } else { median };
     if reference.unsigned_abs() > limit {
         let statement = text::own_clock_skew(reference);
-        found.push(finding(
+        found.push(issue(
             status,
-            FindingCode::ClockSkew,
+            IssueCode::ClockSkew,
             None,
             Severity::Warning,
             statement,
@@ -116,9 +116,9 @@ fn clocks(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     for (node, offset) in offsets {
         let difference = offset.saturating_sub(reference);
         if difference.unsigned_abs() > limit {
-            found.push(finding_about(
+            found.push(issue_about(
                 status,
-                FindingCode::ClockSkew,
+                IssueCode::ClockSkew,
                 &[node],
                 Severity::Warning,
                 |names| text::clock_skew(&listed(names), difference),
@@ -137,7 +137,7 @@ pub(super) fn differing_members<'s, 'a>(
     status.members.iter().filter(differs).collect()
 }
 
-fn differing_data(status: &ClusterStatus<'_>) -> Option<Finding> {
+fn differing_data(status: &ClusterStatus<'_>) -> Option<Issue> {
     let differing = differing_members(status);
     if differing.is_empty() || has_alarm(status, "CORRUPT") {
         return None;
@@ -146,12 +146,12 @@ fn differing_data(status: &ClusterStatus<'_>) -> Option<Finding> {
     let damaged = minority(status, &differing);
     let names = names(differing.iter().copied());
     let statement = text::data_differs(&names, advice::replace_damaged(status, damaged));
-    let code = FindingCode::DataDiffers;
-    let found = finding(status, code, subject, Severity::Critical, statement);
+    let code = IssueCode::DataDiffers;
+    let found = issue(status, code, subject, Severity::Critical, statement);
     Some(with_damaged(found, damaged))
 }
 
-fn versions(status: &ClusterStatus<'_>) -> Option<Finding> {
+fn versions(status: &ClusterStatus<'_>) -> Option<Issue> {
     let since = status.memory.trends.versions_differ_since?;
     if status.now.since(since) < status.registration.thresholds.versions_warn_ms {
         return None;
@@ -164,16 +164,16 @@ fn versions(status: &ClusterStatus<'_>) -> Option<Finding> {
         }
     }
     let versions: Vec<(String, Vec<&str>)> = versions.into_iter().collect();
-    Some(finding(
+    Some(issue(
         status,
-        FindingCode::VersionsDiffer,
+        IssueCode::VersionsDiffer,
         None,
         Severity::Info,
         text::versions_differ(&versions),
     ))
 }
 
-fn unstable_leadership(status: &ClusterStatus<'_>) -> Option<Finding> {
+fn unstable_leadership(status: &ClusterStatus<'_>) -> Option<Issue> {
     let recent = |at: &&Timestamp| status.now.since(**at) < UNSTABLE_WITHIN_MS;
     let changes = status.memory.trends.leader_changes.iter();
     let changes: Vec<&Timestamp> = changes.filter(recent).collect();
@@ -183,9 +183,9 @@ fn unstable_leadership(status: &ClusterStatus<'_>) -> Option<Finding> {
     }
     let first = changes.first()?;
     let within_ms = status.now.since(**first);
-    Some(finding(
+    Some(issue(
         status,
-        FindingCode::LeadershipUnstable,
+        IssueCode::LeadershipUnstable,
         None,
         Severity::Warning,
         text::leadership_unstable(changes.len(), within_ms),
@@ -193,7 +193,7 @@ fn unstable_leadership(status: &ClusterStatus<'_>) -> Option<Finding> {
 }
 
 /// A cluster whose members all run on one machine may use loopback addresses.
-fn local_addresses(status: &ClusterStatus<'_>) -> Vec<Finding> {
+fn local_addresses(status: &ClusterStatus<'_>) -> Vec<Issue> {
     let is_local = |address: &str| {
         address
             .split(',')
@@ -207,9 +207,9 @@ fn local_addresses(status: &ClusterStatus<'_>) -> Vec<Finding> {
     let local = members.filter(|member| is_local(&member.member.address));
     local
         .map(|member| {
-            finding(
+            issue(
                 status,
-                FindingCode::LocalRaftAddress,
+                IssueCode::LocalRaftAddress,
                 Some(member),
                 Severity::Warning,
                 text::local_raft_address(

@@ -1,6 +1,6 @@
 //! Faults that do no harm while everything runs, and stop the cluster at the next election or restart.
 
-use super::finding;
+use super::issue;
 use crate::{
     rules::observe::{
         links::{self, BrokenLink},
@@ -8,7 +8,7 @@ use crate::{
     },
     text,
     types::{
-        Finding, FindingCode, Hazard, JoinObstacle, Kind, MemberId, NextStep, PeerAddress, Severity,
+        Issue, IssueCode, Hazard, JoinObstacle, Kind, MemberId, NextStep, PeerAddress, Severity,
     },
 };
 
@@ -16,12 +16,12 @@ use crate::{
 /// Kubernetes caches the address of a pod for 30 s.
 const DNS_CACHE_MS: u64 = 40_000;
 
-pub(super) fn latent_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+pub(super) fn latent_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     broken_links(status, found);
     found.extend(mixed_products(status));
 }
 
-fn broken_links(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+fn broken_links(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let all = links::of_status(status);
     if all.is_empty() {
         return;
@@ -50,9 +50,9 @@ fn broken_links(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
         .map(|link| [status.name(link.from), status.name(link.to)])
         .collect();
     let statement = text::links_down(&named);
-    let down = finding(
+    let down = issue(
         status,
-        FindingCode::LinkDown,
+        IssueCode::LinkDown,
         None,
         Severity::Warning,
         statement,
@@ -75,7 +75,7 @@ fn is_unreachable(
     broken.iter().any(|link| link.to == id) && reports.all(|targets| targets.contains(&id))
 }
 
-fn unreachable_address(status: &ClusterStatus<'_>, subject: &MemberStatus<'_>) -> Finding {
+fn unreachable_address(status: &ClusterStatus<'_>, subject: &MemberStatus<'_>) -> Issue {
     let member = subject.member;
     let update = NextStep {
         command: super::advice::leader_endpoint(status).and_then(|leader| {
@@ -89,29 +89,29 @@ fn unreachable_address(status: &ClusterStatus<'_>, subject: &MemberStatus<'_>) -
         statement.text = format!("{} {}", statement.text, cause.text);
         statement.next_steps.splice(..0, cause.next_steps);
     }
-    let code = FindingCode::RaftAddressUnreachable;
+    let code = IssueCode::RaftAddressUnreachable;
     after_dns_cache(
         status,
-        finding(status, code, Some(subject), Severity::Warning, statement),
+        issue(status, code, Some(subject), Severity::Warning, statement),
     )
 }
 
 /// Nobody is notified of a new pod whose name the others still resolve to the old address.
-fn after_dns_cache(status: &ClusterStatus<'_>, mut finding: Finding) -> Finding {
-    let affected = finding
+fn after_dns_cache(status: &ClusterStatus<'_>, mut issue: Issue) -> Issue {
+    let affected = issue
         .restriction
         .iter()
         .flat_map(|restriction| &restriction.members);
     let mut affected = affected.filter_map(|id| status.member(id));
     let has_name = affected.any(|subject| PeerAddress::of(&subject.member.address).has_dns_name());
-    if has_name && status.now.since(finding.since) < DNS_CACHE_MS {
-        finding.severity = Severity::Info;
+    if has_name && status.now.since(issue.since) < DNS_CACHE_MS {
+        issue.severity = Severity::Info;
     }
-    finding
+    issue
 }
 
 /// The members that differ from the leader are the affected ones: its entries harm nobody so far.
-fn mixed_products(status: &ClusterStatus<'_>) -> Option<Finding> {
+fn mixed_products(status: &ClusterStatus<'_>) -> Option<Issue> {
     let product = |member: &MemberStatus<'_>| -> Option<Kind> {
         status.memory.products.get(&member.member.id).copied()
     };
@@ -126,9 +126,9 @@ fn mixed_products(status: &ClusterStatus<'_>) -> Option<Finding> {
         .map(|subject| (subject.member.name.as_str(), subject.member.id.clone()))
         .unzip();
     let statement = text::products_differ(&names, other, leading);
-    let found = finding(
+    let found = issue(
         status,
-        FindingCode::ProductsDiffer,
+        IssueCode::ProductsDiffer,
         None,
         Severity::Critical,
         statement,

@@ -1,33 +1,33 @@
-//! Findings about snapshots: late, failed, or much smaller than before.
+//! Issues about snapshots: late, failed, or much smaller than before.
 
-use super::finding;
+use super::issue;
 use crate::{
     rules::{observe::status::ClusterStatus, snapshots::usual_size_if_small},
     text,
-    types::{Action, Finding, FindingCode, NextStep, Severity},
+    types::{Action, Issue, IssueCode, NextStep, Severity},
 };
 
-pub(super) fn snapshot_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+pub(super) fn snapshot_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let snapshots = &status.memory.snapshots;
     let mut add =
-        |code, statement| found.push(finding(status, code, None, Severity::Warning, statement));
+        |code, statement| found.push(issue(status, code, None, Severity::Warning, statement));
     let take = || vec![NextStep::change(text::take_snapshot(), Action::Snapshot)];
     if let (Some(alert_after), Some(good_at)) = (snapshots.alert_after_ms, snapshots.good_at) {
         let age = status.now.since(good_at);
         if age > alert_after {
             let statement = text::snapshot_late(age, take());
-            add(FindingCode::SnapshotLate, statement);
+            add(IssueCode::SnapshotLate, statement);
         }
     }
     if let Some(failure) = &snapshots.failure {
         let statement = text::snapshot_fails(failure, take());
-        add(FindingCode::SnapshotFails, statement);
+        add(IssueCode::SnapshotFails, statement);
     }
     if snapshots.lost > 0 {
         let mut steps = take();
         steps.push(NextStep::manual(text::check_storage_access()));
         let statement = text::snapshots_lost(snapshots.lost, &snapshots.lost_in, steps);
-        add(FindingCode::SnapshotLost, statement);
+        add(IssueCode::SnapshotLost, statement);
     } else if let Some((storage, why)) = snapshots
         .unlisted
         .as_ref()
@@ -35,7 +35,7 @@ pub(super) fn snapshot_findings(status: &ClusterStatus<'_>, found: &mut Vec<Find
     {
         let steps = vec![NextStep::manual(text::check_storage_access())];
         add(
-            FindingCode::SnapshotLost,
+            IssueCode::SnapshotLost,
             text::storage_unlisted(storage, why, steps),
         );
     }
@@ -44,7 +44,7 @@ pub(super) fn snapshot_findings(status: &ClusterStatus<'_>, found: &mut Vec<Find
     {
         let check = vec![NextStep::manual(text::check_deleted_data())];
         let statement = text::snapshot_small(*newest, usual, check);
-        add(FindingCode::SnapshotSmall, statement);
+        add(IssueCode::SnapshotSmall, statement);
     }
 }
 
@@ -57,14 +57,14 @@ mod tests {
     };
 
     #[test]
-    fn snapshot_findings_name_cause_and_keep_verdict() {
+    fn snapshot_issues_name_cause_and_keep_verdict() {
         let mut state = TestCluster::voters(3).state();
         let now = state.observation.as_ref().map(|it| it.taken_at);
         let now = now.unwrap_or_default();
         let codes = |state: &crate::types::ClusterState| {
             let view = crate::rules::view::render(state, now);
             assert_eq!(view.verdict, Verdict::Ok);
-            let codes = view.findings.iter().map(|it| it.code);
+            let codes = view.issues.iter().map(|it| it.code);
             codes.collect::<Vec<_>>()
         };
         state.memory.snapshots = SnapshotStatus {
@@ -83,9 +83,9 @@ mod tests {
             ..SnapshotStatus::default()
         };
         let expected = [
-            FindingCode::SnapshotLate,
-            FindingCode::SnapshotFails,
-            FindingCode::SnapshotSmall,
+            IssueCode::SnapshotLate,
+            IssueCode::SnapshotFails,
+            IssueCode::SnapshotSmall,
         ];
         assert_eq!(codes(&state), expected);
     }

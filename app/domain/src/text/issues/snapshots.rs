@@ -1,4 +1,4 @@
-//! Findings about snapshots.
+//! Issues about snapshots.
 
 use crate::{
     text::{duration, listed, size},

@@ -1,4 +1,4 @@
-//! Findings: what is wrong with a cluster, how severe it is, and the verdict on the whole cluster.
+//! Issues: what is wrong with a cluster, how severe it is, and the verdict on the whole cluster.
 
 use serde::{Deserialize, Serialize};
 
@@ -43,7 +43,7 @@ impl Severity {
 /// them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum FindingCode {
+pub enum IssueCode {
     ClusterSplit,
     FormerVoterRunning,
     NoQuorum,
@@ -137,7 +137,7 @@ pub enum FindingCode {
     RestartNeeded,
 }
 
-impl FindingCode {
+impl IssueCode {
     /// The code in REST, metrics and alerts.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -292,8 +292,8 @@ impl FindingCode {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Finding {
-    pub code: FindingCode,
+pub struct Issue {
+    pub code: IssueCode,
     pub member: Option<MemberId>,
     pub since: Timestamp,
     pub severity: Severity,
@@ -310,10 +310,10 @@ pub struct Finding {
     pub restriction: Option<Restriction>,
 }
 
-impl Finding {
+impl Issue {
     #[must_use]
     pub fn new(
-        code: FindingCode,
+        code: IssueCode,
         member: Option<MemberId>,
         since: Timestamp,
         severity: Severity,
@@ -336,7 +336,7 @@ impl Finding {
         }
     }
 
-    /// For a finding whose code and member do not determine its restriction.
+    /// For an issue whose code and member do not determine its restriction.
     #[must_use]
     pub fn with_hazard(mut self, hazard: Option<Hazard>, members: Vec<MemberId>) -> Self {
         self.restriction = hazard.map(|hazard| Restriction { hazard, members });
@@ -348,7 +348,7 @@ impl Finding {
         self.severity = Severity::Info;
     }
 
-    /// Whether the cluster cannot rely on this member because of this finding.
+    /// Whether the cluster cannot rely on this member because of this issue.
     #[must_use]
     pub fn makes_unsafe(&self, member: &MemberId) -> bool {
         let mut restriction = self.restriction.iter();

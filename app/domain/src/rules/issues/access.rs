@@ -1,38 +1,38 @@
 //! Problems of the access to members: an expired certificate, a credential that they do not accept, a
 //! rate limit, or responses that Quorate cannot read.
 //!
-//! Each cause is one finding, however many members it concerns. What else fails because of it is not
+//! Each cause is one issue, however many members it concerns. What else fails because of it is not
 //! reported in addition, and is no evidence about the cluster.
 
 use std::collections::BTreeMap;
 
-use super::{advice::endpoint, finding, warning::expiry_severity};
+use super::{advice::endpoint, issue, warning::expiry_severity};
 use crate::{
     rules::observe::status::ClusterStatus,
     text,
     types::{
-        Answer, Finding, FindingCode, Hazard, NodeReport, Note, ResponseDetails, ResponseStatus,
+        Answer, Issue, IssueCode, Hazard, NodeReport, Note, ResponseDetails, ResponseStatus,
         Severity, Statement, Timestamp,
     },
 };
 
-/// Why Quorate gets no status from a node, if the reason has a finding of its own.
-pub(super) fn cause(status: &ClusterStatus<'_>, node: &NodeReport) -> Option<FindingCode> {
+/// Why Quorate gets no status from a node, if the reason has an issue of its own.
+pub(super) fn cause(status: &ClusterStatus<'_>, node: &NodeReport) -> Option<IssueCode> {
     let mut notes = status.observation.notes.iter();
     match &node.answer {
         Answer::Denied(_) => {
             let explained = notes.find_map(|note| match note {
-                Note::CredentialEnded { .. } => Some(FindingCode::CredentialEnded),
+                Note::CredentialEnded { .. } => Some(IssueCode::CredentialEnded),
                 Note::LoginFailed {
                     token_expires: None,
                     ..
-                } => Some(FindingCode::LoginFailed),
+                } => Some(IssueCode::LoginFailed),
                 _ => None,
             });
-            explained.or(Some(FindingCode::MemberDenied))
+            explained.or(Some(IssueCode::MemberDenied))
         }
         Answer::Answered => None,
-        _ if node.is_rate_limited() => Some(FindingCode::RateLimited),
+        _ if node.is_rate_limited() => Some(IssueCode::RateLimited),
         _ if node.response.status != Some(ResponseStatus::Tls) => None,
         _ => {
             let own = notes.filter_map(|note| match note {
@@ -41,14 +41,14 @@ pub(super) fn cause(status: &ClusterStatus<'_>, node: &NodeReport) -> Option<Fin
             });
             let mut ends = node.response.certificate_expires.into_iter().chain(own);
             ends.any(|at| at <= status.now)
-                .then_some(FindingCode::CertificateExpires)
+                .then_some(IssueCode::CertificateExpires)
         }
     }
 }
 
 /// The causes that explain why no node reports its status; empty if they do not explain it for each.
-pub(super) fn causes_of_silence(status: &ClusterStatus<'_>) -> Vec<FindingCode> {
-    let causes: Option<Vec<FindingCode>> = nodes(status).map(|node| cause(status, node)).collect();
+pub(super) fn causes_of_silence(status: &ClusterStatus<'_>) -> Vec<IssueCode> {
+    let causes: Option<Vec<IssueCode>> = nodes(status).map(|node| cause(status, node)).collect();
     causes.unwrap_or_default()
 }
 
@@ -57,7 +57,7 @@ pub(super) fn is_certificate_ending(status: &ClusterStatus<'_>, at: Timestamp) -
     at <= status.now || at.since(status.now) < status.registration.thresholds.certificate_warn_ms
 }
 
-pub(super) fn access_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+pub(super) fn access_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let api = |it: &ResponseDetails| it.certificate_expires;
     found.extend(certificates(status, api, text::certificate_expires));
     // One certificate on both ports is one cause.
@@ -69,7 +69,7 @@ pub(super) fn access_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findin
     // Open connections outlive a certificate, but whichever member restarts needs new ones.
     let running = nodes(status).filter(|node| node.answered());
     let mut peer_ends = running.filter_map(|node| node.response.peer_certificate_expires);
-    let is_expiry = |finding: &&mut Finding| finding.code == FindingCode::CertificateExpires;
+    let is_expiry = |issue: &&mut Issue| issue.code == IssueCode::CertificateExpires;
     if peer_ends.any(|at| at <= status.now)
         && let Some(expired) = found.iter_mut().rfind(is_expiry)
     {
@@ -86,39 +86,39 @@ fn certificates(
     status: &ClusterStatus<'_>,
     end_of: impl Fn(&ResponseDetails) -> Option<Timestamp>,
     describe: fn(&[&str], u64) -> Statement,
-) -> Option<Finding> {
+) -> Option<Issue> {
     let ends = nodes(status).filter_map(|node| Some((node, end_of(&node.response)?)));
     let (expiring, ends): (Vec<&NodeReport>, Vec<Timestamp>) = ends
         .filter(|(_, at)| is_certificate_ending(status, *at))
         .unzip();
     let first = ends.into_iter().min()?;
     let left_ms = first.since(status.now);
-    Some(finding_about(
+    Some(issue_about(
         status,
-        FindingCode::CertificateExpires,
+        IssueCode::CertificateExpires,
         &expiring,
         expiry_severity(first, status.now),
         |names| describe(names, left_ms),
     ))
 }
 
-/// The finding names no member, so that it stays the same while the limit hits one after the other.
-fn rate_limit(status: &ClusterStatus<'_>) -> Option<Finding> {
+/// The issue names no member, so that it stays the same while the limit hits one after the other.
+fn rate_limit(status: &ClusterStatus<'_>) -> Option<Issue> {
     let mut nodes = status.observation.nodes.iter();
     let limited = nodes.find(|node| node.response.was_rate_limited || node.is_rate_limited())?;
     let texts = text::of_backend(status.observation.kind);
     let command = endpoint(status, limited).and_then(|node| texts.rate_limit_command(node));
-    Some(finding(
+    Some(issue(
         status,
-        FindingCode::RateLimited,
+        IssueCode::RateLimited,
         None,
         Severity::Warning,
         text::rate_limited(command),
     ))
 }
 
-/// Members and other addresses with the same invalid response are one finding.
-fn invalid_responses(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+/// Members and other addresses with the same invalid response are one issue.
+fn invalid_responses(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let notes = &status.observation.notes;
     let is_explained = |node: &NodeReport| {
         let is_quoted = |note: &Note| matches!(note, Note::BackendError { member: Some(id), .. } if *id == node.id);
@@ -143,9 +143,9 @@ fn invalid_responses(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
         }
     }
     for (why, (nodes, addresses)) in by_reason {
-        found.push(finding_about(
+        found.push(issue_about(
             status,
-            FindingCode::MemberMisread,
+            IssueCode::MemberMisread,
             &nodes,
             Severity::Warning,
             |names| {
@@ -157,12 +157,12 @@ fn invalid_responses(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     }
 }
 
-/// Members that deny access for the same reason are one finding.
-fn denied(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+/// Members that deny access for the same reason are one issue.
+fn denied(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let mut by_reason: BTreeMap<&str, Vec<&NodeReport>> = BTreeMap::new();
     for node in nodes(status) {
         if let Answer::Denied(why) = &node.answer
-            && cause(status, node) == Some(FindingCode::MemberDenied)
+            && cause(status, node) == Some(IssueCode::MemberDenied)
         {
             by_reason.entry(why).or_default().push(node);
         }
@@ -173,9 +173,9 @@ fn denied(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     };
     found.extend(by_reason.into_iter().map(|(why, nodes)| {
         let describe = |names: &[&str]| text::members_denied(names, why);
-        finding_about(
+        issue_about(
             status,
-            FindingCode::MemberDenied,
+            IssueCode::MemberDenied,
             &nodes,
             severity,
             describe,
@@ -189,14 +189,14 @@ pub(super) fn nodes<'s>(status: &'s ClusterStatus<'_>) -> impl Iterator<Item = &
     nodes.filter(|node| status.members.is_empty() || status.member(&node.id).is_some())
 }
 
-/// One finding about these nodes. `describe` receives their names.
-pub(super) fn finding_about(
+/// One issue about these nodes. `describe` receives their names.
+pub(super) fn issue_about(
     status: &ClusterStatus<'_>,
-    code: FindingCode,
+    code: IssueCode,
     nodes: &[&NodeReport],
     severity: Severity,
     describe: impl FnOnce(&[&str]) -> Statement,
-) -> Finding {
+) -> Issue {
     let name = |node: &&'_ NodeReport| match status.member(&node.id) {
         Some(member) => member.member.name.clone(),
         None => node.asked.clone().unwrap_or_else(|| node.id.to_string()),
@@ -208,7 +208,7 @@ pub(super) fn finding_about(
         _ => None,
     };
     let subject = only.and_then(|id| status.member(id));
-    let mut found = finding(status, code, subject, severity, describe(&names));
+    let mut found = issue(status, code, subject, severity, describe(&names));
     found.member = only.cloned();
     let members = nodes.iter().map(|node| node.id.clone()).collect();
     found.with_hazard(code.hazard(), members)

@@ -1,4 +1,4 @@
-//! The closed list of findings, derived from a cluster's status. `text` has the sentence for each
+//! The closed list of issues, derived from a cluster's status. `text` has the sentence for each
 //! code; `health` keeps the history between polls.
 
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use crate::{
     },
     text,
     types::{
-        Answer, Finding, FindingCode, Hazard, LeaderStatus, MemberId, NodeReport, Note, Quorum,
+        Answer, Issue, IssueCode, Hazard, LeaderStatus, MemberId, NodeReport, Note, Quorum,
         ResponseStatus, Severity, Statement, Timestamp, Verdict,
     },
 };
@@ -30,37 +30,37 @@ mod snapshot;
 mod warning;
 pub(crate) mod work;
 
-/// All findings, most urgent first.
-pub(crate) fn findings(status: &ClusterStatus<'_>) -> Vec<Finding> {
+/// All issues, most urgent first.
+pub(crate) fn issues(status: &ClusterStatus<'_>) -> Vec<Issue> {
     let mut found = Vec::new();
     if !is_unpolled(status) {
-        cluster_findings(status, &mut found);
+        cluster_issues(status, &mut found);
         for member in &status.members {
-            member::member_findings(status, member, &mut found);
+            member::member_issues(status, member, &mut found);
         }
     }
     if status.observation.membership.is_none() {
-        member::unlisted_node_findings(status, &mut found);
+        member::unlisted_node_issues(status, &mut found);
     }
     for note in &status.observation.notes {
-        note::note_findings(status, note, &mut found);
+        note::note_issues(status, note, &mut found);
     }
-    complaint::complaint_findings(status, &mut found);
-    access::access_findings(status, &mut found);
+    complaint::complaint_issues(status, &mut found);
+    access::access_issues(status, &mut found);
     warning::warnings(status, &mut found);
-    latent::latent_findings(status, &mut found);
-    snapshot::snapshot_findings(status, &mut found);
-    restore_test::restore_test_findings(status, &mut found);
+    latent::latent_issues(status, &mut found);
+    snapshot::snapshot_issues(status, &mut found);
+    restore_test::restore_test_issues(status, &mut found);
     remove_symptoms_of_lost_quorum(&mut found);
-    history::history_findings(status, &mut found);
-    work::work_findings(status, &mut found);
-    policy::policy_findings(status, &mut found);
+    history::history_issues(status, &mut found);
+    work::work_issues(status, &mut found);
+    policy::policy_issues(status, &mut found);
     let nodes = status.observation.nodes.iter();
-    let causes: Vec<FindingCode> = nodes.filter_map(|it| access::cause(status, it)).collect();
-    let is_symptom = |finding: &Finding| !causes.contains(&finding.code);
-    let place = |finding: &Finding| {
+    let causes: Vec<IssueCode> = nodes.filter_map(|it| access::cause(status, it)).collect();
+    let is_symptom = |issue: &Issue| !causes.contains(&issue.code);
+    let place = |issue: &Issue| {
         let mut members = status.members.iter();
-        members.position(|it| Some(&it.member.id) == finding.member.as_ref())
+        members.position(|it| Some(&it.member.id) == issue.member.as_ref())
     };
     found.sort_by(|a, b| {
         b.severity
@@ -87,36 +87,36 @@ pub(crate) fn is_unpolled(status: &ClusterStatus<'_>) -> bool {
     })
 }
 
-/// When each current finding began, by [`finding_key`].
-pub(crate) fn start_times(found: Vec<Finding>) -> BTreeMap<String, Timestamp> {
+/// When each current issue began, by [`issue_key`].
+pub(crate) fn start_times(found: Vec<Issue>) -> BTreeMap<String, Timestamp> {
     found
         .into_iter()
-        .map(|finding| {
+        .map(|issue| {
             (
-                finding_key(&finding.code, finding.member.as_ref().map(|id| id.as_str())),
-                finding.since,
+                issue_key(&issue.code, issue.member.as_ref().map(|id| id.as_str())),
+                issue.since,
             )
         })
         .collect()
 }
 
-/// The finding `no-quorum` already names the sealed voters, and has the steps to unseal them. Without a
+/// The issue `no-quorum` already names the sealed voters, and has the steps to unseal them. Without a
 /// leader, the membership can neither be read from it nor be changed.
-fn remove_symptoms_of_lost_quorum(found: &mut Vec<Finding>) {
+fn remove_symptoms_of_lost_quorum(found: &mut Vec<Issue>) {
     let has = |code| found.iter().any(|it| it.code == code);
-    let (lacks_quorum, lacks_leader) = (has(FindingCode::NoQuorum), has(FindingCode::NoLeader));
+    let (lacks_quorum, lacks_leader) = (has(IssueCode::NoQuorum), has(IssueCode::NoLeader));
     found.retain(|it| match it.code {
-        FindingCode::MemberSealed => !lacks_quorum,
-        FindingCode::MembershipRemembered | FindingCode::EvenVoters => {
+        IssueCode::MemberSealed => !lacks_quorum,
+        IssueCode::MembershipRemembered | IssueCode::EvenVoters => {
             !lacks_quorum && !lacks_leader
         }
         _ => true,
     });
 }
 
-/// The quorum, with a tolerance that relies neither on members that findings declare unsafe nor on
+/// The quorum, with a tolerance that relies neither on members that issues declare unsafe nor on
 /// those in maintenance, and that also holds if the leader is among those that fail.
-pub(crate) fn safe_quorum(status: &ClusterStatus<'_>, found: &[Finding]) -> Quorum {
+pub(crate) fn safe_quorum(status: &ClusterStatus<'_>, found: &[Issue]) -> Quorum {
     let is_unsafe = |id: &MemberId| found.iter().any(|it| it.makes_unsafe(id));
     let counts = |id: &MemberId| {
         status
@@ -133,7 +133,7 @@ pub(crate) fn safe_quorum(status: &ClusterStatus<'_>, found: &[Finding]) -> Quor
         || status.leader.member.as_ref().is_some_and(is_unsafe);
     let is_election_unsafe = found
         .iter()
-        .any(|finding| finding.code == FindingCode::ProductsDiffer);
+        .any(|issue| issue.code == IssueCode::ProductsDiffer);
     let most = if concerns_all || is_election_unsafe {
         Some(0)
     } else {
@@ -143,8 +143,8 @@ pub(crate) fn safe_quorum(status: &ClusterStatus<'_>, found: &[Finding]) -> Quor
     quorum
 }
 
-/// Answers "may it lose another node?". Only findings that affect the cluster itself count.
-pub(crate) fn verdict(status: &ClusterStatus<'_>, findings: &[Finding]) -> Verdict {
+/// Answers "may it lose another node?". Only issues that affect the cluster itself count.
+pub(crate) fn verdict(status: &ClusterStatus<'_>, issues: &[Issue]) -> Verdict {
     let quorum = &status.quorum;
     if quorum.answering == 0
         && !status.has_sealed_voter()
@@ -167,11 +167,11 @@ pub(crate) fn verdict(status: &ClusterStatus<'_>, findings: &[Finding]) -> Verdi
         .filter(|m| m.member.role.votes())
         .all(|member| member.participation.counts && member.maintenance.is_none());
     // Muting stops the alarm, not the risk.
-    let is_planned_risk = |it: &Finding| {
+    let is_planned_risk = |it: &Issue| {
         it.muted
-            && (it.code == FindingCode::ToleranceNone || it.code.hazard() == Some(Hazard::NoLeader))
+            && (it.code == IssueCode::ToleranceNone || it.code.hazard() == Some(Hazard::NoLeader))
     };
-    let has_problem = findings
+    let has_problem = issues
         .iter()
         .any(|f| f.code.affects_verdict() && f.severity >= Severity::Warning || is_planned_risk(f));
     if all_take_part && !has_problem {
@@ -185,46 +185,46 @@ fn votes_and_answers(member: &MemberStatus<'_>) -> bool {
     member.member.role.votes() && member.answering
 }
 
-fn finding_key(code: &FindingCode, member: Option<&str>) -> String {
+fn issue_key(code: &IssueCode, member: Option<&str>) -> String {
     match member {
         Some(member) => format!("{}:{member}", code.as_str()),
         None => code.as_str().to_owned(),
     }
 }
 
-/// A finding about a member, or about the cluster if `member` is `None`.
-fn finding(
+/// An issue about a member, or about the cluster if `member` is `None`.
+fn issue(
     status: &ClusterStatus<'_>,
-    code: FindingCode,
+    code: IssueCode,
     subject: Option<&MemberStatus<'_>>,
     severity: Severity,
     statement: Statement,
-) -> Finding {
+) -> Issue {
     let member = subject.map(|subject| subject.member.id.clone());
     let known_since = status
         .memory
-        .finding_since
-        .get(&finding_key(&code, member.as_ref().map(|id| id.as_str())));
+        .issue_since
+        .get(&issue_key(&code, member.as_ref().map(|id| id.as_str())));
     let since = known_since.copied().unwrap_or(status.observation.taken_at);
-    Finding::new(code, member, since, severity, statement)
+    Issue::new(code, member, since, severity, statement)
 }
 
-fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+fn cluster_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let mut add = |code, severity, statement| {
-        found.push(finding(status, code, None, severity, statement));
+        found.push(issue(status, code, None, severity, statement));
     };
     if status.memory.has_other_name {
         let statement = text::registered_twice();
-        add(FindingCode::RegisteredTwice, Severity::Warning, statement);
+        add(IssueCode::RegisteredTwice, Severity::Warning, statement);
     }
     if !access::causes_of_silence(status).is_empty() || status.is_hidden_by_rate_limit() {
         return;
     }
     if status.observation.membership_remembered && !leader_withholds_membership(status) {
-        // Members that do not report are the cause, and have findings of their own.
+        // Members that do not report are the cause, and have issues of their own.
         let is_explained = status.away_voters().next().is_some();
         add(
-            FindingCode::MembershipRemembered,
+            IssueCode::MembershipRemembered,
             if is_explained {
                 Severity::Info
             } else {
@@ -240,10 +240,10 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     let nodes = status.observation.nodes.iter();
     let mut running = nodes.filter(|node| node.answered()).peekable();
     if status.members.is_empty() && running.peek().is_some() {
-        // A leader that rejects the request for the membership has a finding of its own.
+        // A leader that rejects the request for the membership has an issue of its own.
         if running.all(|node| member::rejects_all(node).is_none()) {
             add(
-                FindingCode::NoLeader,
+                IssueCode::NoLeader,
                 Severity::Critical,
                 text::membership_unreported(),
             );
@@ -263,40 +263,40 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
                 [advice::reach_members(status), vec![text::recover_if_gone()]].concat()
             };
             add(
-                FindingCode::NobodyAnswers,
+                IssueCode::NobodyAnswers,
                 Severity::Critical,
                 text::nobody_answers(wrong_seed(status), next_steps),
             );
         }
         return;
     }
-    // Where enough voters run, the missing leader is the cause and has its own finding.
+    // Where enough voters run, the missing leader is the cause and has its own issue.
     let leaderless = quorum.answering >= quorum.majority && status.leader.member.is_none();
     let is_complete = status.away_voters().next().is_none();
     if !quorum.holds() && !leaderless {
         if !status.may_hold_quorum() {
             add(
-                FindingCode::NoQuorum,
+                IssueCode::NoQuorum,
                 Severity::Critical,
                 text::no_quorum(quorum, &absence::causes(status), absence::repair(status)),
             );
         }
     } else if quorum.tolerates == Some(0) && is_complete && !status.lacks_leader() {
         add(
-            FindingCode::ToleranceNone,
+            IssueCode::ToleranceNone,
             Severity::Warning,
             text::tolerance_none(advice::restore_tolerance(status)),
         );
     }
     if quorum.is_joint() {
         add(
-            FindingCode::JointConfiguration,
+            IssueCode::JointConfiguration,
             Severity::Warning,
             text::joint_configuration(),
         );
     } else if quorum.voters > 0 && quorum.voters.is_multiple_of(2) {
         add(
-            FindingCode::EvenVoters,
+            IssueCode::EvenVoters,
             Severity::Info,
             text::even_voters(quorum.voters),
         );
@@ -304,7 +304,7 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
     match status.leader.status {
         LeaderStatus::Disputed => {
             add(
-                FindingCode::LeaderDisputed,
+                IssueCode::LeaderDisputed,
                 Severity::Critical,
                 text::leader_disputed(&named_leaders(status)),
             );
@@ -314,12 +314,12 @@ fn cluster_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
                 Some(named) => text::leader_unconfirmed(&named, advice::find_leader(status)),
                 None => text::no_leader(advice::find_leader(status)),
             };
-            add(FindingCode::NoLeader, Severity::Critical, statement);
+            add(IssueCode::NoLeader, Severity::Critical, statement);
         }
         // An old poll only has to be repeated, and a missing quorum is reported already.
         LeaderStatus::Unknown if quorum.holds() && status.age_ms() <= leader::CLAIM_HOLDS_MS => {
             add(
-                FindingCode::LeaderUnknown,
+                IssueCode::LeaderUnknown,
                 Severity::Warning,
                 text::leader_unknown(),
             );
@@ -340,7 +340,7 @@ fn wrong_seed<'a>(status: &ClusterStatus<'a>) -> Option<(&'a str, &'a str)> {
     })
 }
 
-/// Whether the agreed leader rejected the request for the membership, which has a finding of its
+/// Whether the agreed leader rejected the request for the membership, which has an issue of its
 /// own, or was not asked itself.
 fn leader_withholds_membership(status: &ClusterStatus<'_>) -> bool {
     let leader = status.leader.member.as_ref();

@@ -1,4 +1,4 @@
-//! Findings about a cluster whose history is not the known one.
+//! Issues about a cluster whose history is not the known one.
 
 use super::advice;
 use crate::{

@@ -1,25 +1,25 @@
-//! Findings about the history of a cluster. Their next steps protect data first.
+//! Issues about the history of a cluster. Their next steps protect data first.
 
-use super::{advice, finding};
+use super::{advice, issue};
 use crate::{
     rules::observe::{
         history::{member_at, sides},
         status::{ClusterStatus, MemberStatus},
     },
     text,
-    types::{Finding, FindingCode, Hazard, Member, Note, Severity},
+    types::{Issue, IssueCode, Hazard, Member, Note, Severity},
 };
 
-/// Runs after all other findings, because it replaces those that are only its symptoms.
-pub(super) fn history_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+/// Runs after all other issues, because it replaces those that are only its symptoms.
+pub(super) fn history_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     if let Some(member) = own_cluster(status) {
-        let symptoms = [FindingCode::TwoClusters, FindingCode::MemberMisread];
+        let symptoms = [IssueCode::TwoClusters, IssueCode::MemberMisread];
         let id = Some(&member.member.id);
         found.retain(|it| it.member.as_ref() != id && !symptoms.contains(&it.code));
         let statement = text::own_cluster(&member.member.name, advice::dissolve(status, member));
-        let split = finding(
+        let split = issue(
             status,
-            FindingCode::ClusterSplit,
+            IssueCode::ClusterSplit,
             Some(member),
             Severity::Critical,
             statement,
@@ -34,16 +34,16 @@ pub(super) fn history_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findi
             && sides(status.observation).is_empty()
             && replaced(status).is_none();
         found.retain(|it| match it.code {
-            FindingCode::NoQuorum | FindingCode::MemberSealed => is_recovered_side,
-            code => !code.affects_verdict() && code != FindingCode::RemovedStillRunning,
+            IssueCode::NoQuorum | IssueCode::MemberSealed => is_recovered_side,
+            code => !code.affects_verdict() && code != IssueCode::RemovedStillRunning,
         });
         return found.push(other);
     }
     abandoned_members(status, found);
-    let critical = |code, statement| finding(status, code, None, Severity::Critical, statement);
+    let critical = |code, statement| issue(status, code, None, Severity::Critical, statement);
     if let Some(rollback) = &status.memory.history.rollback {
         let statement = text::data_went_back(rollback);
-        found.push(critical(FindingCode::DataWentBack, statement));
+        found.push(critical(IssueCode::DataWentBack, statement));
     }
     let mut with_data = running_former_voters(status, Some(true));
     let mut sealed = running_former_voters(status, None);
@@ -58,15 +58,15 @@ pub(super) fn history_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findi
         with_data.append(&mut sealed);
     }
     if !with_data.is_empty() || !sealed.is_empty() {
-        let is_repeated = |it: &Finding| {
+        let is_repeated = |it: &Issue| {
             let is_about = |former: &&Member| it.member.as_ref() == Some(&former.id);
             let mut running = with_data.iter().chain(&sealed);
-            it.code == FindingCode::RemovedStillRunning && running.any(is_about)
+            it.code == IssueCode::RemovedStillRunning && running.any(is_about)
         };
         found.retain(|it| !is_repeated(it));
         let statement = text::former_voters_running(&names(with_data), &names(sealed));
         found.push(
-            critical(FindingCode::FormerVoterRunning, statement)
+            critical(IssueCode::FormerVoterRunning, statement)
                 .with_hazard(Some(hazard), Vec::new()),
         );
     }
@@ -87,13 +87,13 @@ fn own_cluster<'s, 'a>(status: &'s ClusterStatus<'a>) -> Option<&'s MemberStatus
 }
 
 /// What responds is not, or not only, the known history.
-fn other_history(status: &ClusterStatus<'_>) -> Option<Finding> {
-    let critical = |code, statement| finding(status, code, None, Severity::Critical, statement);
+fn other_history(status: &ClusterStatus<'_>) -> Option<Issue> {
+    let critical = |code, statement| issue(status, code, None, Severity::Critical, statement);
     let history = &status.memory.history;
     let sides = sides(status.observation);
     if !sides.is_empty() {
         let statement = text::cluster_split(&sides);
-        return Some(critical(FindingCode::ClusterSplit, statement));
+        return Some(critical(IssueCode::ClusterSplit, statement));
     }
     let since = history
         .split
@@ -110,11 +110,11 @@ fn other_history(status: &ClusterStatus<'_>) -> Option<Finding> {
         (_, None) => return replaced(status),
     };
     // At most one side takes writes, so an administrator may decide for it.
-    let split = critical(FindingCode::ClusterSplit, statement);
+    let split = critical(IssueCode::ClusterSplit, statement);
     Some(split.with_hazard(Some(Hazard::OtherHistory), Vec::new()))
 }
 
-fn replaced(status: &ClusterStatus<'_>) -> Option<Finding> {
+fn replaced(status: &ClusterStatus<'_>) -> Option<Issue> {
     let statement = status
         .observation
         .notes
@@ -126,19 +126,19 @@ fn replaced(status: &ClusterStatus<'_>) -> Option<Finding> {
             } => Some(text::cluster_replaced(cluster_id, addresses)),
             _ => None,
         })?;
-    let code = FindingCode::ClusterReplaced;
-    Some(finding(status, code, None, Severity::Critical, statement))
+    let code = IssueCode::ClusterReplaced;
+    Some(issue(status, code, None, Severity::Critical, statement))
 }
 
-/// Replaces the other findings about such a member, whose advice would start it again.
-fn abandoned_members(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+/// Replaces the other issues about such a member, whose advice would start it again.
+fn abandoned_members(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let abandoned = status.memory.history.abandoned.iter();
     for member in abandoned.filter_map(|id| status.member(id)) {
         let Member { id, name, .. } = member.member;
         found.retain(|it| it.member.as_ref() != Some(id));
         let statement = text::abandoned_member(name, advice::replace_damaged(status, &[member]));
-        let code = FindingCode::DataDiffers;
-        let differs = finding(status, code, Some(member), Severity::Critical, statement);
+        let code = IssueCode::DataDiffers;
+        let differs = issue(status, code, Some(member), Severity::Critical, statement);
         found.push(differs.with_hazard(Some(Hazard::DamagedData), vec![id.clone()]));
     }
 }

@@ -195,7 +195,7 @@ pub(super) fn start(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Ve
 }
 
 /// How to end the cluster that a member has formed by itself. Once it has stopped, it has the usual
-/// findings of a missing member.
+/// issues of a missing member.
 pub(super) fn dissolve(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Vec<NextStep> {
     let mut steps = vec![NextStep::manual(text::stop_own_cluster(
         member.member.label(),
@@ -390,7 +390,7 @@ pub(super) fn replace_damaged(
     steps
 }
 
-/// The view fills in the successor, because the choice depends on all findings.
+/// The view fills in the successor, because the choice depends on all issues.
 fn move_leadership(status: &ClusterStatus<'_>, text: String) -> Option<NextStep> {
     let transfer = Action::Transfer { member: None };
     (status.quorum.voters > 1).then(|| NextStep::change(text, transfer))

@@ -1,19 +1,19 @@
 //! What a policy does, what it needs from a person, and which of its keys cannot work.
 
-use super::finding;
+use super::issue;
 use crate::{
     rules::observe::status::ClusterStatus,
     text,
     types::{
-        ClusterView, Finding, FindingCode, NextStep, Policy, PolicyState, Severity, Statement,
+        ClusterView, Issue, IssueCode, NextStep, Policy, PolicyState, Severity, Statement,
         Verb, capability,
     },
 };
 
-/// How long an action stays a finding, in milliseconds: long enough for every receiver.
+/// How long an action stays an issue, in milliseconds: long enough for every receiver.
 const ACTION_SHOWN_MS: u64 = 60_000;
 
-pub(super) fn policy_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+pub(super) fn policy_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let (Some(policy), work) = (&status.registration.policy, status.work) else {
         return;
     };
@@ -26,8 +26,8 @@ pub(super) fn policy_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findin
                 action.member.clone(),
                 Statement::new(&action.text, Vec::new()),
             );
-            found.push(Finding::new(
-                FindingCode::PolicyActs,
+            found.push(Issue::new(
+                IssueCode::PolicyActs,
                 member,
                 action.at,
                 Severity::Info,
@@ -36,43 +36,43 @@ pub(super) fn policy_findings(status: &ClusterStatus<'_>, found: &mut Vec<Findin
         }
     }
     let mut warn =
-        |code, statement| found.push(finding(status, code, None, Severity::Warning, statement));
+        |code, statement| found.push(issue(status, code, None, Severity::Warning, statement));
     let own = work.policy.as_ref();
     if let Some(own) =
         own.filter(|it| matches!(it.state, PolicyState::Blocked | PolicyState::Proposed))
     {
         let is_proposal = work.plan.as_ref().map(|plan| &plan.id) != own.plan.as_ref();
         let statement = text::policy_waits(own, &status.registration.name, is_proposal);
-        warn(FindingCode::PolicyWaits, statement);
+        warn(IssueCode::PolicyWaits, statement);
     }
     let problems = conflicts(policy, status);
     if !problems.is_empty() && !status.members.is_empty() {
         warn(
-            FindingCode::PolicyConflict,
+            IssueCode::PolicyConflict,
             text::policy_conflict(&problems),
         );
     }
 }
 
 /// Advice to remove or replace a lost voter would compete with the policy's plan.
-fn defer_to_policy(status: &ClusterStatus<'_>, finding: &mut Finding) {
-    let member = finding.member.as_ref().and_then(|id| status.member(id));
+fn defer_to_policy(status: &ClusterStatus<'_>, issue: &mut Issue) {
+    let member = issue.member.as_ref().and_then(|id| status.member(id));
     let mut progress = member
         .iter()
         .filter_map(|it| status.observation.progress.get(&it.member.id));
     let is_lost_voter =
         progress.any(|it| it.is_lost) && member.is_some_and(|it| it.member.role.votes());
     let is_change = |it: &NextStep| it.action.is_some() || it.plan.is_some();
-    if let Some(first) = finding
+    if let Some(first) = issue
         .next_steps
         .iter()
         .position(is_change)
         .filter(|_| is_lost_voter)
     {
-        finding
+        issue
             .next_steps
             .splice(first.., [text::policy_has_plan()]);
-        finding.hint = Statement::new("", finding.next_steps.clone()).hint();
+        issue.hint = Statement::new("", issue.next_steps.clone()).hint();
     }
 }
 
@@ -126,7 +126,7 @@ fn conflicts(policy: &Policy, status: &ClusterStatus<'_>) -> Vec<String> {
     problems
 }
 
-/// Adds the finding about keys that a program with many groups ignores.
+/// Adds the issue about keys that a program with many groups ignores.
 pub fn add_conflict_of_program(view: &mut ClusterView, policy: &Policy) {
     let keys = [
         (policy.spread, "spread"),
@@ -142,10 +142,10 @@ pub fn add_conflict_of_program(view: &mut ClusterView, policy: &Policy) {
     if let Some(since) = view.observed_at.filter(|_| !keys.is_empty()) {
         let statement =
             text::policy_conflict(&[text::keys_without_effect(&keys, text::MANY_GROUPS)]);
-        let (code, severity) = (FindingCode::PolicyConflict, Severity::Warning);
-        view.findings
-            .push(Finding::new(code, None, since, severity, statement));
-        view.findings
+        let (code, severity) = (IssueCode::PolicyConflict, Severity::Warning);
+        view.issues
+            .push(Issue::new(code, None, since, severity, statement));
+        view.issues
             .sort_by_key(|it| std::cmp::Reverse(it.severity));
     }
 }

@@ -1,4 +1,4 @@
-//! Findings that warn before something fails.
+//! Issues that warn before something fails.
 
 use super::say;
 use crate::{

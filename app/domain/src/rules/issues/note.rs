@@ -1,14 +1,14 @@
-//! Findings derived from the notes of a driver.
+//! Issues derived from the notes of a driver.
 
 use super::{
     access::{causes_of_silence, is_certificate_ending},
-    advice, finding, finding_key,
+    advice, issue, issue_key,
     warning::expiry_severity,
 };
 use crate::{
     rules::observe::status::ClusterStatus,
     text,
-    types::{Finding, FindingCode, Hazard, MemberId, NextStep, Note, Severity, Statement},
+    types::{Issue, IssueCode, Hazard, MemberId, NextStep, Note, Severity, Statement},
 };
 
 /// After a change of leader, ignore the backend's own health report for this long, in milliseconds.
@@ -17,44 +17,44 @@ const HEALTH_SETTLES_MS: u64 = 6_000;
 /// A credential that expires within this time is worth a warning, in milliseconds.
 const CREDENTIAL_SOON_MS: u64 = 24 * 3_600_000;
 
-pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut Vec<Finding>) {
-    let cluster_finding =
-        |code, severity, statement| finding(status, code, None, severity, statement);
-    let new_finding = match note {
-        Note::PlainHttp { address } => cluster_finding(
-            FindingCode::PlainHttp,
+pub(super) fn note_issues(status: &ClusterStatus<'_>, note: &Note, found: &mut Vec<Issue>) {
+    let cluster_issue =
+        |code, severity, statement| issue(status, code, None, severity, statement);
+    let new_issue = match note {
+        Note::PlainHttp { address } => cluster_issue(
+            IssueCode::PlainHttp,
             Severity::Warning,
             text::plain_http(address),
         ),
-        Note::NoAuthentication => cluster_finding(
-            FindingCode::NoAuthentication,
+        Note::NoAuthentication => cluster_issue(
+            IssueCode::NoAuthentication,
             Severity::Warning,
             text::no_authentication(status.observation.kind),
         ),
         Note::RemovedStillRunning { member, address } => {
-            let mut new_finding = cluster_finding(
-                FindingCode::RemovedStillRunning,
+            let mut new_issue = cluster_issue(
+                IssueCode::RemovedStillRunning,
                 Severity::Warning,
                 text::removed_still_running(member.as_str(), address),
             );
-            new_finding.member = Some(member.clone());
+            new_issue.member = Some(member.clone());
             if let Some(since) = status
                 .memory
-                .finding_since
-                .get(&finding_key(&new_finding.code, Some(member.as_str())))
+                .issue_since
+                .get(&issue_key(&new_issue.code, Some(member.as_str())))
             {
-                new_finding.since = *since;
+                new_issue.since = *since;
             }
-            new_finding
+            new_issue
         }
         Note::ViewsDiffer { members } => {
             // A member that does not replicate keeps its old membership.
             let members = members.iter().filter_map(|id| status.member(id));
             for member in members.filter(|member| member.participation.counts) {
                 let statement = text::views_differ(&member.member.name);
-                found.push(finding(
+                found.push(issue(
                     status,
-                    FindingCode::ViewsDiffer,
+                    IssueCode::ViewsDiffer,
                     Some(member),
                     Severity::Warning,
                     statement,
@@ -65,8 +65,8 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
         Note::BackendUnhealthy { .. } | Note::UnhealthyMembers { .. } if is_leader_new(status) => {
             return;
         }
-        Note::BackendUnhealthy { text } => cluster_finding(
-            FindingCode::BackendUnhealthy,
+        Note::BackendUnhealthy { text } => cluster_issue(
+            IssueCode::BackendUnhealthy,
             Severity::Info,
             text::backend_unhealthy(text, vec![NextStep::manual(text::fix_at_backend())]),
         ),
@@ -74,16 +74,16 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             let Some(statement) = unhealthy_members(status, members, trailing, found) else {
                 return;
             };
-            cluster_finding(FindingCode::BackendUnhealthy, Severity::Info, statement)
+            cluster_issue(IssueCode::BackendUnhealthy, Severity::Info, statement)
         }
-        // If every member denies access, that is the finding.
+        // If every member denies access, that is the issue.
         Note::MissingPermission { .. }
-            if causes_of_silence(status).contains(&FindingCode::MemberDenied) =>
+            if causes_of_silence(status).contains(&IssueCode::MemberDenied) =>
         {
             return;
         }
-        Note::MissingPermission { what } => cluster_finding(
-            FindingCode::MissingPermission,
+        Note::MissingPermission { what } => cluster_issue(
+            IssueCode::MissingPermission,
             Severity::Warning,
             text::missing_permission(what),
         ),
@@ -94,19 +94,19 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             } else {
                 Severity::Info
             };
-            cluster_finding(
-                FindingCode::CredentialExpires,
+            cluster_issue(
+                IssueCode::CredentialExpires,
                 severity,
                 text::credential_expires(remaining_ms),
             )
         }
-        Note::CredentialEnded { why } => cluster_finding(
-            FindingCode::CredentialEnded,
+        Note::CredentialEnded { why } => cluster_issue(
+            IssueCode::CredentialEnded,
             Severity::Critical,
             text::credential_ended(why),
         ),
-        Note::CredentialUnreadable { why, has_earlier } => cluster_finding(
-            FindingCode::CredentialUnreadable,
+        Note::CredentialUnreadable { why, has_earlier } => cluster_issue(
+            IssueCode::CredentialUnreadable,
             match has_earlier {
                 true => Severity::Warning,
                 false => Severity::Critical,
@@ -120,15 +120,15 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             token_expires,
         } => {
             let left_ms = token_expires.map(|at| at.since(status.now));
-            cluster_finding(
-                FindingCode::LoginFailed,
+            cluster_issue(
+                IssueCode::LoginFailed,
                 left_ms.map_or(Severity::Critical, |_| Severity::Warning),
                 text::login_failed(mount, why, hint, left_ms),
             )
         }
         Note::ClientCertificateExpires { at } if !is_certificate_ending(status, *at) => return,
-        Note::ClientCertificateExpires { at } => cluster_finding(
-            FindingCode::CertificateExpires,
+        Note::ClientCertificateExpires { at } => cluster_issue(
+            IssueCode::CertificateExpires,
             expiry_severity(*at, status.now),
             text::client_certificate_expires(at.since(status.now)),
         ),
@@ -137,9 +137,9 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
                 return;
             };
             let name = &member.member.name;
-            finding(
+            issue(
                 status,
-                FindingCode::RemovalScheduled,
+                IssueCode::RemovalScheduled,
                 Some(member),
                 Severity::Warning,
                 text::removal_scheduled(name, at.since(status.now)),
@@ -148,13 +148,13 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
         Note::SealUnusable {
             seal,
             has_timed_out: true,
-        } => cluster_finding(
-            FindingCode::CannotRestart,
+        } => cluster_issue(
+            IssueCode::CannotRestart,
             Severity::Warning,
             text::seal_test_timed_out(seal),
         ),
-        Note::SealUnusable { seal, .. } => cluster_finding(
-            FindingCode::CannotRestart,
+        Note::SealUnusable { seal, .. } => cluster_issue(
+            IssueCode::CannotRestart,
             Severity::Critical,
             text::seal_unusable(seal),
         ),
@@ -163,16 +163,16 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
                 return;
             };
             let statement = text::forces_new_cluster(&member.member.name);
-            finding(
+            issue(
                 status,
-                FindingCode::CannotRestart,
+                IssueCode::CannotRestart,
                 Some(member),
                 Severity::Warning,
                 statement,
             )
         }
-        Note::TwoClusters { addresses } => cluster_finding(
-            FindingCode::TwoClusters,
+        Note::TwoClusters { addresses } => cluster_issue(
+            IssueCode::TwoClusters,
             Severity::Critical,
             text::two_clusters(addresses),
         ),
@@ -182,8 +182,8 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
         | Note::ClusterReplaced { .. }
         | Note::SeveralLeaders { .. }
         | Note::FormerVoter { .. } => return,
-        Note::EvidenceMissing { what, why } => cluster_finding(
-            FindingCode::EvidenceMissing,
+        Note::EvidenceMissing { what, why } => cluster_issue(
+            IssueCode::EvidenceMissing,
             Severity::Info,
             text::evidence_missing(what, why),
         ),
@@ -192,8 +192,8 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             why,
             hint,
             kept,
-        } => cluster_finding(
-            FindingCode::SourceFailed,
+        } => cluster_issue(
+            IssueCode::SourceFailed,
             Severity::Warning,
             text::source_failed(source, why, hint, *kept),
         ),
@@ -201,13 +201,13 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
         Note::RemovesSilentMembers { .. } | Note::ManualUnseal | Note::SealUntested => return,
         // `joining` reads it.
         Note::NotJoined { .. } => return,
-        Note::QuorumConfirmed { member } => cluster_finding(
-            FindingCode::MajorityUnreachable,
+        Note::QuorumConfirmed { member } => cluster_issue(
+            IssueCode::MajorityUnreachable,
             Severity::Critical,
             text::majority_unreachable(status.name(member)),
         ),
-        Note::DowngradeEnabled { version, is_ready } => cluster_finding(
-            FindingCode::DowngradeEnabled,
+        Note::DowngradeEnabled { version, is_ready } => cluster_issue(
+            IssueCode::DowngradeEnabled,
             Severity::Info,
             text::downgrade_enabled(status.observation.kind, version, *is_ready),
         ),
@@ -219,9 +219,9 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             let Some(member) = status.member(member) else {
                 return;
             };
-            finding(
+            issue(
                 status,
-                FindingCode::MemberUnconfirmed,
+                IssueCode::MemberUnconfirmed,
                 Some(member),
                 Severity::Warning,
                 text::maybe_no_member(
@@ -231,16 +231,16 @@ pub(super) fn note_findings(status: &ClusterStatus<'_>, note: &Note, found: &mut
             )
         }
         Note::LeftOutside { member, address } => {
-            let mut new_finding = cluster_finding(
-                FindingCode::LeftOutside,
+            let mut new_issue = cluster_issue(
+                IssueCode::LeftOutside,
                 Severity::Critical,
                 text::left_outside(member.as_str(), advice::add_again(address)),
             );
-            new_finding.member = Some(member.clone());
-            new_finding
+            new_issue.member = Some(member.clone());
+            new_issue
         }
     };
-    found.push(new_finding);
+    found.push(new_issue);
 }
 
 fn is_leader_new(status: &ClusterStatus<'_>) -> bool {
@@ -248,12 +248,12 @@ fn is_leader_new(status: &ClusterStatus<'_>) -> bool {
     since.is_some_and(|since| status.now.since(since) < HEALTH_SETTLES_MS)
 }
 
-/// What autopilot adds to the findings about members; `None` if they explain its report.
+/// What autopilot adds to the issues about members; `None` if they explain its report.
 fn unhealthy_members(
     status: &ClusterStatus<'_>,
     members: &[MemberId],
     trailing: &[MemberId],
-    found: &[Finding],
+    found: &[Issue],
 ) -> Option<Statement> {
     let is_explained = |id: &MemberId| {
         let mut about = found.iter().filter(|it| it.member.as_ref() == Some(id));

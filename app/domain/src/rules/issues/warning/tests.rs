@@ -8,18 +8,18 @@ use crate::{
 
 const HOUR_MS: u64 = 3_600_000;
 
-fn texts(view: &ClusterView) -> Vec<(FindingCode, Severity, &str)> {
-    let findings = view.findings.iter();
-    findings
+fn texts(view: &ClusterView) -> Vec<(IssueCode, Severity, &str)> {
+    let issues = view.issues.iter();
+    issues
         .map(|it| (it.code, it.severity, it.text.as_str()))
         .collect()
 }
 
-fn only(cluster: TestCluster) -> Option<(FindingCode, Severity, String)> {
+fn only(cluster: TestCluster) -> Option<(IssueCode, Severity, String)> {
     let view = cluster.view();
-    assert!(view.findings.len() < 2, "{:?}", view.findings);
-    let finding = view.findings.into_iter().next()?;
-    Some((finding.code, finding.severity, finding.text))
+    assert!(view.issues.len() < 2, "{:?}", view.issues);
+    let issue = view.issues.into_iter().next()?;
+    Some((issue.code, issue.severity, issue.text))
 }
 
 fn with_certificate(cluster: TestCluster, id: &str, lifetime_ms: u64) -> TestCluster {
@@ -56,7 +56,7 @@ fn certificates_warn_earlier_the_longer_they_last() {
 }
 
 #[test]
-fn certificates_of_all_members_are_one_finding() {
+fn certificates_of_all_members_are_one_issue() {
     let cluster = ["n1", "n2", "n3"]
         .into_iter()
         .fold(TestCluster::voters(3), |cluster, id| {
@@ -85,14 +85,14 @@ fn with_expired_certificate(cluster: TestCluster, id: &str) -> TestCluster {
 #[test]
 fn expired_certificate_is_reported_without_its_symptoms() {
     let one = with_expired_certificate(TestCluster::voters(3), "n2").view();
-    let codes: Vec<FindingCode> = one.findings.iter().map(|it| it.code).collect();
-    assert_eq!(codes[0], FindingCode::CertificateExpires);
-    assert!(!codes.contains(&FindingCode::MemberMisread), "{codes:?}");
+    let codes: Vec<IssueCode> = one.issues.iter().map(|it| it.code).collect();
+    assert_eq!(codes[0], IssueCode::CertificateExpires);
+    assert!(!codes.contains(&IssueCode::MemberMisread), "{codes:?}");
 
     let members = ["n1", "n2", "n3"].into_iter();
     let all = members.fold(TestCluster::voters(3), with_expired_certificate);
     let (code, _, text) = only(all).expect("found");
-    assert_eq!(code, FindingCode::CertificateExpires);
+    assert_eq!(code, IssueCode::CertificateExpires);
     assert!(text.contains("n1, n2 and n3"), "{text}");
 }
 
@@ -121,7 +121,7 @@ fn with_invalid_response(cluster: TestCluster, id: &str) -> TestCluster {
 }
 
 #[test]
-fn equal_invalid_responses_are_one_finding() {
+fn equal_invalid_responses_are_one_issue() {
     let members = ["n2", "n3"].into_iter();
     let cluster = members.fold(TestCluster::voters(7), with_invalid_response);
     let (_, _, text) = only(cluster).expect("one");
@@ -134,7 +134,7 @@ fn rate_limit_on_the_leader_is_no_outage() {
         response.status = Some(ResponseStatus::RateLimited);
     });
     assert_eq!(cluster.clone().view().verdict, Verdict::Unknown);
-    assert_eq!(only(cluster).expect("one").0, FindingCode::RateLimited);
+    assert_eq!(only(cluster).expect("one").0, IssueCode::RateLimited);
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn client_certificate_warns_by_the_same_threshold() {
     let (code, severity, _) = client(2 * DAY_MS).expect("found");
     assert_eq!(
         (code, severity),
-        (FindingCode::CertificateExpires, Severity::Warning)
+        (IssueCode::CertificateExpires, Severity::Warning)
     );
 }
 
@@ -166,7 +166,7 @@ fn fullest_store_is_reported_near_its_quota() {
     let (code, severity, _) = only(store(800)).expect("found");
     assert_eq!(
         (code, severity),
-        (FindingCode::StoreNearlyFull, Severity::Warning)
+        (IssueCode::StoreNearlyFull, Severity::Warning)
     );
     assert_eq!(
         only(store(950)).map(|found| found.1),
@@ -179,7 +179,7 @@ fn fullest_store_is_reported_near_its_quota() {
     });
     assert_eq!(
         only(full).map(|found| found.0),
-        Some(FindingCode::BackendAlarm)
+        Some(IssueCode::BackendAlarm)
     );
 }
 
@@ -226,7 +226,7 @@ fn different_data_needs_three_comparisons() {
     let (code, severity, text) = only(thrice).expect("found");
     assert_eq!(
         (code, severity),
-        (FindingCode::DataDiffers, Severity::Critical)
+        (IssueCode::DataDiffers, Severity::Critical)
     );
     assert!(text.starts_with("The data of n3 differs"), "{text}");
     assert_eq!(only(data(twice.later(1_000), 7)), None);
@@ -262,7 +262,7 @@ fn frequent_elections_are_unstable_leadership() {
     assert_eq!(
         texts(&view),
         [(
-            FindingCode::LeadershipUnstable,
+            IssueCode::LeadershipUnstable,
             Severity::Warning,
             "Leadership is unstable: 7 leader changes in 1 minute."
         )]
@@ -285,16 +285,16 @@ fn automatic_removal_is_reported_before_and_after() {
             |found| found.2 == "Autopilot will remove n5 in 40 s, because it does not respond."
         ),
         "{:?}",
-        view.findings
+        view.issues
     );
     let mut removed = cluster.poll().later(41_000);
     removed.notes.clear();
     removed.members.retain(|member| member.id.as_str() != "n5");
     removed.nodes.remove(&"n5".into());
     let view = removed.view();
-    let found = view.findings.iter();
-    let mut found = found.filter(|it| it.code == FindingCode::RemovedAutomatically);
-    assert!(found.next().is_some(), "{:?}", view.findings);
+    let found = view.issues.iter();
+    let mut found = found.filter(|it| it.code == IssueCode::RemovedAutomatically);
+    assert!(found.next().is_some(), "{:?}", view.issues);
 }
 
 #[test]
@@ -303,7 +303,7 @@ fn loopback_address_among_others_is_reported() {
     let one = TestCluster::voters(3).member("n2", local);
     assert_eq!(
         only(one).map(|found| found.0),
-        Some(FindingCode::LocalRaftAddress)
+        Some(IssueCode::LocalRaftAddress)
     );
     let all = ["n1", "n2", "n3"].into_iter();
     let all = all.fold(TestCluster::voters(3), |cluster, id| {
@@ -321,7 +321,7 @@ fn leader_that_rejects_all_requests_is_bad() {
     let (code, severity, text) = only(cluster).expect("found");
     assert_eq!(
         (code, severity),
-        (FindingCode::MemberNotServing, Severity::Critical)
+        (IssueCode::MemberNotServing, Severity::Critical)
     );
     assert!(
         text.starts_with("n1 is the leader and rejects all requests: its audit device is full.")

@@ -290,7 +290,7 @@ pub fn member_unconfirmed(name: &str) -> Statement {
 }
 
 #[must_use]
-pub fn role_change_finding(name: &str, to_voter: bool, leads: bool, backend: &str) -> Statement {
+pub fn role_change_issue(name: &str, to_voter: bool, leads: bool, backend: &str) -> Statement {
     let wanted = if to_voter { "voter" } else { "learner" };
     if leads && !to_voter {
         return say(

@@ -1,10 +1,10 @@
-//! Findings about one member: its response, its silence and its role.
+//! Issues about one member: its response, its silence and its role.
 
 use super::*;
 
 #[test]
-fn each_answer_has_its_finding() {
-    use FindingCode::{
+fn each_answer_has_its_issue() {
+    use IssueCode::{
         MemberDenied, MemberFault, MemberMisread, MemberNotStarted, MemberSealed,
         MemberUnconfirmed, MemberUnreachable,
     };
@@ -60,7 +60,7 @@ fn each_answer_has_its_finding() {
         let member = view.member(&"n2".into()).expect("listed");
         assert_eq!((member.state, member.answering), (state, false), "{code:?}");
         assert_eq!(view.verdict, Verdict::AtRisk, "{code:?}");
-        assert_eq!(member.findings.len(), 1);
+        assert_eq!(member.issues.len(), 1);
     }
 }
 
@@ -82,7 +82,7 @@ fn silence_severity_grows_with_time_and_low_tolerance() {
         let view = silent.split(' ').fold(cluster, TestCluster::silent).view();
         let last = silent.split(' ').next_back().expect("one");
         assert!(
-            found(&view).contains(&about(FindingCode::MemberUnreachable, last, severity)),
+            found(&view).contains(&about(IssueCode::MemberUnreachable, last, severity)),
             "{voters} {silent} {milliseconds}: {:?}",
             found(&view)
         );
@@ -96,7 +96,7 @@ fn silence_severity_grows_with_time_and_low_tolerance() {
     assert_eq!(
         found(&learner),
         [about(
-            FindingCode::MemberUnreachable,
+            IssueCode::MemberUnreachable,
             "n4",
             Severity::Warning
         )]
@@ -104,21 +104,21 @@ fn silence_severity_grows_with_time_and_low_tolerance() {
 }
 
 #[test]
-fn silence_finding_has_duration_zone_and_next_step() {
+fn silence_issue_has_duration_zone_and_next_step() {
     let cluster = TestCluster::voters(5).zone("n4", "eu2").zone("n5", "eu2");
     let view = cluster.poll().later(41_000).silent("n5").view();
-    let finding = view.findings.first().expect("one");
+    let issue = view.issues.first().expect("one");
     assert_eq!(
-        finding.text,
+        issue.text,
         "n5 is unreachable. No response for 41 s: refused. Zone eu2 has one voter left."
     );
     assert_eq!(
-        finding.since,
+        issue.since,
         FIRST_POLL.plus_ms(41_000),
         "the first poll that failed"
     );
     assert_eq!(
-        finding.hint.as_deref(),
+        issue.hint.as_deref(),
         Some(
             "Start n5 again. If n5 does not come back, remove it. Then add a replacement as a learner and promote it."
         )
@@ -141,8 +141,8 @@ fn refusal_does_not_count_as_silence() {
         "Quorum unknown. 3 of 3 voters do not report their state."
     );
     assert_eq!(view.verdict, Verdict::Unknown);
-    let codes: Vec<FindingCode> = view.findings.iter().map(|it| it.code).collect();
-    assert_eq!(codes, [FindingCode::MemberDenied]);
+    let codes: Vec<IssueCode> = view.issues.iter().map(|it| it.code).collect();
+    assert_eq!(codes, [IssueCode::MemberDenied]);
 }
 
 #[test]
@@ -169,13 +169,13 @@ fn role_change_pending_for_a_minute_warns() {
     let young = cluster.clone().later(59_000).view();
     assert_eq!(
         found(&young),
-        [about(FindingCode::RoleChangePending, "n4", Severity::Info)]
+        [about(IssueCode::RoleChangePending, "n4", Severity::Info)]
     );
     let old = cluster.later(60_000).view();
     assert_eq!(
         found(&old),
         [about(
-            FindingCode::RoleChangePending,
+            IssueCode::RoleChangePending,
             "n4",
             Severity::Warning
         )]
@@ -188,8 +188,8 @@ fn member_that_only_quorate_misses_is_not_replaced() {
     cluster = cluster.contact("n3", 100);
     let step = |cluster: &TestCluster| {
         let view = cluster.clone().view();
-        let mut findings = view.findings.into_iter();
-        let absence = findings.find(|it| it.code == FindingCode::MemberUnreachable);
+        let mut issues = view.issues.into_iter();
+        let absence = issues.find(|it| it.code == IssueCode::MemberUnreachable);
         let steps = absence.expect("it is silent").next_steps;
         (
             steps.iter().any(|step| step.action.is_some()),

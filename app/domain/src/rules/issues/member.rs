@@ -1,8 +1,8 @@
-//! Findings about one member: why it does not answer, its lag, its pending role change.
+//! Issues about one member: why it does not answer, its lag, its pending role change.
 
 use super::{
-    access::{cause, finding_about},
-    advice, finding, joining, votes_and_answers,
+    access::{cause, issue_about},
+    advice, issue, joining, votes_and_answers,
 };
 use crate::{
     rules::observe::{
@@ -11,7 +11,7 @@ use crate::{
     },
     text,
     types::{
-        Action, Answer, Finding, FindingCode, MemberState, NextStep, NodeReport, Note,
+        Action, Answer, Issue, IssueCode, MemberState, NextStep, NodeReport, Note,
         ResponseStatus, Role, Severity, Statement,
     },
 };
@@ -22,13 +22,13 @@ const ROLE_CHANGE_DELAY_MS: u64 = 60_000;
 /// A leader that has applied nothing for this long while more was committed hangs, in milliseconds.
 const APPLIES_WITHIN_MS: u64 = 10_000;
 
-pub(super) fn member_findings(
+pub(super) fn member_issues(
     status: &ClusterStatus<'_>,
     member: &MemberStatus<'_>,
-    found: &mut Vec<Finding>,
+    found: &mut Vec<Issue>,
 ) {
     let mut add = |code, severity, statement| {
-        found.push(finding(status, code, Some(member), severity, statement));
+        found.push(issue(status, code, Some(member), severity, statement));
     };
     let name = member.member.label();
     let role = member.member.role;
@@ -38,7 +38,7 @@ pub(super) fn member_findings(
     }
     let cause = member.report.and_then(|report| cause(status, report));
     match member.report.map(|report| &report.answer) {
-        // The cause has its own finding.
+        // The cause has its own issue.
         Some(_) if cause.is_some() => {}
         Some(Answer::Silent(why)) => {
             if let Some(silent) = member.silent_ms {
@@ -72,13 +72,13 @@ pub(super) fn member_findings(
                     false => vec![NextStep::manual(text::check_learner(name))],
                 };
                 let statement = text::member_unreachable(&absence, next_steps);
-                add(FindingCode::MemberUnreachable, severity, statement);
+                add(IssueCode::MemberUnreachable, severity, statement);
             }
         }
         Some(Answer::Sealed) => {
             let next_steps = member.report.map(|report| advice::unseal(status, report));
             let statement = text::member_sealed(&[name], next_steps.into_iter().collect());
-            add(FindingCode::MemberSealed, absent, statement);
+            add(IssueCode::MemberSealed, absent, statement);
         }
         Some(Answer::NotStarted) => {
             // A learner may have no log yet, but a voter had one when it was promoted.
@@ -92,13 +92,13 @@ pub(super) fn member_findings(
                     text::member_never_ran(member.member.label(), advice::start(status, member))
                 }
             };
-            add(FindingCode::MemberNotStarted, absent, statement);
+            add(IssueCode::MemberNotStarted, absent, statement);
         }
         // The note about it has a different next step.
         Some(Answer::NotAsked) if may_be_no_member(status, member) => {}
         Some(Answer::NotAsked) => {
             add(
-                FindingCode::MemberUnconfirmed,
+                IssueCode::MemberUnconfirmed,
                 Severity::Warning,
                 text::member_unconfirmed(name),
             );
@@ -108,7 +108,7 @@ pub(super) fn member_findings(
     if let Some(why) = member.report.and_then(rejects_all) {
         let leads = status.leader.member.as_ref() == Some(&member.member.id);
         add(
-            FindingCode::MemberNotServing,
+            IssueCode::MemberNotServing,
             if leads {
                 Severity::Critical
             } else {
@@ -119,34 +119,34 @@ pub(super) fn member_findings(
     }
     if let Some(waiting) = unapplied_entries(status, member) {
         add(
-            FindingCode::MemberNotServing,
+            IssueCode::MemberNotServing,
             Severity::Critical,
             text::leader_applies_nothing(name, waiting),
         );
     }
     if let Some(write_ms) = member.says().and_then(|says| says.slow_disk_ms) {
         let statement = text::disk_slow(name, write_ms, advice::relieve_disk(status, member));
-        add(FindingCode::DiskSlow, Severity::Warning, statement);
+        add(IssueCode::DiskSlow, Severity::Warning, statement);
     }
     if let Some(blockage) = member.report.and_then(|report| report.response.blockage) {
         add(
-            FindingCode::MemberNotServing,
+            IssueCode::MemberNotServing,
             Severity::Warning,
             text::member_blocked(name, blockage),
         );
     }
     if let Some(fault) = member.fault() {
         add(
-            FindingCode::MemberFault,
+            IssueCode::MemberFault,
             Severity::Critical,
             text::member_fault(name, fault),
         );
     }
-    // Without a leader nothing replicates, which is one finding about the cluster.
+    // Without a leader nothing replicates, which is one issue about the cluster.
     let has_leader = status.leader.member.is_some();
     if member.state == MemberState::Starting {
         add(
-            FindingCode::MemberStarting,
+            IssueCode::MemberStarting,
             Severity::Info,
             text::member_starting(name),
         );
@@ -157,7 +157,7 @@ pub(super) fn member_findings(
         };
         let next_steps = advice::reconnect(status, member);
         let statement = text::member_not_replicating(name, &why, next_steps);
-        add(FindingCode::MemberNotReplicating, severity, statement);
+        add(IssueCode::MemberNotReplicating, severity, statement);
     }
     if member.state == MemberState::CatchingUp {
         let severity = if role.votes() {
@@ -166,23 +166,23 @@ pub(super) fn member_findings(
             Severity::Info
         };
         add(
-            FindingCode::MemberLagging,
+            IssueCode::MemberLagging,
             severity,
             text::member_lagging(name, member.lag.map(|(lag, _)| lag), role.votes()),
         );
     }
-    pending_role_finding(status, member, found);
+    pending_role_issue(status, member, found);
 }
 
 /// While no node reports the membership, only the answers of the polled nodes are available.
-pub(super) fn unlisted_node_findings(status: &ClusterStatus<'_>, found: &mut Vec<Finding>) {
+pub(super) fn unlisted_node_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let nodes = status.observation.nodes.iter();
     let sealed: Vec<&NodeReport> = nodes.filter(|it| it.answer == Answer::Sealed).collect();
     if !sealed.is_empty() {
         let steps = sealed.iter().map(|it| advice::unseal(status, it)).collect();
         let describe = |names: &[&str]| text::member_sealed(names, steps);
-        let code = FindingCode::MemberSealed;
-        found.push(finding_about(
+        let code = IssueCode::MemberSealed;
+        found.push(issue_about(
             status,
             code,
             &sealed,
@@ -197,11 +197,11 @@ pub(super) fn unlisted_node_findings(status: &ClusterStatus<'_>, found: &mut Vec
         let name = report.asked.as_deref().unwrap_or(report.id.as_str());
         let (code, statement) = match &report.answer {
             Answer::NotStarted => (
-                FindingCode::MemberNotStarted,
+                IssueCode::MemberNotStarted,
                 text::member_not_started(name, vec![NextStep::manual(text::start_with_data())]),
             ),
             Answer::Silent(why) => (
-                FindingCode::MemberUnreachable,
+                IssueCode::MemberUnreachable,
                 Statement::new(text::never_answered(name, why), Vec::new()),
             ),
             Answer::Answered => match rejects_all(report) {
@@ -209,7 +209,7 @@ pub(super) fn unlisted_node_findings(status: &ClusterStatus<'_>, found: &mut Vec
                     let says = report.says.as_ref();
                     let leads = says.is_some_and(|says| says.claims_leadership);
                     (
-                        FindingCode::MemberNotServing,
+                        IssueCode::MemberNotServing,
                         text::member_not_serving(name, leads, why),
                     )
                 }
@@ -219,9 +219,9 @@ pub(super) fn unlisted_node_findings(status: &ClusterStatus<'_>, found: &mut Vec
                 continue;
             }
         };
-        let mut node_finding = finding(status, code, None, Severity::Warning, statement);
-        node_finding.member = Some(report.id.clone());
-        found.push(node_finding);
+        let mut node_issue = issue(status, code, None, Severity::Warning, statement);
+        node_issue.member = Some(report.id.clone());
+        found.push(node_issue);
     }
 }
 
@@ -247,10 +247,10 @@ fn may_be_no_member(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> bo
     notes.any(|note| matches!(note, Note::MaybeNoMember { member: id } if *id == member.member.id))
 }
 
-fn pending_role_finding(
+fn pending_role_issue(
     status: &ClusterStatus<'_>,
     member: &MemberStatus<'_>,
-    found: &mut Vec<Finding>,
+    found: &mut Vec<Issue>,
 ) {
     let Some(wanted) = member
         .member
@@ -262,7 +262,7 @@ fn pending_role_finding(
     let leads = status.leader.member.as_ref() == Some(&member.member.id);
     let backend = text::backend(status.observation);
     let name = &member.member.name;
-    let mut statement = text::role_change_finding(name, wanted.votes(), leads, &backend);
+    let mut statement = text::role_change_issue(name, wanted.votes(), leads, &backend);
     // No other member could take over, for example after the recovery of a learner.
     if member.member.role.votes() && status.quorum.voters == 1 {
         let promote = Action::Promote {
@@ -270,9 +270,9 @@ fn pending_role_finding(
         };
         statement.next_steps = vec![NextStep::change(text::keep_only_voter(name), promote)];
     }
-    let mut pending = finding(
+    let mut pending = issue(
         status,
-        FindingCode::RoleChangePending,
+        IssueCode::RoleChangePending,
         Some(member),
         Severity::Info,
         statement,
