@@ -2,7 +2,7 @@
 //! browser before its first view, so that both render the same page.
 
 use leptos::prelude::SharedValue;
-use quorate_domain::{problem::Problem, timestamp::Timestamp};
+use quorate_model::{Problem, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -1,13 +1,7 @@
 //! The live content of a page: rendered by the server first, then patched through an event stream.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    activity::ActivityItem,
-    health::Issue,
-    problem::Problem,
-    timestamp::Timestamp,
-    view::{ClusterSummary, ClusterView},
-};
+use quorate_model::{ActivityItem, ClusterSummary, ClusterView, Issue, Problem, Timestamp};
 use serde::{
     Deserialize, Serialize,
     de::{DeserializeOwned, Error as _},
@@ -262,10 +256,7 @@ pub fn emergency_notice(open: bool) -> Memo<Option<String>> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_domain::{
-        activity::{ActivityKind, ActivityTone},
-        job::ChangeState,
-    };
+    use quorate_model::{ActivityKind, ActivityTone, ChangeState};
     use serde_json::json;
 
     use super::*;

@@ -1,16 +1,11 @@
 //! For tests: renders views to the server's HTML, and builds sample data.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    action::Action,
-    audit::{Actor, AuthMethod},
-    change::{Expectation, Picture, PictureMember, PreparedChange, Preview, Step, StepText},
-    cluster::{MemberId, Revision, Role},
-    job::{Change, ChangeId, ChangeState, StepRecord, StepState},
-    preflight::{Axis, Check, Level, ReasonCode},
-    quorum::{Quorum, majority},
-    timestamp::Timestamp,
-    view::MemberState,
+use quorate_domain::quorum::majority;
+use quorate_model::{
+    Action, Actor, AuthMethod, Axis, Change, ChangeId, ChangeState, Check, Expectation, Level,
+    MemberId, MemberState, Picture, PictureMember, PreparedChange, Preview, Quorum, ReasonCode,
+    Revision, Role, Step, StepRecord, StepState, StepText, Timestamp,
 };
 
 use crate::{

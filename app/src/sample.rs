@@ -2,22 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "only tests use it")]
 
-use quorate_domain::{
-    action::{Action, Verb},
-    audit::AuthMethod,
-    cluster::{ClusterName, Kind, MemberId, Revision, Role, Term, Thresholds},
-    health::{Issue, IssueCode, Severity, SnapshotStatus, Verdict},
-    next_step::NextStep,
-    participation::{Evidence, Participation},
-    permission::{AccessRole, Grant},
-    preflight::{Level, ReasonCode},
-    quorum::Quorum,
-    readiness::{Readiness, Reads},
-    timestamp::Timestamp,
-    view::{
-        ActionVerdict, ClusterSummary, ClusterView, LagSource, Leader, LeaderStatus, MemberState,
-        MemberView, Zone,
-    },
+use quorate_model::{
+    AccessRole, Action, ActionVerdict, AuthMethod, ClusterName, ClusterSummary, ClusterView,
+    Evidence, Grant, Issue, IssueCode, Kind, LagSource, Leader, LeaderStatus, Level, MemberId,
+    MemberState, MemberView, NextStep, Participation, Quorum, Readiness, Reads, ReasonCode,
+    Revision, Role, Severity, SnapshotStatus, Term, Thresholds, Timestamp, Verb, Verdict, Zone,
 };
 
 use crate::{components::ring::ring_members, session::UserSession};

@@ -5,7 +5,7 @@
 
 use std::cmp::Reverse;
 
-use quorate_domain::{cluster::ClusterName, permission::Grant, view::ClusterView};
+use quorate_model::{ClusterName, ClusterView, Grant};
 
 use crate::api::palette::{Destination, Matches};
 

@@ -1,11 +1,8 @@
 //! The signed-in user, as far as pages need it.
 
 use leptos::prelude::use_context;
-use quorate_domain::{
-    audit::AuthMethod,
-    cluster::ClusterName,
-    permission::{self, AccessRole, Grant, Permission},
-};
+use quorate_domain::permission;
+use quorate_model::{AccessRole, AuthMethod, ClusterName, Grant, Permission};
 use serde::{Deserialize, Serialize};
 
 /// Added by the server to the context of every request.

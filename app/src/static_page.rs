@@ -2,7 +2,7 @@
 //! contain them.
 
 use leptos::prelude::*;
-use quorate_domain::problem::Problem;
+use quorate_model::Problem;
 
 use crate::{
     assets::Assets,

@@ -9,7 +9,7 @@ use std::{
 
 use leptos::prelude::*;
 use leptos_router::hooks::use_location;
-use quorate_domain::{problem::Problem, timestamp::Timestamp};
+use quorate_model::{Problem, Timestamp};
 use serde::Deserialize as _;
 use serde_json::Value;
 use wasm_bindgen::{JsCast, JsValue, closure::Closure};

@@ -30,7 +30,7 @@ for (const strip of [true, false]) {
       await cluster.waitUntilLive();
       await expect(cluster.leaderRow).toHaveCount(1);
       const rail = page.getByRole("navigation", { name: "Main" });
-      for (const [name, path] of [["Issues", "problems"], ["Changes", "changes"], ["Audit", "audit"], ["Access", "access"]] as const) {
+      for (const [name, path] of [["Issues", "issues"], ["Changes", "changes"], ["Audit", "audit"], ["Access", "access"]] as const) {
         await rail.getByRole("link", { name }).click();
         await expect(page.getByRole("heading", { level: 1 })).toHaveText(new RegExp(name));
         await expect(page).toHaveURL(`${proxy.address}/${path}`);

@@ -6,7 +6,7 @@ use std::io::Cursor;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use quorate_control::RoleMapping;
-use quorate_drivers::Secret;
+use quorate_model::Secret;
 
 use crate::{
     configuration::Configuration,

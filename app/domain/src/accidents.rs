@@ -2,16 +2,17 @@
 //! part of the test names.
 #![allow(clippy::expect_used)]
 
+use quorate_model::{
+    Action, ClusterView, Expectation, IssueCode, Level, Note, ReasonCode, Role, Severity, Term,
+    Verdict,
+};
+
 use crate::{
     rules::{
         planning::change::{PreviewBasis, met, preview},
         preflight,
     },
     test_cluster::TestCluster,
-    types::{
-        Action, ClusterView, Expectation, IssueCode, Level, Note, ReasonCode, Role, Severity,
-        Term, Verdict,
-    },
 };
 
 mod leadership;
@@ -40,7 +41,7 @@ fn becomes(id: &str, role: Role) -> Expectation {
     }
 }
 
-fn issue(view: &ClusterView, code: IssueCode) -> &crate::types::Issue {
+fn issue(view: &ClusterView, code: IssueCode) -> &quorate_model::Issue {
     view.issues
         .iter()
         .find(|issue| issue.code == code)
@@ -51,7 +52,7 @@ fn issue(view: &ClusterView, code: IssueCode) -> &crate::types::Issue {
 fn accident_07_fourth_voter_must_answer_and_be_in_sync() {
     let cluster = || TestCluster::voters(3).learner("n4");
     let shown = preview(&cluster().view(), &promote("n4"));
-    let of = |picture: &crate::types::Picture| {
+    let of = |picture: &quorate_model::Picture| {
         let quorum = &picture.quorum;
         (quorum.voters, quorum.majority, quorum.tolerates)
     };

@@ -1,10 +1,10 @@
-//! `types` imports only `types`; `text` imports only `types` and `text`. Only the places that
+//! `text` does not import `rules`. Only the places that
 //! describe a backend name its `Kind`. Tests may do anything.
 #![allow(clippy::unwrap_used)]
 
 use std::{fs, path::Path};
 
-use crate::types::Kind;
+use quorate_model::Kind;
 
 /// Beginnings of the paths that may name a kind.
 const MAY_NAME_KINDS: [&str; 5] = [
@@ -48,8 +48,7 @@ fn check_imports(path: &Path, allowed: &[&str]) {
 #[test]
 fn lower_layers_do_not_import_higher_ones() {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    check_imports(&source.join("types"), &["types::"]);
-    check_imports(&source.join("text"), &["types::", "text::"]);
+    check_imports(&source.join("text"), &["text::"]);
 }
 
 /// Whether the line names a variant of `Kind` or imports variants.

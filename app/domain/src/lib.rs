@@ -4,25 +4,21 @@
 //! Nothing here does I/O, awaits, reads a clock (`now` is a parameter) or depends on Leptos. The
 //! same functions decide on the server and disable buttons in the browser.
 //!
-//! Three layers, each of which imports only the ones before it: `types` (data), `text` (every
-//! sentence about a cluster) and `rules` (decisions, which explain themselves with sentences).
+//! `rules` decides, and explains itself with the sentences of `text`. The types are in
+//! `quorate-model`.
 
 mod rules;
+mod state;
 pub mod text;
-mod types;
 
 pub use rules::{
     access::{approval, password, permission},
-    activity, control_chars, health,
+    activity, health,
     observe::{
         groups, hosts, identity, lag, leader, outside_change, participation, quorum, readiness,
     },
     planning::{change, maintenance, plan, plan::recovery, policy},
     preflight, snapshots, urgency, view,
-};
-pub use types::{
-    action, audit, backend, capability, cluster, event, job, next_step, observation, operator,
-    problem, secret, selector, timestamp,
 };
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
+use quorate_model::{Action, Answer, ClusterView, LeaderStatus, Level, MemberId, Role, Term};
 
 use crate::{
     rules::{
@@ -13,7 +14,6 @@ use crate::{
         view::render,
     },
     test_cluster::TestCluster,
-    types::{Action, Answer, ClusterView, LeaderStatus, Level, MemberId, Role, Term},
 };
 
 mod bad_day;
@@ -366,7 +366,7 @@ proptest! {
         let answering = world.answering_within(7_000);
         let alive = answering.intersection(&world.voter_names()).count();
         if view.quorum.configs.len() == 1 {
-            use crate::types::Verdict;
+            use quorate_model::Verdict;
             prop_assert_eq!(view.verdict == Verdict::Unknown, alive == 0);
             let lost = alive > 0 && !has_majority(&answering, &world.voter_names());
             prop_assert!(view.verdict == Verdict::NoQuorum || !lost);

@@ -3,13 +3,15 @@
 
 use std::collections::BTreeMap;
 
+use quorate_model::{
+    Answer, Capability, ChangeId, ClusterView, Kind, Member, MemberId, Membership, NodeReport,
+    Note, Observation, OpenWork, Progress, Registration, Reservation, ResponseDetails, Role,
+    SelfReport, Term, Thresholds, Timestamp, Verb,
+};
+
 use crate::{
     rules::{health::remember, view::render},
-    types::{
-        Answer, Capability, ChangeId, ClusterState, ClusterView, Kind, Member, MemberId,
-        Membership, Memory, NodeReport, Note, Observation, OpenWork, Progress, Registration,
-        Reservation, ResponseDetails, Role, SelfReport, Term, Thresholds, Timestamp, Verb,
-    },
+    state::{ClusterState, Memory},
 };
 
 /// The time of the first poll.

@@ -1,10 +1,7 @@
 //! The lanes and a page of the events of all clusters.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    activity::{ActivityOverview, ActivityRow},
-    timestamp::Timestamp,
-};
+use quorate_model::{ActivityOverview, ActivityRow, Timestamp};
 use serde::{Deserialize, Serialize};
 use server_fn::codec::Json;
 

@@ -1,7 +1,7 @@
 //! One audit entry with everything recorded.
 
 use leptos::prelude::*;
-use quorate_domain::audit::Row;
+use quorate_model::audit::Row;
 use serde::{Deserialize, Serialize};
 use server_fn::codec::Json;
 

@@ -1,9 +1,9 @@
 //! A page of the audit log.
 
 use leptos::prelude::*;
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{LogStatus, Row},
-    timestamp::Timestamp,
 };
 use serde::{Deserialize, Serialize};
 use server_fn::codec::Json;

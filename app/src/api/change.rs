@@ -1,7 +1,7 @@
 //! The current state of one change.
 
 use leptos::prelude::*;
-use quorate_domain::job::Change;
+use quorate_model::Change;
 use server_fn::codec::Json;
 
 #[cfg(feature = "ssr")]

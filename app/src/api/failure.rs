@@ -1,6 +1,6 @@
 //! The error of every server function: a complete [`Problem`] for the browser.
 
-use quorate_domain::problem::Problem;
+use quorate_model::Problem;
 use serde::{Deserialize, Serialize};
 use server_fn::{
     codec::JsonEncoding,
@@ -97,7 +97,7 @@ impl FromServerFnError for Failure {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_domain::preflight::{Axis, Check, Level, ReasonCode};
+    use quorate_model::{Axis, Check, Level, ReasonCode};
 
     use super::*;
 

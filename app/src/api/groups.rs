@@ -1,7 +1,7 @@
 //! A page of the groups of a program with many groups.
 
 use leptos::prelude::*;
-use quorate_domain::{groups::GroupRow, timestamp::Timestamp};
+use quorate_model::{GroupRow, Timestamp};
 use serde::{Deserialize, Serialize};
 use server_fn::codec::Json;
 
@@ -29,7 +29,7 @@ pub async fn rows(query: GroupsQuery) -> Result<GroupRows, Failure> {
     let Caller { control, operator } = Caller::from_context()?;
     let (q, after) = (query.q.as_deref(), query.after.as_deref());
     let class = query.class.as_deref();
-    let class = class.and_then(quorate_domain::groups::Class::parse);
+    let class = class.and_then(quorate_model::Class::parse);
     let page = control
         .monitor
         .groups(&operator, &query.cluster, class, q, after, ROWS)

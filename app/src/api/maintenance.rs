@@ -1,7 +1,7 @@
 //! The preview and the start of a maintenance.
 
 use leptos::prelude::*;
-use quorate_domain::maintenance::{Expect, MaintenanceRequest, MaintenanceTarget, StopPreview};
+use quorate_model::{Expect, MaintenanceRequest, MaintenanceTarget, StopPreview};
 use server_fn::codec::Json;
 
 #[cfg(feature = "ssr")]

@@ -1,10 +1,7 @@
 //! The preview and the start of a plan.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    plan::{Goal, PlanRequest},
-    preflight::Check,
-};
+use quorate_model::{Check, Goal, PlanRequest};
 use serde::{Deserialize, Serialize};
 use server_fn::codec::Json;
 

@@ -1,7 +1,7 @@
 //! The preview of a change.
 
 use leptos::prelude::*;
-use quorate_domain::{action::Action, change::Preview};
+use quorate_model::{Action, Preview};
 use server_fn::codec::Json;
 
 #[cfg(feature = "ssr")]

@@ -1,13 +1,9 @@
 //! The snapshots of all clusters, and their schedules.
 
 use leptos::prelude::*;
-use quorate_domain::{cluster::ClusterName, snapshots::ScheduleStatus, timestamp::Timestamp};
+use quorate_model::{ClusterName, ScheduleStatus, Timestamp};
 #[cfg(feature = "ssr")]
-use quorate_domain::{
-    health::IssueCode,
-    snapshots::{RestoreLevel, RestoreTest},
-    view::ClusterSummary,
-};
+use quorate_model::{ClusterSummary, IssueCode, RestoreLevel, RestoreTest};
 use serde::{Deserialize, Serialize};
 use server_fn::codec::Json;
 

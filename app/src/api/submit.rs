@@ -1,7 +1,7 @@
 //! Submits a previewed change.
 
 use leptos::prelude::*;
-use quorate_domain::{action::Action, job::Change};
+use quorate_model::{Action, Change};
 use serde::{Deserialize, Serialize};
 use server_fn::codec::Json;
 

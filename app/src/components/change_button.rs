@@ -1,11 +1,8 @@
 //! A button for a change on pages that show several clusters.
 
 use leptos::{prelude::*, task::spawn_local};
-use quorate_domain::{
-    action::Verb,
-    cluster::ClusterName,
-    permission::{Permission, missing},
-};
+use quorate_domain::permission::missing;
+use quorate_model::{ClusterName, Permission, Verb};
 
 use super::{DialogTarget, Subject};
 use crate::{

@@ -1,7 +1,7 @@
 //! Links that several pages show.
 
 use leptos::prelude::*;
-use quorate_domain::cluster::ClusterName;
+use quorate_model::ClusterName;
 
 use crate::base::{cluster_path, path, recovery_path};
 

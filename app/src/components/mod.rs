@@ -1,7 +1,7 @@
 //! Components that several pages share. The pages provide the data.
 
 use leptos::prelude::RwSignal;
-use quorate_domain::{action::Action, cluster::MemberId, plan::Goal, view::ClusterView};
+use quorate_model::{Action, ClusterView, Goal, MemberId};
 use serde::{Deserialize, Serialize};
 
 pub mod age;

@@ -1,7 +1,7 @@
 //! What to do about an issue: sentences and shell commands.
 
 use leptos::prelude::*;
-use quorate_domain::next_step::{GuideSection, NextStep};
+use quorate_model::{GuideSection, NextStep};
 
 use super::unbroken::whole_ports;
 use crate::{base::path, words};

@@ -1,7 +1,7 @@
 //! Notices: what happened, and what to do.
 
 use leptos::prelude::*;
-use quorate_domain::problem::Problem;
+use quorate_model::Problem;
 
 use super::change_dialog::checks::checks;
 use crate::words::{REQUEST, actions as words, sentence};

@@ -1,7 +1,7 @@
 //! The steps of a plan and its effect, for its preview and its page.
 
 use leptos::prelude::*;
-use quorate_domain::plan::{Plan, PlanState, PlanStep, PlanStepState, Task};
+use quorate_model::{Plan, PlanState, PlanStep, PlanStepState, Task};
 
 use super::{
     change_dialog::{before_after::before_after, command::Command},

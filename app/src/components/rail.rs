@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 use leptos_router::hooks::use_location;
-use quorate_domain::permission::{AccessRole, Permission};
+use quorate_model::{AccessRole, Permission};
 
 use super::{
     icon::{self, Outline},

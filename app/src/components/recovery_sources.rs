@@ -1,7 +1,7 @@
 //! Where the data of a recovery can come from, and what each source would lose.
 
 use leptos::prelude::*;
-use quorate_domain::recovery::RecoverySource;
+use quorate_model::RecoverySource;
 
 use super::panel::Panel;
 use crate::words::plans as words;

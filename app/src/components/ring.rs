@@ -8,12 +8,7 @@
 use std::f64::consts::TAU;
 
 use leptos::prelude::*;
-use quorate_domain::{
-    change::{Picture, PictureMember},
-    cluster::{MemberId, Role},
-    quorum::Quorum,
-    view::{ClusterView, MemberState},
-};
+use quorate_model::{ClusterView, MemberId, MemberState, Picture, PictureMember, Quorum, Role};
 
 use super::{decimal::decimal, tags::Tone};
 

@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 use leptos_router::hooks::use_location;
-use quorate_domain::problem::Problem;
+use quorate_model::Problem;
 
 use crate::words;
 

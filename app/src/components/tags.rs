@@ -1,16 +1,10 @@
 //! Small tags for roles and states. Their texts and outlines differ, so colour is not needed to read them.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    activity::ActivityTone,
-    cluster::Role,
-    health::Severity,
-    job::ChangeState,
-    maintenance::MaintenanceState,
-    plan::PlanState,
-    quorum::Quorum,
-    urgency::{cluster_severity, quorum_severity},
-    view::{ClusterSummary, ClusterView, MemberState},
+use quorate_domain::urgency::{cluster_severity, quorum_severity};
+use quorate_model::{
+    ActivityTone, ChangeState, ClusterSummary, ClusterView, MaintenanceState, MemberState,
+    PlanState, Quorum, Role, Severity,
 };
 
 use crate::words;
@@ -102,8 +96,7 @@ impl Tone {
     /// The same for its row in a list.
     #[must_use]
     pub fn of_summary(row: &ClusterSummary) -> Self {
-        cluster_severity(row.verdict, &row.quorum, &row.issues)
-            .map_or(Self::Ok, Self::of_severity)
+        cluster_severity(row.verdict, &row.quorum, &row.issues).map_or(Self::Ok, Self::of_severity)
     }
 
     /// For a predicted or recorded membership, which has no issues.

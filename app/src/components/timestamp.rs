@@ -1,7 +1,7 @@
 //! A point in time on a page: always UTC, always labelled, the same on server and browser.
 
 use leptos::prelude::*;
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 /// `2026-11-21 14:02:52`, where the column or label mentions UTC.
 #[must_use]

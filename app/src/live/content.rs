@@ -1,13 +1,10 @@
 //! What the server shows on each page. All decisions about a cluster come from its services.
 
 use quorate_control::{Control, ControlError, Operator};
-use quorate_domain::{
-    activity,
-    health::{IssueCode, Severity},
-    job::Change,
-    maintenance::{Maintenance, MaintenanceState},
-    plan::PlanState,
-    view::{ClusterSummary, ClusterView, LeaderStatus},
+use quorate_domain::activity;
+use quorate_model::{
+    Change, ClusterSummary, ClusterView, IssueCode, LeaderStatus, Maintenance, MaintenanceState,
+    PlanState, Severity,
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -353,10 +350,7 @@ mod tests {
         const CAUSE: &str = "In maintenance: n2.";
         let mut cluster = sample::summary("blue", &sample::view());
         cluster.work = Some(CAUSE.to_owned());
-        assert_eq!(
-            list_row(&cluster).issues[0].text,
-            cluster.issues[0].text
-        );
+        assert_eq!(list_row(&cluster).issues[0].text, cluster.issues[0].text);
         cluster.issues[0].muted = true;
         assert_eq!(list_row(&cluster).issues[0].text, CAUSE);
     }

@@ -1,7 +1,7 @@
 //! A plan as pages receive it: a plan for many groups has thousands of steps, and a page gets only
 //! those around the current one.
 
-use quorate_domain::plan::{Plan, PlanStep};
+use quorate_model::{Plan, PlanStep};
 use serde::{Deserialize, Serialize};
 
 /// The most steps on a page.

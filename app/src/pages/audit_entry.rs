@@ -2,9 +2,9 @@
 
 use leptos::prelude::*;
 use leptos_router::hooks::use_params_map;
-use quorate_domain::{
+use quorate_model::{
+    Problem,
     audit::{Entry, Row},
-    problem::Problem,
 };
 use serde_json::Value;
 

@@ -3,11 +3,7 @@
 
 use leptos::prelude::*;
 use leptos_router::hooks::{use_params_map, use_query_map};
-use quorate_domain::{
-    job::{Change, ChangeState},
-    permission::Permission,
-    plan::PartOf,
-};
+use quorate_model::{Change, ChangeState, PartOf, Permission};
 
 use crate::{
     base::{path, plan_path, segment},
@@ -198,7 +194,7 @@ fn snapshot(change: &Change) -> AnyView {
 
 #[cfg(all(test, feature = "ssr"))]
 mod tests {
-    use quorate_domain::approval::Approvals;
+    use quorate_model::Approvals;
 
     use super::*;
     use crate::rendered::{change, html};

@@ -1,10 +1,7 @@
 //! The plans, maintenance and changes of all clusters: open ones first, then the newest.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    job::{Change, ChangeState},
-    maintenance::Maintenance,
-};
+use quorate_model::{Change, ChangeState, Maintenance};
 
 use crate::{
     base::{change_path, path},

@@ -4,10 +4,7 @@
 
 use leptos::prelude::*;
 use leptos_router::hooks::{use_params_map, use_query_map};
-use quorate_domain::{
-    groups::{Class, GroupRow, GroupsView, HostState, HostView},
-    timestamp::Timestamp,
-};
+use quorate_model::{Class, GroupRow, GroupsView, HostState, HostView, Timestamp};
 
 use crate::{
     api::{self, groups::GroupRows},

@@ -2,14 +2,8 @@
 //! and the next step.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    cluster::ClusterName,
-    health::{Issue, Severity},
-    next_step::NextStep,
-    permission::Permission,
-    plan::Goal,
-    view::{ClusterSummary, issues_by_severity},
-};
+use quorate_domain::view::issues_by_severity;
+use quorate_model::{ClusterName, ClusterSummary, Goal, Issue, NextStep, Permission, Severity};
 
 use crate::{
     base::{cluster_path, path},
@@ -217,7 +211,7 @@ fn open(cluster: Option<&ClusterSummary>) -> Option<AnyView> {
 
 #[cfg(all(test, feature = "ssr"))]
 mod tests {
-    use quorate_domain::{action::Action, health::IssueCode, permission::AccessRole};
+    use quorate_model::{AccessRole, Action, IssueCode};
 
     use super::*;
     use crate::{

@@ -3,7 +3,7 @@
 
 use leptos::prelude::*;
 use leptos_router::hooks::{use_params_map, use_query_map};
-use quorate_domain::plan::{Goal, Plan, PlanState};
+use quorate_model::{Goal, Plan, PlanState};
 
 use crate::{
     base::cluster_path,

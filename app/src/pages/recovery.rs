@@ -2,13 +2,9 @@
 //! runbook, and the form that starts it. Only the server renders it, and it needs no scripts.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    next_step::GuideSection,
-    plan::{Goal, Plan},
-    preflight::Level,
-    problem::Problem,
-    recovery::{RecoveryMethod, RecoveryOptions, RecoverySource, SourceKind},
-    timestamp::Timestamp,
+use quorate_model::{
+    Goal, GuideSection, Level, Plan, Problem, RecoveryMethod, RecoveryOptions, RecoverySource,
+    SourceKind, Timestamp,
 };
 use serde::Deserialize;
 

@@ -3,9 +3,7 @@
 
 use leptos::prelude::*;
 use leptos_router::hooks::use_query_map;
-use quorate_domain::{
-    cluster::ClusterName, health::IssueCode, timestamp::Timestamp, view::ClusterSummary,
-};
+use quorate_model::{ClusterName, ClusterSummary, IssueCode, Timestamp};
 
 use crate::{
     api::{

@@ -3,7 +3,7 @@
 
 use leptos::prelude::*;
 use quorate_control::step_up::{Method, PasskeyChallenge, ProtectedAction, StepUpChallenge};
-use quorate_domain::problem::Problem;
+use quorate_model::Problem;
 
 use crate::{
     base::{change_path, cluster_path, path, plan_path, segment},
@@ -232,7 +232,7 @@ pub fn not_done(frame: &Frame, action: &ProtectedAction, problem: &Problem) -> S
 #[cfg(test)]
 mod tests {
     use quorate_control::ChangeParameters;
-    use quorate_domain::action::Action;
+    use quorate_model::Action;
 
     use super::*;
     use crate::base::BasePath;

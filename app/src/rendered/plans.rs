@@ -2,12 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    plan::{Goal, Plan, PlanState, PlanStep, PlanStepKind, PlanStepState, Task},
-    recovery::{
-        Recovery, RecoveryMethod, RecoveryObservations, RecoveryProof, RecoverySource,
-        RecoveryStep, SourceKind,
-    },
+use quorate_model::{
+    Goal, Plan, PlanState, PlanStep, PlanStepKind, PlanStepState, Recovery, RecoveryMethod,
+    RecoveryObservations, RecoveryProof, RecoverySource, RecoveryStep, SourceKind, Task,
 };
 
 use super::{at, person, picture};

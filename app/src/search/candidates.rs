@@ -1,13 +1,9 @@
 //! Everything that the palette can list. The actions are those of a cluster's page.
 
-use quorate_domain::{
-    action::Verb,
-    cluster::{ClusterName, MemberId},
-    permission::{self, Grant, Permission},
-    plan::Goal,
-    preflight::Level,
-    text,
-    view::{ActionVerdict, ClusterView, MemberView},
+use quorate_domain::{permission, text};
+use quorate_model::{
+    ActionVerdict, ClusterName, ClusterView, Goal, Grant, Level, MemberId, MemberView, Permission,
+    Verb,
 };
 
 use crate::{

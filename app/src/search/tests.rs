@@ -1,6 +1,6 @@
 //! What the palette finds, and in which order.
 
-use quorate_domain::{action::Action, cluster::MemberId, permission::AccessRole, plan::Goal};
+use quorate_model::{AccessRole, Action, Goal, MemberId};
 
 use super::*;
 use crate::{api::palette::PaletteEntry, components::Subject, sample, theme::Theme};

@@ -1,9 +1,7 @@
 //! Text for signing in, accounts, tokens and sessions.
 
-use quorate_domain::{
-    password::{LONGEST, SHORTEST},
-    permission::{AccessRole, Grant},
-};
+use quorate_domain::password::{LONGEST, SHORTEST};
+use quorate_model::{AccessRole, Grant};
 
 // Signing in.
 pub const SIGN_IN_BY_PROXY: &str = "You sign in through a sign-on proxy. If this page appears again, open \
@@ -305,7 +303,7 @@ pub fn token_revoked(name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::selector::ClusterSelector;
+    use quorate_model::ClusterSelector;
 
     use super::*;
 

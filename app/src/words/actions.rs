@@ -1,10 +1,6 @@
 //! Text for changes: the dialog, the progress, the page, and errors.
 
-use quorate_domain::{
-    action::Verb,
-    job::{ChangeState, StepState},
-    preflight::Level,
-};
+use quorate_model::{ChangeState, Level, StepState, Verb};
 
 // Errors of server functions without a text of their own: (what happened, what to do).
 pub const NOT_SIGNED_IN: &str = "You are not signed in.";

@@ -1,6 +1,6 @@
 //! Text for the activity list: elections, issues, changes and snapshots.
 
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 pub use super::ACTIVITY;
 

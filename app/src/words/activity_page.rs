@@ -1,9 +1,7 @@
 //! Labels of the activity page. The events and its sentence come from the server.
 
-use quorate_domain::{
-    activity::{Lane, LaneState},
-    text::lane_state,
-};
+use quorate_domain::text::lane_state;
+use quorate_model::{Lane, LaneState};
 
 use super::figures;
 use crate::pages::activity::{

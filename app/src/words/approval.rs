@@ -1,6 +1,6 @@
 //! Text for approvals.
 
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 pub const TITLE: &str = "Approval";
 pub const BY: &str = "Approved by";

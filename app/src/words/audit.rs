@@ -1,8 +1,8 @@
 //! Text for the pages of the audit log.
 
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{CopyStatus, DeliveryStatus, EntryKind, LogStatus, Outcome, ReportStatus},
-    timestamp::Timestamp,
 };
 
 use super::figures::{self, count};

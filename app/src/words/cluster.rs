@@ -1,11 +1,9 @@
 //! Text for the cluster page.
 
-use quorate_domain::{
-    action::Verb,
-    job::{StepRecord, StepState},
-    permission::{Permission, roles_with},
-    preflight::ReasonCode,
-    view::{ClusterView, LeaderStatus, MemberState, MemberView},
+use quorate_domain::permission::roles_with;
+use quorate_model::{
+    ClusterView, LeaderStatus, MemberState, MemberView, Permission, ReasonCode, StepRecord,
+    StepState, Verb,
 };
 
 use super::figures::{count, duration, number};

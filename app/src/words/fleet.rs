@@ -1,10 +1,7 @@
 //! Text for the start page.
 
-use quorate_domain::{
-    activity::ActivityItem,
-    health::{IssueCode, Verdict},
-    view::{ClusterSummary, is_leaderless, needs_attention},
-};
+use quorate_domain::view::{is_leaderless, needs_attention};
+use quorate_model::{ActivityItem, ClusterSummary, IssueCode, Verdict};
 
 use super::figures::{self, number};
 
@@ -237,7 +234,7 @@ pub fn lag_label(lags: &[u64]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::{quorum::Quorum, view::LeaderStatus};
+    use quorate_model::{LeaderStatus, Quorum};
 
     use super::*;
     use crate::sample;

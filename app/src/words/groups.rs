@@ -1,6 +1,6 @@
 //! Text for the list of groups.
 
-use quorate_domain::groups::{Class, HostState};
+use quorate_model::{Class, HostState};
 
 pub const GROUPS: &str = "Groups";
 pub const GROUP: &str = "Group";

@@ -1,6 +1,6 @@
 //! Text for the list of issues.
 
-use quorate_domain::{health::Severity, timestamp::Timestamp};
+use quorate_model::{Severity, Timestamp};
 
 use super::figures;
 

@@ -1,9 +1,6 @@
 //! Text for maintenance: its dialog, its banner and its list.
 
-use quorate_domain::{
-    maintenance::{Expect, Maintenance, MaintenanceState},
-    timestamp::Timestamp,
-};
+use quorate_model::{Expect, Maintenance, MaintenanceState, Timestamp};
 
 use super::figures::{ago, count};
 

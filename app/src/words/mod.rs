@@ -3,13 +3,7 @@
 //! Sentences about a cluster are in `quorate_domain::text`.
 
 pub use quorate_domain::text::{role, verb};
-use quorate_domain::{
-    audit::AuthMethod,
-    job::ChangeState,
-    permission::AccessRole,
-    readiness::{Readiness, Reads},
-    view::MemberState,
-};
+use quorate_model::{AccessRole, AuthMethod, ChangeState, MemberState, Readiness, Reads};
 
 pub mod access;
 #[cfg(feature = "ssr")]
@@ -194,12 +188,7 @@ pub const fn access_role(access_role: AccessRole) -> &'static str {
 /// afterwards.
 #[cfg(feature = "ssr")]
 #[must_use]
-pub fn emergency(
-    open: bool,
-    by: &str,
-    at: quorate_domain::timestamp::Timestamp,
-    reason: &str,
-) -> String {
+pub fn emergency(open: bool, by: &str, at: quorate_model::Timestamp, reason: &str) -> String {
     let at = format!("{} {} UTC", at.day(), at.clock());
     if open {
         format!(

@@ -1,6 +1,6 @@
 //! Text of notifications, in addition to that of the issues.
 
-use quorate_domain::health::Severity;
+use quorate_model::Severity;
 
 use super::{cluster::first_sentence, figures::count, issues};
 

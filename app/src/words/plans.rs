@@ -1,8 +1,6 @@
 //! Text for plans: their dialog, their page and their list.
 
-use quorate_domain::plan::{
-    Goal, OpenPlan, PlanState, PlanStep, PlanStepKind, PlanStepState, Task,
-};
+use quorate_model::{Goal, OpenPlan, PlanState, PlanStep, PlanStepKind, PlanStepState, Task};
 
 use super::figures::{count, duration};
 use crate::live::ShownPlan;

@@ -1,6 +1,6 @@
 //! Text for the page of a recovery, and for the forms of its plan that have failed.
 
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 pub const REMEDIES: &str = "Try this first: it loses nothing";
 pub const NEW_MACHINES: &str = "Addresses of new machines, separated by commas (optional)";

@@ -1,6 +1,6 @@
 //! The entries of the command palette. Each pair is a label, and other words that find it.
 
-use quorate_domain::{action::Verb, plan::Goal};
+use quorate_model::{Goal, Verb};
 
 use crate::theme::Theme;
 

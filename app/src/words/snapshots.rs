@@ -1,9 +1,7 @@
 //! Text for the page with the snapshots of all clusters.
 
-use quorate_domain::{
-    snapshots::{KeepRule, RestoreLevel, RestoreTest, ScheduleStatus},
-    text::{duration, grouped},
-};
+use quorate_domain::text::{duration, grouped};
+use quorate_model::{KeepRule, RestoreLevel, RestoreTest, ScheduleStatus};
 
 /// The snapshots of a schedule that a user could not start, each with its reason.
 #[must_use]

@@ -15,7 +15,7 @@ use quorate_database::{
     Lease, Pool, Postgres, Reserve, SharedDatabase, private_directory, query_as, query_scalar,
     sqlite,
 };
-use quorate_domain::audit::{Actor, AuthMethod, EntryKind, Source};
+use quorate_model::{Actor, AuthMethod, Source, audit::EntryKind};
 use quorate_test_support::postgres::PostgresServer;
 use tokio_util::sync::CancellationToken;
 

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{Entry, EntryKind, Filter, Outcome},
-    timestamp::Timestamp,
 };
 use serde_json::{Value, json};
 use tokio::sync::watch;

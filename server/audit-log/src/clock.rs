@@ -6,7 +6,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 /// How far the wall clock may differ before this clock follows it, in milliseconds.
 const FOLLOW_AFTER_MS: i64 = 1_000;

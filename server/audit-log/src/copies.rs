@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use super::Log;
 use crate::LogError;

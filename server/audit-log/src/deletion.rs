@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorate_database::{Pool, StateFiles};
-use quorate_domain::{audit::Entry, text, timestamp::Timestamp};
+use quorate_domain::text;
+use quorate_model::{Timestamp, audit::Entry};
 use serde_json::json;
 
 use crate::{Draft, Log, LogError, clock::Clock, tables::entries};

@@ -1,13 +1,9 @@
 //! Drafts: entries without number and time, as use cases create them.
 
-use quorate_domain::{
-    approval::Approval,
-    audit::{Actor, AuthMethod, Entry, EntryKind, Filter, Outcome, SCHEMA, Source},
-    cluster::{ClusterName, MemberId},
-    job::{Change, ChangeId},
-    operator::Operator,
-    permission::Grant,
-    timestamp::Timestamp,
+use quorate_model::{
+    Actor, Approval, AuthMethod, Change, ChangeId, ClusterName, Grant, MemberId, Operator, Source,
+    Timestamp,
+    audit::{Entry, EntryKind, Filter, Outcome, SCHEMA},
 };
 use serde_json::Value;
 

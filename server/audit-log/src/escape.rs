@@ -1,9 +1,6 @@
 //! Sanitizes untrusted text before it is stored: limits its length and escapes control characters.
 
-use quorate_domain::{
-    audit::{Actor, Source},
-    control_chars::is_control_or_bidi,
-};
+use quorate_model::{Actor, Source, is_control_or_bidi};
 use serde_json::Value;
 
 use crate::LogError;

@@ -11,7 +11,7 @@ use quorate_audit_verify::{
     checkpoint::Signed, manifest::hex, note::verifier_keys, personal::People, tree::Hash,
 };
 use quorate_database::Pool;
-use quorate_domain::{audit::Filter, operator::Operator};
+use quorate_model::{Operator, audit::Filter};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{Semaphore, mpsc};

@@ -1,6 +1,6 @@
 //! Holds: while a hold is on a period, its entries are neither removed nor made unreadable.
 
-use quorate_domain::{audit::Entry, operator::Operator, timestamp::Timestamp};
+use quorate_model::{Operator, Timestamp, audit::Entry};
 use serde_json::json;
 
 use super::{

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_database::Lease;
-use quorate_domain::audit::{Entry, EntryKind};
+use quorate_model::audit::{Entry, EntryKind};
 use tokio::time::Instant;
 
 use super::{Draft, Log, trouble::Trouble};

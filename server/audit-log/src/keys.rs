@@ -13,7 +13,7 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_audit_verify::note::SigningKey;
-use quorate_domain::secret::Secret;
+use quorate_model::Secret;
 
 use super::trouble::Trouble;
 

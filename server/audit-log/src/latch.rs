@@ -13,7 +13,7 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_database::{Connection, Query, StateFiles, to_json};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{Log, json_file::write_json, tables::acknowledgements, trouble::Trouble};

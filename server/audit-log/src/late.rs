@@ -1,10 +1,8 @@
 //! Entries that reached the disk after their caller had timed out. The caller did not act on them,
 //! and the log must not suggest that it did.
 
-use quorate_domain::{
-    approval,
-    audit::{Entry, EntryKind, Outcome},
-};
+use quorate_domain::approval;
+use quorate_model::audit::{Entry, EntryKind, Outcome};
 
 use super::{Draft, writer::Reply};
 
@@ -48,7 +46,7 @@ fn too_late(entry: &Entry) -> Option<Draft> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::timestamp::Timestamp;
+    use quorate_model::Timestamp;
 
     use super::*;
 

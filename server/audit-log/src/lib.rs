@@ -12,7 +12,7 @@ use std::{
 };
 
 use quorate_database::{Pool, Reserve, SharedDatabase, StateFiles};
-use quorate_domain::{audit::Entry, timestamp::Timestamp};
+use quorate_model::{Timestamp, audit::Entry};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::Instant,

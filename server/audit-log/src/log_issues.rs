@@ -1,11 +1,8 @@
 //! Issues about the audit log, its copies and reports. They name a destination as in the
 //! configuration and keep the reason separate, because only some roles may read it.
 
-use quorate_domain::{
-    health::{IssueCode, Severity},
-    text,
-    timestamp::Timestamp,
-};
+use quorate_domain::text;
+use quorate_model::{IssueCode, Severity, Timestamp};
 
 use super::{Log, latch::Latch};
 

@@ -1,9 +1,9 @@
 //! Reading entries: decrypted, and paired with their outcomes.
 
 use quorate_database::Pool;
-use quorate_domain::{
+use quorate_model::{
+    ChangeId,
     audit::{Entry, Filter, Row},
-    job::ChangeId,
 };
 
 use super::{Log, sealing};

@@ -6,9 +6,9 @@ use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use quorate_audit_report::Language;
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{Filter, Outcome, ReportStatus},
-    timestamp::Timestamp,
 };
 use quorate_schedule::{Schedule, was_clock_wrong};
 use serde_json::json;

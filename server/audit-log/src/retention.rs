@@ -11,9 +11,9 @@ use std::{
 };
 
 use quorate_audit_verify::{manifest::hex, personal::People, tree::BLOCK};
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{Filter, Outcome},
-    timestamp::Timestamp,
 };
 use serde_json::{Value, json};
 
@@ -191,7 +191,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use quorate_audit_verify::verify::TrustedInputs;
-    use quorate_domain::audit::{Entry, EntryKind};
+    use quorate_model::audit::{Entry, EntryKind};
 
     use super::*;
     use crate::{

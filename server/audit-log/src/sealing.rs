@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_audit_verify::personal::{self, Binding, PersonKey, Personal, PersonalError};
 use quorate_database::{Connection, Pool};
-use quorate_domain::audit::{AuthMethod, Entry};
+use quorate_model::{AuthMethod, audit::Entry};
 
 use crate::tables::{
     entries,

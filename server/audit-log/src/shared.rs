@@ -11,7 +11,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_domain::{audit::CopyStatus, timestamp::Timestamp};
+use quorate_model::{Timestamp, audit::CopyStatus};
 use tokio::sync::watch;
 
 use super::{

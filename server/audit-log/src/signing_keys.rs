@@ -7,7 +7,7 @@ use std::path::Path;
 
 use quorate_audit_verify::note::{Note, SigningKey, VerifierKey};
 use quorate_database::{Postgres, sqlite};
-use quorate_domain::{operator::Operator, secret::Secret};
+use quorate_model::{Operator, Secret};
 use serde_json::json;
 
 use super::{AUDIT_FILE, Draft, Log, keys::KeyFile, trouble::Trouble, writer::Order};

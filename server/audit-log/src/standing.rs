@@ -1,6 +1,6 @@
 //! Status of the log: how far it is signed, and how far its external copies reach.
 
-use quorate_domain::{audit::LogStatus, timestamp::Timestamp};
+use quorate_model::{Timestamp, audit::LogStatus};
 
 use super::Log;
 use crate::{

@@ -4,10 +4,7 @@
 use std::{path::Path, sync::Arc};
 
 use quorate_database::Reserve;
-use quorate_domain::{
-    audit::{Actor, AuthMethod, Source},
-    operator::Operator,
-};
+use quorate_model::{Actor, AuthMethod, Operator, Source};
 use quorate_test_support::{postgres, stored};
 use tokio_util::sync::CancellationToken;
 

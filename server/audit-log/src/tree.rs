@@ -9,7 +9,7 @@ use quorate_audit_verify::{
     tree::{BLOCK, BLOCK_LEVEL, Frontier, Hash, leaf},
 };
 use quorate_database::{Connection, query_scalar};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use super::{keys::KeyFile, trouble::Trouble};
 use crate::tables::{

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use quorate_database::Connection;
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use crate::{
     LogError,

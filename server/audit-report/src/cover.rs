@@ -1,6 +1,6 @@
 //! The title page: what the report covers, whether the log is complete, and where to find what.
 
-use quorate_domain::audit::Filter;
+use quorate_model::audit::Filter;
 
 use crate::{
     ReportContext, ReportData,

@@ -1,6 +1,9 @@
 //! Labels for the recorded values of entries.
 
-use quorate_domain::audit::{AuthMethod, EntryKind, Outcome};
+use quorate_model::{
+    AuthMethod,
+    audit::{EntryKind, Outcome},
+};
 
 use crate::words::{Language, Words};
 

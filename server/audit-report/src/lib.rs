@@ -27,7 +27,7 @@ use quorate_audit_verify::{
     checkpoint::{Checkpoint, Signed},
     note::VerifierKey,
 };
-use quorate_domain::{audit::Filter, timestamp::Timestamp};
+use quorate_model::{Timestamp, audit::Filter};
 pub use report_data::{MAX_CHANGES, MAX_OTHERS, ReportData};
 pub use words::Language;
 

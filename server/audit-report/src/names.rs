@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::audit::{Actor, AuthMethod};
+use quorate_model::{Actor, AuthMethod};
 
 /// Maximum number of names that are counted separately.
 const MAX_NAMES: usize = 5_000;

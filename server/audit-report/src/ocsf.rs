@@ -2,7 +2,10 @@
 //! (3001), Authentication (3002) and API Activity (6003). The mapping is for other systems. The entry remains
 //! the authoritative record, and its exact bytes are included as `raw_data`.
 
-use quorate_domain::audit::{AuthMethod, Entry, EntryKind, Outcome};
+use quorate_model::{
+    AuthMethod,
+    audit::{Entry, EntryKind, Outcome},
+};
 use serde_json::{Map, Value, json};
 
 /// The schema version named in events.

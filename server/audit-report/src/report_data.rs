@@ -4,9 +4,9 @@
 use std::collections::{HashMap, HashSet};
 
 use quorate_audit_verify::{personal::People, verify::ACKNOWLEDGED};
-use quorate_domain::{
-    audit::{AuthMethod, Entry, EntryKind, Outcome},
-    timestamp::Timestamp,
+use quorate_model::{
+    AuthMethod, Timestamp,
+    audit::{Entry, EntryKind, Outcome},
 };
 
 use crate::{

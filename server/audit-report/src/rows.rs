@@ -1,9 +1,8 @@
 //! The rows of a report's tables: changes with their outcomes, and single entries such as rejections.
 
-use quorate_domain::{
-    approval::Approval,
-    audit::{AuthMethod, Entry, Outcome},
-    timestamp::Timestamp,
+use quorate_model::{
+    Approval, AuthMethod, Timestamp,
+    audit::{Entry, Outcome},
 };
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Figures: number of entries by user, result and cluster.
 
-use quorate_domain::audit::Outcome;
+use quorate_model::audit::Outcome;
 
 use crate::{
     ReportData,

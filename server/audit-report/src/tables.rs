@@ -1,10 +1,7 @@
 //! The tables: changes to clusters with before and after, changes to access, and everything that was refused
 //! or failed.
 
-use quorate_domain::{
-    audit::{AuthMethod, Outcome},
-    timestamp::Timestamp,
-};
+use quorate_model::{AuthMethod, Timestamp, audit::Outcome};
 
 use crate::{
     ReportData,

@@ -15,9 +15,9 @@ use quorate_audit_verify::{
     note::SigningKey,
     tree,
 };
-use quorate_domain::{
-    audit::{AuthMethod, EntryKind, Filter, Outcome},
-    timestamp::Timestamp,
+use quorate_model::{
+    AuthMethod, Timestamp,
+    audit::{EntryKind, Filter, Outcome},
 };
 use quorate_test_support::pdf_text::File;
 use serde_json::{Value, json};

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, io::Read as _, sync::LazyLock};
 
-use quorate_domain::control_chars::is_control_or_bidi;
+use quorate_model::is_control_or_bidi;
 use subsetter::GlyphRemapper;
 use ttf_parser::Face;
 

@@ -1,7 +1,7 @@
 //! The last page: how to check the report with the bundle, and what that proves.
 
 use quorate_audit_verify::manifest::hex;
-use quorate_domain::{audit::Filter, timestamp::Timestamp};
+use quorate_model::{Timestamp, audit::Filter};
 
 use crate::{
     BundleFile, ReportContext, ReportData,

@@ -174,4 +174,4 @@ impl Words {
     }
 }
 
-pub use quorate_domain::text::grouped as number;
+pub use quorate_model::figures::grouped as number;

@@ -4,7 +4,7 @@
 use std::{error::Error as _, time::Duration};
 
 use quorate_audit_log::reports::ReportFile;
-use quorate_domain::text::remote;
+use quorate_model::remote;
 use reqwest::{Body, Certificate, Client, Identity, RequestBuilder, Response, redirect::Policy};
 use tokio_util::io::ReaderStream;
 

@@ -1,7 +1,6 @@
 //! Posts small JSON documents, such as notifications.
 
-use quorate_domain::text::remote;
-use quorate_drivers::Secret;
+use quorate_model::{Secret, remote};
 use reqwest::{Client, Response, header};
 use serde_json::Value;
 use url::{Position, Url};

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 pub use json_webhook::JsonWebhook;
 pub use object_storage::{Lock, LockMode, ObjectStorage, ObjectStorageSettings};
-use quorate_drivers::Secret;
+use quorate_model::Secret;
 pub use syslog::{Syslog, SyslogSettings, Transport};
 pub use webhook::{Webhook, WebhookSettings, signature};
 

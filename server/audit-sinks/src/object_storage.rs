@@ -14,7 +14,7 @@ use quorate_audit_log::{
     copies::{AuditSink, CopyDelivery, CopyKind, DeliveryContent, NewestCopy, SinkSettings},
     reports::{ReportFile, ReportRecipient},
 };
-use quorate_drivers::Secret;
+use quorate_model::Secret;
 use reqwest::{Client, Method, RequestBuilder, StatusCode, header::HeaderValue};
 use sha2::{Digest as _, Sha256};
 use time::{Duration, OffsetDateTime, format_description::well_known::Rfc3339};

@@ -9,7 +9,7 @@ use quorate_audit_log::{
     reports::{ReportFile, ReportRecipient},
 };
 use quorate_audit_verify::manifest::hex;
-use quorate_drivers::Secret;
+use quorate_model::Secret;
 use reqwest::{Client, RequestBuilder, header};
 use ring::hmac;
 use sha2::{Digest as _, Sha256};

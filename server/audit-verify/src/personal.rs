@@ -7,7 +7,7 @@
 //! ciphertext of a small JSON object. A box opens only for its own entry and person: the associated data are
 //! the line `quorate sealed part`, KEY, the entry's number and its id, each followed by a newline.
 
-use quorate_domain::audit::{Actor, Entry};
+use quorate_model::{Actor, audit::Entry};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -4,7 +4,7 @@
 //! four) get a `'` prefix, as do cells that already begin with `'`. Removing one leading `'` always restores
 //! the original. The JSON lines remain the authoritative records.
 
-use quorate_domain::audit::Entry;
+use quorate_model::audit::Entry;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -147,10 +147,9 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use proptest::prelude::*;
-    use quorate_domain::{
-        audit::{Actor, Assurance, AuthMethod, EntryKind, Origin, Source},
-        permission::{AccessRole, Grant},
-        timestamp::Timestamp,
+    use quorate_model::{
+        AccessRole, Actor, Assurance, AuthMethod, Grant, Origin, Source, Timestamp,
+        audit::EntryKind,
     };
 
     use super::*;

@@ -3,7 +3,7 @@
 //! It needs no database, network or clock. Every problem becomes a fault in the report. A report without
 //! faults proves the log up to the named entry, by the named keys.
 
-use quorate_domain::audit::EntryKind;
+use quorate_model::audit::EntryKind;
 
 use crate::{
     checkpoint::{Checkpoint, Signed},

@@ -23,7 +23,10 @@ use quorate_audit_verify::{
     verify::{self, TrustedInputs},
 };
 use quorate_control::{Control, Format, Settings};
-use quorate_domain::audit::{Entry, Filter, Source};
+use quorate_model::{
+    Source,
+    audit::{Entry, Filter},
+};
 use sqlx::{ConnectOptions as _, Connection as _, sqlite::SqliteConnectOptions};
 
 const WRITERS: u32 = 64;

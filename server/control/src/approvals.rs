@@ -9,13 +9,13 @@ use std::{collections::BTreeMap, sync::Arc};
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_domain::{
-    action::Verb,
-    approval::{self, ApprovalRequirement, Approvals, Needed, Rule, Stage},
-    audit::Actor,
-    cluster::ClusterName,
-    health::{Issue, IssueCode, Severity},
+    approval,
+    approval::{Rule, Stage},
 };
 use quorate_limits::WAITING_APPROVALS;
+use quorate_model::{
+    Actor, ApprovalRequirement, Approvals, ClusterName, Issue, IssueCode, Needed, Severity, Verb,
+};
 
 use crate::{Access, ControlError, Core, Current, Monitor, Operator, Result, StepUp};
 

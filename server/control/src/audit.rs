@@ -8,10 +8,9 @@ use quorate_audit_log::{
     export::{self, ExportOptions},
     proofs, reading, reports, retention,
 };
-use quorate_domain::{
-    audit::{AuthMethod, Entry, Filter, LogStatus, Row},
-    cluster::ClusterName,
-    permission::Permission,
+use quorate_model::{
+    AuthMethod, ClusterName, Permission,
+    audit::{Entry, Filter, LogStatus, Row},
 };
 
 use crate::{

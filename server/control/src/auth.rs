@@ -1,10 +1,7 @@
 //! Who the caller is and what they may do: accounts, sessions, tokens, step-up and grants. Knows a
 //! cluster only by the name and tags that the caller passes.
 
-use quorate_domain::{
-    cluster::ClusterName,
-    permission::{AccessRole, Grant},
-};
+use quorate_model::{AccessRole, ClusterName, Grant};
 
 pub(crate) mod access;
 pub(crate) mod accounts;

@@ -8,10 +8,8 @@ use std::{fs::File, io, path::Path, sync::Arc};
 
 use quorate_audit_log::{AUDIT_FILE, Draft, signing_keys};
 use quorate_database::{Postgres, Reserve, free_bytes, private_file, query, replace_file, sqlite};
-use quorate_domain::{
-    audit::{EntryKind, Outcome},
-    text,
-};
+use quorate_domain::text;
+use quorate_model::audit::{EntryKind, Outcome};
 use quorate_object_storage::{BackupName, Digest, Recipients, StorageSettings};
 use serde_json::json;
 

@@ -4,7 +4,7 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use quorate_audit_log::{Draft, Log, clock::Clock};
-use quorate_domain::{audit::Outcome, timestamp::Timestamp};
+use quorate_model::{Timestamp, audit::Outcome};
 use tokio::sync::watch::Sender;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 

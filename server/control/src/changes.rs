@@ -4,8 +4,8 @@
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 
 use async_trait::async_trait;
-use quorate_domain::job::ChangeId;
 use quorate_drivers::{Exchange, SnapshotReceipt, SnapshotTarget};
+use quorate_model::ChangeId;
 use tokio_util::task::TaskTracker;
 
 use crate::{

@@ -95,7 +95,7 @@ pub(crate) async fn watch_clock(core: Arc<Core>) {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use quorate_database::{query, query_scalar};
-    use quorate_domain::{job::ChangeId, timestamp::Timestamp};
+    use quorate_model::{ChangeId, Timestamp};
     use quorate_test_support::stored::{Part, data_directory};
     use sqlx::AssertSqlSafe;
     use tempfile::TempDir;

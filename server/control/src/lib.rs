@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 mod approvals;
 mod audit;
@@ -109,7 +109,7 @@ pub use quorate_audit_log::{
 };
 pub use quorate_audit_report::Language;
 pub use quorate_database::{Postgres, PostgresFacts, cause as database_cause};
-pub use quorate_domain::operator::Operator;
+pub use quorate_model::Operator;
 pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;
 pub use reload::Reload;

@@ -269,8 +269,7 @@ impl Control {
         for cluster in monitor.clusters.values() {
             monitor.start_polling(&cluster);
         }
-        core.loops
-            .spawn(self.notifications.clone().watch_issues());
+        core.loops.spawn(self.notifications.clone().watch_issues());
         core.loops.spawn(housekeeping::run(self.clone()));
         core.loops.spawn(monitor.clone().save_states());
         core.loops.spawn(monitor.clone().watch_hosts());

@@ -7,14 +7,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_domain::{
-    cluster::ClusterName,
-    health::{Issue, Severity},
-    selector::ClusterSelector,
-    text,
-    timestamp::Timestamp,
-    view::ClusterSummary,
-};
+use quorate_domain::text;
+use quorate_model::{ClusterName, ClusterSelector, ClusterSummary, Issue, Severity, Timestamp};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::Instant};
 
@@ -288,8 +282,7 @@ impl Delivery {
                 .filter(|it| it.cluster.as_ref() == Some(&cluster.name));
             let known: Vec<&Issue> = known.map(|it| &it.issue).collect();
             let is_recovering = current.recovering.contains(&cluster.name);
-            let issues =
-                relevant::issues(&cluster.issues, cluster.verdict, is_recovering, &known);
+            let issues = relevant::issues(&cluster.issues, cluster.verdict, is_recovering, &known);
             let issues = issues.into_iter();
             let requests = current
                 .requests_for_approval

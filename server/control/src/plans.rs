@@ -8,13 +8,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
-use quorate_domain::{
+use quorate_domain::{permission::allows, plan, policy::Restraint};
+use quorate_model::{
+    ClusterName, MaintenanceEnd, Permission, Plan, PlanState,
     audit::{EntryKind, Outcome},
-    cluster::ClusterName,
-    maintenance::MaintenanceEnd,
-    permission::{Permission, allows},
-    plan::{self, Plan, PlanState},
-    policy::Restraint,
 };
 use serde_json::json;
 use store::WorkTable;

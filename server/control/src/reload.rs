@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use quorate_audit_log::Draft;
-use quorate_domain::{audit::Outcome, cluster::ClusterName, plan::PlanState};
+use quorate_model::{ClusterName, PlanState, audit::Outcome};
 use quorate_object_storage::StorageSettings;
 use serde_json::json;
 use tokio::sync::OwnedRwLockWriteGuard;

@@ -10,9 +10,9 @@ use std::{
 use quorate_audit_log::{AUDIT_FILE, Draft, clock::Clock, mark_restored, verify_log};
 use quorate_audit_verify::{note::VerifierKey, report::Report, verify::TrustedInputs};
 use quorate_database::{Schema, private_directory, query_scalar, sqlite};
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{EntryKind, Outcome},
-    timestamp::Timestamp,
 };
 use serde_json::json;
 

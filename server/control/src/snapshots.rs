@@ -9,10 +9,8 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    cluster::ClusterName,
-    permission::{Permission, allows},
-};
+use quorate_domain::permission::allows;
+use quorate_model::{ClusterName, Permission};
 use quorate_object_storage::{Digest, StorageSettings};
 use tokio::sync::{Notify, OwnedMutexGuard};
 

@@ -4,10 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::{Draft, console, retention};
-use quorate_domain::{
-    audit::{AuthMethod, EntryKind, Source},
-    timestamp::Timestamp,
-};
+use quorate_model::{AuthMethod, Source, Timestamp, audit::EntryKind};
 
 use crate::{
     AuditLog, Changes, NotificationReceiver, Notifications, Result, Retention, Schedules, Snapshots,

@@ -13,15 +13,9 @@ use std::{
 use quorate_database::{
     Connection, FromValue as _, Query, Value as Stored, query, query_as, query_scalar,
 };
-use quorate_domain::{
-    cluster::Membership,
-    event::Event,
-    health::{UnreadableKind, UnreadableWork},
-    job::Change,
-    maintenance::Maintenance,
-    permission::Grant,
-    plan::Plan,
-    snapshots::RestoreTest,
+use quorate_model::{
+    Change, Event, Grant, Maintenance, Membership, Plan, RestoreTest, UnreadableKind,
+    UnreadableWork,
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

@@ -32,16 +32,10 @@ use futures::future::join_all;
 use memory::ClusterMemory;
 use multi_group::MultiGroup;
 use probe::{GROUP, NodeResponse};
-use quorate_domain::{
-    action::Action,
-    capability,
-    change::Step,
-    cluster::{Kind, MemberId, Thresholds},
-    groups::GroupTable,
-    health::{Lineage, TrafficReport},
-    hosts::PortState,
-    observation::Observation,
-    recovery::{NodeProbe, RecoveryOperation},
+use quorate_domain::{groups::GroupTable, health::Lineage};
+use quorate_model::{
+    Action, Kind, MemberId, NodeProbe, Observation, PortState, RecoveryOperation, Step, Thresholds,
+    TrafficReport, capability,
 };
 use tokio::{sync::watch, time::Instant};
 use url::Url;

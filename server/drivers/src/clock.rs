@@ -3,7 +3,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 #[must_use]
 pub fn now() -> Timestamp {

@@ -1,7 +1,8 @@
 //! The steps that create a credential for Quorate, with the fewest permissions that each backend offers.
 //! No I/O. A test compares them with `docs/backends/`.
 
-use quorate_domain::{cluster::Kind, text::quoted};
+use quorate_domain::text::quoted;
+use quorate_model::Kind;
 use serde::Serialize;
 
 /// What Quorate needs on OpenBao and Vault, without the optional permission to restore.

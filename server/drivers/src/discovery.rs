@@ -24,17 +24,11 @@ use error::SourceError;
 use futures::future::join_all;
 pub use member_addresses::MemberAddresses;
 pub use names::addresses_of;
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId},
-    groups::GroupTable,
-    health::{Lineage, TrafficReport},
-    hosts::PortState,
-    observation::{Note, Observation},
-    recovery::NodeProbe,
-    timestamp::Timestamp,
-};
+use quorate_domain::{groups::GroupTable, health::Lineage};
 use quorate_limits::SEED_ADDRESSES;
+use quorate_model::{
+    Kind, MemberId, NodeProbe, Note, Observation, PortState, Step, Timestamp, TrafficReport,
+};
 pub use seed::{Seed, SeedError};
 use source::{Source, SourceAnswer};
 use tokio::{sync::watch, task::AbortHandle, time::timeout};

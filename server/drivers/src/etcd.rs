@@ -45,12 +45,9 @@ use async_trait::async_trait;
 use leader::{LeaderDetails, Memory};
 use pages::Pages;
 use probe::{MemberStatus, NodeResponse};
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId, Membership},
-    health::TrafficReport,
-    observation::{Answer, Note, Observation, SelfReport},
-    recovery::NodeProbe,
+use quorate_model::{
+    Answer, Kind, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step,
+    TrafficReport,
 };
 use session::Session;
 use url::Url;

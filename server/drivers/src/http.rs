@@ -30,7 +30,7 @@ use connections::{ConnectionFactory, IDLE_PER_MEMBER};
 pub(crate) use connections::{Connections, IDLE_TIMEOUT, RequestKind};
 pub use error::HttpError;
 pub(crate) use handshake::read_certificate;
-use quorate_domain::observation::Note;
+use quorate_model::Note;
 use reqwest::{ClientBuilder, Method, redirect};
 use serde_json::Value;
 pub(crate) use servers::{ServerFacts, ends_soon};

@@ -12,14 +12,9 @@ use std::{
 };
 
 use async_trait::async_trait;
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId},
-    health::{Lineage, TrafficReport},
-    hosts::PortState,
-    observation::Observation,
-    recovery::NodeProbe,
-    timestamp::Timestamp,
+use quorate_domain::health::Lineage;
+use quorate_model::{
+    Kind, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -43,7 +38,7 @@ pub mod snapshot;
 use common::backend::PolledDriver;
 pub use common::replication::following;
 use discovery::MemberAddresses;
-pub use quorate_domain::secret::Secret;
+use quorate_model::Secret;
 
 /// How much a poll reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -235,7 +230,7 @@ pub struct Receipt {
     /// Only for a snapshot.
     pub snapshot: Option<Box<SnapshotReceipt>>,
     /// The ID that the backend gave to a new member, if it reports one.
-    pub member: Option<quorate_domain::cluster::MemberId>,
+    pub member: Option<quorate_model::MemberId>,
     /// The backend will apply the change later, in its own loop.
     pub deferred: bool,
     /// The backend's remark on a successful change, often a manual step that is left to do.

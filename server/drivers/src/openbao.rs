@@ -41,13 +41,9 @@ use login::TokenSource;
 pub use login::{TokenLogin, TokenLoginMethod};
 use permissions::Permissions;
 use probe::{NodeClient, NodeResponse, ServerStatus};
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId, Membership},
-    health::TrafficReport,
-    observation::{Answer, Note, Observation, SelfReport},
-    recovery::NodeProbe,
-    timestamp::Timestamp,
+use quorate_model::{
+    Answer, Kind, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step, Timestamp,
+    TrafficReport,
 };
 use rejection::Rejections;
 use relayed::{Heartbeat, LastReport};

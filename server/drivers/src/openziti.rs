@@ -36,11 +36,7 @@ use events::ControllerEvents;
 use membership_status::current_members;
 use memory::Memory;
 use probe::{ControllerClient, ControllerStatus, NodeResponse};
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId, Membership},
-    observation::{Observation, SelfReport},
-};
+use quorate_model::{Kind, MemberId, Membership, Observation, SelfReport, Step};
 use sessions::Sessions;
 use sign_in::Credentials;
 use tokio::sync::watch;

@@ -33,13 +33,8 @@ use futures::future::join_all;
 use member_address::AddressRule;
 use poll_state::PollState;
 use probe::{NodeResponse, probe_node};
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId},
-    health::Lineage,
-    hosts::PortState,
-    observation::Observation,
-};
+use quorate_domain::health::Lineage;
+use quorate_model::{Kind, MemberId, Observation, PortState, Step};
 use url::Url;
 
 use crate::{

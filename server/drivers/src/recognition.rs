@@ -7,11 +7,11 @@ use std::{net::SocketAddr, time::Duration};
 
 pub use certificate::ServerCertificate;
 pub(crate) use certificate::names_unless_valid_for;
-use quorate_domain::cluster::Kind;
+use quorate_model::{Kind, Secret};
 use url::Url;
 
 use crate::{
-    ConnectError, Connection, Lookups, Secret, agent, etcd,
+    ConnectError, Connection, Lookups, agent, etcd,
     http::{Client, Http2, HttpError, Reply, address_of},
     openbao, openziti, raftadmin,
 };

@@ -8,13 +8,10 @@ mod sandbox;
 
 use std::path::Path;
 
-use quorate_domain::{
-    cluster::Kind,
-    snapshots::{RestoreFailure, RestoreTest, SnapshotOrigin},
-};
+use quorate_model::{Kind, RestoreFailure, RestoreTest, Secret, SnapshotOrigin};
 pub use sandbox::Sandbox;
 
-use crate::{Secret, snapshot};
+use crate::snapshot;
 
 /// What decrypts a snapshot of OpenBao or Vault.
 pub enum SealKeys {

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use tokio::{fs::File, io::AsyncWriteExt as _};
 
 use crate::{Storage, StorageError};

@@ -14,7 +14,7 @@ use object_store::{
     azure::MicrosoftAzureBuilder,
     gcp::GoogleCloudStorageBuilder,
 };
-use quorate_domain::selector::ClusterSelector;
+use quorate_model::ClusterSelector;
 use url::Url;
 
 use crate::{Storage, StorageError, folder::Folder};

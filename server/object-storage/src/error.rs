@@ -4,7 +4,7 @@
 use std::{error::Error, io, iter::successors, path::Path};
 
 use object_store::client::{HttpError, HttpErrorKind};
-use quorate_domain::text::remote;
+use quorate_model::remote;
 
 /// What precedes the status and the body in the text of `object_store`, whose error type is private.
 const STATUS_PREFIX: &str = "Server returned non-2xx status code: ";

@@ -4,7 +4,7 @@
 //! bytes of the value of `manifest`, each followed by a newline.
 
 use quorate_audit_verify::note::{Note, NoteError, VerifierKey};
-use quorate_domain::{snapshots::SnapshotOrigin, timestamp::Timestamp};
+use quorate_model::{SnapshotOrigin, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 

@@ -7,7 +7,7 @@ use croner::{
     parser::{CronParser, Seconds},
 };
 use jiff::{ZonedDateTime, tz::TimeZone};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 

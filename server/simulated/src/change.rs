@@ -2,13 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::{MemberId, Role},
-    recovery::{NodeState, RecoveryOperation},
-};
 use quorate_drivers::{Applied, Exchange, Receipt, SnapshotReceipt, SnapshotTarget};
+use quorate_model::{Action, MemberId, NodeState, RecoveryOperation, Role, Step};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::time::Instant;

@@ -22,15 +22,10 @@ use std::{
 
 use async_trait::async_trait;
 use node::{Node, Running};
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId, Role},
-    health::TrafficReport,
-    hosts::PortState,
-    observation::Observation,
-    recovery::{NodeProbe, NodeState},
-};
 use quorate_drivers::{Applied, Connection, Depth, Diagnosis, Driver, SnapshotTarget, following};
+use quorate_model::{
+    Kind, MemberId, NodeProbe, NodeState, Observation, PortState, Role, Step, TrafficReport,
+};
 use raft::World;
 use tokio::sync::watch;
 

@@ -1,9 +1,6 @@
 //! How accepted changes affect the simulated cluster's membership and leadership.
 
-use quorate_domain::{
-    action::Action,
-    cluster::{Member, MemberId, Role},
-};
+use quorate_model::{Action, Member, MemberId, Role};
 use tokio::time::Instant;
 
 use super::{

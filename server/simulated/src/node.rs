@@ -1,6 +1,6 @@
 //! One node of the simulated cluster, and its own copy of the log and the membership.
 
-use quorate_domain::cluster::{Member, MemberId, Role};
+use quorate_model::{Member, MemberId, Role};
 use tokio::time::Instant;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

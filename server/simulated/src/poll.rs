@@ -2,18 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    action::{Action, Verb},
-    capability::Capability,
-    cluster::{Kind, Member, MemberId, Membership, Role, Term},
-    hosts::PortState,
-    observation::{
-        Answer, NodeReport, Note, Observation, Progress, ResponseDetails, ResponseStatus,
-        SelfReport,
-    },
-    recovery::{NodeProbe, NodeState},
-};
 use quorate_drivers::clock;
+use quorate_model::{
+    Action, Answer, Capability, Kind, Member, MemberId, Membership, NodeProbe, NodeReport,
+    NodeState, Note, Observation, PortState, Progress, ResponseDetails, ResponseStatus, Role,
+    SelfReport, Term, Verb,
+};
 use tokio::time::Instant;
 
 use crate::{

@@ -5,12 +5,8 @@ use std::{
     time::Duration,
 };
 
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::{Member, MemberId, Membership, Role},
-    quorum::majority,
-};
+use quorate_domain::quorum::majority;
+use quorate_model::{Action, Member, MemberId, Membership, Role, Step};
 use tokio::time::Instant;
 
 use super::{
@@ -160,7 +156,7 @@ impl World {
             .unwrap_or_default()
     }
 
-    pub(super) fn revision(&self) -> quorate_domain::cluster::Revision {
+    pub(super) fn revision(&self) -> quorate_model::Revision {
         Membership::hash(&self.membership())
     }
 

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::cluster::{MemberId, Role};
+use quorate_model::{MemberId, Role};
 
 use crate::Cluster;
 

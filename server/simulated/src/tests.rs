@@ -2,14 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::{Membership, Role},
-    observation::{Answer, Note, Observation},
-    recovery::{NodeState, RecoveryOperation},
-};
 use quorate_drivers::{Applied, SnapshotTarget};
+use quorate_model::{
+    Action, Answer, Membership, NodeState, Note, Observation, RecoveryOperation, Role, Step,
+};
 
 use super::{Cluster, Fault, seeds};
 
@@ -32,7 +28,7 @@ async fn apply(cluster: &Cluster, action: Action) -> Applied {
 }
 
 fn claims(observation: &Observation) -> Vec<&str> {
-    let leading = |says: &quorate_domain::observation::SelfReport| says.claims_leadership;
+    let leading = |says: &quorate_model::SelfReport| says.claims_leadership;
     let reports = observation
         .nodes
         .iter()

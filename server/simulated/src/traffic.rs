@@ -1,9 +1,6 @@
 //! The steady traffic of simulated members.
 
-use quorate_domain::{
-    cluster::MemberId,
-    health::{RequestCounts, RequestReading, TrafficReport},
-};
+use quorate_model::{MemberId, RequestCounts, RequestReading, TrafficReport};
 
 use super::{Cluster, poll, raft::World};
 

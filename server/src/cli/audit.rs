@@ -13,9 +13,9 @@ use quorate_audit_verify::{
     note::VerifierKey,
 };
 use quorate_control::{Control, Export, Format, Language, generate_signing_key};
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{EntryKind, Filter, Outcome},
-    timestamp::Timestamp,
 };
 
 use super::{

@@ -14,11 +14,12 @@ use installation::Installation;
 pub use options::Connect;
 use preparation::Preparation;
 use quorate_control::{ClusterDiagnosis, diagnose, saved_name_of, suggested_join_rules};
-use quorate_domain::{cluster::Kind, health::IssueCode, identity::ClusterIdentity};
+use quorate_domain::identity::ClusterIdentity;
 use quorate_drivers::{
     http::address_of,
     recognition::{RecognitionFailure, RecognizedBackend, recognize},
 };
+use quorate_model::{IssueCode, Kind};
 use serde::Serialize;
 use stop::Stop;
 use url::Url;

@@ -21,7 +21,7 @@ use clap::{Args, Subcommand};
 pub use client::Client;
 use client::Failure;
 pub use plans::{recovery::RecoveryArgs, runbook};
-use quorate_domain::plan::Goal;
+use quorate_model::Goal;
 
 use super::output;
 use crate::cli::exit::Exit;

@@ -20,8 +20,7 @@ use quorate_demo::{
     node::{self, NodeOptions},
     supervisor::{self, Leadership, NodeLine},
 };
-use quorate_domain::permission::AccessRole;
-use quorate_drivers::Secret;
+use quorate_model::{AccessRole, Secret};
 use tokio::{
     net::TcpListener,
     sync::{mpsc, watch},

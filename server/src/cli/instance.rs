@@ -4,10 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_control::{Control, Operator, Postgres, select_database};
-use quorate_domain::{
-    permission::{AccessRole, Grant},
-    selector::ClusterSelector,
-};
+use quorate_model::{AccessRole, ClusterSelector, Grant};
 
 use super::{INSTALLED_CONFIGURATION, output, parser, privileges};
 use crate::{cli::exit::Exit, configuration::Configuration, console, identity::LOCAL_MODE};

@@ -10,7 +10,8 @@ use std::{
 };
 
 use quorate_control::ControlError;
-use quorate_domain::{control_chars::is_control_or_bidi, text::CHECK_DATABASE};
+use quorate_domain::text::CHECK_DATABASE;
+use quorate_model::is_control_or_bidi;
 use rustix::process::getuid;
 use style::Palette;
 

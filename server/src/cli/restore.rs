@@ -11,7 +11,8 @@ use std::{
 use anyhow::{Context as _, bail};
 use clap::Args;
 use quorate_control::{Clock, Restore, RestoreOptions, StorageSettings};
-use quorate_domain::{text::CONFIRM_RESTORE, timestamp::Timestamp};
+use quorate_domain::text::CONFIRM_RESTORE;
+use quorate_model::Timestamp;
 use quorate_object_storage::{BackupName, decrypt};
 
 use super::{

@@ -2,7 +2,8 @@
 //! rejected, because someone would rely on their protection.
 
 use quorate_control::ApprovalPolicy;
-use quorate_domain::{action::Verb, approval::Rule};
+use quorate_domain::approval::Rule;
+use quorate_model::Verb;
 use serde::Deserialize;
 
 use super::{

@@ -3,14 +3,8 @@
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use quorate_control::{ClusterSetup, DefragmentSchedule, PollIntervals};
-use quorate_domain::{
-    cluster::{ClusterName, Kind},
-    health::Registration,
-    policy::Policy,
-};
-use quorate_drivers::{
-    Connection, Driver, Login, Lookups, Secret, discovery::Seed, openbao::TokenLogin,
-};
+use quorate_drivers::{Connection, Driver, Login, Lookups, discovery::Seed, openbao::TokenLogin};
+use quorate_model::{ClusterName, Kind, Policy, Registration, Secret};
 use serde::Deserialize;
 
 use super::{

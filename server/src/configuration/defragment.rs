@@ -1,7 +1,7 @@
 //! `[clusters.defragment]`: rolling defragmentation on a schedule.
 
 use quorate_control::{DefragmentSchedule, Schedule};
-use quorate_domain::health::Registration;
+use quorate_model::Registration;
 use serde::Deserialize;
 
 use super::{Problems, snapshots::megabytes};

@@ -3,12 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    cluster::Kind,
-    control_chars::is_control_or_bidi,
-    hosts::{HostAliases, normalize_host},
-    maintenance::HostCommands,
-};
+use quorate_model::{HostAliases, HostCommands, Kind, is_control_or_bidi, normalize_host};
 use serde::Deserialize;
 
 use super::{Problems, problems::ALSO_IN};

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use quorate_domain::{health::Severity, selector::ClusterSelector};
+use quorate_model::{ClusterSelector, Severity};
 use serde::Deserialize;
 use url::Url;
 

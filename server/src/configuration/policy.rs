@@ -1,6 +1,6 @@
 //! `[clusters.policy]`: the shape that a cluster should have.
 
-use quorate_domain::policy::{Policy, PolicyMode};
+use quorate_model::{Policy, PolicyMode};
 use serde::Deserialize;
 
 use super::{DAY_MS, Problems, TimeSpan};

@@ -1,6 +1,6 @@
 //! The keys `clusters` and `tags`, which have the same meaning in every table that has them.
 
-use quorate_domain::selector::ClusterSelector;
+use quorate_model::ClusterSelector;
 
 use super::{Cluster, Problems};
 

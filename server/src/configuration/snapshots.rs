@@ -1,7 +1,7 @@
 //! `[snapshots]`: how many snapshots are kept in the data directory, and the schedules.
 
 use quorate_control::{Recipients, Schedule, SnapshotLimits, SnapshotSchedule, StorageSettings};
-use quorate_domain::snapshots::KeepRule;
+use quorate_model::KeepRule;
 use serde::Deserialize;
 
 use super::{

@@ -1,6 +1,6 @@
 //! `[clusters.thresholds]`: limits that raise an issue.
 
-use quorate_domain::cluster::Thresholds;
+use quorate_model::Thresholds;
 use serde::Deserialize;
 
 use super::{DAY_MS, Problems, TimeSpan};

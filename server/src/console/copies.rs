@@ -13,7 +13,7 @@ use quorate_control::{
     AuditSink, CopyKind, FileSink, ReportFile, ReportPlan, ReportRecipient, SinkSettings,
     StorageSettings,
 };
-use quorate_drivers::Secret;
+use quorate_model::Secret;
 
 use crate::configuration::{Certificates, CopyContent, Destination, Target, storage_recipient};
 

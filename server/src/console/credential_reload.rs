@@ -15,19 +15,13 @@ use async_trait::async_trait;
 use files::{Files, Read};
 use group_driver::GroupDriver;
 use parking_lot::{Mutex, RwLock};
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId},
-    groups::GroupTable,
-    health::{Lineage, TrafficReport},
-    hosts::PortState,
-    observation::Observation,
-    recovery::NodeProbe,
-    timestamp::Timestamp,
-};
+use quorate_domain::{groups::GroupTable, health::Lineage};
 use quorate_drivers::{
     Applied, ConnectError, Connection, Depth, Diagnosis, Driver, RestartTest, SnapshotTarget,
     discovery::MemberAddresses,
+};
+use quorate_model::{
+    Kind, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
 };
 use tokio::{
     sync::{Notify, watch},
@@ -300,7 +294,7 @@ async fn pushed(pushes: &mut Option<watch::Receiver<u64>>) {
 /// The files of `token_login` do not count: each login reads them, and a new driver would lose its token.
 fn has_same_secrets(one: &Connection, other: &Connection) -> bool {
     let secrets = |connection: &Connection| {
-        let reveal = |secret: &quorate_drivers::Secret| secret.reveal().to_owned();
+        let reveal = |secret: &quorate_model::Secret| secret.reveal().to_owned();
         (
             connection.token.as_ref().map(reveal),
             connection

@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use quorate_app::base::BasePath;
 use quorate_audit_sinks::{JsonWebhook, TlsCredentials};
 use quorate_control::{Notification, NotificationReceiver, ReceiverSettings};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde_json::Value;
 use time::OffsetDateTime;
 use url::Url;

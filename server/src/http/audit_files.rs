@@ -10,7 +10,7 @@ use axum::{
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use quorate_app::{pages::audit::query::AuditQuery, session::Visitor};
 use quorate_control::{Format, Language, Operator};
-use quorate_domain::{audit::Filter, cluster::ClusterName, permission::Permission};
+use quorate_model::{ClusterName, Permission, audit::Filter};
 
 use crate::http::{downloads, guards::problems::HttpError, state::Console};
 

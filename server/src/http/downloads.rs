@@ -25,8 +25,8 @@ use futures::{
 };
 use quorate_app::{base::segment, session::Visitor};
 use quorate_control::{Operator, step_up::ProofId};
-use quorate_domain::{cluster::ClusterName, permission::Permission};
 use quorate_limits::{DOWNLOAD_BYTES, DOWNLOADS, Slot, Slots};
+use quorate_model::{ClusterName, Permission};
 use serde::Deserialize;
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _},

@@ -10,7 +10,7 @@ use axum::{
 };
 use bytes::Bytes;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-use quorate_domain::{audit::Source, selector::ClusterSelector};
+use quorate_model::{ClusterSelector, Source};
 
 use crate::http::{guards::problems::HttpError, rest::bearer, state::Console};
 

@@ -58,9 +58,7 @@ fn anchor(heading: &str) -> String {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_domain::next_step::GuideSection::{
-        QuorumIsLost, TheClusterHasSplit, TheDataWentBack,
-    };
+    use quorate_model::GuideSection::{QuorumIsLost, TheClusterHasSplit, TheDataWentBack};
 
     use super::*;
 

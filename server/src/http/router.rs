@@ -10,8 +10,8 @@ use axum::{
     routing::{MethodRouter, get, post},
 };
 use leptos_axum::generate_route_list;
-use quorate_domain::next_step::GuideSection;
 use quorate_limits::REQUEST_BODY;
+use quorate_model::GuideSection;
 use tower_http::compression::{
     CompressionLayer,
     predicate::{DefaultPredicate, Predicate},

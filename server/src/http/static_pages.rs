@@ -10,7 +10,7 @@ use quorate_app::{
     theme::Theme,
 };
 use quorate_control::ControlError;
-use quorate_domain::problem::Problem;
+use quorate_model::Problem;
 use serde::Deserialize;
 
 use crate::http::{

@@ -11,7 +11,7 @@ use base64::{
         DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig, general_purpose::URL_SAFE_NO_PAD,
     },
 };
-use quorate_domain::audit::{Assurance, AuthMethod};
+use quorate_model::{Assurance, AuthMethod};
 use serde::Deserialize;
 use serde_json::Value;
 

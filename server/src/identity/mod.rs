@@ -27,10 +27,7 @@ pub use oidc::{
 };
 pub use presets::{Preset, PresetFacts};
 use quorate_control::RoleMapping;
-use quorate_domain::{
-    audit::{Actor, Assurance, AuthMethod},
-    control_chars::is_control_or_bidi,
-};
+use quorate_model::{Actor, Assurance, AuthMethod, is_control_or_bidi};
 pub use trusted_header::{HeaderNames, TrustedHeaders};
 pub use trusted_proxies::TrustedProxies;
 pub use users::{own_user_ids, user_ids};

@@ -3,8 +3,7 @@
 //! shared secret. Nothing is signed, so the identity is shown as unsigned everywhere, and audit
 //! entries contain how the proxy was authenticated.
 
-use quorate_domain::audit::{Assurance, AuthMethod};
-use quorate_drivers::Secret;
+use quorate_model::{Assurance, AuthMethod, Secret};
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
 

@@ -10,12 +10,7 @@ use quorate::{
     console::{Application, Settings},
 };
 use quorate_control::{ClusterSetup, Control, PollIntervals};
-use quorate_domain::{
-    cluster::{ClusterName, Kind, Thresholds},
-    health::Registration,
-    maintenance::HostCommands,
-    permission::{AccessRole, Grant},
-};
+use quorate_model::{AccessRole, ClusterName, Grant, HostCommands, Kind, Registration, Thresholds};
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;
 use reqwest::{Client, ClientBuilder, Method, RequestBuilder, Response, redirect};

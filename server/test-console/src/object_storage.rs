@@ -3,7 +3,7 @@
 use std::{fs, path::Path, process::Command};
 
 use quorate_audit_verify::note::{Note, SigningKey};
-use quorate_domain::selector::ClusterSelector;
+use quorate_model::ClusterSelector;
 use quorate_object_storage::{Digest, Manifest, Storage, StorageSettings};
 use quorate_test_support::{ports, process::Process, tools, wait};
 use tempfile::TempDir;

@@ -25,8 +25,8 @@ use std::{
 
 use certificates::{Authority, ClientIdentity};
 pub use edge::{ADMINISTRATOR, NOBODY};
-use quorate_domain::cluster::Kind;
-use quorate_drivers::{Connection, Login, Secret};
+use quorate_drivers::{Connection, Login};
+use quorate_model::{Kind, Secret};
 pub use routes::Exchange;
 use routes::{Access, Controller};
 use server::Server;

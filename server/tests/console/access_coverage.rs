@@ -1,6 +1,6 @@
 //! Expected access for every route, page and server function, and every role.
 
-use quorate_domain::{permission::AccessRole, policy::PolicyMode};
+use quorate_model::{AccessRole, PolicyMode};
 use quorate_test_console::console::Running;
 use reqwest::RequestBuilder;
 

@@ -1,6 +1,6 @@
 //! `quorate ctl activity`.
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::Running;
 use quorate_test_support::wait;
 

@@ -4,14 +4,8 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use quorate_domain::{
-    action::{Action, Verb},
-    cluster::Kind,
-    groups::Class,
-    health::IssueCode,
-    observation::Note,
-    text,
-};
+use quorate_domain::text;
+use quorate_model::{Action, Class, IssueCode, Kind, Note, Verb};
 use quorate_test_console::console::{CLUSTER, Running};
 
 const TABLE: &str = include_str!("advice.txt");

@@ -1,7 +1,7 @@
 //! Static files for the browser.
 
 use quorate::http::assets;
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::Running;
 
 const NO_SITE: &str = "This build has no site. Run the tests with `cargo xtask test`.";

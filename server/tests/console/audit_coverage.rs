@@ -1,6 +1,6 @@
 //! Every route that changes something writes an audit entry; the table gives a reason for all others.
 
-use quorate_domain::{audit::Filter, permission::AccessRole, policy::PolicyMode};
+use quorate_model::{AccessRole, PolicyMode, audit::Filter};
 use quorate_test_console::console::{CLUSTER, Running};
 use quorate_test_support::wait;
 
@@ -101,7 +101,7 @@ async fn settled(console: &Running) {
 
 /// A change that can be carried out now: leadership moves back and forth.
 pub async fn fresh(console: &Running, path: &str, unique: &str) -> serde_json::Value {
-    use quorate_domain::action::Action;
+    use quorate_model::Action;
 
     let actor = console.control.access.command_line_operator();
     let view = console.control.monitor.view(&actor, CLUSTER).await.unwrap();

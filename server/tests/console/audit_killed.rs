@@ -11,7 +11,7 @@ use std::{
 };
 
 use quorate_control::Control;
-use quorate_domain::audit::Filter;
+use quorate_model::audit::Filter;
 use quorate_test_console::console::client;
 use quorate_test_support::wait;
 use serde_json::json;

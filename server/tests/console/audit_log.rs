@@ -6,7 +6,7 @@ use quorate_audit_verify::{
     manifest::Manifest,
     note::{Note, SigningKey, verifier_keys},
 };
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::Running;
 use quorate_test_support::{pdf_text, wait};
 use serde_json::json;

@@ -8,7 +8,7 @@ use std::{
 };
 
 use quorate_control::{AuditSink, FileSink};
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Form as _, Running, json};
 use quorate_test_support::wait;
 use serde_json::{Value, json as body};

@@ -1,6 +1,6 @@
 //! A server below a base path, with and without a proxy that strips the path.
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::Running;
 
 async fn console() -> Running {

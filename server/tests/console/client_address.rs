@@ -3,7 +3,10 @@
 //! only the rightmost addresses count.
 
 use quorate::{configuration::Configuration, identity::TrustedProxies};
-use quorate_domain::audit::{Entry, Filter, Source};
+use quorate_model::{
+    Source,
+    audit::{Entry, Filter},
+};
 use quorate_test_console::console::{Form as _, Running};
 
 async fn behind_a_proxy() -> Running {

@@ -11,7 +11,7 @@ use std::{
     process::{Command, Output},
 };
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Form as _, Running};
 use quorate_test_support::wait;
 

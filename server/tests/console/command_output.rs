@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::Running;
 use quorate_test_support::wait;
 

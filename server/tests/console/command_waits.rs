@@ -15,7 +15,7 @@ use axum::{
     routing::{MethodRouter, post},
 };
 use quorate::configuration::Listen;
-use quorate_domain::{permission::AccessRole, problem::Problem};
+use quorate_model::{AccessRole, Problem};
 use quorate_test_console::console::Running;
 use quorate_test_support::{ports, wait};
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! Rejects control and bidirectional characters in texts that other users read later.
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Running, json as body_of};
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! Other sites cannot use the browser of a signed-in user.
 
-use quorate_domain::{audit::Filter, permission::AccessRole};
+use quorate_model::{AccessRole, audit::Filter};
 use quorate_test_console::console::{Running, json};
 
 const FORM: &str = "application/x-www-form-urlencoded";

@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{CLUSTER, Running};
 use quorate_test_support::wait;
 use serde_json::Value;

@@ -6,9 +6,7 @@ use std::{
     process::Command,
 };
 
-use quorate_domain::{
-    audit::Source, health::IssueCode, permission::AccessRole, policy::PolicyMode,
-};
+use quorate_model::{AccessRole, IssueCode, PolicyMode, Source};
 use quorate_test_console::console::{Running, cookie};
 use quorate_test_support::wait;
 

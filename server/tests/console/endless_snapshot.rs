@@ -8,7 +8,7 @@ use axum::{
     routing::{get, post},
 };
 use bytes::Bytes;
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{client, json as body_of};
 use quorate_test_support::{etcd::with_grpc, wait};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Erases a person from the audit log through the page: preview, step-up, confirmation. Also shows failures
 //! of the log itself in the list of problems.
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Form as _, Running, cookie, json};
 
 use crate::step_up::{audit_entries_of, location};

@@ -1,6 +1,6 @@
 //! The answers of the Kubernetes admission webhook. The pods are named like the simulated members.
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_simulated::Fault;
 use quorate_test_console::console::{Running, json};
 use quorate_test_support::wait;

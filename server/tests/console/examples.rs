@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    maintenance::{Expect, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
-    permission::AccessRole,
-    plan::{Goal, PlanRequest},
+use quorate_model::{
+    AccessRole, Expect, Goal, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget, PlanRequest,
 };
 use quorate_test_console::console::{CLUSTER, Running};
 use quorate_test_support::wait;
@@ -40,7 +38,7 @@ pub struct ExistingIds {
 impl ExistingIds {
     /// Takes a snapshot, so that a change and a snapshot exist, and makes a plan.
     pub async fn make(console: &Running) -> Self {
-        use quorate_domain::action::Action;
+        use quorate_model::Action;
 
         let actor = console.control.access.command_line_operator();
         let preview = console

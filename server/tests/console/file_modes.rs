@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{client, json as body_of};
 use quorate_test_support::wait;
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! Response headers, and the nonce of a page.
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::Running;
 
 #[tokio::test(flavor = "multi_thread")]

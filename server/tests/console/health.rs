@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{CLUSTER, Events, Running};
 use quorate_test_support::wait;
 

@@ -11,7 +11,7 @@ use std::{
 };
 
 use quorate_control::Control;
-use quorate_domain::{audit::Filter, permission::AccessRole};
+use quorate_model::{AccessRole, audit::Filter};
 use reqwest::Client;
 use serde_json::json;
 use tokio::{

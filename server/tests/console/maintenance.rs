@@ -4,7 +4,7 @@
 use std::{net::Ipv4Addr, time::Duration};
 
 use quorate::configuration::Listen;
-use quorate_domain::{hosts::HostAliases, permission::AccessRole};
+use quorate_model::{AccessRole, HostAliases};
 use quorate_simulated::Cluster;
 use quorate_test_console::console::Running;
 use quorate_test_support::{ports, wait};

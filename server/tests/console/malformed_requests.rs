@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Running, json};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},

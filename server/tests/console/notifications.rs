@@ -12,9 +12,8 @@ use axum::{
     http::{StatusCode, Uri},
 };
 use quorate::{configuration::Configuration, console::notifications::receivers};
-use quorate_domain::{
-    action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
-};
+use quorate_domain::approval::Rule;
+use quorate_model::{AccessRole, ClusterSelector, Verb};
 use quorate_test_console::console::{CLUSTER, Running, client, json};
 use quorate_test_support::{tools, wait};
 use serde_json::Value;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Running, json};
 use quorate_test_support::wait;
 use reqwest::{RequestBuilder, Response};

@@ -1,7 +1,7 @@
 //! Known failure modes of OpenZiti on simulated controllers, since no real one is available. Assertions read
 //! the simulated Raft behind them.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, act, issue, member, rules};
 use quorate_test_support::openziti::{OneTimeFault, Shape, StandIn};
 use serde_json::{Value, json};

@@ -2,9 +2,8 @@
 
 use std::path::Path;
 
-use quorate_domain::{
-    action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
-};
+use quorate_domain::approval::Rule;
+use quorate_model::{AccessRole, ClusterSelector, Verb};
 use quorate_test_console::console::Running;
 use quorate_test_support::wait;
 use serde_json::Value;

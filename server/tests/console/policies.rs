@@ -1,13 +1,8 @@
 //! Policies through the command line, on a simulated cluster with the voters n1 to n3 and the learner n4.
 
 use quorate::console::Settings;
-use quorate_domain::{
-    action::Verb,
-    approval::Rule,
-    permission::AccessRole,
-    policy::{Policy, PolicyMode},
-    selector::ClusterSelector,
-};
+use quorate_domain::approval::Rule;
+use quorate_model::{AccessRole, ClusterSelector, Policy, PolicyMode, Verb};
 use quorate_test_console::console::Running;
 use quorate_test_support::wait;
 use serde_json::Value;

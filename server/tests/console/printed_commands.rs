@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use quorate_domain::{action::Action, permission::AccessRole};
+use quorate_model::{AccessRole, Action};
 use quorate_test_console::console::{CLUSTER, Running};
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,13 +3,8 @@
 use std::time::Duration;
 
 use quorate_control::step_up::StepUpRules;
-use quorate_domain::{
-    action::{Action, Verb},
-    approval::Rule,
-    audit::EntryKind,
-    permission::AccessRole,
-    selector::ClusterSelector,
-};
+use quorate_domain::approval::Rule;
+use quorate_model::{AccessRole, Action, ClusterSelector, Verb, audit::EntryKind};
 use quorate_test_console::console::{Form as _, Running, cookie, json as body_of};
 use reqwest::Response;
 use serde_json::{Value, json};

@@ -5,17 +5,11 @@ use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use quorate::configuration::Configuration;
-use quorate_domain::{
-    action::Verb,
-    approval::Rule,
-    change::Step,
-    cluster::{Kind, MemberId},
-    observation::Observation,
-    permission::AccessRole,
-    recovery::NodeProbe,
-    selector::ClusterSelector,
-};
+use quorate_domain::approval::Rule;
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
+use quorate_model::{
+    AccessRole, ClusterSelector, Kind, MemberId, NodeProbe, Observation, Step, Verb,
+};
 use quorate_simulated::Cluster;
 use quorate_test_console::{
     console::{Running, json as body_of},

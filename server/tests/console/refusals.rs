@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use futures::{StreamExt as _, stream};
-use quorate_domain::{
+use quorate_model::{
+    AccessRole,
     audit::{EntryKind, Filter},
-    permission::AccessRole,
 };
 use quorate_test_console::console::Running;
 use serde_json::json as body;

@@ -1,6 +1,6 @@
 //! REST: formats of lists and errors, and a change from preview to outcome.
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Running, json};
 use quorate_test_support::wait;
 use serde_json::{Value, json as body};

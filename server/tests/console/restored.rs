@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_control::everywhere;
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Form as _, Running, cookie};
 
 use crate::audit_log_replaced::{acknowledge_on_server, assert_suspended, change};

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{self, Form as _, Running, cookie};
 use quorate_test_support::wait;
 use serde_json::json;

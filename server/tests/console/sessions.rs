@@ -2,10 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::{
+use quorate_model::{
+    AccessRole, Grant, Timestamp,
     audit::{Entry, Filter},
-    permission::{AccessRole, Grant},
-    timestamp::Timestamp,
 };
 use quorate_test_console::console::{Events, Form as _, Running, cookie};
 use quorate_test_support::wait;

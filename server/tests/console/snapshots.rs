@@ -3,7 +3,7 @@
 use std::{path::Path, process::Command};
 
 use quorate::configuration::Configuration;
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::{
     console::{Form as _, Running, json},
     object_storage::store_snapshot,

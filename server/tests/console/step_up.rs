@@ -3,10 +3,9 @@
 
 use quorate::configuration::Configuration;
 use quorate_control::step_up::{Method, RelyingParty, StepUpRules};
-use quorate_domain::{
-    action::{Action, Verb},
+use quorate_model::{
+    AccessRole, Action, Verb,
     audit::{Entry, Filter, Outcome},
-    permission::AccessRole,
 };
 use quorate_test_console::console::{CLUSTER, Form as _, Running, cookie, json as body_of};
 use quorate_test_support::{

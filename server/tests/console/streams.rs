@@ -3,12 +3,8 @@
 use std::sync::Arc;
 
 use quorate_control::{ClusterSetup, PollIntervals};
-use quorate_domain::{
-    health::{Registration, Verdict},
-    permission::{AccessRole, Grant},
-    selector::ClusterSelector,
-};
 use quorate_drivers::Driver;
+use quorate_model::{AccessRole, ClusterSelector, Grant, Registration, Verdict};
 use quorate_simulated::Cluster;
 use quorate_test_console::console::{Events, Running, cookie, json};
 use quorate_test_support::wait;

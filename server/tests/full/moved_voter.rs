@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::watching::{Console, act, member};
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@
 use std::{fs, path::PathBuf, process::Command, time::Duration};
 
 use quorate_demo::supervisor::{Demo, NodeLine, Options};
-use quorate_domain::{cluster::Kind, permission::AccessRole};
+use quorate_model::{AccessRole, Kind};
 use quorate_test_console::console::{
     self,
     watching::{Console, act, driver, member, rules},

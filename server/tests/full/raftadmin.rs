@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, connect};
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, act, issue, member, rules};
 use quorate_test_support::{raftadmin::Nodes, wait};
 use serde_json::{Value, json};

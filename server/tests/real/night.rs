@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use quorate_control::Clock;
-use quorate_domain::{
-    activity::{ActivityItem, ActivityKind, rows},
-    timestamp::Timestamp,
-};
+use quorate_domain::activity::rows;
+use quorate_model::{ActivityItem, ActivityKind, Timestamp};
 use quorate_test_support::{etcd::Version, wait};
 use serde_json::Value;
 

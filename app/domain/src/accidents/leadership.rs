@@ -1,14 +1,11 @@
 //! Leaders that are not trusted, and transfers that are refused.
 
-use super::{issue, refusals};
-use crate::{
-    rules::planning::change::met,
-    test_cluster::TestCluster,
-    types::{
-        Action, Expectation, IssueCode, LeaderStatus, Note, ReasonCode, SelfReport, Severity,
-        Term,
-    },
+use quorate_model::{
+    Action, Expectation, IssueCode, LeaderStatus, Note, ReasonCode, SelfReport, Severity, Term,
 };
+
+use super::{issue, refusals};
+use crate::{rules::planning::change::met, test_cluster::TestCluster};
 
 fn transfer(id: &str) -> Action {
     Action::Transfer {

@@ -4,15 +4,15 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
+use quorate_model::{
+    Action, Answer, ClusterView, Hazard, IssueCode, Kind, LeadingNode, Level, LogPosition,
+    MemberId, Note, ReasonCode, ResponseStatus, Role, StoreSize, Verb, Verdict,
+};
 
 use super::{configuration, name, permitted};
 use crate::{
     rules::{planning::change::prepare, preflight},
     test_cluster::TestCluster,
-    types::{
-        Action, Answer, ClusterView, IssueCode, Hazard, Kind, LeadingNode, Level, LogPosition,
-        MemberId, Note, ReasonCode, ResponseStatus, Role, StoreSize, Verb, Verdict,
-    },
 };
 
 /// Faults of one member, or of the cluster.

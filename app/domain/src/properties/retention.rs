@@ -10,12 +10,10 @@ use proptest::{
     prelude::*,
     test_runner::{TestCaseResult, TestRunner},
 };
+use quorate_model::{KeepRule, SnapshotOrigin, Timestamp};
 
 use super::configuration;
-use crate::{
-    rules::snapshots::{PastSnapshot, continued_history, expired},
-    types::{KeepRule, SnapshotOrigin, Timestamp},
-};
+use crate::rules::snapshots::{PastSnapshot, continued_history, expired};
 
 mod model;
 

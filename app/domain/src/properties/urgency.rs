@@ -1,14 +1,12 @@
 //! The banner and the severity of a cluster in any condition, with any work in progress.
 
 use proptest::prelude::*;
+use quorate_model::{Action, ClusterView, OpenPlan, PlanState, Severity, Verdict};
 
 use super::{World, configuration, name, world};
-use crate::{
-    rules::{
-        urgency::{Banner, cluster_severity, notices},
-        view::render,
-    },
-    types::{Action, ClusterView, OpenPlan, PlanState, Severity, Verdict},
+use crate::rules::{
+    urgency::{Banner, cluster_severity, notices},
+    view::render,
 };
 
 /// All work is about the last node.

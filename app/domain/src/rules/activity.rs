@@ -2,14 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use crate::types::{
-    ActivityItem, ActivityKind, ActivityOverview, ActivityQuery, ActivityRow, ActivityTone, Lane,
-    LaneState, StateSample, StateSpan,
+use quorate_model::{
+    ActivityItem, ActivityKind, ActivityOverview, ActivityQuery, ActivityRow, ActivityTone, Event,
+    EventKind, IssueCode, Lane, LaneState, MemberId, StateSample, StateSpan,
 };
-use crate::{
-    text,
-    types::{Event, EventKind, IssueCode, MemberId},
-};
+
+use crate::text;
 
 mod lanes;
 

@@ -1,25 +1,25 @@
 //! Merges each poll into the history of a cluster: restarts, lag with hysteresis, changes of the
 //! leader, and when each issue began.
 
-pub use crate::types::{
-    ClusterState, Issue, IssueCode, ForcedRecovery, Lineage, Memory, OpenWork, Registration,
-    RequestCounts, RequestReading, Severity, SnapshotStatus, Traffic, TrafficReport, Trends,
-    UnreadableKind, UnreadableWork, Verdict,
+use quorate_model::{
+    Answer, ForcedRecovery, Issue, IssueCode, Leader, LeaderStatus, MemberId, NodeReport,
+    Observation, OpenWork, Registration, RequestCounts, RequestReading, Severity, SnapshotStatus,
+    Thresholds, Timestamp, Traffic, TrafficReport, UnreadableKind, UnreadableWork, Verdict,
 };
+
+pub use crate::state::{ClusterState, Lineage, Memory, Trends};
 use crate::{
     rules::{
         issues,
         observe::{
             lag::lag,
-            leader::{self, active_report},
+            leader,
+            leader::active_report,
             participation,
             status::{ANSWER_HOLDS_MS, ClusterStatus, STARTING_MS, TRANSFER_MS},
         },
     },
-    types::{
-        Answer, LAG_SAMPLES, Leader, LeaderStatus, MemberId, NodeReport, Observation, Thresholds,
-        Timestamp,
-    },
+    state::LAG_SAMPLES,
 };
 
 /// Time between two lag samples, in milliseconds.

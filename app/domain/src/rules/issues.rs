@@ -3,16 +3,17 @@
 
 use std::collections::BTreeMap;
 
+use quorate_model::{
+    Answer, Hazard, Issue, IssueCode, LeaderStatus, MemberId, NodeReport, Note, Quorum,
+    ResponseStatus, Severity, Statement, Timestamp, Verdict,
+};
+
 use crate::{
     rules::observe::{
         leader, links,
         status::{ClusterStatus, MemberStatus},
     },
     text,
-    types::{
-        Answer, Issue, IssueCode, Hazard, LeaderStatus, MemberId, NodeReport, Note, Quorum,
-        ResponseStatus, Severity, Statement, Timestamp, Verdict,
-    },
 };
 
 mod absence;
@@ -107,9 +108,7 @@ fn remove_symptoms_of_lost_quorum(found: &mut Vec<Issue>) {
     let (lacks_quorum, lacks_leader) = (has(IssueCode::NoQuorum), has(IssueCode::NoLeader));
     found.retain(|it| match it.code {
         IssueCode::MemberSealed => !lacks_quorum,
-        IssueCode::MembershipRemembered | IssueCode::EvenVoters => {
-            !lacks_quorum && !lacks_leader
-        }
+        IssueCode::MembershipRemembered | IssueCode::EvenVoters => !lacks_quorum && !lacks_leader,
         _ => true,
     });
 }

@@ -1,13 +1,11 @@
 //! (view, action) → allow, warn or refuse, each with reason codes on two axes.
 
-pub use crate::types::{Axis, Check, Level, ReasonCode};
-use crate::{
-    text,
-    types::{
-        Action, ClusterView, Divergence, MemberId, MemberState, MemberView, ResponseStatus, Role,
-        Verb, capability,
-    },
+use quorate_model::{
+    Action, Axis, Check, ClusterView, Divergence, Level, MemberId, MemberState, MemberView,
+    ReasonCode, ResponseStatus, Role, Verb, capability,
 };
+
+use crate::text;
 
 mod effect;
 mod gate;

@@ -1,19 +1,17 @@
 //! Rules about snapshots: when one has to wait, whether it is suspiciously small, which history it
 //! belongs to, and which restore tests count.
 
-use crate::{
-    text,
-    types::{ClusterView, Issue, IssueCode, LeaderStatus, Severity, Timestamp},
-};
+use quorate_model::{ClusterView, Issue, IssueCode, LeaderStatus, Severity, Timestamp};
+
+use crate::text;
 
 mod retention;
 
-pub use retention::{PastSnapshot, expired};
-
-pub use crate::types::{
+use quorate_model::{
     KeepRule, RestoreFailure, RestoreLevel, RestoreTest, RestoreTestStatus, ScheduleStatus,
     ScheduledCluster, SnapshotOrigin,
 };
+pub use retention::{PastSnapshot, expired};
 
 /// How many earlier snapshots show the usual size.
 pub const COMPARED_SIZES: usize = 7;
@@ -77,8 +75,10 @@ pub fn last_proof_at(tests: &[RestoreTest], within_ms: u64) -> Option<Timestamp>
 
 #[cfg(test)]
 mod tests {
+    use quorate_model::Statement;
+
     use super::*;
-    use crate::{test_cluster::TestCluster, types::Statement};
+    use crate::test_cluster::TestCluster;
 
     #[test]
     fn snapshot_waits_for_healthy_leader() {

@@ -1,7 +1,7 @@
 //! How urgent the state of a cluster is, and what its page shows first. Does not depend on how pages
 //! draw either.
 
-use crate::types::{Action, ClusterView, Issue, IssueCode, Goal, Quorum, Severity, Verdict};
+use quorate_model::{Action, ClusterView, Goal, Issue, IssueCode, Quorum, Severity, Verdict};
 
 /// What the numbers alone mean. `None`: all voters replicate, and a failure is tolerated.
 #[must_use]
@@ -18,11 +18,7 @@ pub const fn quorum_severity(quorum: &Quorum) -> Option<Severity> {
 /// The severity of a whole cluster; `None` if it is healthy. A muted issue adds nothing to it, but
 /// a reduced tolerance does, even if it is planned.
 #[must_use]
-pub fn cluster_severity(
-    verdict: Verdict,
-    quorum: &Quorum,
-    issues: &[Issue],
-) -> Option<Severity> {
+pub fn cluster_severity(verdict: Verdict, quorum: &Quorum, issues: &[Issue]) -> Option<Severity> {
     let least = match verdict {
         Verdict::NoQuorum => Severity::Critical,
         Verdict::AtRisk => Severity::Warning,

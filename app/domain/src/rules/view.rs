@@ -1,27 +1,28 @@
 //! Renders the state of a cluster at a given moment. Pure: call it again when time has passed, so
 //! that an old poll never passes for a current one.
 
-pub use crate::types::{
-    ActionVerdict, ClusterSummary, ClusterView, LagSource, Leader, LeaderStatus, MemberState,
-    MemberView, PolicyState, PolicyStatus, Zone, ZoneRoundTrip,
+use quorate_model::{
+    ActionVerdict, Answer, ClusterName, ClusterSummary, ClusterView, Issue, IssueCode, LagSource,
+    Leader, LeaderStatus, Member, MemberState, MemberView, Note, Observation, PictureMember,
+    PolicyState, PolicyStatus, Quorum, Registration, Timestamp, Unseal, Verdict, Zone,
+    ZoneRoundTrip,
 };
+
 use crate::{
     rules::{
         issues,
         observe::{
-            leader::{self, CLAIM_HOLDS_MS},
-            links,
-            readiness::{self, Evidence},
+            leader,
+            leader::CLAIM_HOLDS_MS,
+            links, readiness,
+            readiness::Evidence,
             status::{ClusterStatus, MemberStatus},
             traffic::zone_round_trips,
             zones::zones,
         },
     },
+    state::{ClusterState, Memory},
     text,
-    types::{
-        Answer, ClusterName, ClusterState, Issue, IssueCode, Member, Memory, Note, Observation,
-        PictureMember, Quorum, Registration, Timestamp, Unseal, Verdict,
-    },
 };
 
 mod actions;
@@ -231,10 +232,7 @@ fn why_leader_is_unknown(status: &ClusterStatus<'_>, found: &[Issue]) -> text::W
     let majority = status.quorum.majority;
     if found.iter().any(is_split) {
         text::WhyUnknown::Split
-    } else if found
-        .iter()
-        .any(|it| it.code == IssueCode::ClusterReplaced)
-    {
+    } else if found.iter().any(|it| it.code == IssueCode::ClusterReplaced) {
         text::WhyUnknown::Replaced
     } else if issues::is_unpolled(status) {
         text::WhyUnknown::NoCredential
@@ -358,12 +356,7 @@ fn texts_about(member: &Member, found: &[Issue]) -> Vec<String> {
         .iter()
         .filter(|issue| issue.member.as_ref() == Some(&member.id))
         // They are already shown as `maintenance` and `policy`.
-        .filter(|it| {
-            !matches!(
-                it.code,
-                IssueCode::InMaintenance | IssueCode::PolicyActs
-            )
-        })
+        .filter(|it| !matches!(it.code, IssueCode::InMaintenance | IssueCode::PolicyActs))
         .map(|issue| issue.text.clone())
         .collect()
 }

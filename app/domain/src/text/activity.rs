@@ -1,10 +1,11 @@
 //! Events and periods in words.
 
-use super::{duration, listed, number};
-use crate::types::{
+use quorate_model::{
     ActivityItem, ActivityTone as Tone, ChangeState, ClusterView, Event, EventCause, EventKind,
     IssueCode, LaneState, MemberId, PlanState, Severity,
 };
+
+use super::{duration, listed, number};
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;

@@ -1,7 +1,7 @@
 //! What receivers of notifications learn about a request for approval. They may be outside the organization,
 //! so the requester and the reason are left out.
 
-use crate::types::{Approvals, Change, NextStep, Plan, Statement};
+use quorate_model::{Approvals, Change, NextStep, Plan, Statement};
 
 #[must_use]
 pub fn change_needs_approval(change: &Change, approvals: &Approvals) -> Statement {

@@ -1,9 +1,10 @@
 //! Sentences and printed commands that differ by backend: one module for each.
 
-use super::{RecoveryFacts, Script, StartOptions};
-use crate::types::{
+use quorate_model::{
     Action, ClusterView, Kind, Member, MemberId, MemberView, NextStep, RecoveryStep, Registration,
 };
+
+use super::{RecoveryFacts, Script, StartOptions};
 
 mod agent;
 mod etcd;

@@ -1,9 +1,10 @@
 //! The title of a change, its steps, remaining manual steps, and why a preview is out of date.
 
-use super::{duration, listed, of_backend, reason};
-use crate::types::{
+use quorate_model::{
     Action, ClusterView, MemberId, ReasonCode, RecoveryOperation, Role, Verb, Verdict,
 };
+
+use super::{duration, listed, of_backend, reason};
 
 /// A verb as a button label.
 #[must_use]

@@ -1,7 +1,8 @@
 //! A cluster in a sentence: whether it may lose another node, and who leads.
 
+use quorate_model::{ClusterView, Leader, LeaderStatus, Quorum};
+
 use super::{duration, listed};
-use crate::types::{ClusterView, Leader, LeaderStatus, Quorum};
 
 /// Before the first poll.
 #[must_use]
@@ -256,8 +257,10 @@ pub fn who_names_whom(names: &[(String, Vec<String>)]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use quorate_model::MemberId;
+
     use super::*;
-    use crate::{rules::observe::quorum::of_configs, types::MemberId};
+    use crate::rules::observe::quorum::of_configs;
 
     #[test]
     fn lost_quorum_counts_survivors_during_and_after_an_election() {

@@ -1,6 +1,6 @@
 //! The command line that makes the same change.
 
-use crate::types::{Action, ClusterView};
+use quorate_model::{Action, ClusterView};
 
 /// Placeholder for the reason, which the command line requires as the dialog does.
 const NO_REASON_YET: &str = " --reason '…'";

@@ -1,7 +1,7 @@
 //! Problems of Quorate itself, in addition to those of the clusters it monitors. External
 //! destinations appear by their configured names, because every signed-in user can read this.
 
-use crate::types::Timestamp;
+use quorate_model::Timestamp;
 
 pub const AUDIT_REFUSES: &str =
     "The audit log cannot be written. Changes are disabled: nothing is sent to any cluster.";

@@ -1,6 +1,6 @@
 //! Texts for programs with many groups.
 
-use crate::types::Class;
+use quorate_model::Class;
 
 /// "200 groups on 3 hosts. All groups have a leader and all their voters.", or the number of groups per
 /// problem. `wrong` lists the classes that occur, the most urgent first.

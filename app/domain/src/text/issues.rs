@@ -1,8 +1,9 @@
 //! What is wrong and what to do about it, one sentence each. This file: issues about the whole
 //! cluster.
 
+use quorate_model::{NextStep, Observation, Quorum, Statement};
+
 use super::listed;
-use crate::types::{NextStep, Observation, Quorum, Statement};
 
 mod advice;
 mod connectivity;

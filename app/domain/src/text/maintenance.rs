@@ -1,10 +1,11 @@
 //! Sentences about maintenance.
 
-use super::{command::quoted, duration, grouped, listed};
-use crate::types::{
+use quorate_model::{
     ClusterView, Expect, MaintenanceTarget, MemberId, MemberState, MemberView, NextStep, Quorum,
     Reservation, Statement, Timestamp, UnreadableKind, UnreadableWork,
 };
+
+use super::{command::quoted, duration, grouped, listed};
 
 /// How many groups a sentence names.
 const NAMED_GROUPS: usize = 3;
@@ -148,11 +149,7 @@ pub(crate) fn stop_loses_quorum(
         }
         (MemberState::Sealed, _) => format!("{} is sealed.", it.label()),
         (MemberState::Unreachable, _) => format!("{} is unreachable.", it.label()),
-        _ => match view
-            .issues
-            .iter()
-            .find(|issue| issue.makes_unsafe(&it.id))
-        {
+        _ => match view.issues.iter().find(|issue| issue.makes_unsafe(&it.id)) {
             Some(issue) => issue.text.clone(),
             None => format!("There is no proof that {} replicates.", it.label()),
         },

@@ -1,7 +1,8 @@
 //! Why a change of members or a leadership transfer is allowed, causes a warning or is refused.
 
+use quorate_model::{Divergence, MemberState, MemberView, Quorum, ResponseStatus, Role, Term};
+
 use super::{duration, grouped, listed};
-use crate::types::{Divergence, MemberState, MemberView, Quorum, ResponseStatus, Role, Term};
 
 /// The effect on the quorum while a member is busy and does not answer.
 #[must_use]

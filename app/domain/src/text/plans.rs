@@ -1,10 +1,11 @@
 //! Sentences about plans: titles, refusals, what they wait for, and why they stop.
 
-use super::{command, duration};
-use crate::types::{
-    Action, ClusterName, ClusterView, Deviation, Expect, IssueCode, Goal, NextStep, OpenPlan,
-    Plan, PlanStep, Statement, StopReason, Task, WaitReason,
+use quorate_model::{
+    Action, ClusterName, ClusterView, Deviation, Expect, Goal, IssueCode, NextStep, OpenPlan, Plan,
+    PlanStep, Statement, StopReason, Task, WaitReason,
 };
+
+use super::{command, duration};
 
 mod steps;
 

@@ -1,10 +1,11 @@
 //! Sentences about policies. The status is one sentence that stays the same while its reason lasts.
 
-use super::{alternatives, command::quoted, duration, listed};
-use crate::types::{
+use quorate_model::{
     ClusterName, ClusterView, Delay, Hold, MemberId, NextStep, PlanState, Policy, PolicyStatus,
     Purpose, Reshape, Statement, Timestamp,
 };
+
+use super::{alternatives, command::quoted, duration, listed};
 
 fn names(members: &[&MemberId], view: &ClusterView) -> String {
     listed(
@@ -292,8 +293,9 @@ pub(crate) const OTHER_ZONES: &str = "no member is in one of these zones";
 
 #[cfg(test)]
 mod tests {
+    use quorate_model::PolicyState;
+
     use super::*;
-    use crate::types::PolicyState;
 
     #[test]
     fn event_has_the_length_of_a_wait() {

@@ -1,7 +1,8 @@
 //! What a running change waits for, and results other than the expected one.
 
+use quorate_model::Role;
+
 use super::{duration, role};
-use crate::types::Role;
 
 #[must_use]
 pub fn waits_for_poll(age_ms: u64) -> String {

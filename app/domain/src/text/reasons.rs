@@ -1,7 +1,8 @@
 //! Why any action is allowed, causes a warning or is refused, and why a user lacks permission.
 
+use quorate_model::{Hazard, Kind, Quorum, ReasonCode, Verb};
+
 use super::{alternatives, duration, listed, of_backend};
-use crate::types::{Hazard, Kind, Quorum, ReasonCode, Verb};
 
 /// A reason in a few words, for buttons and for lists of differences.
 #[must_use]

@@ -1,11 +1,12 @@
 //! Sentences about recoveries: the sources and their losses, warnings, and wrong results.
 
-use super::{duration, entries, grouped, listed, plan_command};
-use crate::types::{
+use quorate_model::{
     ClusterName, ClusterView, Goal, GuideSection, Kind, Mismatch, NextStep, NodeState, PlanStep,
     Recovery, RecoveryOperation, RecoverySource, RestorableSnapshot, RestoreLevel, Role,
     SnapshotOrigin, Timestamp,
 };
+
+use super::{duration, entries, grouped, listed, plan_command};
 
 mod script;
 mod steps;

@@ -1,6 +1,6 @@
 //! Round-trip times between zones.
 
-use crate::types::ZoneRoundTrip;
+use quorate_model::ZoneRoundTrip;
 
 /// `eu1–eu2 1.2 ms, eu1–us1 84 ms`; `None` without any.
 #[must_use]

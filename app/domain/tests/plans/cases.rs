@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::{cluster::Kind, plan::Goal};
+use quorate_model::{Goal, Kind};
 
 use crate::cluster::{Cluster, Joins, NEW_VERSION, Node, Process};
 

@@ -3,10 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    action::Action,
-    cluster::{Kind, MemberId},
-};
+use quorate_model::{Action, Kind, MemberId};
 
 pub const OLD_VERSION: &str = "3.5.9";
 pub const NEW_VERSION: &str = "3.6.1";

@@ -2,11 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::{
-    action::Action,
-    cluster::Kind,
-    plan::{Goal, Plan, PlanStep, PlanStepKind, Task},
-};
+use quorate_model::{Action, Goal, Kind, Plan, PlanStep, PlanStepKind, Task};
 
 use crate::cluster::{Cluster, Node, Process};
 

@@ -27,7 +27,7 @@ mod year;
 macro_rules! check_backends {
     ($($name:ident: $kind:ident $($quick:ident)?),*) => {$(
         mod $name {
-            use quorate_domain::cluster::Kind;
+            use quorate_model::Kind;
 
             use crate::search::{Faults, check};
 

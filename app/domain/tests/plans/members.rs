@@ -1,13 +1,11 @@
 //! Which members a plan takes, and what it offers after a stop.
 
 use quorate_domain::{
-    action::Action,
-    cluster::Kind,
-    health::IssueCode,
-    job::ChangeState,
-    plan::{
-        self, Deviation, Evidence, Goal, Next, PlanState, StepChange, StopReason, Task, WaitReason,
-    },
+    plan,
+    plan::{Evidence, Next, StepChange},
+};
+use quorate_model::{
+    Action, ChangeState, Deviation, Goal, IssueCode, Kind, PlanState, StopReason, Task, WaitReason,
 };
 
 use crate::{

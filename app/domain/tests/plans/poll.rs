@@ -1,14 +1,9 @@
 //! What a driver would report about the model.
 
-use quorate_domain::{
-    action::Verb,
-    capability::Capability,
-    cluster::{Kind, Member, Membership, Role, Term},
-    observation::{
-        Answer, NodeReport, Note, Observation, Progress, ResponseDetails, ResponseStatus,
-        SelfReport, StoreSize, Unseal, UnsealProgress,
-    },
-    timestamp::Timestamp,
+use quorate_model::{
+    Answer, Capability, Kind, Member, Membership, NodeReport, Note, Observation, Progress,
+    ResponseDetails, ResponseStatus, Role, SelfReport, StoreSize, Term, Timestamp, Unseal,
+    UnsealProgress, Verb,
 };
 
 use crate::cluster::{Cluster, Node, Process};

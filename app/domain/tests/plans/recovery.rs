@@ -1,16 +1,10 @@
 //! Recoveries of the model cluster: what is planned, which commands are printed, and which results the
 //! executor accepts.
 
-use quorate_domain::{
-    cluster::Kind,
-    health::{self, ClusterState},
-    maintenance::HostCommands,
-    plan::{Goal, Plan, PlanStep, Task},
-    preflight::Check,
-    recovery::{self, RecoveryStep as Step, RestorableSnapshot, Situation},
-    snapshots::SnapshotOrigin,
-    timestamp::Timestamp,
-    view::{self, ClusterView},
+use quorate_domain::{health, health::ClusterState, recovery, recovery::Situation, view};
+use quorate_model::{
+    Check, ClusterView, Goal, HostCommands, Kind, Plan, PlanStep, RecoveryStep as Step,
+    RestorableSnapshot, SnapshotOrigin, Task, Timestamp,
 };
 
 use crate::{

@@ -2,16 +2,13 @@
 //! executor alone must keep the plan safe.
 
 use quorate_domain::{
-    audit::{Actor, AuthMethod},
-    cluster::MemberId,
-    hosts::PortState,
-    maintenance::{
-        self, Expect, MaintainedMember, Maintenance, MaintenanceRequest, MaintenanceState,
-        MaintenanceTarget, Presence, Reservation, Sighting, Stability,
-    },
-    plan::{Plan, Task},
-    timestamp::Timestamp,
-    view::ClusterView,
+    maintenance,
+    maintenance::{Sighting, Stability},
+};
+use quorate_model::{
+    Actor, AuthMethod, ClusterView, Expect, MaintainedMember, Maintenance, MaintenanceRequest,
+    MaintenanceState, MaintenanceTarget, MemberId, Plan, PortState, Presence, Reservation, Task,
+    Timestamp,
 };
 
 use crate::{

@@ -2,15 +2,15 @@
 //! executor blindly, and judges each effect by the model's own arithmetic.
 
 use quorate_domain::{
-    action::{Action, Verb},
-    cluster::{Kind, MemberId, Thresholds},
-    health::{self, ClusterState, Memory, OpenWork, Registration},
-    job::ChangeState,
-    maintenance::HostCommands,
-    plan::{self, Evidence, Next, Plan, PlanState, StepChange, Subject, Task, WaitReason, Work},
-    preflight::Check,
-    timestamp::Timestamp,
-    view::{self, ClusterView},
+    health,
+    health::{ClusterState, Memory},
+    plan,
+    plan::{Evidence, Next, StepChange, Subject, Work},
+    view,
+};
+use quorate_model::{
+    Action, ChangeState, Check, ClusterView, HostCommands, Kind, MemberId, OpenWork, Plan,
+    PlanState, Registration, Task, Thresholds, Timestamp, Verb, WaitReason,
 };
 
 use crate::{

@@ -1,10 +1,10 @@
 //! The checker must catch plans and executors that are unsafe on purpose.
 
 use quorate_domain::{
-    action::Action,
-    cluster::Kind,
-    plan::{self, Goal, Next, StopReason, Task, WaitReason, Work},
+    plan,
+    plan::{Next, Work},
 };
+use quorate_model::{Action, Goal, Kind, StopReason, Task, WaitReason};
 
 use crate::{
     cases::{Case, Shape},

@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_domain::{
-    cluster::Kind,
-    plan::{Next, PlanState, StopReason, WaitReason},
-};
+use quorate_domain::plan::Next;
+use quorate_model::{Kind, PlanState, StopReason, WaitReason};
 
 use crate::{
     cases::{Case, Shape, cases, shapes},

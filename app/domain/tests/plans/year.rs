@@ -9,7 +9,7 @@
 
 use std::{cmp::Reverse, collections::BinaryHeap};
 
-use quorate_domain::{cluster::Kind, timestamp::Timestamp};
+use quorate_model::{Kind, Timestamp};
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
 
 mod console;

@@ -1,7 +1,7 @@
 //! The actions of the access page.
 
 use leptos::prelude::*;
-use quorate_domain::permission::Grant;
+use quorate_model::Grant;
 use server_fn::codec::Json;
 
 use super::ShownOnce;

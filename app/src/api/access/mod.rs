@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 #[cfg(feature = "ssr")]
 use quorate_control::{Control, ControlError, Operator};
-use quorate_domain::{audit::Actor, permission::Grant, timestamp::Timestamp};
+use quorate_model::{Actor, Grant, Timestamp};
 use serde::{Deserialize, Serialize};
 use server_fn::codec::Json;
 
@@ -101,10 +101,8 @@ pub async fn read() -> Result<AccessPageData, Failure> {
 
 #[cfg(feature = "ssr")]
 async fn gather(control: &Control, operator: &Operator) -> Result<AccessPageData, ControlError> {
-    use quorate_domain::{
-        audit::AuthMethod,
-        permission::{Permission, allows},
-    };
+    use quorate_domain::permission::allows;
+    use quorate_model::{AuthMethod, Permission};
 
     // A token or the command line has no password of its own.
     let has_account = matches!(

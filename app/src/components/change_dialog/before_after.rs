@@ -1,7 +1,7 @@
 //! Pictures of a membership side by side: current, predicted and, at the end, observed.
 
 use leptos::prelude::*;
-use quorate_domain::{change::Picture, cluster::Role};
+use quorate_model::{Picture, Role};
 
 use crate::{
     components::ring::{RingSize, picture_ring},

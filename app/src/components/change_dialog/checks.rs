@@ -1,7 +1,7 @@
 //! The results of the checks, in the preview's order: worst first.
 
 use leptos::prelude::*;
-use quorate_domain::preflight::{Check, Level};
+use quorate_model::{Check, Level};
 
 use crate::{components::unbroken::whole_ports, words::actions as words};
 

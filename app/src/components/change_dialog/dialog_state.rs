@@ -5,15 +5,8 @@ use leptos::{
     prelude::*,
     task::spawn_local,
 };
-use quorate_domain::{
-    action::{Action, Verb},
-    change::{Preview, PreviewBasis},
-    cluster::MemberId,
-    job::Change,
-    preflight::{self, Level},
-    timestamp::Timestamp,
-    view::ClusterView,
-};
+use quorate_domain::{change::PreviewBasis, preflight};
+use quorate_model::{Action, Change, ClusterView, Level, MemberId, Preview, Timestamp, Verb};
 
 use super::draft::{ActionInput, Draft, PreviewStatus, non_empty};
 use crate::{

@@ -1,10 +1,6 @@
 //! The state of the form, and why it cannot be submitted yet. Pure.
 
-use quorate_domain::{
-    action::{Action, Verb},
-    cluster::MemberId,
-    preflight::Level,
-};
+use quorate_model::{Action, Level, MemberId, Verb};
 
 use crate::words::actions as words;
 

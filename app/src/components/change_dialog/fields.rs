@@ -1,14 +1,8 @@
 //! The form fields: the target of the action, if it is open, and the reason.
 
 use leptos::{ev, prelude::*};
-use quorate_domain::{
-    action::{Action, Verb},
-    capability,
-    cluster::MemberId,
-    preflight::{self, Level},
-    text,
-    view::ClusterView,
-};
+use quorate_domain::{preflight, text};
+use quorate_model::{Action, ClusterView, Level, MemberId, Verb, capability};
 
 use super::dialog_state::DialogState;
 use crate::{components::text_field::TextField, words::actions as words};

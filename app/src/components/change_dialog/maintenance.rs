@@ -2,14 +2,10 @@
 //! maintenance. The answer refreshes; the server decides again when it is started.
 
 use leptos::{ev, html, prelude::*, task::spawn_local};
-use quorate_domain::{
-    cluster::MemberId,
-    maintenance::{
-        Expect, MaintenanceRequest, MaintenanceTarget, StopPreview, StopVerdict, host_of,
-    },
-    permission::Permission,
-    preflight::Level,
-    view::ClusterView,
+use quorate_domain::maintenance::host_of;
+use quorate_model::{
+    ClusterView, Expect, Level, MaintenanceRequest, MaintenanceTarget, MemberId, Permission,
+    StopPreview, StopVerdict,
 };
 
 use super::{

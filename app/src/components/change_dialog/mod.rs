@@ -4,7 +4,7 @@
 
 use leptos::{html, prelude::*};
 use leptos_router::hooks::use_location;
-use quorate_domain::{action::Action, view::ClusterView};
+use quorate_model::{Action, ClusterView};
 
 use crate::{
     components::{DialogRequest, DialogTarget, Subject, states::OutOfDate},

@@ -2,13 +2,8 @@
 //! Only the previewed steps can run, because the request contains their digest.
 
 use leptos::{ev, html, prelude::*, task::spawn_local};
-use quorate_domain::{
-    maintenance::Expect,
-    plan::{Goal, PlanRequest},
-    preflight::Level,
-    text,
-    view::ClusterView,
-};
+use quorate_domain::text;
+use quorate_model::{ClusterView, Expect, Goal, Level, PlanRequest};
 
 use super::{
     checks::checks,

@@ -2,11 +2,8 @@
 //! checks; below the fields notes, steps and the command.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    change::{self, Preview},
-    preflight::{self, Level},
-    timestamp::Timestamp,
-};
+use quorate_domain::{change, preflight};
+use quorate_model::{Level, Preview, Timestamp};
 
 use super::{
     before_after::before_after,

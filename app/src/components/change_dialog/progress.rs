@@ -1,10 +1,8 @@
 //! A running change: its steps, what it waits for, its result.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    job::{Change, ChangeState, StepRecord, StepState},
-    text,
-};
+use quorate_domain::text;
+use quorate_model::{Change, ChangeState, StepRecord, StepState};
 
 use super::command::Command;
 use crate::{

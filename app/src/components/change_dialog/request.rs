@@ -1,7 +1,8 @@
 //! What the dialogs of a maintenance and of a plan share: reason and ticket, choices, the buttons.
 
 use leptos::{ev, html, prelude::*};
-use quorate_domain::{change, cluster::MemberId, maintenance::Expect, view::ClusterView};
+use quorate_domain::change;
+use quorate_model::{ClusterView, Expect, MemberId};
 
 use super::{
     command::Command,

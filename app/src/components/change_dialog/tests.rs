@@ -2,10 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 use leptos::{html, prelude::*};
-use quorate_domain::{
-    action::Action, approval::Needed, cluster::MemberId, job::ChangeState, preflight::Level,
-    problem::Problem, view::ClusterView,
-};
+use quorate_model::{Action, ChangeState, ClusterView, Level, MemberId, Needed, Problem};
 use serde_json::json;
 
 use super::{
@@ -31,7 +28,7 @@ fn view() -> ClusterView {
         "running_change": null, "maintenance": [],
         "thresholds": {"lag_warn": 1000, "lag_promote": 100, "silent_after_ms": 5000},
         "read_only": false, "tolerance_history": [], "zones": [],
-        "snapshots": quorate_domain::health::SnapshotStatus::default(),
+        "snapshots": quorate_model::SnapshotStatus::default(),
     }))
     .unwrap()
 }

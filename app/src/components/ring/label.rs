@@ -1,6 +1,6 @@
 //! The ring in words, for screen readers.
 
-use quorate_domain::{change::PictureMember, quorum::Quorum};
+use quorate_model::{PictureMember, Quorum};
 
 use super::{Arc, counts};
 use crate::words::{figures::count, ring as words};

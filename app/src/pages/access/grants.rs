@@ -2,10 +2,7 @@
 //! itself.
 
 use leptos::{ev, prelude::*};
-use quorate_domain::{
-    permission::{AccessRole, Grant},
-    selector::ClusterSelector,
-};
+use quorate_model::{AccessRole, ClusterSelector, Grant};
 
 use crate::{
     components::{change_dialog::draft::non_empty, text_field::TextField},

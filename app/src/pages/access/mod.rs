@@ -15,7 +15,7 @@ mod tokens;
 
 use leptos::prelude::*;
 use leptos_router::hooks::use_query_map;
-use quorate_domain::permission::Grant;
+use quorate_model::Grant;
 
 use self::{accounts::accounts, action_runner::ActionRunner, sessions::sessions, tokens::tokens};
 use crate::{

@@ -2,10 +2,8 @@
 
 use leptos::prelude::*;
 use leptos_router::params::ParamsMap;
-use quorate_domain::{
-    audit::AuthMethod,
-    password::{LONGEST, SHORTEST},
-};
+use quorate_domain::password::{LONGEST, SHORTEST};
+use quorate_model::AuthMethod;
 
 use crate::{
     api::access::AccessPageData,

@@ -1,7 +1,7 @@
 //! Active sessions, with a button to end each.
 
 use leptos::prelude::*;
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use super::action_runner::{ActionRunner, row_button};
 use crate::{

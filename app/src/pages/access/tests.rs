@@ -1,10 +1,7 @@
 //! The access page's HTML.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    audit::AuthMethod,
-    permission::{AccessRole, Grant},
-};
+use quorate_model::{AccessRole, AuthMethod, Grant};
 
 use super::{Section, action_runner::ActionRunner, content};
 use crate::{

@@ -1,7 +1,7 @@
 //! API tokens: their grants and expiry, new tokens, revocation.
 
 use leptos::prelude::*;
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use super::{
     action_runner::{ActionRunner, row_button},

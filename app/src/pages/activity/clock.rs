@@ -1,6 +1,6 @@
 //! Time on the activity page: periods, UTC or local time, and the ticks of the axis.
 
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub const MINUTE_MS: u64 = 60_000;

@@ -1,10 +1,7 @@
 //! The events of the selected time, newest first. The events of one plan are one row that opens.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    activity::{ActivityItem, ActivityRow, ActivityTone},
-    cluster::ClusterName,
-};
+use quorate_model::{ActivityItem, ActivityRow, ActivityTone, ClusterName};
 
 use super::{
     clock::WallClock,

@@ -1,7 +1,7 @@
 //! Keeps the activity page up to date while it shows the present.
 
 use leptos::{prelude::*, task::spawn_local};
-use quorate_domain::problem::Problem;
+use quorate_model::Problem;
 
 use super::query::LaneRange;
 use crate::{

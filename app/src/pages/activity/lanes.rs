@@ -5,10 +5,8 @@
 //! inline styles.
 
 use leptos::{prelude::*, svg};
-use quorate_domain::{
-    activity::{Lane, LaneState, StateSpan},
-    text::lane_state,
-};
+use quorate_domain::text::lane_state;
+use quorate_model::{Lane, LaneState, StateSpan};
 
 use super::{
     clock::{MINUTE_MS, Period},

@@ -1,10 +1,7 @@
 //! The query of the activity page, as in its URL. Every link on the page is built here. Links
 //! contain absolute times, so a shared link shows the same events later.
 
-use quorate_domain::{
-    activity::{ActivityKind, ActivityQuery},
-    timestamp::Timestamp,
-};
+use quorate_model::{ActivityKind, ActivityQuery, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::clock::{DAY_MS, HOUR_MS, Period, WallClock};

@@ -1,12 +1,9 @@
 //! The activity page's HTML, and its updates.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    activity::{
-        ActivityItem, ActivityKind, ActivityOverview, ActivityRow, ActivityTone, Lane, LaneState,
-        StateSpan,
-    },
-    job::ChangeId,
+use quorate_model::{
+    ActivityItem, ActivityKind, ActivityOverview, ActivityRow, ActivityTone, ChangeId, Lane,
+    LaneState, StateSpan,
 };
 
 use super::{

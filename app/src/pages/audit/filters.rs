@@ -2,7 +2,7 @@
 //! All of them are plain HTML, so they work without scripts, and the URL can be shared.
 
 use leptos::prelude::*;
-use quorate_domain::audit::Outcome;
+use quorate_model::audit::Outcome;
 
 use super::query::{AuditQuery, EntryCategory, TimeRange};
 use crate::{api::audit_rows::AuditRows, components::chip::Chip, words::audit as words};

@@ -1,7 +1,7 @@
 //! Problems of the log, and how far it is signed, copied and reported.
 
 use leptos::prelude::*;
-use quorate_domain::audit::LogStatus;
+use quorate_model::audit::LogStatus;
 
 use crate::words::audit as words;
 

@@ -1,8 +1,8 @@
 //! The query of the audit page, as in its URL. Every link on the page is built here.
 
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{EntryKind, Filter, Outcome},
-    timestamp::Timestamp,
 };
 use serde::{Deserialize, Serialize};
 

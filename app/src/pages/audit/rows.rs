@@ -1,7 +1,7 @@
 //! The rows of the audit list: one per action, with its latest result.
 
 use leptos::prelude::*;
-use quorate_domain::audit::{Entry, EntryKind, Outcome, Row};
+use quorate_model::audit::{Entry, EntryKind, Outcome, Row};
 
 use crate::{
     components::{

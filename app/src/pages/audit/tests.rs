@@ -1,10 +1,8 @@
 //! The audit list's HTML.
 
-use quorate_domain::{
-    audit::{
-        CopyStatus, DeliveryStatus, Entry, EntryKind, LogStatus, Outcome, ReportStatus, Row, Source,
-    },
-    job::ChangeId,
+use quorate_model::{
+    ChangeId, Source,
+    audit::{CopyStatus, DeliveryStatus, Entry, EntryKind, LogStatus, Outcome, ReportStatus, Row},
 };
 use serde_json::Value;
 

@@ -2,7 +2,7 @@
 //! page shows the exact record below it.
 
 use leptos::prelude::*;
-use quorate_domain::preflight::Level;
+use quorate_model::Level;
 use serde_json::{Map, Value};
 
 use crate::{

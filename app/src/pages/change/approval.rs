@@ -2,13 +2,8 @@
 //! server checks the permission again.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    action::Verb,
-    approval::{Approval, Approvals},
-    cluster::ClusterName,
-    job::{Change, ChangeState},
-    permission::{self, Permission},
-};
+use quorate_domain::permission;
+use quorate_model::{Approval, Approvals, Change, ChangeState, ClusterName, Permission, Verb};
 
 use crate::{
     base::{path, segment},
@@ -208,10 +203,7 @@ fn decision_form(change: &Change, fields: AnyView) -> AnyView {
 #[cfg(all(test, feature = "ssr"))]
 mod tests {
     use leptos::prelude::provide_context;
-    use quorate_domain::{
-        audit::AuthMethod,
-        permission::{AccessRole, Grant},
-    };
+    use quorate_model::{AccessRole, AuthMethod, Grant};
 
     use super::*;
     use crate::rendered::{at, change, html, person};

@@ -1,10 +1,7 @@
 //! The lists of plans and of maintenance on the page of changes.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    cluster::ClusterName,
-    maintenance::{Maintenance, MaintenanceState},
-};
+use quorate_model::{ClusterName, Maintenance, MaintenanceState};
 
 use crate::{
     base::plan_path,

@@ -1,14 +1,8 @@
 //! Buttons that start a change. A disabled one stays focusable and shows the reason.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    action::{Action, Verb},
-    cluster::MemberId,
-    permission::{self, Permission},
-    plan::Goal,
-    preflight::Level,
-    view::{ActionVerdict, ClusterView},
-};
+use quorate_domain::permission;
+use quorate_model::{Action, ActionVerdict, ClusterView, Goal, Level, MemberId, Permission, Verb};
 
 use super::live_cluster::LiveCluster;
 use crate::{

@@ -2,7 +2,7 @@
 //! list.
 
 use leptos::prelude::*;
-use quorate_domain::view::ClusterView;
+use quorate_model::ClusterView;
 
 use super::live_cluster::LiveCluster;
 use crate::{

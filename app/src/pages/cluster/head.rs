@@ -1,7 +1,7 @@
 //! The head of the page: ring, summary, facts, and actions on the whole cluster.
 
 use leptos::prelude::*;
-use quorate_domain::{action::Verb, view::ClusterView};
+use quorate_model::{ClusterView, Verb};
 
 use super::{
     action_button::{ActionButton, ButtonStyle, dialog_button, refusals, verdict},

@@ -2,7 +2,7 @@
 //! timeline.
 
 use leptos::prelude::*;
-use quorate_domain::{activity::ActivityItem, view::ClusterView};
+use quorate_model::{ActivityItem, ClusterView};
 
 use crate::{
     base::{change_path, path, segment},

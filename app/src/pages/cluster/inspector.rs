@@ -1,11 +1,7 @@
 //! All details of one member.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    cluster::MemberId,
-    health::IssueCode,
-    view::{ClusterView, MemberView},
-};
+use quorate_model::{ClusterView, IssueCode, MemberId, MemberView};
 
 use super::live_cluster::{LiveCluster, LiveMember};
 use crate::{

@@ -2,13 +2,8 @@
 //! one line each.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    action::{Action, Verb},
-    cluster::MemberId,
-    health::Issue,
-    urgency::{Banner, Notices},
-    view::ClusterView,
-};
+use quorate_domain::urgency::{Banner, Notices};
+use quorate_model::{Action, ClusterView, Issue, MemberId, Verb};
 
 use super::{
     action_button::{ActionButton, ButtonStyle, plan_button},

@@ -1,10 +1,7 @@
 //! The four figures below the head: leader, lag, last snapshot, and zones or majority.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    timestamp::Timestamp,
-    view::{ClusterView, LeaderStatus, Zone},
-};
+use quorate_model::{ClusterView, LeaderStatus, Timestamp, Zone};
 
 use super::live_cluster::LiveCluster;
 use crate::{

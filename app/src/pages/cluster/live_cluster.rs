@@ -1,10 +1,7 @@
 //! Access to the page's cluster in the live document without a copy.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    cluster::MemberId,
-    view::{ClusterView, MemberView},
-};
+use quorate_model::{ClusterView, MemberId, MemberView};
 
 use crate::live::{PageState, use_live};
 

@@ -3,11 +3,7 @@
 
 use leptos::prelude::*;
 use leptos_router::hooks::use_query_map;
-use quorate_domain::{
-    maintenance::{Maintenance, MaintenanceState},
-    permission::Permission,
-    view::ClusterView,
-};
+use quorate_model::{ClusterView, Maintenance, MaintenanceState, Permission};
 
 use super::live_cluster::LiveCluster;
 use crate::{

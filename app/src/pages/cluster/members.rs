@@ -1,12 +1,7 @@
 //! The members as a table: the accessible equivalent of the graph, with the same data and actions.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    action::Verb,
-    cluster::MemberId,
-    preflight::ReasonCode,
-    view::{ClusterView, MemberState, MemberView},
-};
+use quorate_model::{ClusterView, MemberId, MemberState, MemberView, ReasonCode, Verb};
 
 use super::{
     action_button::{ActionButton, ButtonStyle},

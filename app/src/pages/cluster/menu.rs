@@ -1,7 +1,7 @@
 //! The "⋯" menus of a row and of the cluster, with the less common actions.
 
 use leptos::prelude::*;
-use quorate_domain::{action::Verb, capability, cluster::MemberId, plan::Goal, view::ClusterView};
+use quorate_model::{ClusterView, Goal, MemberId, Verb, capability};
 
 use super::{
     action_button::{action, open_dialog, refusal, verdict},

@@ -2,11 +2,7 @@
 //! server checks the permission again.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    action::Verb,
-    permission::Permission,
-    view::{ClusterView, PolicyState},
-};
+use quorate_model::{ClusterView, Permission, PolicyState, Verb};
 
 use super::live_cluster::LiveCluster;
 use crate::{

@@ -1,7 +1,7 @@
 //! The plan or the change that is running on the cluster.
 
 use leptos::prelude::*;
-use quorate_domain::{action::Action, job::StepRecord, view::ClusterView};
+use quorate_model::{Action, ClusterView, StepRecord};
 
 use super::live_cluster::LiveCluster;
 use crate::{

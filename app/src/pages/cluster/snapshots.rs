@@ -1,7 +1,7 @@
 //! The snapshots of the cluster: the newest one, where it is, and when the next one is due.
 
 use leptos::prelude::*;
-use quorate_domain::view::ClusterView;
+use quorate_model::ClusterView;
 
 use super::live_cluster::LiveCluster;
 use crate::{
@@ -34,10 +34,7 @@ pub fn Snapshots(cluster: LiveCluster) -> impl IntoView {
     })
 }
 
-fn facts(
-    view: &ClusterView,
-    now: quorate_domain::timestamp::Timestamp,
-) -> Vec<(&'static str, String)> {
+fn facts(view: &ClusterView, now: quorate_model::Timestamp) -> Vec<(&'static str, String)> {
     let snapshots = &view.snapshots;
     let newest = view.last_snapshot_at.map(|at| figures::ago(now.since(at)));
     let stored = (!snapshots.stored_in.is_empty()).then(|| snapshots.stored_in.join(", "));

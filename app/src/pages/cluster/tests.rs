@@ -2,13 +2,8 @@
 #![allow(clippy::unwrap_used)]
 
 use leptos::prelude::*;
-use quorate_domain::{
-    cluster::MemberId,
-    health::Severity,
-    job::ChangeId,
-    permission::AccessRole,
-    plan::{Goal, OpenPlan, PlanState},
-    view::{ClusterView, LeaderStatus},
+use quorate_model::{
+    AccessRole, ChangeId, ClusterView, Goal, LeaderStatus, MemberId, OpenPlan, PlanState, Severity,
 };
 
 use super::{

@@ -1,7 +1,7 @@
 //! The tolerated failures over the last day, or since monitoring began, as a step line with gaps.
 
 use leptos::prelude::*;
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use super::live_cluster::LiveCluster;
 use crate::{

@@ -5,10 +5,8 @@
 
 use leptos::prelude::*;
 use leptos_router::params::ParamsMap;
-use quorate_domain::{
-    cluster::{MemberId, Role},
-    view::{ClusterView, LeaderStatus, MemberState, MemberView, is_leaderless},
-};
+use quorate_domain::view::is_leaderless;
+use quorate_model::{ClusterView, LeaderStatus, MemberId, MemberState, MemberView, Role};
 
 use super::{
     graph_layout::GraphLayout,

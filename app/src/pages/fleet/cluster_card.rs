@@ -1,7 +1,7 @@
 //! One cluster with its members: a fleet of one or two clusters needs no table.
 
 use leptos::prelude::*;
-use quorate_domain::{change::PictureMember, view::ClusterSummary};
+use quorate_model::{ClusterSummary, PictureMember};
 
 use super::row::{drawn, leader};
 use crate::{

@@ -1,7 +1,7 @@
 //! The start page without a cluster: how to connect the first one, or whom to ask for access.
 
 use leptos::prelude::*;
-use quorate_domain::permission::Permission;
+use quorate_model::Permission;
 
 use crate::{
     components::{panel::text_panel, states::EmptyState},
@@ -46,10 +46,7 @@ fn connect() -> AnyView {
 
 #[cfg(all(test, feature = "ssr"))]
 mod tests {
-    use quorate_domain::{
-        permission::{AccessRole, Grant},
-        selector::ClusterSelector,
-    };
+    use quorate_model::{AccessRole, ClusterSelector, Grant};
 
     use super::*;
     use crate::{rendered::html, sample};

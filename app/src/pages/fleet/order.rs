@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
-use quorate_domain::view::{ClusterSummary, risk_order};
+use quorate_domain::view::risk_order;
+use quorate_model::ClusterSummary;
 
 use super::query::FleetQuery;
 use crate::live::use_live;

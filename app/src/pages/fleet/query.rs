@@ -1,9 +1,10 @@
-//! The query of the start page, as in its URL: `?q=eu&tag=prod&problems=1&sort=name`.
+//! The query of the start page, as in its URL: `?q=eu&tag=prod&issues=1&sort=name`.
 
 use std::collections::BTreeMap;
 
 use leptos_router::params::ParamsMap;
-use quorate_domain::view::{ClusterSummary, needs_attention};
+use quorate_domain::view::needs_attention;
+use quorate_model::ClusterSummary;
 
 use crate::base::with_query;
 
@@ -197,7 +198,7 @@ mod tests {
         assert_eq!(FleetQuery::of(&params), query);
         assert_eq!(
             query.address("/"),
-            "/?q=eu%20west%26x&kind=OpenBao&tag=prod&problems=1&sort=name&rows=all"
+            "/?q=eu%20west%26x&kind=OpenBao&tag=prod&issues=1&sort=name&rows=all"
         );
         assert_eq!(FleetQuery::default().address("/base/"), "/base/");
     }

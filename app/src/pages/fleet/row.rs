@@ -1,7 +1,7 @@
 //! One cluster as a row; a card on a narrow screen.
 
 use leptos::prelude::*;
-use quorate_domain::view::{ClusterSummary, LeaderStatus};
+use quorate_model::{ClusterSummary, LeaderStatus};
 
 use crate::{
     base::cluster_path,

@@ -2,10 +2,7 @@
 //! permission again.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    plan::{PlanState, Task},
-    recovery::RecoveryStep,
-};
+use quorate_model::{PlanState, RecoveryStep, Task};
 
 use crate::{
     base::{cluster_path, plan_path},

@@ -1,9 +1,6 @@
 //! The page of a plan as HTML.
 
-use quorate_domain::{
-    next_step::NextStep,
-    plan::{Goal, Plan, PlanState},
-};
+use quorate_model::{Goal, NextStep, Plan, PlanState};
 
 use super::{details, forms};
 use crate::{

@@ -1,7 +1,7 @@
 //! The page that prepares a recovery, as HTML.
 #![allow(clippy::unwrap_used)]
 
-use quorate_domain::{next_step::NextStep, plan::PlanState};
+use quorate_model::{NextStep, PlanState};
 
 use super::*;
 use crate::rendered::{assert_contains, at, check, html, plans::recovery};

@@ -1,11 +1,7 @@
 //! What users can do with snapshots: take, download and restore them, and recover a cluster.
 
 use leptos::prelude::*;
-use quorate_domain::{
-    action::{Action, Verb},
-    cluster::ClusterName,
-    permission::Permission,
-};
+use quorate_model::{Action, ClusterName, Permission, Verb};
 
 use super::Cluster;
 use crate::{

@@ -1,7 +1,7 @@
 //! The results of restore tests: a cell for each cluster, and a panel with the details of one.
 
 use leptos::prelude::*;
-use quorate_domain::{cluster::ClusterName, health::IssueCode, view::ClusterSummary};
+use quorate_model::{ClusterName, ClusterSummary, IssueCode};
 
 use super::{fact_list, tag, with_age};
 use crate::{

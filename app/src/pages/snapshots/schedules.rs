@@ -1,7 +1,7 @@
 //! One panel for each snapshot schedule, with buttons that work without scripts.
 
 use leptos::prelude::*;
-use quorate_domain::{action::Verb, permission::Permission, snapshots::ScheduleStatus};
+use quorate_model::{Permission, ScheduleStatus, Verb};
 
 use super::{Cluster, fact_list, tag};
 use crate::{

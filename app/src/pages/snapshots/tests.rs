@@ -1,8 +1,4 @@
-use quorate_domain::{
-    cluster::Kind,
-    permission::AccessRole,
-    snapshots::{RestoreFailure, RestoreLevel, RestoreTest},
-};
+use quorate_model::{AccessRole, Kind, RestoreFailure, RestoreLevel, RestoreTest};
 
 use super::*;
 use crate::{
@@ -84,12 +80,12 @@ fn link_to_next_page_keeps_the_cluster() {
 #[test]
 fn schedules_show_next_run_and_pause_button() {
     let clusters = clusters(&[sample::healthy("blue")]);
-    let cluster = quorate_domain::snapshots::ScheduledCluster {
+    let cluster = quorate_model::ScheduledCluster {
         name: "blue".into(),
         error: Some("no leader".to_owned()),
         to_delete: vec!["s-1".to_owned(), "s-2".to_owned()],
     };
-    let schedule = quorate_domain::snapshots::ScheduleStatus {
+    let schedule = quorate_model::ScheduleStatus {
         name: "every-6h".to_owned(),
         cron: "0 */6 * * *".to_owned(),
         time_zone: "UTC".to_owned(),

@@ -6,7 +6,7 @@ use quorate_audit_verify::{
     checkpoint::{Checkpoint, Signed},
     tree::{BLOCK, BLOCK_LEVEL, Frontier, Hash, leaf},
 };
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde::Deserialize;
 
 use super::{AuditSink, COPY_TIMEOUT, CopyKind, MAX_ENTRIES};

@@ -3,7 +3,7 @@
 //! Only the time that Quorate runs is measured. Downtime and a clock that was set ahead look the same,
 //! so the checked time follows both gradually. Many small jumps therefore achieve no more than one.
 
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
 /// A clock that is further ahead needs a confirmation.

@@ -3,7 +3,7 @@
 use std::io::{self, Read, Write};
 
 use flate2::{Compression, write::DeflateEncoder};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use rawzip::{CompressionMethod, ZipArchiveWriter, time::UtcDateTime};
 
 pub(super) const README: &str = "README.txt";

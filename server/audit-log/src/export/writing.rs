@@ -18,9 +18,9 @@ use quorate_audit_verify::{
     table,
     tree::Hash,
 };
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{Entry, Filter},
-    timestamp::Timestamp,
 };
 use tokio::sync::mpsc;
 

@@ -11,7 +11,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_domain::audit::{DeliveryStatus, Outcome};
+use quorate_model::audit::{DeliveryStatus, Outcome};
 use serde_json::json;
 
 use super::{

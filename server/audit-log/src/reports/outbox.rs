@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use quorate_audit_verify::manifest::{Digesting, hex};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::LogError;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorate_database::StateFiles;
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub(crate) const FILE: &str = "audit-reports.json";

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_audit_verify::verify::ACKNOWLEDGED;
 use quorate_database::{Connection, Executor, query, query_as};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use sha2::{Digest as _, Sha256};
 
 use super::{entries, from_json, signed, to_json, unsigned};

@@ -3,7 +3,7 @@
 
 use quorate_audit_verify::tree::Hash;
 use quorate_database::{Connection, Executor, query, query_as, query_scalar};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use super::{signed, unsigned};
 

@@ -7,9 +7,9 @@
 use quorate_database::{
     Connection, Executor, FromRow, Pool, QueryBuilder, Row, Value, query_as, query_scalar,
 };
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{Entry, EntryKind, Filter, Outcome},
-    timestamp::Timestamp,
 };
 
 use super::{period, signed};

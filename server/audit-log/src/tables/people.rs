@@ -3,7 +3,7 @@
 
 use quorate_audit_verify::personal::{People, PersonKey, PersonalError};
 use quorate_database::{Connection, Executor, Json, QueryBuilder, query, query_as, query_scalar};
-use quorate_domain::audit::Actor;
+use quorate_model::Actor;
 
 use super::removals;
 

@@ -1,7 +1,7 @@
 //! Finds where the entries of a period are, so that a list does not read the rest of the log.
 
 use quorate_database::{Pool, query_as};
-use quorate_domain::audit::Filter;
+use quorate_model::audit::Filter;
 
 /// Numbers with `lower < seq < upper` for every entry in the period of `filter`.
 ///
@@ -37,7 +37,7 @@ mod tests {
     };
 
     use quorate_database::{Reserve, query, sqlite};
-    use quorate_domain::{audit::EntryKind, timestamp::Timestamp};
+    use quorate_model::{Timestamp, audit::EntryKind};
 
     use super::*;
     use crate::tables::{SCHEMA, entries};

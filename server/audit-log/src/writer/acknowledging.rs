@@ -2,7 +2,7 @@
 
 use quorate_audit_verify::checkpoint::Signed;
 use quorate_database::Connection;
-use quorate_domain::audit::Entry;
+use quorate_model::audit::Entry;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

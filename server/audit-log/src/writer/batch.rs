@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use quorate_database::{Connection, Transaction};
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{Entry, EntryKind},
-    timestamp::Timestamp,
 };
 use tokio::time::Instant;
 
@@ -227,7 +227,7 @@ impl Writer {
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::audit::Source;
+    use quorate_model::Source;
 
     use super::*;
     use crate::console;

@@ -1,7 +1,7 @@
 //! Orders for the writer, executed one at a time.
 
 use quorate_audit_verify::note::VerifierKey;
-use quorate_domain::audit::Entry;
+use quorate_model::audit::Entry;
 use tokio::{sync::oneshot, time::Instant};
 
 use crate::{

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_audit_verify::tree::{BLOCK, Frontier, leaf};
 use quorate_database::Connection;
-use quorate_domain::audit::Entry;
+use quorate_model::audit::Entry;
 use serde_json::json;
 use tokio::time::Instant;
 

@@ -1,6 +1,6 @@
 //! Reports of hostile texts and of very long logs.
 
-use quorate_domain::audit::Filter;
+use quorate_model::audit::Filter;
 use serde_json::json;
 
 use super::{File, entry, gathered, made_in, promoted, promotion, refusal, seen_state, text_of};

@@ -3,7 +3,7 @@
 //! With `QUORATE_TEST_PICTURES`, the reports are written to that folder. `pdftoppm -r 80 -png FILE PREFIX`
 //! makes pictures of their pages.
 
-use quorate_domain::audit::Filter;
+use quorate_model::audit::Filter;
 use serde_json::{Value, json};
 
 use super::{File, entry, gathered, made_in, text_of};

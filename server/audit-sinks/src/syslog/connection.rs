@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_domain::text::remote;
+use quorate_model::remote;
 use rustls_platform_verifier::ConfigVerifierExt as _;
 use tokio::{
     io::{AsyncRead, AsyncWrite},

@@ -2,9 +2,9 @@
 //! an entry. The structured data are for searching.
 
 use quorate_audit_log::copies::CopyDelivery;
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{Entry, Outcome},
-    timestamp::Timestamp,
 };
 use serde_json::json;
 

@@ -9,7 +9,7 @@ mod syslog;
 mod webhook;
 
 use quorate_audit_log::copies::{CopyDelivery, DeliveryContent};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 /// Generous, for slow and busy machines.
 const TIMEOUT_SECONDS: u64 = 90;

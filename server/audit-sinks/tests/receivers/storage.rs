@@ -6,7 +6,7 @@ use quorate_audit_log::{
     reports::{ReportFile, ReportRecipient as _},
 };
 use quorate_audit_sinks::{Lock, LockMode, ObjectStorage, ObjectStorageSettings, TlsCredentials};
-use quorate_drivers::Secret;
+use quorate_model::Secret;
 use quorate_test_support::{process, tools};
 use sha2::{Digest as _, Sha256};
 use url::Url;

@@ -18,7 +18,7 @@ use quorate_audit_verify::{
     external_copies::ExternalCopies, note::verifier_keys, report::Report, verify::TrustedInputs,
 };
 use quorate_control::Control;
-use quorate_domain::audit::Source;
+use quorate_model::Source;
 use quorate_test_support::{process, tools, wait};
 use tokio::net::{TcpListener, TcpStream};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use quorate_domain::audit::{ERASED, Entry};
+use quorate_model::audit::{ERASED, Entry};
 
 use super::{Binding, PersonKey, split};
 

@@ -1,6 +1,6 @@
 #![allow(clippy::unwrap_used)]
 
-use quorate_domain::audit::ERASED;
+use quorate_model::audit::ERASED;
 
 use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead as _, BufReader, Read, Seek, SeekFrom};
 
-use quorate_domain::audit::Entry;
+use quorate_model::audit::Entry;
 use sha2::{Digest as _, Sha256};
 
 use super::{LogVerifier, TrustedInputs};

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use quorate_domain::audit::EntryKind;
+use quorate_model::audit::EntryKind;
 use serde::Deserialize;
 
 /// The fields that identify an entry's position.

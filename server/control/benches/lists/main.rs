@@ -15,17 +15,10 @@ use quorate_control::{
     ApprovalPolicy, ChangeParameters, ClusterSetup, Control, ControlError, Operator, PollIntervals,
     Result, Schedule, Settings, SnapshotSchedule, StorageSettings,
 };
-use quorate_domain::{
-    action::Action,
-    activity::ActivityQuery,
+use quorate_model::{
+    AccessRole, Action, ActivityQuery, ClusterSelector, Grant, HostCommands, KeepRule, Kind,
+    LeaderStatus, Registration, Thresholds,
     audit::{EntryKind, Filter},
-    cluster::{Kind, Thresholds},
-    health::Registration,
-    maintenance::HostCommands,
-    permission::{AccessRole, Grant},
-    selector::ClusterSelector,
-    snapshots::KeepRule,
-    view::LeaderStatus,
 };
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;

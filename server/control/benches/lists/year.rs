@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use sqlx::{
     AssertSqlSafe, ConnectOptions as _, Connection as _,
     sqlite::{SqliteConnectOptions, SqliteSynchronous},

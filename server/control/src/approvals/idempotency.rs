@@ -1,7 +1,7 @@
 //! Idempotency keys: a repeated request returns its change or its plan, and asks nobody a second time.
 
 use quorate_database::{Query, query, query_as};
-use quorate_domain::{audit::Actor, timestamp::Timestamp};
+use quorate_model::{Actor, Timestamp};
 use serde_json::Value;
 
 use super::Subject;
@@ -96,7 +96,7 @@ pub(crate) async fn delete_old(database: &Database, moment: Timestamp) -> Result
 #[allow(clippy::unwrap_used)]
 mod tests {
     use quorate_database::{query, query_as};
-    use quorate_domain::timestamp::Timestamp;
+    use quorate_model::Timestamp;
     use uuid::{NoContext, Uuid};
 
     use crate::base::database::Database;

@@ -2,11 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::{
-    audit::{Actor, Source},
-    cluster::ClusterName,
-    permission::{Grant, Permission, allows},
-};
+use quorate_domain::permission::allows;
+use quorate_model::{Actor, ClusterName, Grant, Permission, Source};
 use serde::{Deserialize, Serialize};
 
 use super::ApprovalService;
@@ -130,7 +127,7 @@ fn with_link_creators(person: &str, links: &[UsedLink]) -> BTreeSet<String> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::timestamp::Timestamp;
+    use quorate_model::Timestamp;
 
     use super::*;
 

@@ -1,10 +1,10 @@
 //! What happens to a request without a vote: it starts, expires, loses approvals, or becomes void.
 
 use quorate_audit_log::{Draft, MAX_PAGE_SIZE, reading};
-use quorate_domain::{
-    approval::{self, Approval, Approvals, Stage},
+use quorate_domain::{approval, approval::Stage};
+use quorate_model::{
+    Approval, Approvals, Permission,
     audit::{Entry, Outcome},
-    permission::Permission,
 };
 use quorate_schedule::was_clock_wrong;
 

@@ -2,15 +2,10 @@
 
 use async_trait::async_trait;
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    action::Verb,
-    approval::{Approval, Approvals, Stage},
-    audit::{Actor, Entry, EntryKind, Filter, Outcome},
-    cluster::ClusterName,
-    job::Change,
-    next_step::Statement,
-    plan::{self, Plan},
-    text,
+use quorate_domain::{approval::Stage, plan, text};
+use quorate_model::{
+    Actor, Approval, Approvals, Change, ClusterName, Plan, Statement, Verb,
+    audit::{Entry, EntryKind, Filter, Outcome},
 };
 use serde_json::{Value, json};
 

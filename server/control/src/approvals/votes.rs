@@ -1,11 +1,8 @@
 //! Approving and denying: who may, and what it does. Every rejection is recorded.
 
 use quorate_audit_log::{Draft, escape};
-use quorate_domain::{
-    approval::{Approval, ApprovalContext, Objection, Stage},
-    audit::Outcome,
-    permission::Permission,
-};
+use quorate_domain::approval::{ApprovalContext, Objection, Stage};
+use quorate_model::{Approval, Permission, audit::Outcome};
 
 use super::{ApprovalService, Pending, Subject, progress::approvals_of};
 use crate::{

@@ -5,11 +5,8 @@ use std::sync::Arc;
 
 use quorate_audit_log::{Draft, erasure, holds, signing_keys};
 use quorate_audit_verify::verify::ACKNOWLEDGED;
-use quorate_domain::{
-    audit::{AuthMethod, Entry},
-    text::CONFIRM_CLOCK,
-    timestamp::Timestamp,
-};
+use quorate_domain::text::CONFIRM_CLOCK;
+use quorate_model::{AuthMethod, Timestamp, audit::Entry};
 
 use crate::{
     Access, ControlError, Core, Erasure, ErasurePreview, Hold, Operator, Result, StepUp,

@@ -7,11 +7,10 @@
 use std::sync::Arc;
 
 use quorate_audit_log::{Draft, nobody};
-use quorate_domain::{
-    audit::{Actor, AuthMethod, EntryKind, Outcome, Source},
-    cluster::ClusterName,
-    job::Change,
-    permission::{AccessRole, Grant, Permission, allows},
+use quorate_domain::permission::allows;
+use quorate_model::{
+    AccessRole, Actor, AuthMethod, Change, ClusterName, Grant, Permission, Source,
+    audit::{EntryKind, Outcome},
 };
 
 use super::{

@@ -3,12 +3,10 @@
 use std::{collections::HashMap, sync::Arc};
 
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    audit::{Actor, AuthMethod, Source},
-    control_chars::is_control_or_bidi,
-    permission::{AccessRole, Grant, Permission, allows},
+use quorate_domain::permission::allows;
+use quorate_model::{
+    AccessRole, Actor, AuthMethod, Grant, Permission, Secret, Source, is_control_or_bidi,
 };
-use quorate_drivers::Secret;
 use uuid::Uuid;
 
 use super::{

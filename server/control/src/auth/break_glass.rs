@@ -6,12 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_audit_log::{Draft, escape};
-use quorate_domain::{
-    audit::{Actor, AuthMethod, Source},
-    permission::AccessRole,
-    timestamp::Timestamp,
-};
-use quorate_drivers::Secret;
+use quorate_model::{AccessRole, Actor, AuthMethod, Secret, Source, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::sign_in::access_entry;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{permission::Grant, timestamp::Timestamp};
+use quorate_model::{Grant, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// A local account.

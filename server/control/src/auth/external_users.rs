@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use quorate_audit_log::Draft;
-use quorate_domain::audit::{Actor, AuthMethod, Source};
+use quorate_model::{Actor, AuthMethod, Source};
 
 use super::sign_in::access_entry;
 use crate::{Access, Operator, Result, SessionRecord, SignIn};
@@ -187,7 +187,7 @@ mod tests {
         SessionRecord {
             account: Some(account.to_owned()),
             data: BTreeMap::from([(SIGNED_ON.to_owned(), claims)]),
-            expires_at: quorate_domain::timestamp::Timestamp::default(),
+            expires_at: quorate_model::Timestamp::default(),
             peer: None,
             user_agent: None,
         }

@@ -7,8 +7,7 @@
 //! as one person.
 
 use quorate_audit_log::Draft;
-use quorate_domain::{audit::AuthMethod, timestamp::Timestamp};
-use quorate_drivers::Secret;
+use quorate_model::{AuthMethod, Secret, Timestamp};
 
 use super::{
     access::local_person,

@@ -5,7 +5,7 @@ use argon2::{
     password_hash::phc::{Output, ParamsString, PasswordHash, Salt},
 };
 use quorate_domain::password::{LONGEST, SHORTEST};
-use quorate_drivers::Secret;
+use quorate_model::Secret;
 use rand::{TryRngCore as _, rngs::OsRng};
 
 use crate::{ControlError, Result};

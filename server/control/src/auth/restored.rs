@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_audit_log::Draft;
 use quorate_audit_verify::checkpoint::Signed;
-use quorate_domain::{audit::Entry, permission::Grant, timestamp::Timestamp};
+use quorate_model::{Grant, Timestamp, audit::Entry};
 
 use crate::{Access, Accounts, ControlError, Result};
 

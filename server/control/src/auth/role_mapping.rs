@@ -2,7 +2,7 @@
 //! roles.
 
 use quorate_audit_log::Draft;
-use quorate_domain::permission::Grant;
+use quorate_model::Grant;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -151,7 +151,7 @@ impl RoleMapping {
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::permission::AccessRole;
+    use quorate_model::AccessRole;
 
     use super::*;
 

@@ -4,10 +4,8 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::{DeletionPermit, Draft};
-use quorate_domain::{
-    permission::{Permission, allows},
-    timestamp::Timestamp,
-};
+use quorate_domain::permission::allows;
+use quorate_model::{Permission, Timestamp};
 use quorate_schedule::was_clock_wrong;
 use tokio::time::Instant;
 

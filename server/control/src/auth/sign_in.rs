@@ -3,11 +3,10 @@
 use std::{sync::Arc, time::Instant};
 
 use quorate_audit_log::{Draft, nobody};
-use quorate_domain::{
-    audit::{Actor, AuthMethod, EntryKind, Outcome, Source},
-    timestamp::Timestamp,
+use quorate_model::{
+    Actor, AuthMethod, Secret, Source, Timestamp,
+    audit::{EntryKind, Outcome},
 };
-use quorate_drivers::Secret;
 
 use super::{
     accounts::{NAME_LONGEST, check_name},

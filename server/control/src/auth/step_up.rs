@@ -11,10 +11,7 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use parking_lot::RwLock;
 use quorate_audit_log::Draft;
 use quorate_audit_verify::verify::ACKNOWLEDGED;
-use quorate_domain::{
-    audit::{AuthMethod, Outcome},
-    timestamp::Timestamp,
-};
+use quorate_model::{AuthMethod, Timestamp, audit::Outcome};
 use serde_json::json;
 
 use super::store::{LinkTable, PasskeyTable, StoredAccount};

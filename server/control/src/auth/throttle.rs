@@ -6,8 +6,8 @@
 use std::{borrow::Borrow, collections::HashMap, hash::Hash};
 
 use parking_lot::Mutex;
-use quorate_domain::timestamp::Timestamp;
 use quorate_limits::{Limit, SIGN_IN_ADDRESSES, SIGN_IN_TRIES};
+use quorate_model::Timestamp;
 
 /// Wrong passwords are forgotten after this time without another one, in milliseconds.
 const FORGET_AFTER_MS: u64 = 15 * 60_000;

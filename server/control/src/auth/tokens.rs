@@ -3,12 +3,10 @@
 use std::time::Duration;
 
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    audit::{Actor, AuthMethod, Source},
-    permission::{AccessRole, Grant, Permission, allows},
-    selector::ClusterSelector,
+use quorate_domain::permission::allows;
+use quorate_model::{
+    AccessRole, Actor, AuthMethod, ClusterSelector, Grant, Permission, Secret, Source,
 };
-use quorate_drivers::Secret;
 use uuid::Uuid;
 
 use super::{

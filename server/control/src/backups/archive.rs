@@ -12,7 +12,7 @@ use std::{
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use quorate_audit_log::{AUDIT_FILE, KEY_FILE, LATCH_FILE, STATE_FILES};
 use quorate_audit_verify::note::{Note, VerifierKey};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use quorate_object_storage::Digest;
 use serde::{Deserialize, Serialize};
 

@@ -4,9 +4,9 @@ use std::{collections::BTreeSet, error::Error, iter::successors, sync::Arc, time
 
 use quorate_audit_log::{Draft, MAX_PAGE_SIZE, reading};
 use quorate_database::StateFiles;
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{EntryKind, Filter},
-    timestamp::Timestamp,
 };
 use quorate_object_storage::{BackupName, Recipients, StorageError, StorageSettings};
 use quorate_schedule::{Failure, Progress, Schedule};

@@ -1,7 +1,7 @@
 //! What use cases of several folders take and return.
 
 use quorate_audit_log::Draft;
-use quorate_domain::{action::Action, cluster::ClusterName};
+use quorate_model::{Action, ClusterName};
 use serde::{Deserialize, Serialize};
 
 /// What a change request contains in addition to the action.

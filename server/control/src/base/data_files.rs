@@ -10,10 +10,8 @@ use std::{
 
 use quorate_audit_log::LogIssue;
 use quorate_database::{Lease, LeaseState};
-use quorate_domain::{
-    health::{IssueCode, Severity},
-    text,
-};
+use quorate_domain::text;
+use quorate_model::{IssueCode, Severity};
 
 use super::database::{Database, LOCK_FILE, STORE_FILE};
 use crate::{ControlError, Result};

@@ -16,7 +16,7 @@ use quorate_database::{
     Connection, Lease, Pool, Postgres, Query, Reserve, Row, SharedDatabase, Transaction,
     private_directory, private_file, query_scalar, sqlite,
 };
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde::de::DeserializeOwned;
 
 use super::schema::SCHEMA;

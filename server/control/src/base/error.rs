@@ -1,13 +1,8 @@
 //! Errors of the use cases, and their translation to the public problem format.
 
 use quorate_audit_log::LogError;
-use quorate_domain::{
-    job::ChangeState,
-    maintenance::StopPreview,
-    preflight::{Check, Level},
-    problem::Problem,
-    text::{CHECK_DATABASE, CONFIRM_RESTORE},
-};
+use quorate_domain::text::{CHECK_DATABASE, CONFIRM_RESTORE};
+use quorate_model::{ChangeState, Check, Level, Problem, StopPreview};
 
 /// The result of a use case.
 pub type Result<T, E = ControlError> = std::result::Result<T, E>;

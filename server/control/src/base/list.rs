@@ -5,7 +5,7 @@
 
 use quorate_audit_log::MAX_PAGE_SIZE;
 use quorate_database::{FromRow, Row, query_as};
-use quorate_domain::cluster::ClusterName;
+use quorate_model::ClusterName;
 use sqlx::AssertSqlSafe;
 
 use crate::{ControlError, Database, Json, Page, Result};

@@ -9,8 +9,11 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_audit_log::{Draft, nobody};
-use quorate_domain::audit::{AuthMethod, EntryKind, Outcome, Source};
 use quorate_limits::REFUSALS;
+use quorate_model::{
+    AuthMethod, Source,
+    audit::{EntryKind, Outcome},
+};
 use serde_json::json;
 
 use crate::{Core, Result};
@@ -155,7 +158,7 @@ pub(crate) fn network(peer: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::audit::Actor;
+    use quorate_model::Actor;
 
     use super::*;
 

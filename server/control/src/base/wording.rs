@@ -1,10 +1,7 @@
 //! The sentences in audit entries, changes and events.
 
-use quorate_domain::{
-    cluster::{ClusterName, Member, Membership, Role},
-    job::ChangeState,
-    permission::{Grant, Permission, roles_with},
-};
+use quorate_domain::permission::roles_with;
+use quorate_model::{ChangeState, ClusterName, Grant, Member, Membership, Permission, Role};
 
 /// "operator or admin"
 pub(crate) fn roles(permission: Permission) -> String {
@@ -142,7 +139,7 @@ pub(crate) fn clause(text: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::cluster::Revision;
+    use quorate_model::Revision;
 
     use super::*;
 

@@ -3,15 +3,9 @@
 //! Checks run in this order: permission, request format, changes of the cluster since the preview,
 //! preflight rules, writable audit log. After that the intent is durable and the change runs.
 
-use quorate_domain::{
-    action::Action,
-    approval::Approvals,
-    audit::AuthMethod,
-    change::{self, Preview},
-    cluster::ClusterName,
-    job::{Change, ChangeId},
-    plan::PartOf,
-    view::ClusterView,
+use quorate_domain::change;
+use quorate_model::{
+    Action, Approvals, AuthMethod, Change, ChangeId, ClusterName, ClusterView, PartOf, Preview,
 };
 
 use super::jobs::snapshot_running;

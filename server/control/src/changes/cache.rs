@@ -3,10 +3,7 @@
 use std::collections::BTreeMap;
 
 use parking_lot::RwLock;
-use quorate_domain::{
-    cluster::ClusterName,
-    job::{Change, ChangeId},
-};
+use quorate_model::{Change, ChangeId, ClusterName};
 
 /// Ended changes in the cache.
 const MAX_ENDED: usize = 300;

@@ -5,12 +5,8 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::Intent;
-use quorate_domain::{
-    action::Action,
-    event::EventKind,
-    job::{Change, ChangeId},
-    preflight::{Axis, Check, Level, ReasonCode},
-    timestamp::Timestamp,
+use quorate_model::{
+    Action, Axis, Change, ChangeId, Check, EventKind, Level, ReasonCode, Timestamp,
 };
 
 use crate::{Changes, ControlError, Operator, Result, monitor::ClusterMonitor};

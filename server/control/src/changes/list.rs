@@ -1,10 +1,7 @@
 //! The changes that a user may see.
 
 use quorate_audit_log::MAX_PAGE_SIZE;
-use quorate_domain::{
-    cluster::ClusterName,
-    job::{Change, ChangeId},
-};
+use quorate_model::{Change, ChangeId, ClusterName};
 
 use super::store::ENDED;
 use crate::{Changes, ControlError, Json, Operator, Page, Result, approvals::Subject, base::list};

@@ -6,15 +6,12 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use quorate_audit_log::Draft;
 use quorate_domain::{
-    action::{Action, Verb},
-    approval::{self, Approvals, Stage},
-    audit::{Actor, EntryKind, Outcome},
-    change::{self, PreviewBasis},
-    health::{IssueCode, Severity},
-    job::{Change, ChangeState, StepState},
-    permission::{Permission, allows},
-    preflight::{self, Axis, Check, Level, ReasonCode},
-    view::ClusterView,
+    approval, approval::Stage, change, change::PreviewBasis, permission::allows, preflight,
+};
+use quorate_model::{
+    Action, Actor, Approvals, Axis, Change, ChangeState, Check, ClusterView, IssueCode, Level,
+    Permission, ReasonCode, Severity, StepState, Verb,
+    audit::{EntryKind, Outcome},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -1,10 +1,7 @@
 //! Rows of changes, the slots of each cluster, and Idempotency-Keys.
 
 use quorate_database::{Query, query, query_as, signed};
-use quorate_domain::{
-    cluster::ClusterName,
-    job::{Change, ChangeId, ChangeState},
-};
+use quorate_model::{Change, ChangeId, ChangeState, ClusterName};
 use sha2::{Digest as _, Sha256};
 
 use super::{jobs::StepResponse, pending::ApprovalRequest};

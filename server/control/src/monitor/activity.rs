@@ -3,14 +3,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use quorate_audit_log::{DeletionPermit, LogIssue, MAX_PAGE_SIZE};
-use quorate_domain::{
-    activity::{self, ActivityItem, ActivityOverview, ActivityQuery, LaneState},
-    cluster::ClusterName,
-    event::{Event, EventKind},
-    text,
-    timestamp::Timestamp,
-};
+use quorate_domain::{activity, text};
 use quorate_limits::{ACTIVITY_EVENTS, ACTIVITY_STATES};
+use quorate_model::{
+    ActivityItem, ActivityOverview, ActivityQuery, ClusterName, Event, EventKind, LaneState,
+    Timestamp,
+};
 
 use super::{
     groups::split_group,

@@ -5,19 +5,11 @@ use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
 use quorate_audit_log::Intent;
-use quorate_domain::{
-    change::Step,
-    cluster::MemberId,
-    groups::GroupTable,
-    health::{Lineage, TrafficReport},
-    hosts::PortState,
-    observation::Observation,
-    recovery::NodeProbe,
-    timestamp::Timestamp,
-};
+use quorate_domain::{groups::GroupTable, health::Lineage};
 use quorate_drivers::{
     Applied, Depth, Driver, Exchange, RestartTest, SnapshotTarget, discovery::MemberAddresses,
 };
+use quorate_model::{MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport};
 use serde_json::Value;
 use tokio::sync::watch;
 

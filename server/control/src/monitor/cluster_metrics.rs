@@ -6,11 +6,9 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use quorate_domain::{
-    cluster::ClusterName,
-    health::{Issue, IssueCode, Severity, Verdict},
-    snapshots::{RestoreLevel, RestoreTestStatus},
-    view::{ClusterView, MemberState, PolicyState},
+use quorate_model::{
+    ClusterName, ClusterView, Issue, IssueCode, MemberState, PolicyState, RestoreLevel,
+    RestoreTestStatus, Severity, Verdict,
 };
 
 /// A series cannot be removed, and a backend can report ever new zones.
@@ -150,7 +148,7 @@ fn number(count: usize) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::timestamp::Timestamp;
+    use quorate_model::Timestamp;
 
     use super::*;
 

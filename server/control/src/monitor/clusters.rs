@@ -2,13 +2,9 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use quorate_domain::{
-    action::Action,
-    cluster::ClusterName,
-    health::Registration,
-    permission::{Permission, allows},
-};
+use quorate_domain::permission::allows;
 use quorate_drivers::Driver;
+use quorate_model::{Action, ClusterName, Permission, Registration};
 
 use super::{
     ClusterMonitor,

@@ -5,14 +5,12 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use quorate_domain::{
-    cluster::{ClusterName, Member, Membership},
-    health::{Issue, IssueCode, Severity},
-    identity::ClusterIdentity,
-    observation::{NodeReport, Note, Observation},
-    view::{ClusterView, MemberView},
-};
+use quorate_domain::identity::ClusterIdentity;
 use quorate_drivers::{Depth, Diagnosis, Driver};
+use quorate_model::{
+    ClusterName, ClusterView, Issue, IssueCode, Member, MemberView, Membership, NodeReport, Note,
+    Observation, Severity,
+};
 use tokio::time::Instant;
 
 use super::{

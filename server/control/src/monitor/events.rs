@@ -14,13 +14,8 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_audit_log::Log;
-use quorate_domain::{
-    activity::ActivityQuery,
-    cluster::ClusterName,
-    event::{Event, EventContext, EventKind},
-    timestamp::Timestamp,
-};
 use quorate_limits::ACTIVITY_EVENTS;
+use quorate_model::{ActivityQuery, ClusterName, Event, EventContext, EventKind, Timestamp};
 use tokio::sync::{mpsc, oneshot};
 
 use super::{ClusterMonitor, groups::split_group, store::EventTable};
@@ -352,7 +347,7 @@ mod tests {
 
     use std::path::Path;
 
-    use quorate_domain::audit::Entry;
+    use quorate_model::audit::Entry;
 
     use super::*;
     use crate::{ApprovalPolicy, Control, Settings, base::database::Database};

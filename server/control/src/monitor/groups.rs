@@ -9,14 +9,9 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_audit_log::MAX_PAGE_SIZE;
-use quorate_domain::{
-    action::Action,
-    capability,
-    cluster::ClusterName,
-    groups::{Class, GroupTable, GroupRow},
-    plan::OpenPlan,
-    timestamp::Timestamp,
-    view::ClusterView,
+use quorate_domain::groups::GroupTable;
+use quorate_model::{
+    Action, Class, ClusterName, ClusterView, GroupRow, OpenPlan, Timestamp, capability,
 };
 
 use super::{

@@ -8,11 +8,9 @@ use std::{
 
 use futures::{StreamExt as _, stream};
 use parking_lot::Mutex;
-use quorate_domain::{
-    cluster::ClusterName,
-    hosts::{ClusterPlacements, HostAliases, HostMap, Placement, normalize_host},
-};
+use quorate_domain::hosts::{ClusterPlacements, HostMap, Placement};
 use quorate_drivers::discovery::addresses_of;
+use quorate_model::{ClusterName, HostAliases, normalize_host};
 use tokio::time::{Instant, timeout};
 
 use super::ClusterMonitor;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use quorate_domain::{cluster::Member, observation::Observation};
+use quorate_model::{Member, Observation};
 
 mod address;
 mod suggestions;

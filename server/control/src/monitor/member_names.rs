@@ -1,11 +1,7 @@
 //! Resolves members by id or by a name that is unique in the cluster.
 
-use quorate_domain::{
-    action::Action,
-    cluster::MemberId,
-    preflight,
-    view::{ClusterView, MemberView},
-};
+use quorate_domain::preflight;
+use quorate_model::{Action, ClusterView, MemberId, MemberView};
 
 use crate::{ControlError, Result};
 

@@ -6,14 +6,9 @@ use std::{collections::BTreeMap, time::Duration};
 use parking_lot::Mutex;
 use quorate_audit_log::LogIssue;
 use quorate_database::Reserve;
-use quorate_domain::{
-    cluster::ClusterName,
-    health::{Issue, IssueCode, Severity},
-    next_step::{NextStep, Statement},
-    permission::{Permission, allows},
-    text,
-    timestamp::Timestamp,
-    view::issues_by_severity,
+use quorate_domain::{permission::allows, text, view::issues_by_severity};
+use quorate_model::{
+    ClusterName, Issue, IssueCode, NextStep, Permission, Severity, Statement, Timestamp,
 };
 
 use super::cluster_metrics;
@@ -105,8 +100,7 @@ pub(crate) async fn watch(service: Monitor) {
     let mut before = Vec::new();
     loop {
         // After the cause is fixed, hours may pass without a write: a probe notices the recovery.
-        let refuses =
-            |(_, issue): &(Timestamp, LogIssue)| issue.code == IssueCode::AuditRefuses;
+        let refuses = |(_, issue): &(Timestamp, LogIssue)| issue.code == IssueCode::AuditRefuses;
         if before.iter().any(refuses) {
             let _still_refuses = service.core.log.probe().await;
         }

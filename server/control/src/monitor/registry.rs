@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::RwLock;
-use quorate_domain::cluster::ClusterName;
+use quorate_model::ClusterName;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard};
 
 use super::{ClusterMonitor, cluster_metrics, clusters::CheckedSetup, watch};

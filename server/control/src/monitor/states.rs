@@ -8,11 +8,8 @@ use std::{collections::BTreeMap, time::Duration};
 use parking_lot::Mutex;
 use quorate_audit_log::DeletionPermit;
 use quorate_database::{query, query_as, signed};
-use quorate_domain::{
-    activity::{LaneState, RETENTION_MS, StateSample, add_sample, tolerance_history},
-    cluster::ClusterName,
-    timestamp::Timestamp,
-};
+use quorate_domain::activity::{RETENTION_MS, add_sample, tolerance_history};
+use quorate_model::{ClusterName, LaneState, StateSample, Timestamp};
 
 use super::events::is_group;
 use crate::{ControlError, Database, Json, Result, base::list::List, milliseconds};

@@ -4,12 +4,8 @@ use std::path::Path;
 
 use quorate_audit_log::DeletionPermit;
 use quorate_database::{FromRow, Row, query, query_as, query_scalar, signed, unsigned};
-use quorate_domain::{
-    activity::{ActivityKind, ActivityQuery, RETENTION_MS},
-    cluster::{ClusterName, Membership},
-    event::Event,
-    timestamp::Timestamp,
-};
+use quorate_domain::activity::RETENTION_MS;
+use quorate_model::{ActivityKind, ActivityQuery, ClusterName, Event, Membership, Timestamp};
 
 use super::watch::{PollSummary, SavedAddresses};
 use crate::{

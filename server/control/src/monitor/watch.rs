@@ -10,12 +10,11 @@ use std::{
 
 use parking_lot::{Mutex, RwLock};
 use quorate_domain::{
-    action::Action,
-    cluster::{ClusterName, Membership},
-    health::{ClusterState, Memory, OpenWork, Registration},
-    job::ChangeId,
-    timestamp::Timestamp,
-    view::{ClusterView, render},
+    health::{ClusterState, Memory},
+    view::render,
+};
+use quorate_model::{
+    Action, ChangeId, ClusterName, ClusterView, Membership, OpenWork, Registration, Timestamp,
 };
 use tokio::{
     sync::{Notify, watch},

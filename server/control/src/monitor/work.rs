@@ -3,13 +3,9 @@
 
 use std::sync::PoisonError;
 
-use quorate_domain::{
-    groups::GroupTable,
-    health::{OpenWork, UnreadableWork},
-    maintenance::Reservation,
-    plan::OpenPlan,
-    policy::{PolicyAction, PolicyStatus},
-    view::ClusterView,
+use quorate_domain::groups::GroupTable;
+use quorate_model::{
+    ClusterView, OpenPlan, OpenWork, PolicyAction, PolicyStatus, Reservation, UnreadableWork,
 };
 
 use super::ClusterMonitor;

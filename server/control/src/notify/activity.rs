@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{cluster::ClusterName, event::EventKind};
+use quorate_model::{ClusterName, EventKind};
 
 use super::NotifiedIssue;
 use crate::Monitor;

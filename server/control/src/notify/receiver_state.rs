@@ -6,12 +6,8 @@
 
 use std::{cmp::Reverse, collections::VecDeque};
 
-use quorate_domain::{
-    cluster::ClusterName,
-    health::{Issue, IssueCode, Severity},
-    text,
-    timestamp::Timestamp,
-};
+use quorate_domain::text;
+use quorate_model::{ClusterName, Issue, IssueCode, Severity, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::NotifiedIssue;
@@ -79,8 +75,8 @@ impl TrackedIssue {
     fn update(&mut self, issue: &Issue, now: Timestamp) {
         self.issue.ended_at = None;
         self.issue.is_resolved = false;
-        let is_reminder = issue.severity > self.issue.issue.severity
-            && now.since(self.started_at) >= REMINDER_MS;
+        let is_reminder =
+            issue.severity > self.issue.issue.severity && now.since(self.started_at) >= REMINDER_MS;
         if self.reported.is_none() || is_reminder {
             let since = self.issue.issue.since;
             self.issue.issue = Issue {
@@ -260,9 +256,7 @@ fn take_issue_of(
 fn is_same_decision(one: &Issue, other: &Issue) -> bool {
     match one.code {
         IssueCode::PolicyActs => one.since == other.since,
-        IssueCode::ApprovalNeeded => {
-            one.since == other.since && one.next_steps == other.next_steps
-        }
+        IssueCode::ApprovalNeeded => one.since == other.since && one.next_steps == other.next_steps,
         IssueCode::PolicyWaits => {
             text::policy_gist(&one.text) == text::policy_gist(&other.text)
                 && one.next_steps == other.next_steps

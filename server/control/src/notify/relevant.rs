@@ -1,6 +1,6 @@
 //! Which issues of a cluster start an issue for a receiver, or keep one open.
 
-use quorate_domain::health::{Issue, IssueCode, Verdict};
+use quorate_model::{Issue, IssueCode, Verdict};
 
 /// `known`: the open issues of this cluster that the receiver knows.
 pub(super) fn issues(
@@ -35,13 +35,9 @@ pub(super) fn issues(
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::{
-        health::{
-            IssueCode::{MemberUnreachable, NoQuorum, NobodyAnswers, SnapshotFails},
-            Severity,
-        },
-        next_step::Statement,
-        timestamp::Timestamp,
+    use quorate_model::{
+        IssueCode::{MemberUnreachable, NoQuorum, NobodyAnswers, SnapshotFails},
+        Severity, Statement, Timestamp,
     };
 
     use super::*;

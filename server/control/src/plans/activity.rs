@@ -2,12 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    cluster::ClusterName,
-    event::{EventCause, EventKind},
-    maintenance::Maintenance,
-    plan::{Plan, PlanState},
-};
+use quorate_model::{ClusterName, EventCause, EventKind, Maintenance, Plan, PlanState};
 
 use crate::Monitor;
 

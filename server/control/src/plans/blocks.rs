@@ -6,13 +6,10 @@ use std::{collections::BTreeSet, sync::Arc};
 use parking_lot::Mutex;
 use quorate_audit_log::{Draft, MAX_PAGE_SIZE, reading};
 use quorate_database::{Executor, query, query_as};
-use quorate_domain::{
+use quorate_domain::text;
+use quorate_model::{
+    ClusterName, Permission, Timestamp, UnreadableKind, UnreadableWork,
     audit::{EntryKind, Filter, Outcome},
-    cluster::ClusterName,
-    health::{UnreadableKind, UnreadableWork},
-    permission::Permission,
-    text,
-    timestamp::Timestamp,
 };
 use serde_json::json;
 

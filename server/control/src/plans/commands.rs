@@ -3,11 +3,8 @@
 use std::sync::Arc;
 
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    job::ChangeState,
-    plan::{self, Next, Plan, PlanRequest, PlanState, Task},
-    recovery,
-};
+use quorate_domain::{plan, plan::Next, recovery};
+use quorate_model::{ChangeState, Plan, PlanRequest, PlanState, Task};
 
 use super::{PlanRun, Plans, draft};
 use crate::{

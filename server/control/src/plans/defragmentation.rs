@@ -4,11 +4,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_domain::{
-    cluster::ClusterName,
-    observation::StoreSize,
-    plan::{Goal, PlanRequest},
-};
+use quorate_model::{ClusterName, Goal, PlanRequest, StoreSize};
 use quorate_schedule::{Failure, Progress, Schedule};
 
 use super::Plans;

@@ -5,12 +5,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    action::Verb,
+use quorate_domain::maintenance;
+use quorate_model::{
+    ClusterName, Maintenance, MaintenanceEnd, Permission, Reservation, Verb,
     audit::{EntryKind, Outcome},
-    cluster::ClusterName,
-    maintenance::{self, Maintenance, MaintenanceEnd, Reservation},
-    permission::Permission,
 };
 use serde_json::json;
 

@@ -5,11 +5,8 @@ use std::{collections::BTreeSet, time::Duration};
 
 use async_trait::async_trait;
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    approval::{Approvals, Stage},
-    plan::{self, Plan, PlanState, PlanStepState},
-    view::ClusterView,
-};
+use quorate_domain::{approval::Stage, plan};
+use quorate_model::{Approvals, ClusterView, Plan, PlanState, PlanStepState};
 use serde_json::Value;
 
 use super::{PlanRun, Plans, draft};

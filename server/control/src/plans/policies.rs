@@ -6,15 +6,11 @@ use std::{collections::BTreeMap, sync::Arc};
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_database::query;
-use quorate_domain::{
-    action::Verb,
-    audit::{Actor, AuthMethod, EntryKind, Outcome, Source},
-    cluster::ClusterName,
-    health::UnreadableKind,
-    permission::{AccessRole, Permission},
-    plan::{Plan, PlanStepState},
-    policy::{Policy, PolicyAction, PolicyMode, PolicyPause, PolicyStatus},
-    text,
+use quorate_domain::text;
+use quorate_model::{
+    AccessRole, Actor, AuthMethod, ClusterName, Permission, Plan, PlanStepState, Policy,
+    PolicyAction, PolicyMode, PolicyPause, PolicyStatus, Source, UnreadableKind, Verb,
+    audit::{EntryKind, Outcome},
 };
 use serde::{Deserialize, Serialize};
 

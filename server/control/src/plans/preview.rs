@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use futures::{StreamExt as _, stream};
-use quorate_domain::{
-    plan::{self, Goal, Plan, Subject, Task},
-    view::ClusterView,
-};
+use quorate_domain::{plan, plan::Subject};
+use quorate_model::{ClusterView, Goal, Plan, Task};
 
 use super::{
     Plans,

@@ -5,14 +5,10 @@ use std::{io, path::Path, time::Duration};
 
 use futures::{Stream, future::join_all};
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    maintenance::{Maintenance, MaintenanceEnd},
-    plan::{Goal, Plan, PlanState, Task},
-    preflight::{Check, Level, ReasonCode},
-    recovery::{self, NodeProbe, RecoveryOptions, RecoveryStep, RestorableSnapshot, Situation},
-    text,
-    timestamp::Timestamp,
-    view::ClusterView,
+use quorate_domain::{recovery, recovery::Situation, text};
+use quorate_model::{
+    Check, ClusterView, Goal, Level, Maintenance, MaintenanceEnd, NodeProbe, Plan, PlanState,
+    ReasonCode, RecoveryOptions, RecoveryStep, RestorableSnapshot, Task, Timestamp,
 };
 
 use super::{Plans, draft};

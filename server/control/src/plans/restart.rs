@@ -1,11 +1,10 @@
 //! What a rolling restart needs beyond its own cluster and its polls: the other clusters on a host that it
 //! reboots, and the start and the end of a client's command.
 
-use quorate_domain::{
-    maintenance::{Expect, Maintenance, MaintenanceTarget, StopPreview},
-    plan::{Next, Plan, Task, WaitReason},
-    preflight::{Check, Level, ReasonCode},
-    text,
+use quorate_domain::{plan::Next, text};
+use quorate_model::{
+    Check, Expect, Level, Maintenance, MaintenanceTarget, Plan, ReasonCode, StopPreview, Task,
+    WaitReason,
 };
 
 use super::Plans;

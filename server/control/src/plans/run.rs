@@ -5,18 +5,13 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::Draft;
 use quorate_domain::{
-    action::Verb,
-    audit::AuthMethod,
-    change::Expectation,
-    job::{Change, ChangeState, StepState},
-    maintenance::{Maintenance, MaintenanceEnd},
-    plan::{
-        self, Evidence, Goal, Next, Plan, PlanState, PlanStep, PlanStepKind, StepChange,
-        StopReason, Task, WaitReason,
-    },
-    recovery::{NodeProbe, RecoveryStep},
-    timestamp::Timestamp,
-    view::ClusterView,
+    plan,
+    plan::{Evidence, Next, StepChange},
+};
+use quorate_model::{
+    AuthMethod, Change, ChangeState, ClusterView, Expectation, Goal, Maintenance, MaintenanceEnd,
+    NodeProbe, Plan, PlanState, PlanStep, PlanStepKind, RecoveryStep, StepState, StopReason, Task,
+    Timestamp, Verb, WaitReason,
 };
 
 use super::{

@@ -1,12 +1,9 @@
 //! Starts the change or the maintenance of a step, under a key that finds it again after a restart.
 
-use quorate_domain::{
-    action::Action,
-    cluster::MemberId,
-    job::Change,
-    maintenance::{MaintenanceRequest, MaintenanceTarget},
-    plan::{PartOf, Plan, PlanStep, Task, Work},
-    view::ClusterView,
+use quorate_domain::plan::Work;
+use quorate_model::{
+    Action, Change, ClusterView, MaintenanceRequest, MaintenanceTarget, MemberId, PartOf, Plan,
+    PlanStep, Task,
 };
 
 use super::{

@@ -2,7 +2,7 @@
 
 use quorate_audit_log::Draft;
 use quorate_database::{Query, query, query_as};
-use quorate_domain::{cluster::ClusterName, plan::Plan};
+use quorate_model::{ClusterName, Plan};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use sqlx::AssertSqlSafe;

@@ -3,16 +3,10 @@
 
 use std::sync::Arc;
 
-use quorate_domain::{
-    action::Verb,
-    audit::AuthMethod,
-    cluster::ClusterName,
-    control_chars::is_control_or_bidi,
-    permission::Permission,
-    plan::{self, Goal, Plan, PlanRequest, PlanState},
-    preflight::{Check, Level, ReasonCode},
-    text,
-    view::ClusterView,
+use quorate_domain::{plan, text};
+use quorate_model::{
+    AuthMethod, Check, ClusterName, ClusterView, Goal, Level, Permission, Plan, PlanRequest,
+    PlanState, ReasonCode, Verb, is_control_or_bidi,
 };
 use serde_json::json;
 

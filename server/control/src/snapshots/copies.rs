@@ -2,7 +2,8 @@
 //! the file.
 
 use quorate_audit_log::Draft;
-use quorate_domain::{audit::Outcome, text::listed};
+use quorate_domain::text::listed;
+use quorate_model::audit::Outcome;
 use serde_json::json;
 
 use super::Occasion;

@@ -2,12 +2,8 @@
 
 use std::path::PathBuf;
 
-use quorate_domain::{
-    cluster::ClusterName,
-    job::ChangeId,
-    snapshots::{PastSnapshot, RestoreTest, SnapshotOrigin},
-    timestamp::Timestamp,
-};
+use quorate_domain::snapshots::PastSnapshot;
+use quorate_model::{ChangeId, ClusterName, RestoreTest, SnapshotOrigin, Timestamp};
 use quorate_object_storage::{Digest, Manifest, Signature, StoredSnapshot};
 use serde::{Deserialize, Serialize};
 

@@ -6,11 +6,8 @@
 use std::collections::BTreeSet;
 
 use quorate_audit_log::{DeletionPermit, Draft};
-use quorate_domain::{
-    audit::Outcome,
-    snapshots::{PastSnapshot, expired},
-    timestamp::Timestamp,
-};
+use quorate_domain::snapshots::{PastSnapshot, expired};
+use quorate_model::{Timestamp, audit::Outcome};
 use quorate_object_storage::{SnapshotName, Storage, StorageSettings};
 use serde_json::json;
 

@@ -1,14 +1,9 @@
 //! Which history of its cluster a snapshot belongs to, and the release of earlier ones.
 
 use quorate_audit_log::{Draft, escape};
-use quorate_domain::{
-    cluster::{ClusterName, MemberId},
-    observation::Observation,
-    permission::Permission,
-    snapshots::{SnapshotOrigin, continued_history},
-    timestamp::Timestamp,
-};
+use quorate_domain::snapshots::continued_history;
 use quorate_drivers::SnapshotReceipt;
+use quorate_model::{ClusterName, MemberId, Observation, Permission, SnapshotOrigin, Timestamp};
 use serde::Serialize;
 use serde_json::json;
 

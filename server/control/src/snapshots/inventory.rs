@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::StreamExt as _;
 use quorate_audit_log::{Draft, signing_keys};
 use quorate_audit_verify::note::VerifierKey;
-use quorate_domain::{audit::Outcome, cluster::ClusterName, timestamp::Timestamp};
+use quorate_model::{ClusterName, Timestamp, audit::Outcome};
 use quorate_object_storage::{
     Digest, Signature, SnapshotName, Storage, StorageError, StorageSettings, StoredSnapshot,
 };

@@ -7,11 +7,9 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_audit_log::{DeletionPermit, Draft, signing_keys};
-use quorate_domain::{
-    cluster::ClusterName,
-    snapshots::{KeepRule, expired},
-};
+use quorate_domain::snapshots::expired;
 use quorate_limits::SNAPSHOT_BYTES;
+use quorate_model::{ClusterName, KeepRule};
 use quorate_object_storage::{Digest, Recipients, SnapshotName, Storage};
 use serde_json::json;
 use uuid::fmt::Hyphenated;

@@ -5,10 +5,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
-use quorate_domain::{
-    cluster::ClusterName, selector::ClusterSelector, snapshots::KeepRule, text::listed,
-    timestamp::Timestamp,
-};
+use quorate_domain::text::listed;
+use quorate_model::{ClusterName, ClusterSelector, KeepRule, Timestamp};
 use quorate_object_storage::StorageSettings;
 use quorate_schedule::{Progress, Schedule};
 use serde::{Deserialize, Serialize};

@@ -1,13 +1,8 @@
 //! The results of restore tests. The tests run elsewhere, so Quorate can check only that a report is consistent.
 
 use quorate_audit_log::{Draft, escape};
-use quorate_domain::{
-    audit::Outcome,
-    permission::Permission,
-    snapshots::{RestoreTest, RestoreTestStatus, last_proof_at},
-    text,
-    timestamp::Timestamp,
-};
+use quorate_domain::{snapshots::last_proof_at, text};
+use quorate_model::{Permission, RestoreTest, RestoreTestStatus, Timestamp, audit::Outcome};
 use serde_json::json;
 
 use crate::{ControlError, Operator, Result, Snapshot, Snapshots, monitor::ClusterMonitor};

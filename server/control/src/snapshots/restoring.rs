@@ -8,7 +8,7 @@ use std::{
 
 use futures::{Stream, StreamExt as _};
 use quorate_audit_log::signing_keys;
-use quorate_domain::{cluster::ClusterName, recovery::RestorableSnapshot};
+use quorate_model::{ClusterName, RestorableSnapshot};
 use quorate_object_storage::SnapshotName;
 use tokio::io::AsyncWriteExt as _;
 

@@ -4,12 +4,8 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    action::{Action, Verb},
-    cluster::ClusterName,
-    job::{Change, ChangeId},
-    permission::Permission,
-    snapshots::{ScheduleStatus, ScheduledCluster},
+use quorate_model::{
+    Action, Change, ChangeId, ClusterName, Permission, ScheduleStatus, ScheduledCluster, Verb,
 };
 use serde::Serialize;
 

@@ -5,12 +5,8 @@ use std::{
     sync::Arc,
 };
 
-use quorate_domain::{
-    cluster::ClusterName,
-    health::SnapshotStatus,
-    snapshots::{COMPARED_SIZES, RestoreTest},
-    timestamp::Timestamp,
-};
+use quorate_domain::snapshots::COMPARED_SIZES;
+use quorate_model::{ClusterName, RestoreTest, SnapshotStatus, Timestamp};
 
 use crate::{
     CopyState, HeldSnapshots, Result, Snapshot, SnapshotSchedule, Snapshots,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate_database::{Query, query, query_as};
-use quorate_domain::{cluster::ClusterName, snapshots::RestoreTest};
+use quorate_model::{ClusterName, RestoreTest};
 
 use super::{ScheduleState, restore_tests::with_test};
 use crate::{ControlError, Database, Json, Result, Snapshot, SnapshotCopy, base::list::List};

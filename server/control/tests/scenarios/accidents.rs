@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use quorate_control::{ChangeParameters, ControlError};
-use quorate_domain::{
+use quorate_model::{
+    ChangeState, ReasonCode,
     audit::{EntryKind, Outcome},
-    job::ChangeState,
-    preflight::ReasonCode,
 };
 use quorate_simulated::{Cluster, Fault};
 use quorate_test_support::wait;
@@ -171,7 +170,7 @@ async fn accident_39_lost_request_ends_unknown() {
 #[tokio::test]
 async fn accident_40_second_concurrent_change_gets_differences() {
     let fixture = Fixture::of(Cluster::healthy(3, 2)).await;
-    let bob = person("bob", quorate_domain::permission::AccessRole::Operator);
+    let bob = person("bob", quorate_model::AccessRole::Operator);
     let hers = fixture.decided(&fixture.ada, &promote("n4")).await;
     let his = fixture.decided(&bob, &promote("n5")).await;
     let (promote_hers, promote_his) = (promote("n4"), promote("n5"));

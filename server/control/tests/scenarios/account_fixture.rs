@@ -3,11 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_control::{Account, Control, ControlError, Operator, SessionRecord, everywhere};
-use quorate_domain::{
-    audit::{AuthMethod, Filter, Source},
-    permission::AccessRole,
-};
-use quorate_drivers::Secret;
+use quorate_model::{AccessRole, AuthMethod, Secret, Source, audit::Filter};
 
 use crate::fixture::source;
 
@@ -90,7 +86,7 @@ impl AccountFixture {
             .unwrap()
     }
 
-    pub async fn last_entry(&self) -> quorate_domain::audit::Entry {
+    pub async fn last_entry(&self) -> quorate_model::audit::Entry {
         let page = self
             .control
             .audit_log

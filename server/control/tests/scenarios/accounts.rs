@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_control::{ControlError, everywhere};
-use quorate_domain::{audit::AuthMethod, permission::AccessRole};
+use quorate_model::{AccessRole, AuthMethod};
 use quorate_test_support::stored::Part;
 
 use crate::{

@@ -2,12 +2,8 @@
 //! is audited. A new role or action without a line here fails.
 
 use quorate_control::{ChangeParameters, Control, ControlError, Decision, Operator};
-use quorate_domain::{
-    action::{Action, Verb},
-    audit::EntryKind,
-    permission::{AccessRole, Permission, roles_with},
-    recovery::RecoveryOperation,
-};
+use quorate_domain::permission::roles_with;
+use quorate_model::{AccessRole, Action, Permission, RecoveryOperation, Verb, audit::EntryKind};
 
 use crate::{
     approvals,

@@ -3,16 +3,12 @@
 use std::time::Duration;
 
 use quorate_control::ControlError;
-use quorate_domain::{
-    action::Action,
-    activity::{
-        ActivityItem, ActivityKind, ActivityQuery, ActivityTone,
-        LaneState::{self, Healthy, NoQuorum, NotWatched},
-        StateSpan, rows,
-    },
-    health::Verdict,
-    permission::{AccessRole, Grant},
-    selector::ClusterSelector,
+use quorate_domain::activity::rows;
+use quorate_model::{
+    AccessRole, Action, ActivityItem, ActivityKind, ActivityQuery, ActivityTone, ClusterSelector,
+    Grant, LaneState,
+    LaneState::{Healthy, NoQuorum, NotWatched},
+    StateSpan, Verdict,
 };
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;

@@ -7,14 +7,8 @@ use std::{
 
 use async_trait::async_trait;
 use quorate_control::{ControlError, FileSink, Format, Language, ReportPlan, Schedule};
-use quorate_domain::{
-    audit::Filter,
-    change::Step,
-    cluster::{Kind, MemberId},
-    health::{Issue, IssueCode},
-    observation::Observation,
-};
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
+use quorate_model::{Issue, IssueCode, Kind, MemberId, Observation, Step, audit::Filter};
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;
 
@@ -108,7 +102,7 @@ async fn changed(change: Change) -> (Fixture, Arc<Changed>) {
         control: quorate_control::Control::start(settings).await.unwrap(),
         cluster,
         directory,
-        ada: crate::fixture::person("ada", quorate_domain::permission::AccessRole::Admin),
+        ada: crate::fixture::person("ada", quorate_model::AccessRole::Admin),
     };
     (fixture, driver)
 }

@@ -5,14 +5,10 @@ use quorate_audit_verify::manifest::hex;
 use quorate_control::{
     ChangeParameters, ControlError, Decision, Operator, everywhere, step_up::StepUpRules,
 };
-use quorate_domain::{
-    action::Verb,
-    approval::Rule,
+use quorate_domain::approval::Rule;
+use quorate_model::{
+    AccessRole, ClusterSelector, Goal, Grant, IssueCode, PlanRequest, Verb,
     audit::{EntryKind, Outcome},
-    health::IssueCode,
-    permission::{AccessRole, Grant},
-    plan::{Goal, PlanRequest},
-    selector::ClusterSelector,
 };
 use quorate_test_support::{stored::Part, wait};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_control::ControlError;
-use quorate_domain::{audit::EntryKind, job::ChangeState};
+use quorate_model::{ChangeState, audit::EntryKind};
 use quorate_simulated::Fault;
 
 use crate::{

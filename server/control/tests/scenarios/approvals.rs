@@ -3,13 +3,9 @@
 use std::time::Duration;
 
 use quorate_control::{ChangeParameters, Control, ControlError, Decision, Operator, everywhere};
-use quorate_domain::{
-    action::{Action, Verb},
-    approval::Rule,
-    audit::EntryKind,
-    job::{Change, ChangeState, StepState},
-    permission::AccessRole,
-    selector::ClusterSelector,
+use quorate_domain::approval::Rule;
+use quorate_model::{
+    AccessRole, Action, Change, ChangeState, ClusterSelector, StepState, Verb, audit::EntryKind,
 };
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;

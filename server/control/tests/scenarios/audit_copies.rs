@@ -15,10 +15,7 @@ use quorate_control::{
     AuditSink, CopyDelivery, CopyKind, DeliveryContent, FileSink, NewestCopy, SinkSettings,
     verify_copied_entries, verify_log,
 };
-use quorate_domain::{
-    audit::CopyStatus,
-    health::{Issue, IssueCode, Severity},
-};
+use quorate_model::{Issue, IssueCode, Severity, audit::CopyStatus};
 use quorate_test_support::wait;
 
 use crate::fixture::{Fixture, WAIT_LIMIT, source};

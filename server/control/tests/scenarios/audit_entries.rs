@@ -4,13 +4,10 @@
 use std::time::Duration;
 
 use quorate_control::{Operator, everywhere};
-use quorate_domain::{
-    action::Action,
-    audit::{AuthMethod, Entry, EntryKind},
-    maintenance::MaintenanceEnd,
-    permission::AccessRole,
+use quorate_model::{
+    AccessRole, Action, AuthMethod, MaintenanceEnd, Secret,
+    audit::{Entry, EntryKind},
 };
-use quorate_drivers::Secret;
 
 use crate::{
     fixture::{CLUSTER, Fixture, person, promote, session_of, source},
@@ -90,7 +87,7 @@ async fn every_change_writes_exactly_its_entries() {
         .made(&[("maintenance_ended", EntryKind::Console)])
         .await;
 
-    let everything = quorate_domain::audit::Filter::default();
+    let everything = quorate_model::audit::Filter::default();
     let bundle = quorate_control::Format::Bundle;
     let exported = fixture
         .control
@@ -218,7 +215,7 @@ async fn reading(fixture: &Fixture) {
     control.monitor.view_now(ada, CLUSTER).unwrap();
     control.monitor.refresh(ada, None).await;
     control.monitor.events(ada, None, 10).await.unwrap();
-    let everything = quorate_domain::activity::ActivityQuery::default();
+    let everything = quorate_model::ActivityQuery::default();
     control.monitor.activity(ada, &everything).await.unwrap();
     let overview = control
         .monitor

@@ -4,11 +4,10 @@ use std::io::Cursor;
 
 use quorate_audit_verify::{personal::People, table, verify};
 use quorate_control::{Control, ControlError, Format, Operator, verify_log};
-use quorate_domain::{
+use quorate_model::{
+    AccessRole, Secret,
     audit::{ERASED, Entry, Filter, SCHEMA},
-    permission::AccessRole,
 };
-use quorate_drivers::Secret;
 use quorate_test_support::{stored::Part, wait};
 
 use crate::{

@@ -2,10 +2,9 @@
 
 use quorate_audit_verify::{table, tlog_proof::TlogProof};
 use quorate_control::{ControlError, Format};
-use quorate_domain::{
+use quorate_model::{
+    AccessRole, ClusterSelector, Grant,
     audit::{EntryKind, Filter, Outcome},
-    permission::{AccessRole, Grant},
-    selector::ClusterSelector,
 };
 
 use crate::{
@@ -104,7 +103,7 @@ async fn json_lines_are_exact_and_csv_has_no_formulas() {
     };
     let lines = String::from_utf8(export(&fixture, Format::Jsonl, &filter, None).await).unwrap();
     for line in lines.lines() {
-        let entry: quorate_domain::audit::Entry = serde_json::from_str(line).unwrap();
+        let entry: quorate_model::audit::Entry = serde_json::from_str(line).unwrap();
         let (_, stored) = fixture
             .control
             .audit_log

@@ -1,7 +1,7 @@
 //! A full disk, or an audit log or store that does not respond: blocks changes, and nothing else.
 
 use quorate_control::ControlError;
-use quorate_domain::{audit::EntryKind, job::ChangeState};
+use quorate_model::{ChangeState, audit::EntryKind};
 use quorate_test_support::{
     stored::{Part, accept, refuse},
     wait,

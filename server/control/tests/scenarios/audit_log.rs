@@ -4,10 +4,9 @@ use std::{os::unix::fs::PermissionsExt as _, path::Path};
 
 use quorate_control::{Control, ControlError};
 use quorate_database::{query, query_as};
-use quorate_domain::{
+use quorate_model::{
+    AccessRole, ClusterSelector, Grant,
     audit::{Entry, EntryKind, Filter, Outcome},
-    permission::{AccessRole, Grant},
-    selector::ClusterSelector,
 };
 use quorate_test_support::{
     stored::{Part, literal},

@@ -17,9 +17,9 @@ use quorate_audit_verify::{
 use quorate_control::{
     ControlError, Export, Format, Language, ReportFile, ReportPlan, ReportRecipient, Schedule,
 };
-use quorate_domain::{
+use quorate_model::{
+    Timestamp,
     audit::{Entry, Filter, Outcome, ReportStatus},
-    timestamp::Timestamp,
 };
 use quorate_test_support::{stored::state_files, wait};
 use serde_json::{Value, json};

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use quorate_audit_verify::{checkpoint::Signed, verify};
 use quorate_control::{AuditSink, Control, ControlError, FileSink, Format, Retention};
-use quorate_domain::{
+use quorate_model::{
+    AccessRole, Timestamp,
     audit::{EntryKind, Filter},
-    permission::AccessRole,
-    timestamp::Timestamp,
 };
 use quorate_test_support::{
     stored::{Part, attack, literal},

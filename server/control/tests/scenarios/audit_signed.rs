@@ -13,9 +13,9 @@ use quorate_audit_verify::{
     verify::{self, TrustedInputs},
 };
 use quorate_control::{AuditSink, Control, ControlError, Export, FileSink, Format, verify_log};
-use quorate_domain::{
+use quorate_model::{
+    AccessRole,
     audit::{EntryKind, Filter, LogStatus},
-    permission::AccessRole,
 };
 use quorate_test_support::{
     stored::{attack, edit_entry, literal},

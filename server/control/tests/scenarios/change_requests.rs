@@ -1,13 +1,9 @@
 //! Requests for changes: which are accepted, refused and recognized as repeated.
 
 use quorate_control::{ChangeParameters, ControlError};
-use quorate_domain::{
-    action::Action,
+use quorate_model::{
+    AccessRole, Action, ChangeState, ClusterSelector, Grant, ReasonCode,
     audit::{EntryKind, Outcome},
-    job::ChangeState,
-    permission::{AccessRole, Grant},
-    preflight::ReasonCode,
-    selector::ClusterSelector,
 };
 use quorate_simulated::Cluster;
 
@@ -200,7 +196,7 @@ async fn checks_permission_first_per_cluster_and_tag() {
         .submit(&operator, CLUSTER, &action, &asked);
     refused.await.unwrap_err();
     let story = fixture.story().await;
-    let recorded = |entry: &quorate_domain::audit::Entry| {
+    let recorded = |entry: &quorate_model::audit::Entry| {
         (
             entry.member.as_ref().map(ToString::to_string),
             entry.reason.clone(),

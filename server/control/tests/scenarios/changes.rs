@@ -3,12 +3,9 @@
 use std::time::Duration;
 
 use quorate_control::ControlError;
-use quorate_domain::{
-    action::Action,
-    audit::{EntryKind, Origin, Outcome},
-    cluster::Role,
-    event::EventKind,
-    job::{ChangeState, StepState},
+use quorate_model::{
+    Action, ChangeState, EventKind, Origin, Role, StepState,
+    audit::{EntryKind, Outcome},
 };
 use quorate_simulated::{Cluster, Fault};
 use quorate_test_support::wait;

@@ -6,17 +6,12 @@ use quorate_control::{
     ChangeParameters, ClusterSetup, Control, ControlError, Operator, PollIntervals, SessionRecord,
     Settings, Snapshot,
 };
-use quorate_domain::{
-    action::Action,
-    audit::{Actor, AuthMethod, Entry, EntryKind, Filter, Source},
-    cluster::{ClusterName, Kind, Thresholds},
-    health::Registration,
-    job::{Change, ChangeState},
-    maintenance::HostCommands,
-    permission::{AccessRole, Grant},
-    view::{ClusterView, LeaderStatus},
-};
 use quorate_drivers::Driver;
+use quorate_model::{
+    AccessRole, Action, Actor, AuthMethod, Change, ChangeState, ClusterName, ClusterView, Grant,
+    HostCommands, Kind, LeaderStatus, Registration, Source, Thresholds,
+    audit::{Entry, EntryKind, Filter},
+};
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;
 

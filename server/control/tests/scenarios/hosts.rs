@@ -3,15 +3,9 @@
 use std::time::Duration;
 
 use quorate_control::{ControlError, Decision, Operator};
-use quorate_domain::{
-    cluster::Kind,
-    maintenance::{
-        Expect, MaintenanceEnd, MaintenanceRequest, MaintenanceState, MaintenanceTarget,
-        RebootProof,
-    },
-    permission::{AccessRole, Grant},
-    plan::{Goal, Plan, PlanState, Task},
-    selector::ClusterSelector,
+use quorate_model::{
+    AccessRole, ClusterSelector, Expect, Goal, Grant, Kind, MaintenanceEnd, MaintenanceRequest,
+    MaintenanceState, MaintenanceTarget, Plan, PlanState, RebootProof, Task,
 };
 use quorate_simulated::Cluster;
 use quorate_test_support::{dns::Dns, wait};

@@ -2,17 +2,10 @@
 
 use futures::future::join_all;
 use quorate_control::ControlError;
-use quorate_domain::{
-    action::Action,
-    health::{IssueCode, Severity},
-    maintenance::{
-        Expect, Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceState,
-        MaintenanceTarget, StopPreview,
-    },
-    permission::{AccessRole, Grant},
-    preflight::{Level, ReasonCode},
-    selector::ClusterSelector,
-    view::ClusterView,
+use quorate_model::{
+    AccessRole, Action, ClusterSelector, ClusterView, Expect, Grant, IssueCode, Level, Maintenance,
+    MaintenanceEnd, MaintenanceRequest, MaintenanceState, MaintenanceTarget, ReasonCode, Severity,
+    StopPreview,
 };
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;

@@ -3,14 +3,9 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    cluster::Kind,
-    health::IssueCode,
-    job::ChangeState,
-    maintenance::{
-        Expect, Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceState, RestartProof,
-    },
-    preflight::ReasonCode,
+use quorate_model::{
+    ChangeState, Expect, IssueCode, Kind, Maintenance, MaintenanceEnd, MaintenanceRequest,
+    MaintenanceState, ReasonCode, RestartProof,
 };
 
 use crate::{

@@ -3,12 +3,7 @@
 use std::time::Duration;
 
 use quorate_control::{Attention, Control};
-use quorate_domain::{
-    event::EventKind,
-    health::{IssueCode, Verdict},
-    permission::AccessRole,
-    view::LeaderStatus,
-};
+use quorate_model::{AccessRole, EventKind, IssueCode, LeaderStatus, Verdict};
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;
 use sqlx::{Connection as _, Executor as _, SqliteConnection};
@@ -77,9 +72,8 @@ async fn e2_incomplete_first_poll_leaves_no_history() {
     .await;
     let events = control.monitor.events(&ada, Some(CLUSTER), 50).await;
     let events = events.unwrap();
-    let is_alarm = |event: &quorate_domain::event::Event| {
-        matches!(event.what, EventKind::IssueRaised { .. })
-    };
+    let is_alarm =
+        |event: &quorate_model::Event| matches!(event.what, EventKind::IssueRaised { .. });
     assert!(!events.iter().any(is_alarm), "{events:#?}");
 }
 

@@ -7,13 +7,8 @@ use std::sync::{
 
 use futures::future::BoxFuture;
 use quorate_control::{Notification, NotificationReceiver, ReceiverSettings};
-use quorate_domain::{
-    action::Action,
-    activity::ActivityQuery,
-    cluster::MemberId,
-    health::{Issue, IssueCode, Severity},
-    permission::{AccessRole, Grant},
-    selector::ClusterSelector,
+use quorate_model::{
+    AccessRole, Action, ActivityQuery, ClusterSelector, Grant, Issue, IssueCode, MemberId, Severity,
 };
 use quorate_test_support::wait;
 
@@ -64,8 +59,7 @@ impl Receiver {
             .iter()
             .flat_map(|notification| &notification.issues);
         let issues = issues.filter(|issue| {
-            issue.issue.code == code
-                && issue.issue.member.as_ref().map(MemberId::as_str) == member
+            issue.issue.code == code && issue.issue.member.as_ref().map(MemberId::as_str) == member
         });
         let (ended, started): (Vec<_>, Vec<_>) = issues.partition(|issue| issue.ended_at.is_some());
         (started.len(), ended.len())
@@ -149,10 +143,7 @@ async fn unreachable_receiver_gets_one_summary() {
     assert!(found.hint.is_some_and(|hint| hint.contains("status 503")));
     let viewer = person("bob", AccessRole::Viewer);
     let shown = fixture.control.monitor.console_issues(&viewer);
-    assert!(
-        shown.iter().all(|issue| issue.hint.is_none()),
-        "{shown:?}"
-    );
+    assert!(shown.iter().all(|issue| issue.hint.is_none()), "{shown:?}");
     let selector = ClusterSelector::new(&[CLUSTER], &[]);
     let limited = granted(
         "bob",
@@ -179,19 +170,11 @@ async fn unreachable_receiver_gets_one_summary() {
 
     fixture.cluster.revive("n2");
     fixture
-        .wait_for_view(|view| {
-            view.issues
-                .iter()
-                .all(|it| it.member != Some("n2".into()))
-        })
+        .wait_for_view(|view| view.issues.iter().all(|it| it.member != Some("n2".into())))
         .await;
     fixture.cluster.kill("n4");
     fixture
-        .wait_for_view(|view| {
-            view.issues
-                .iter()
-                .any(|it| it.member == Some("n4".into()))
-        })
+        .wait_for_view(|view| view.issues.iter().any(|it| it.member == Some("n4".into())))
         .await;
     receiver.is_down.store(false, Ordering::SeqCst);
     receiver.wait_for_reports(N4_SILENT, (1, 0)).await;

@@ -1,13 +1,7 @@
 //! Changes that bypass the slot of a cluster: those of a second Quorate, and those under a second name.
 
 use quorate_control::{ClusterSetup, ControlError, PollIntervals};
-use quorate_domain::{
-    action::Action,
-    cluster::Kind,
-    event::EventKind,
-    health::{IssueCode, Registration},
-    job::{Change, ChangeState},
-};
+use quorate_model::{Action, Change, ChangeState, EventKind, IssueCode, Kind, Registration};
 use quorate_simulated::{Cluster, Fault};
 use quorate_test_support::wait;
 

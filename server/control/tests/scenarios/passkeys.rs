@@ -4,11 +4,7 @@ use quorate_control::{
     ControlError, Operator,
     step_up::{Assertion, Attestation, Method},
 };
-use quorate_domain::{
-    audit::{Actor, AuthMethod, Outcome},
-    job::ChangeState,
-    permission::AccessRole,
-};
+use quorate_model::{AccessRole, Actor, AuthMethod, ChangeState, audit::Outcome};
 use quorate_test_support::authenticator::{Authenticator, Said};
 
 use crate::{

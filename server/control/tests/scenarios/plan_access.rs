@@ -3,12 +3,7 @@
 use std::time::Duration;
 
 use quorate_control::{ControlError, Decision, Operator, everywhere};
-use quorate_domain::{
-    action::Verb,
-    audit::EntryKind,
-    permission::AccessRole,
-    plan::{Plan, PlanState},
-};
+use quorate_model::{AccessRole, Plan, PlanState, Verb, audit::EntryKind};
 
 use crate::{
     approvals::{self, because, rule},

@@ -3,16 +3,10 @@
 use std::time::Duration;
 
 use quorate_control::ControlError;
-use quorate_domain::{
-    action::{Action, Verb},
-    change::Step,
-    health::IssueCode,
-    job::ChangeState,
-    maintenance::MaintenanceState,
-    plan::{Goal, Plan, PlanState},
-    preflight::ReasonCode,
-};
 use quorate_drivers::{Applied, SnapshotTarget};
+use quorate_model::{
+    Action, ChangeState, Goal, IssueCode, MaintenanceState, Plan, PlanState, ReasonCode, Step, Verb,
+};
 use quorate_simulated::Fault;
 
 use crate::{

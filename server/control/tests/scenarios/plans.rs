@@ -1,11 +1,8 @@
 //! Plans that run to their end: their steps, their order and their audit entries.
 
 use quorate_control::{ControlError, Operator};
-use quorate_domain::{
-    action::Verb,
-    audit::EntryKind,
-    plan::{Goal, Plan, PlanRequest, PlanState, PlanStepKind, Task},
-    preflight::ReasonCode,
+use quorate_model::{
+    Goal, Plan, PlanRequest, PlanState, PlanStepKind, ReasonCode, Task, Verb, audit::EntryKind,
 };
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;

@@ -1,11 +1,10 @@
 //! Policies: their limits, their pauses, and how their plans meet people and restarts.
 
 use quorate_control::{ControlError, Settings};
-use quorate_domain::{
-    action::Verb,
-    permission::AccessRole,
-    plan::{Goal, Plan, PlanRequest, PlanState},
-    policy::{self, MAX_REPAIRS, Policy, PolicyMode, PolicyState, PolicyStatus},
+use quorate_domain::{policy, policy::MAX_REPAIRS};
+use quorate_model::{
+    AccessRole, Goal, Plan, PlanRequest, PlanState, Policy, PolicyMode, PolicyState, PolicyStatus,
+    Verb,
 };
 use quorate_simulated::{Cluster, Fault};
 use quorate_test_support::wait;

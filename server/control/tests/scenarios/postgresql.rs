@@ -6,12 +6,7 @@ use quorate_control::{
     ControlError, CopyState, Postgres, Retention, SnapshotLimits, everywhere, move_to_postgres,
     select_database,
 };
-use quorate_domain::{
-    action::Action,
-    job::ChangeState,
-    maintenance::{MaintenanceEnd, MaintenanceState},
-    permission::AccessRole,
-};
+use quorate_model::{AccessRole, Action, ChangeState, MaintenanceEnd, MaintenanceState};
 use quorate_simulated::Cluster;
 use quorate_test_support::{postgres::PostgresServer, wait};
 

@@ -3,17 +3,11 @@
 use std::sync::Arc;
 
 use quorate_control::{ControlError, Reload, Reloaded, SnapshotLimits};
-use quorate_domain::{
-    action::Action,
-    audit::Outcome,
-    health::IssueCode,
-    job::ChangeState,
-    permission::{AccessRole, Grant},
-    plan::PlanState,
-    policy::{Policy, PolicyMode},
-    selector::ClusterSelector,
-};
 use quorate_drivers::Driver;
+use quorate_model::{
+    AccessRole, Action, ChangeState, ClusterSelector, Grant, IssueCode, PlanState, Policy,
+    PolicyMode, audit::Outcome,
+};
 use quorate_simulated::{Cluster, Fault};
 use quorate_test_support::wait;
 

@@ -3,11 +3,9 @@
 use std::{path::Path, time::Duration};
 
 use quorate_control::{Control, ControlError};
-use quorate_domain::{
-    action::Action,
+use quorate_model::{
+    AccessRole, Action, Change, ChangeState,
     audit::{Entry, EntryKind, Outcome},
-    job::{Change, ChangeState},
-    permission::AccessRole,
 };
 use quorate_simulated::{Cluster, Fault};
 use quorate_test_support::{
@@ -219,12 +217,7 @@ async fn shutdown_waits_for_audit_entries_and_events_persist() {
             .unwrap();
         events
             .iter()
-            .any(|event| {
-                matches!(
-                    event.what,
-                    quorate_domain::event::EventKind::LeaderFound { .. }
-                )
-            })
+            .any(|event| matches!(event.what, quorate_model::EventKind::LeaderFound { .. }))
             .then_some(())
     })
     .await;
@@ -261,9 +254,9 @@ async fn shutdown_waits_for_audit_entries_and_events_persist() {
         .events(&fixture.ada, None, 100)
         .await
         .unwrap();
-    let elections = events.iter().filter(|event| {
-        event.what.activity_kind() == quorate_domain::activity::ActivityKind::Leader
-    });
+    let elections = events
+        .iter()
+        .filter(|event| event.what.activity_kind() == quorate_model::ActivityKind::Leader);
     assert_eq!(
         elections.count(),
         1,
@@ -283,7 +276,7 @@ async fn last_membership_is_shown_when_no_node_responds() {
         .wait_for_view(|view| view.observed_at.is_some())
         .await;
     assert_eq!(view.members.len(), 4);
-    assert_eq!(view.verdict, quorate_domain::health::Verdict::Unknown);
+    assert_eq!(view.verdict, quorate_model::Verdict::Unknown);
 }
 
 /// Only files can be lost one without the other.

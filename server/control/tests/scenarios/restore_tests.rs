@@ -1,13 +1,11 @@
 //! Results of restore tests: what is accepted and kept, and the issues that follow.
 
 use quorate_control::{ControlError, Settings, SnapshotSchedule};
-use quorate_domain::{
-    action::Action,
+use quorate_model::{
+    AccessRole, Action, IssueCode,
+    IssueCode::{RestoreTestFailed, RestoreTestOverdue},
+    RestoreFailure, RestoreLevel, RestoreTest, Timestamp,
     audit::Outcome,
-    health::IssueCode::{self, RestoreTestFailed, RestoreTestOverdue},
-    permission::AccessRole,
-    snapshots::{RestoreFailure, RestoreLevel, RestoreTest},
-    timestamp::Timestamp,
 };
 use quorate_simulated::Cluster;
 

@@ -7,12 +7,10 @@ use quorate_control::{
     Control, ControlError, Decision, Operator, everywhere,
     step_up::{ProofId, ProtectedAction},
 };
-use quorate_domain::{
-    audit::{AuthMethod, EntryKind, Outcome},
-    job::{Change, ChangeState},
-    permission::AccessRole,
+use quorate_model::{
+    AccessRole, AuthMethod, Change, ChangeState, Secret,
+    audit::{EntryKind, Outcome},
 };
-use quorate_drivers::Secret;
 
 use crate::{
     approvals::{fixture, rule},

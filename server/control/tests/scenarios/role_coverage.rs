@@ -6,9 +6,10 @@ use std::time::Duration;
 use quorate_control::{
     BackupTarget, Control, ControlError, Format, Language, Operator, everywhere,
 };
-use quorate_domain::{
+use quorate_domain::permission::roles_with;
+use quorate_model::{
+    AccessRole, Permission,
     audit::{EntryKind, Filter},
-    permission::{AccessRole, Permission, roles_with},
 };
 
 use crate::{

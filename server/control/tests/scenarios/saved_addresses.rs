@@ -7,14 +7,8 @@ use std::{
 
 use async_trait::async_trait;
 use quorate_control::{Control, ControlError};
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId},
-    health::IssueCode,
-    observation::Observation,
-    view::{ClusterView, LeaderStatus},
-};
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
+use quorate_model::{ClusterView, IssueCode, Kind, LeaderStatus, MemberId, Observation, Step};
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;
 use url::Url;
@@ -113,7 +107,7 @@ async fn start(directory: &std::path::Path, driver: &Arc<SavedAddressDriver>) ->
 }
 
 async fn wait_for_view(control: &Control, wanted: impl Fn(&ClusterView) -> bool) -> ClusterView {
-    let ada = person("ada", quorate_domain::permission::AccessRole::Admin);
+    let ada = person("ada", quorate_model::AccessRole::Admin);
     wait::for_some("the view shows it", WAIT_LIMIT, async || {
         let view = control.monitor.view(&ada, CLUSTER).await.unwrap();
         wanted(&view).then_some(view)

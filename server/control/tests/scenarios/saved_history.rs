@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_control::{Settings, diagnose};
-use quorate_domain::{cluster::Kind, health::IssueCode, view::ClusterView};
+use quorate_model::{ClusterView, IssueCode, Kind};
 use quorate_simulated::Cluster;
 use quorate_test_support::{stored::Part, wait};
 

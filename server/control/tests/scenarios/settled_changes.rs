@@ -2,10 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    audit::Outcome,
-    job::{Change, ChangeState, StepState},
-};
+use quorate_model::{Change, ChangeState, StepState, audit::Outcome};
 use quorate_simulated::Fault;
 use quorate_test_support::wait;
 

@@ -1,11 +1,10 @@
 //! Signing in by one-time link and by password, and setting a password.
 
 use quorate_control::{Control, ControlError, everywhere};
-use quorate_domain::{
-    audit::{AuthMethod, EntryKind, Outcome},
-    permission::AccessRole,
+use quorate_model::{
+    AccessRole, AuthMethod, Secret,
+    audit::{EntryKind, Outcome},
 };
-use quorate_drivers::Secret;
 use quorate_test_support::wait;
 
 use crate::{

@@ -5,15 +5,9 @@ use std::path::Path;
 use quorate_control::{
     ControlError, CopyState, Schedule, Snapshot, SnapshotLimits, SnapshotSchedule, StorageSettings,
 };
-use quorate_domain::{
-    action::Action,
+use quorate_model::{
+    AccessRole, Action, ChangeState, ClusterSelector, ClusterView, Issue, IssueCode, KeepRule,
     audit::{EntryKind, Outcome},
-    health::{Issue, IssueCode},
-    job::ChangeState,
-    permission::AccessRole,
-    selector::ClusterSelector,
-    snapshots::KeepRule,
-    view::ClusterView,
 };
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;
@@ -337,10 +331,7 @@ async fn working_schedule_does_not_hide_failing_one() {
     assert_eq!(newest(&fixture).await.schedule.as_deref(), Some("often"));
     let view = fixture.wait_for_view(|view| view.snapshots.stored_in == ["local"]);
     let codes: Vec<_> = view.await.issues.iter().map(|it| it.code).collect();
-    assert_eq!(
-        codes,
-        [IssueCode::SnapshotLate, IssueCode::SnapshotFails]
-    );
+    assert_eq!(codes, [IssueCode::SnapshotLate, IssueCode::SnapshotFails]);
 }
 
 #[tokio::test]

@@ -7,15 +7,11 @@ use quorate_control::{
     Control, ControlError, Decision, Operator, everywhere,
     step_up::{FreshSignIn, Method, PassedChallenge, ProtectedAction, RelyingParty, StepUpRules},
 };
-use quorate_domain::{
-    action::{Action, Verb},
-    approval::Rule,
-    audit::{AuthMethod, Entry, EntryKind, Outcome},
-    job::ChangeState,
-    permission::AccessRole,
-    selector::ClusterSelector,
+use quorate_domain::approval::Rule;
+use quorate_model::{
+    AccessRole, Action, AuthMethod, ChangeState, ClusterSelector, Secret, Verb,
+    audit::{Entry, EntryKind, Outcome},
 };
-use quorate_drivers::Secret;
 use quorate_simulated::Cluster;
 use quorate_test_support::wait;
 

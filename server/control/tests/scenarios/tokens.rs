@@ -3,12 +3,7 @@
 use std::time::Duration;
 
 use quorate_control::{ControlError, everywhere};
-use quorate_domain::{
-    audit::AuthMethod,
-    permission::{AccessRole, Grant},
-    selector::ClusterSelector,
-};
-use quorate_drivers::Secret;
+use quorate_model::{AccessRole, AuthMethod, ClusterSelector, Grant, Secret};
 
 use crate::{
     account_fixture::AccountFixture,

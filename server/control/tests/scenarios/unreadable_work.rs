@@ -1,9 +1,7 @@
 //! Rows that held something back are damaged while Quorate is stopped.
 
 use quorate_control::{ControlError, Settings};
-use quorate_domain::{
-    health::IssueCode, permission::AccessRole, plan::PlanState, policy::PolicyState,
-};
+use quorate_model::{AccessRole, IssueCode, PlanState, PolicyState};
 use quorate_simulated::Cluster;
 use quorate_test_support::{stored::Part, wait};
 

@@ -3,11 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_domain::{
-    action::Verb,
-    capability::Capability,
-    cluster::{Member, MemberId, Membership, Revision, Role, Term},
-    observation::SelfReport,
+use quorate_model::{
+    Capability, Member, MemberId, Membership, Revision, Role, SelfReport, Term, Verb,
 };
 use serde::{Deserialize, Deserializer};
 

@@ -1,9 +1,7 @@
 //! Sends one change to the leader, with the membership revision it was decided on, and interprets
 //! the response.
 
-use quorate_domain::{
-    action::Action, change::Step, cluster::MemberId, recovery::RecoveryOperation,
-};
+use quorate_model::{Action, MemberId, RecoveryOperation, Step};
 use serde_json::{Value, json};
 use url::Url;
 

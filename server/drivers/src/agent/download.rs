@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::{change::Step, cluster::MemberId};
+use quorate_model::{MemberId, Step};
 use serde_json::json;
 use url::Url;
 

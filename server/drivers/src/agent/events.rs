@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use quorate_model::Secret;
 use url::Url;
 
 use super::probe::api_url;
 use crate::{
-    Secret,
     common::events::{EventSource, Signal, StreamEnd},
     http::Client,
 };

@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 
 use quorate_domain::{
-    action::Action,
     change,
-    cluster::{ClusterName, Kind, MemberId, Thresholds},
-    health::{ClusterState, Memory, OpenWork, Registration, remember},
-    maintenance::HostCommands,
-    observation::Observation,
+    health::{ClusterState, Memory, remember},
     view::render,
+};
+use quorate_model::{
+    Action, ClusterName, HostCommands, Kind, MemberId, Observation, OpenWork, Registration,
+    Thresholds,
 };
 use url::Url;
 

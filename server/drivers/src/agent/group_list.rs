@@ -4,12 +4,12 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_domain::groups::{Line, News, Part};
 use quorate_limits::{GROUP_LIST_BYTES, GROUP_REPLICAS};
+use quorate_model::Secret;
 use serde::{Deserialize, Deserializer};
 use url::Url;
 
 use super::probe::api_url;
 use crate::{
-    Secret,
     common::wire_text::{bounded, identifier, optional_identifier, optional_sentence},
     http::{Client, HttpError},
 };

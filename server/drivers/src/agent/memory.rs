@@ -2,10 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::{
-    capability::Capability,
-    cluster::{MemberId, Membership},
-};
+use quorate_model::{Capability, MemberId, Membership};
 use url::Url;
 
 use super::probe::NodeResponse;

@@ -9,14 +9,11 @@ use std::{
 };
 
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
-use quorate_domain::{
-    capability::Capability,
-    cluster::{Kind, MemberId},
-    groups::{GroupTable, Host},
-    observation::{Answer, NodeReport, Note, Observation, SelfReport},
-    timestamp::Timestamp,
-};
+use quorate_domain::groups::{GroupTable, Host};
 use quorate_limits::Limit;
+use quorate_model::{
+    Answer, Capability, Kind, MemberId, NodeReport, Note, Observation, SelfReport, Timestamp,
+};
 use tokio::time::Instant;
 use url::Url;
 

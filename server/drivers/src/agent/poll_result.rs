@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    cluster::{Kind, Member, MemberId, Membership, Revision},
-    observation::{Answer, NodeReport, Note, Observation, ResponseDetails, ResponseStatus},
+use quorate_model::{
+    Answer, Kind, Member, MemberId, Membership, NodeReport, Note, Observation, ResponseDetails,
+    ResponseStatus, Revision,
 };
 use url::Url;
 

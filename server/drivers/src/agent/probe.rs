@@ -2,16 +2,12 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    cluster::MemberId,
-    observation::{Answer, SelfReport},
-    timestamp::Timestamp,
-};
+use quorate_model::{Answer, MemberId, Secret, SelfReport, Timestamp};
 use url::Url;
 
 use super::answers::{Identity, PROTOCOL, View};
 use crate::{
-    Secret, clock,
+    clock,
     common::node,
     http::{Client, HttpError},
 };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{cluster::MemberId, observation::Progress};
+use quorate_model::{MemberId, Progress};
 
 use super::answers::View;
 

@@ -1,6 +1,6 @@
 //! Recognizes an agent by its identity, or by the way it asks for a credential.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use serde_json::Value;
 use url::Url;
 

@@ -3,12 +3,8 @@
 
 use std::{sync::PoisonError, time::Duration};
 
-use quorate_domain::{
-    cluster::MemberId,
-    groups::{Class, GroupTable},
-    observation::Observation,
-    recovery::{NodeProbe, NodeState},
-};
+use quorate_domain::groups::GroupTable;
+use quorate_model::{Class, MemberId, NodeProbe, NodeState, Observation};
 use serde_json::json;
 use url::Url;
 

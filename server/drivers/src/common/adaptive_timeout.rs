@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{cluster::MemberId, observation::Answer};
+use quorate_model::{Answer, MemberId};
 use url::Url;
 
 use super::{node::NodeResponse, silent_nodes::SilentNodes};

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_domain::cluster::{Member, MemberId, Membership};
+use quorate_model::{Member, MemberId, Membership};
 use url::Url;
 
 use super::recent::Recent;

@@ -6,14 +6,10 @@ use std::{
 };
 
 use async_trait::async_trait;
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId, Membership},
-    health::{Lineage, TrafficReport},
-    hosts::PortState,
-    observation::{Note, Observation, SelfReport},
-    recovery::NodeProbe,
-    timestamp::Timestamp,
+use quorate_domain::health::Lineage;
+use quorate_model::{
+    Kind, MemberId, Membership, NodeProbe, Note, Observation, PortState, SelfReport, Step,
+    Timestamp, TrafficReport,
 };
 use tokio::sync::watch;
 use url::Url;

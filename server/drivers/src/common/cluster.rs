@@ -6,10 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{
-    change::Step,
-    cluster::{MemberId, Membership},
-};
+use quorate_model::{MemberId, Membership, Step};
 use url::Url;
 
 use super::{

@@ -4,11 +4,8 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use quorate_domain::{
-    cluster::{MemberId, Membership},
-    health::Lineage,
-    observation::{Answer, LeadingNode, Note},
-};
+use quorate_domain::health::Lineage;
+use quorate_model::{Answer, LeadingNode, MemberId, Membership, Note};
 use url::Url;
 
 use super::node::NodeResponse;
@@ -102,11 +99,7 @@ pub(crate) fn several_leaders(claims: impl Iterator<Item = LeadingNode>) -> Opti
 
 #[cfg(test)]
 mod tests {
-    use quorate_domain::{
-        cluster::{Member, Role},
-        health::ForcedRecovery,
-        timestamp::Timestamp,
-    };
+    use quorate_model::{ForcedRecovery, Member, Role, Timestamp};
 
     use super::*;
 

@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_domain::{
-    cluster::{MemberId, Membership, Revision},
-    observation::{Answer, ResponseDetails, ResponseStatus},
-    timestamp::Timestamp,
+use quorate_model::{
+    Answer, MemberId, Membership, ResponseDetails, ResponseStatus, Revision, Timestamp,
 };
 use url::Url;
 

@@ -5,10 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{
-    cluster::{MemberId, Revision},
-    observation::{Answer, Note, Observation, ResponseStatus},
-};
+use quorate_model::{Answer, MemberId, Note, Observation, ResponseStatus, Revision};
 
 use super::node::NodeResponse;
 use crate::http::{Connections, plain_http};

@@ -2,12 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    cluster::{Member, MemberId, Membership},
-    observation::{
-        Answer, LeadingNode, NodeReport, Note, Observation, ResponseDetails, ResponseStatus,
-    },
-    timestamp::Timestamp,
+use quorate_model::{
+    Answer, LeadingNode, Member, MemberId, Membership, NodeReport, Note, Observation,
+    ResponseDetails, ResponseStatus, Timestamp,
 };
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_domain::cluster::MemberId;
+use quorate_model::MemberId;
 use serde_json::{Value, json};
 
 use crate::{

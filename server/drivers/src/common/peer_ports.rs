@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{observation::Observation, timestamp::Timestamp};
+use quorate_model::{Observation, Timestamp};
 use url::Url;
 
 use crate::http::{self, Connections, ends_soon};

@@ -7,11 +7,7 @@ use std::{
 };
 
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
-use quorate_domain::{
-    change::Step,
-    cluster::MemberId,
-    observation::{Answer, Observation},
-};
+use quorate_model::{Answer, MemberId, Observation, Step};
 use url::Url;
 
 use super::{

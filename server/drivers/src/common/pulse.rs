@@ -12,7 +12,7 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream::FuturesUnordered};
-use quorate_domain::observation::{Answer, Observation};
+use quorate_model::{Answer, Observation};
 use url::Url;
 
 use super::{

@@ -4,13 +4,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::MemberId,
-    observation::Answer,
-    recovery::{NodeProbe, NodeState, RecoveryOperation},
-};
+use quorate_model::{Action, Answer, MemberId, NodeProbe, NodeState, RecoveryOperation, Step};
 use serde_json::json;
 use tokio::time::Instant;
 use url::Url;

@@ -4,11 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    observation::{Answer, Note},
-};
+use quorate_model::{Action, Answer, Note, Step};
 use serde_json::{Value, json};
 use url::Url;
 
@@ -113,7 +109,7 @@ impl Decision {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_domain::cluster::Revision;
+    use quorate_model::Revision;
 
     use super::*;
 

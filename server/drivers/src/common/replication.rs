@@ -3,10 +3,7 @@
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use quorate_domain::{
-    cluster::MemberId,
-    observation::{Observation, ResponseStatus},
-};
+use quorate_model::{MemberId, Observation, ResponseStatus};
 use url::Url;
 
 use crate::http::origin;

@@ -6,11 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{
-    cluster::MemberId,
-    observation::{Answer, ResponseStatus},
-    timestamp::Timestamp,
-};
+use quorate_model::{Answer, MemberId, ResponseStatus, Timestamp};
 use url::Url;
 
 use super::node::NodeResponse;

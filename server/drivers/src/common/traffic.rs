@@ -1,7 +1,7 @@
 //! Reads the metrics of all members, a few at a time.
 
 use futures::future::join_all;
-use quorate_domain::{cluster::MemberId, health::TrafficReport};
+use quorate_model::{MemberId, TrafficReport};
 use url::Url;
 
 /// Leaves most of a cluster's slots for requests to the polls.

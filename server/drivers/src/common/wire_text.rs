@@ -11,8 +11,8 @@ use std::{
     marker::PhantomData,
 };
 
-use quorate_domain::control_chars::is_control_or_bidi;
 use quorate_limits::{Limit, MEMBERS};
+use quorate_model::is_control_or_bidi;
 use serde::{
     Deserialize, Deserializer,
     de::{Error, IgnoredAny, MapAccess, SeqAccess, Visitor},

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use quorate_limits::SEED_ADDRESSES;
+use quorate_model::Secret;
 use reqwest::header::HeaderName;
 use serde::Deserialize;
 
 use super::{address, error::SourceError, seed::Catalogue, source::SourceAnswer};
 use crate::{
-    Secret,
     common::wire_text::{identifier, is_valid_zone, optional_identifier},
     http::{Client, HttpError, Reply, may_refer_to},
 };

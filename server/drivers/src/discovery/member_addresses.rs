@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{cluster::MemberId, groups::GroupTable, observation::Observation};
+use quorate_domain::groups::GroupTable;
+use quorate_model::{MemberId, Observation};
 use serde::{Deserialize, Serialize};
 use url::Url;
 

@@ -1,9 +1,6 @@
 //! What the sources add to an observation: the nodes that they list, and zones. No I/O.
 
-use quorate_domain::{
-    observation::{Note, Observation},
-    policy::DiscoveredNode,
-};
+use quorate_model::{DiscoveredNode, Note, Observation};
 use url::Url;
 
 use super::{Entry, Shared, SourceStates};

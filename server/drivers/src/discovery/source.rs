@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, net::SocketAddr, time::Duration};
 
+use quorate_model::Secret;
 use tokio::time::timeout;
 use url::Url;
 
@@ -12,7 +13,7 @@ use super::{
     service,
 };
 use crate::{
-    ConnectError, Connection, Lookups, Secret,
+    ConnectError, Connection, Lookups,
     http::{Client, address_of},
 };
 

@@ -1,6 +1,6 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-use quorate_domain::observation::Observation;
+use quorate_model::Observation;
 
 use super::*;
 

@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::cluster::MemberId;
+use quorate_model::MemberId;
 use url::Url;
 
 use super::{Etcd, answers::Status};

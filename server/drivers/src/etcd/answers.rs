@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 
 use prost::Message;
-use quorate_domain::cluster::{Member, MemberId, Membership, Role};
 use quorate_limits::MEMBERS;
+use quorate_model::{Member, MemberId, Membership, Role};
 
 use crate::{
     common::wire_text::{SENTENCE, is_safe_identifier, one_line},

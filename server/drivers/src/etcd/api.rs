@@ -8,18 +8,15 @@ use std::{
 };
 
 use bytes::Bytes;
-use quorate_domain::observation::{Answer, ResponseStatus};
 use quorate_limits::RESPONSE_BYTES;
+use quorate_model::{Answer, ResponseStatus, Secret};
 use tonic::Code;
 use url::Url;
 
 use super::{etcd_error::EtcdError, requests::STATUS};
-use crate::{
-    Secret,
-    http::{
-        Connections, Http2, HttpError, IDLE_TIMEOUT, RequestKind,
-        grpc::{GrpcCall, GrpcFailure},
-    },
+use crate::http::{
+    Connections, Http2, HttpError, IDLE_TIMEOUT, RequestKind,
+    grpc::{GrpcCall, GrpcFailure},
 };
 
 /// Why a call returned no data.

@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use prost::Message;
-use quorate_domain::{action::Action, change::Step, cluster::MemberId};
+use quorate_model::{Action, MemberId, Step};
 use serde_json::{Value, json};
 use url::Url;
 

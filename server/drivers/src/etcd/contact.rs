@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::cluster::MemberId;
+use quorate_model::MemberId;
 use url::Url;
 
 use super::Etcd;

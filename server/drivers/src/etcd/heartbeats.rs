@@ -9,8 +9,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::cluster::MemberId;
 use quorate_limits::MEMBERS;
+use quorate_model::MemberId;
 
 use super::traffic::{label, series};
 use crate::common::metrics_page;

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::cluster::{MemberId, Membership, Role};
+use quorate_model::{MemberId, Membership, Role};
 use url::{Host, Url};
 
 use super::{

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use prost::Message;
-use quorate_domain::cluster::MemberId;
+use quorate_model::MemberId;
 use serde_json::{Value, json};
 use url::Url;
 

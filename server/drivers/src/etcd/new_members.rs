@@ -4,10 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use quorate_domain::{
-    cluster::Member,
-    observation::{Answer, JoinObstacle, Note, Observation},
-};
+use quorate_model::{Answer, JoinObstacle, Member, Note, Observation};
 use url::Url;
 
 use super::{

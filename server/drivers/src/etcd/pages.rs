@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::observation::Answer;
+use quorate_model::Answer;
 use serde::Deserialize;
 use url::Url;
 

@@ -3,10 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::{
-    cluster::{MemberId, Membership, Revision},
-    observation::{Answer, Blockage, ResponseStatus},
-};
+use quorate_model::{Answer, Blockage, MemberId, Membership, ResponseStatus, Revision};
 use url::Url;
 
 use super::{

@@ -1,6 +1,6 @@
 //! Recognizes etcd by the status of a member, or by the error with which it refuses it.
 
-use quorate_domain::{cluster::Kind, observation::Answer};
+use quorate_model::{Answer, Kind};
 use url::Url;
 
 use super::{Etcd, api::ApiError, session::AuthStatus, sign_in::without_password};

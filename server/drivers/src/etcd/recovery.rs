@@ -4,11 +4,7 @@
 use std::time::{Duration, Instant};
 
 use prost::Message;
-use quorate_domain::{
-    cluster::{Member, Role},
-    observation::Answer,
-    recovery::{NodeProbe, NodeState, RecoveryOperation},
-};
+use quorate_model::{Answer, Member, NodeProbe, NodeState, RecoveryOperation, Role, Secret};
 use serde_json::json;
 use url::Url;
 
@@ -21,12 +17,8 @@ use super::{
     sign_in,
 };
 use crate::{
-    Applied, Exchange, Receipt, Secret, SnapshotTarget,
-    common::{
-        outcome::not_sent,
-        polling,
-        recovery::{self, SAVE_BEGINS_WITHIN},
-    },
+    Applied, Exchange, Receipt, SnapshotTarget,
+    common::{outcome::not_sent, polling, recovery, recovery::SAVE_BEGINS_WITHIN},
     http::{address_of, grpc::decode, origin},
 };
 

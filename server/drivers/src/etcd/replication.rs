@@ -5,10 +5,7 @@
 use std::time::{Duration, Instant};
 
 use prost::Message;
-use quorate_domain::{
-    cluster::MemberId,
-    observation::{Note, Observation},
-};
+use quorate_model::{MemberId, Note, Observation};
 use url::Url;
 
 use super::{

@@ -5,9 +5,8 @@ use std::{
     time::Instant,
 };
 
-use quorate_domain::{
-    cluster::{MemberId, Term},
-    observation::{Answer, Note, Observation, Progress, ResponseStatus, SelfReport, StoreSize},
+use quorate_model::{
+    Answer, MemberId, Note, Observation, Progress, ResponseStatus, SelfReport, StoreSize, Term,
 };
 
 use super::{

@@ -7,11 +7,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{action::Verb, capability::Capability, observation::Note};
+use quorate_model::{Capability, Note, Secret, Verb};
 use url::Url;
 
 use super::{api::Api, sign_in};
-use crate::{Connection, Login, Secret, common::recent::Recent};
+use crate::{Connection, Login, common::recent::Recent};
 
 /// A token lives 300 s unless configured otherwise.
 const RENEW_AFTER: Duration = Duration::from_secs(240);

@@ -10,11 +10,7 @@ use std::{
 };
 
 use futures::{StreamExt as _, future::join_all, stream};
-use quorate_domain::{
-    change::Step,
-    cluster::MemberId,
-    observation::{Answer, Observation, ResponseStatus},
-};
+use quorate_model::{Answer, MemberId, Observation, ResponseStatus, Step};
 use reqwest::Method;
 use url::Url;
 

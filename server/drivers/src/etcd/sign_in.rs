@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use prost::Message;
+use quorate_model::Secret;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use url::Url;
 use x509_parser::{certificate::X509Certificate, prelude::FromDer};
@@ -14,7 +15,7 @@ use super::{
     session::AuthStatus,
 };
 use crate::{
-    Login, Secret,
+    Login,
     common::wire_text::{SENTENCE, one_line},
     http::{HttpError, grpc::decode},
 };

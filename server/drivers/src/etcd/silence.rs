@@ -8,7 +8,7 @@ use std::{
     time::Instant,
 };
 
-use quorate_domain::cluster::MemberId;
+use quorate_model::MemberId;
 
 use super::contact::{MAX_SILENCE, READ_EVERY, ReceivedBytes, VALID_FOR};
 

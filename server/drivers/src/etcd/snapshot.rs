@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use quorate_domain::{change::Step, cluster::MemberId};
 use quorate_limits::SNAPSHOT_SILENCE;
+use quorate_model::{MemberId, Step};
 use serde_json::json;
 use url::Url;
 

@@ -9,10 +9,7 @@ use std::{
 };
 
 use futures::future::join_all;
-use quorate_domain::{
-    cluster::MemberId,
-    observation::{Blockage, Note, Observation, ResponseStatus},
-};
+use quorate_model::{Blockage, MemberId, Note, Observation, ResponseStatus};
 use serde::Deserialize;
 use url::Url;
 

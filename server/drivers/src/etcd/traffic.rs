@@ -2,11 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_domain::{
-    cluster::MemberId,
-    health::{RequestCounts, RequestReading, TrafficReport},
-};
 use quorate_limits::MEMBERS;
+use quorate_model::{MemberId, RequestCounts, RequestReading, TrafficReport};
 
 use crate::common::{metrics_page, wire_text::is_safe_identifier};
 

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use quorate_limits::{RESPONSE_BYTES, RESPONSE_HEADER_BYTES};
+use quorate_model::Secret;
 use reqwest::{
     Method, StatusCode,
     header::{
@@ -20,7 +21,7 @@ use super::{
     connections::{Connections, RequestKind},
     error::HttpError,
 };
-use crate::{Secret, common::wire_text::reported_members};
+use crate::common::wire_text::reported_members;
 
 /// A request that has not been sent yet.
 #[derive(Debug)]

@@ -9,8 +9,8 @@ use std::{
 };
 
 use futures::future::join_all;
-use quorate_domain::{hosts::PortState, timestamp::Timestamp};
 use quorate_limits::{IDLE_CONNECTIONS, LARGE_RESPONSES, MEMBER_REQUESTS};
+use quorate_model::{PortState, Timestamp};
 use reqwest::{ClientBuilder, Method, Request, Response, StatusCode, header::HeaderMap};
 use rustls::{
     ClientConfig,

@@ -2,8 +2,8 @@
 
 use std::{error::Error, io, net::IpAddr, time::Duration};
 
-use quorate_domain::observation::{Answer, ResponseStatus};
 use quorate_limits::MEMBERS;
+use quorate_model::{Answer, ResponseStatus};
 use reqwest::StatusCode;
 use rustls::pki_types::DnsName;
 

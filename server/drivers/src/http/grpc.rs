@@ -13,6 +13,7 @@ use std::{
 use bytes::{Buf, BufMut, Bytes};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use prost::Message;
+use quorate_model::Secret;
 use tokio::time::timeout;
 use tonic::{
     Code, Request, Status, Streaming,
@@ -27,7 +28,7 @@ use tonic::{
 use url::Url;
 
 use super::{Connections, HttpError};
-use crate::{Secret, common::wire_text::one_line};
+use crate::common::wire_text::one_line;
 
 /// How much is read of a response that is not gRPC.
 const EXCERPT: usize = 4096;

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{cluster::Thresholds, timestamp::Timestamp};
+use quorate_model::{Thresholds, Timestamp};
 use reqwest::header::{AGE, DATE, HeaderMap};
 use rustls::CertificateError;
 use time::{OffsetDateTime, format_description::well_known::Rfc2822};

@@ -1,6 +1,6 @@
 //! The API addresses that the cluster reports, by Raft address. No I/O.
 
-use quorate_domain::cluster::{Member, MemberId, Membership};
+use quorate_model::{Member, MemberId, Membership};
 use url::Url;
 
 use super::answers::{HaNode, SysLeader, raft_address};

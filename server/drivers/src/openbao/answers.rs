@@ -2,11 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    cluster::{Kind, Member, MemberId, Membership, Role},
-    observation::{Unseal, UnsealProgress},
-    timestamp::Timestamp,
-};
+use quorate_model::{Kind, Member, MemberId, Membership, Role, Timestamp, Unseal, UnsealProgress};
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 use serde_json::Value;
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::{action::Action, change::Step, cluster::MemberId};
+use quorate_model::{Action, MemberId, Step};
 use reqwest::Method;
 use serde_json::{Value, json};
 use url::Url;

@@ -3,10 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    cluster::Kind,
-    observation::{Note, Observation},
-};
+use quorate_model::{Kind, Note, Observation};
 use url::Url;
 
 use super::{Openbao, answers::SealStatus, login::TokenSource, token_end::TokenEnd};
@@ -135,12 +132,12 @@ mod tests {
         Router,
         http::{StatusCode, Uri},
     };
-    use quorate_domain::cluster::Kind;
+    use quorate_model::{Kind, Secret};
     use serde_json::Value;
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::{Connection, Secret};
+    use crate::Connection;
 
     macro_rules! recorded {
         ($name:literal) => {

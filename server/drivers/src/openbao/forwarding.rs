@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use quorate_domain::cluster::{Kind, MemberId};
+use quorate_model::{Kind, MemberId};
 use url::Url;
 
 use super::Openbao;

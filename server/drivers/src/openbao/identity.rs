@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::cluster::{Member, MemberId, Membership};
+use quorate_model::{Member, MemberId, Membership};
 use serde::Deserialize;
 use url::Url;
 

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::cluster::MemberId;
+use quorate_model::MemberId;
 use reqwest::Method;
 use serde_json::{Value, json};
 use url::Url;

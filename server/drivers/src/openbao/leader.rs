@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::cluster::Membership;
+use quorate_model::Membership;
 use url::Url;
 
 use super::{

@@ -14,7 +14,8 @@ use std::{
 };
 
 pub use method::{TokenLogin, TokenLoginMethod};
-use quorate_domain::{observation::Note, text::duration};
+use quorate_domain::text::duration;
+use quorate_model::{Note, Secret};
 pub(super) use session::Session;
 use session::Target;
 use state::Failure;
@@ -26,7 +27,7 @@ use super::{
     rejection::rejects_token,
 };
 use crate::{
-    Connection, Diagnosis, Secret, clock,
+    Connection, Diagnosis, clock,
     common::{
         backend::State,
         check::{fine, problem},

@@ -1,10 +1,7 @@
 //! Facts that no response of a poll contains, and what that means for the verdict. No I/O.
 
-use quorate_domain::{
-    cluster::MemberId,
-    observation::{Answer, Note, Observation},
-    text::listed,
-};
+use quorate_domain::text::listed;
+use quorate_model::{Answer, MemberId, Note, Observation};
 
 use super::{
     Openbao, answers::go_duration_ms, leader::LeaderDetails, probe::NodeResponse,

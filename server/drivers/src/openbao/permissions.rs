@@ -3,9 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    action::Verb, capability::Capability, cluster::Kind, observation::Note, timestamp::Timestamp,
-};
+use quorate_model::{Capability, Kind, Note, Timestamp, Verb};
 use serde_json::json;
 
 use super::{

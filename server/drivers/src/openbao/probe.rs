@@ -4,10 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::{
-    cluster::{MemberId, Membership, Revision},
-    observation::{Answer, ResponseStatus},
-};
+use quorate_model::{Answer, MemberId, Membership, ResponseStatus, Revision};
 use reqwest::header::{HeaderName, HeaderValue};
 use serde::de::DeserializeOwned;
 use serde_json::Value;

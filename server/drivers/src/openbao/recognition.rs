@@ -1,6 +1,6 @@
 //! Recognizes OpenBao and Vault by the two pages that need no token.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use serde::Deserialize;
 use url::Url;
 

@@ -3,11 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    change::Step,
-    cluster::MemberId,
-    recovery::{NodeProbe, NodeState, RecoveryOperation},
-};
+use quorate_model::{MemberId, NodeProbe, NodeState, RecoveryOperation, Secret, Step};
 use reqwest::Method;
 use serde_json::json;
 use url::Url;
@@ -18,12 +14,8 @@ use super::{
     probe::{NodeResponse, TOKEN, api_url, probe_node, without_forwarding},
 };
 use crate::{
-    Applied, Exchange, Receipt, Secret, SnapshotTarget,
-    common::{
-        outcome::not_sent,
-        polling,
-        recovery::{self, SAVE_BEGINS_WITHIN},
-    },
+    Applied, Exchange, Receipt, SnapshotTarget,
+    common::{outcome::not_sent, polling, recovery, recovery::SAVE_BEGINS_WITHIN},
     http::{HttpError, origin},
 };
 

@@ -3,10 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::{
-    observation::{Answer, Note, ResponseStatus},
-    timestamp::Timestamp,
-};
+use quorate_model::{Answer, Note, ResponseStatus, Timestamp};
 use url::Url;
 
 use super::{

@@ -12,10 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{
-    cluster::{Member, MemberId, Membership},
-    observation::{Answer, ResponseStatus, SelfReport},
-};
+use quorate_model::{Answer, Member, MemberId, Membership, ResponseStatus, SelfReport};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use url::Url;
@@ -444,7 +441,7 @@ mod tests {
             address: address.to_owned(),
             api_address: None,
             zone: None,
-            role: quorate_domain::cluster::Role::Voter,
+            role: quorate_model::Role::Voter,
             wanted_role: None,
         };
         let members = ["a:1", "b:1", "c:1"].map(member);

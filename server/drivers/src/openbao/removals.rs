@@ -1,6 +1,6 @@
 //! Members that autopilot will remove by itself, because they do not answer. No I/O.
 
-use quorate_domain::{cluster::Member, observation::Note};
+use quorate_model::{Member, Note};
 
 use super::{
     Openbao,

@@ -10,7 +10,7 @@ use std::{
 };
 
 use futures::future::join_all;
-use quorate_domain::cluster::MemberId;
+use quorate_model::MemberId;
 use serde_json::json;
 use url::Url;
 

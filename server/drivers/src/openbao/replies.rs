@@ -1,6 +1,6 @@
 //! Interprets the status, headers and body of a reply to a read. No I/O.
 
-use quorate_domain::cluster::MemberId;
+use quorate_model::MemberId;
 use serde::de::DeserializeOwned;
 
 use super::answers::{Configuration, DataEnvelope, Health, Server, errors};

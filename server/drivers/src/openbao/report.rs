@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_domain::{
-    cluster::{Kind, Member, MemberId, Term},
-    observation::{Note, Observation, Progress, SelfReport},
-};
+use quorate_model::{Kind, Member, MemberId, Note, Observation, Progress, SelfReport, Term};
 use url::Url;
 
 use super::{

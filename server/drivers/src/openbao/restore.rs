@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::change::Step;
+use quorate_model::{Secret, Step};
 use reqwest::{Method, header::HeaderName};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -25,7 +25,7 @@ use super::{
     replies::{node_id, read_json},
 };
 use crate::{
-    Applied, Exchange, Receipt, Secret,
+    Applied, Exchange, Receipt,
     common::{
         outcome::{interpret_error, leader_unknown, not_sent, refused, reply_record},
         polling::leader_of,

@@ -8,8 +8,8 @@ use std::{
 };
 
 use flate2::write::GzDecoder;
-use quorate_domain::observation::Note;
 use quorate_limits::{SNAPSHOT_BYTES, SNAPSHOT_UNPACKED};
+use quorate_model::Note;
 
 use super::{
     Openbao,

@@ -2,7 +2,7 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde::Deserialize;
 use serde_json::json;
 

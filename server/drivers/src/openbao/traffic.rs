@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_domain::{
-    cluster::MemberId,
-    health::{RequestCounts, RequestReading, TrafficReport},
-};
+use quorate_model::{MemberId, RequestCounts, RequestReading, TrafficReport};
 use serde::Deserialize;
 use url::Url;
 

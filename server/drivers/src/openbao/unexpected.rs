@@ -1,6 +1,6 @@
 //! Errors and statuses that the driver cannot classify, quoted as notes. No I/O.
 
-use quorate_domain::observation::Note;
+use quorate_model::Note;
 
 use super::{Openbao, identity::identity, probe::NodeResponse};
 use crate::{common::observation::Poll, http::HttpError};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_domain::cluster::{Member, MemberId, Membership, Role};
+use quorate_model::{Member, MemberId, Membership, Role};
 use serde::Deserialize;
 use serde_json::Value;
 use url::Url;

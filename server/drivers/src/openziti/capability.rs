@@ -1,6 +1,6 @@
 //! The actions that OpenZiti supports, and what users should know about them on this cluster.
 
-use quorate_domain::{action::Verb, capability::Capability};
+use quorate_model::{Capability, Verb};
 
 use super::{probe::NodeResponse, version::Version};
 

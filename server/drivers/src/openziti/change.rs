@@ -4,11 +4,7 @@
 
 use std::time::Instant;
 
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::{MemberId, Role},
-};
+use quorate_model::{Action, MemberId, Role, Step};
 use reqwest::Method;
 use serde_json::{Value, json};
 use url::Url;

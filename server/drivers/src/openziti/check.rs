@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::observation::Answer;
+use quorate_model::Answer;
 use url::Url;
 
 use super::{

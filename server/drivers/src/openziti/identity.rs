@@ -1,7 +1,7 @@
 //! Identifies a controller by its TLS certificate. OpenZiti writes the trust domain and the ID of a
 //! controller into its certificates, as `spiffe://domain/controller/id`. No I/O.
 
-use quorate_domain::cluster::MemberId;
+use quorate_model::MemberId;
 
 /// The identity in a certificate. The TLS library has already verified that it is trusted.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::observation::{Answer, Note};
+use quorate_model::{Answer, Note};
 use serde_json::json;
 use url::Url;
 

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::cluster::{MemberId, Membership};
 use quorate_limits::MEMBERS;
+use quorate_model::{MemberId, Membership};
 
 use super::{
     answers::{Row, membership},
@@ -178,7 +178,7 @@ fn is_caught_up(other: &NodeResponse, source: &NodeResponse) -> bool {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_domain::observation::Answer;
+    use quorate_model::Answer;
     use serde_json::json;
     use url::Url;
 

@@ -5,10 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{
-    cluster::{MemberId, Membership, Revision, Role},
-    observation::Note,
-};
+use quorate_model::{MemberId, Membership, Note, Revision, Role};
 use url::Url;
 
 use super::{

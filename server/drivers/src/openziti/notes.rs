@@ -2,10 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    cluster::{MemberId, Membership},
-    observation::Note,
-};
+use quorate_model::{MemberId, Membership, Note};
 
 use super::{
     Openziti,

@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use quorate_model::Secret;
 use rand::Rng;
 use reqwest::header::{ACCEPT, HeaderValue};
 use serde::Deserialize;
@@ -11,10 +12,7 @@ use sha2::{Digest, Sha256};
 use url::Url;
 
 use super::sign_in::{Credentials, MAX_RESPONSE_BYTES, Session, SessionKind, SignInError, refused};
-use crate::{
-    Secret,
-    http::{Call, Client, HttpError, Reply},
-};
+use crate::http::{Call, Client, HttpError, Reply};
 
 /// Nothing listens here. The code is read from the redirect, which is not followed.
 const CALLBACK: &str = "http://localhost:8080/auth/callback";

@@ -3,11 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::{
-    cluster::{MemberId, Membership, Revision},
-    observation::{Answer, Note, ResponseStatus},
-};
 use quorate_limits::RESPONSE_BYTES;
+use quorate_model::{Answer, MemberId, Membership, Note, ResponseStatus, Revision};
 use serde_json::json;
 use url::Url;
 

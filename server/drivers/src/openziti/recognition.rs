@@ -1,6 +1,6 @@
 //! Recognizes a controller by the version of its management API, which needs no sign-in.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use url::Url;
 
 use super::sign_in::{SignInError, version};

@@ -2,10 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    cluster::{MemberId, Membership},
-    observation::{Progress, SelfReport},
-};
+use quorate_model::{MemberId, Membership, Progress, SelfReport};
 
 use super::{
     Openziti,

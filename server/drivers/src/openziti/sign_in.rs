@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_model::Secret;
 use reqwest::header::HeaderName;
 use serde_json::json;
 use url::Url;
@@ -12,7 +13,7 @@ use super::{
     version::Version,
 };
 use crate::{
-    Login, Secret,
+    Login,
     http::{Call, Client, HttpError, Reply},
 };
 

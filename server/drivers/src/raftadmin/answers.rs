@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::cluster::{Member, MemberId, Membership, Role};
 use quorate_limits::MEMBERS;
+use quorate_model::{Member, MemberId, Membership, Role};
 
 use super::messages::{GetConfigurationResponse, NONVOTER, STAGING, Server, StatsResponse, VOTER};
 use crate::{

@@ -11,7 +11,7 @@
 //! - How much the state machine has applied while entries are in its queue.
 //! - The content of a snapshot: it stays with the leader, which reports only its index and term.
 
-use quorate_domain::{action::Verb, capability::Capability};
+use quorate_model::{Capability, Verb};
 
 const ID_NOTE: &str =
     "Also enter the ID of the new member from its own configuration. raftadmin does not check it.";

@@ -16,11 +16,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::{MemberId, Membership},
-};
+use quorate_model::{Action, MemberId, Membership, Step};
 use serde_json::{Value, json};
 use url::Url;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use prost::Message;
-use quorate_domain::observation::{Answer, ResponseStatus};
+use quorate_model::{Answer, ResponseStatus};
 use tonic::Code;
 use url::Url;
 

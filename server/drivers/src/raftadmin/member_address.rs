@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::cluster::{Member, MemberId, Membership};
+use quorate_model::{Member, MemberId, Membership};
 use url::Url;
 
 use crate::http::{may_follow, origin};

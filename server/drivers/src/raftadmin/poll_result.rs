@@ -2,12 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    cluster::{Kind, Member, MemberId, Membership, Revision, Term},
-    observation::{
-        Answer, NodeReport, Note, Observation, Progress, ResponseDetails, ResponseStatus,
-        SelfReport,
-    },
+use quorate_model::{
+    Answer, Kind, Member, MemberId, Membership, NodeReport, Note, Observation, Progress,
+    ResponseDetails, ResponseStatus, Revision, SelfReport, Term,
 };
 
 use super::{

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_domain::cluster::{MemberId, Membership};
 use quorate_limits::MEMBERS;
+use quorate_model::{MemberId, Membership};
 use url::Url;
 
 use super::{
@@ -162,7 +162,7 @@ pub(super) fn membership_source<'a>(
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_domain::observation::Answer;
+    use quorate_model::Answer;
 
     use super::*;
     use crate::raftadmin::{

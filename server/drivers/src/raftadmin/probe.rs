@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::{cluster::Membership, observation::Answer};
+use quorate_model::{Answer, Membership};
 use url::Url;
 
 use super::{

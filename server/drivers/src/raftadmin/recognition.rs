@@ -1,6 +1,6 @@
 //! Recognizes raftadmin by the status of a node.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use url::Url;
 
 use super::{grpc::GrpcError, probe::read_status};

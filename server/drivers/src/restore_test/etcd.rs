@@ -2,10 +2,8 @@
 
 use std::path::Path;
 
-use quorate_domain::{
-    snapshots::{RestoreFailure, RestoreLevel, RestoreTest},
-    text::grouped,
-};
+use quorate_domain::text::grouped;
+use quorate_model::{RestoreFailure, RestoreLevel, RestoreTest};
 
 use super::{RestoreError, RestoreSetup, Sandbox, sandbox::SNAPSHOT};
 

@@ -3,10 +3,8 @@
 
 use std::io;
 
-use quorate_domain::{
-    snapshots::{RestoreFailure, RestoreLevel, RestoreTest},
-    text::grouped,
-};
+use quorate_domain::text::grouped;
+use quorate_model::{RestoreFailure, RestoreLevel, RestoreTest, Secret};
 use reqwest::{Client, RequestBuilder};
 use serde_json::{Value, json};
 
@@ -14,7 +12,6 @@ use super::{
     RestoreError, RestoreSetup, Sandbox, SealKeys, archive,
     sandbox::{KEY_FILE, not_isolated},
 };
-use crate::Secret;
 
 const SOCKET: &str = "api.sock";
 /// Raft does not start without a TCP listener. This one rejects every request, because other users of the machine

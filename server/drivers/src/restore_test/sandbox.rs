@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_domain::snapshots::RestoreFailure;
+use quorate_model::RestoreFailure;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::{
     io::AsyncWriteExt as _,

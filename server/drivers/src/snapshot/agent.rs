@@ -6,7 +6,7 @@ use std::{
     io::{self, BufReader, Read},
 };
 
-use quorate_domain::cluster::Role;
+use quorate_model::Role;
 use serde::{Deserialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 

@@ -2,14 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_domain::{
-    action::{Action, Verb},
-    capability,
-    change::Step,
-    cluster::{Revision, Role},
-    groups::{Class, GroupTable},
-};
+use quorate_domain::groups::GroupTable;
 use quorate_drivers::{Applied, Driver, SnapshotTarget};
+use quorate_model::{Action, Class, Revision, Role, Step, Verb, capability};
 use quorate_test_support::{
     contract::{
         checks::{

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_domain::action::Action;
 use quorate_drivers::{Applied, Driver, connect};
+use quorate_model::Action;
 use quorate_test_support::{
     contract::checks::{self, ExpectedCluster, apply, claims},
     etcd::{self, Cluster, Shape, Version, driving::connection},

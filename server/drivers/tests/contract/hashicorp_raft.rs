@@ -2,12 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_domain::{
-    action::Action,
-    cluster::Role,
-    observation::{Note, Observation},
-};
 use quorate_drivers::Driver;
+use quorate_model::{Action, Note, Observation, Role};
 use quorate_test_support::{
     contract::{
         checks::{
@@ -99,7 +95,7 @@ async fn hashicorp_raft_runs_every_verb_under_load() {
 fn report_of<'a>(
     observation: &'a Observation,
     member: &str,
-) -> Option<&'a quorate_domain::observation::NodeReport> {
+) -> Option<&'a quorate_model::NodeReport> {
     observation
         .nodes
         .iter()
@@ -117,9 +113,8 @@ async fn reports_same_state_as_hashicorp_raft() {
         leader: leader(&observation),
     };
     observe_until(&driver, "all have applied all", 30, |observation| {
-        let applied = |node: &quorate_domain::observation::NodeReport| {
-            node.says.as_ref().and_then(|it| it.applied_index)
-        };
+        let applied =
+            |node: &quorate_model::NodeReport| node.says.as_ref().and_then(|it| it.applied_index);
         let first = applied(&observation.nodes[0]);
         observation.nodes.iter().all(|node| applied(node) == first)
     })

@@ -1,7 +1,7 @@
 //! Polls a healthy cluster and carries out every verb.
 
-use quorate_domain::cluster::Kind;
-use quorate_drivers::{Secret, connect};
+use quorate_drivers::connect;
+use quorate_model::{Kind, Secret};
 use quorate_test_support::{
     contract::{
         checks::{self, ExpectedCluster, claims},

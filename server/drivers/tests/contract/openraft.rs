@@ -1,7 +1,7 @@
 //! Polls a healthy cluster and carries out every verb.
 
-use quorate_domain::{action::Action, cluster::Role};
 use quorate_drivers::connect;
+use quorate_model::{Action, Role};
 use quorate_test_support::{
     contract::{
         checks::{

@@ -1,11 +1,7 @@
 //! One cluster, formed by the driver, goes through every verb under load, with frozen and dead members.
 
-use quorate_domain::{
-    action::Action,
-    cluster::{MemberId, Role},
-    observation::{Note, Observation},
-};
 use quorate_drivers::Applied;
+use quorate_model::{Action, MemberId, Note, Observation, Role};
 use quorate_test_support::{
     contract::checks::{self, apply, claims, observe_until, role},
     raftadmin::{

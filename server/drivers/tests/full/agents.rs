@@ -7,11 +7,8 @@ mod settings;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use quorate_domain::{
-    action::Action,
-    cluster::{Kind, MemberId},
-};
-use quorate_drivers::{Connection, Driver, Secret, connect};
+use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::{Action, Kind, MemberId, Secret};
 use quorate_test_support::{
     contract::checks::{apply_until_accepted, observe_until},
     hashicorp_raft::Nodes,

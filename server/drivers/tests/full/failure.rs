@@ -4,15 +4,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::{
-    action::{Action, Verb},
-    capability,
-    change::Step,
-    cluster::MemberId,
-    preflight::{self, Level},
-    view::LeaderStatus,
-};
+use quorate_domain::preflight;
 use quorate_drivers::{Applied, SnapshotTarget};
+use quorate_model::{Action, LeaderStatus, Level, MemberId, Step, Verb, capability};
 use quorate_test_support::{
     contract::{
         actions::{promote, remove},

@@ -3,13 +3,9 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_domain::{
-    action::Action,
-    cluster::Role,
-    lag,
-    observation::{NodeReport, Observation},
-};
+use quorate_domain::lag;
 use quorate_drivers::Driver;
+use quorate_model::{Action, NodeReport, Observation, Role};
 use quorate_test_support::{
     contract::checks::{DEADLINE, claims, observe_until, report},
     wait,

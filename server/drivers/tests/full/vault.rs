@@ -2,12 +2,8 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_domain::{
-    action::Action,
-    cluster::{Kind, Role},
-    observation::{Answer, NodeReport, Note},
-};
-use quorate_drivers::{Driver, Secret, connect};
+use quorate_drivers::{Driver, connect};
+use quorate_model::{Action, Answer, Kind, NodeReport, Note, Role, Secret};
 use quorate_test_support::{
     contract::{
         checks::{self, DEADLINE, apply_until_accepted, claims, observe_until, report, role},

@@ -8,14 +8,14 @@ use std::{
 };
 
 use quorate_domain::{
-    cluster::{ClusterName, Thresholds},
-    health::{
-        ClusterState, Issue, IssueCode, Memory, OpenWork, Registration, Verdict, remember,
-    },
-    maintenance::HostCommands,
-    view::{ClusterView, render},
+    health::{ClusterState, Memory, remember},
+    view::render,
 };
 use quorate_drivers::{Depth, Driver};
+use quorate_model::{
+    ClusterName, ClusterView, HostCommands, Issue, IssueCode, OpenWork, Registration, Thresholds,
+    Verdict,
+};
 use quorate_test_support::wait;
 
 const POLL_TIMEOUT: Duration = Duration::from_millis(1_200);

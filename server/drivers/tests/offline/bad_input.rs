@@ -9,11 +9,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{
-    cluster::Kind,
-    observation::{Answer, Observation},
-};
-use quorate_drivers::{Connection, Diagnosis, Secret, connect};
+use quorate_drivers::{Connection, Diagnosis, connect};
+use quorate_model::{Answer, Kind, Observation, Secret};
 use quorate_test_support::ports;
 use servers::{HttpServer, TlsServer};
 

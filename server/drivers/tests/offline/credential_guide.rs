@@ -2,10 +2,10 @@
 
 use std::{fs, path::Path};
 
-use quorate_domain::cluster::Kind;
 use quorate_drivers::credential_guide::{
     CredentialGuide, CredentialMethod, GuideContext, OPENBAO_POLICY,
 };
+use quorate_model::Kind;
 
 fn page(name: &str) -> String {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/backends");

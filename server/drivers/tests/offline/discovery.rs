@@ -5,8 +5,8 @@ mod advice;
 mod catalogue;
 
 use catalogue::{Behavior, Consul};
-use quorate_domain::observation::{Note, Observation};
 use quorate_drivers::{Lookups, connect, discovery::MemberAddresses};
+use quorate_model::{Note, Observation};
 use quorate_test_support::{
     consul::calls::{self, CALLS, TokenKind, UNKNOWN, shape},
     contract::discovery::{

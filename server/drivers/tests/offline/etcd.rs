@@ -8,8 +8,8 @@ mod recovery;
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::{cluster::Kind, observation::Observation};
-use quorate_drivers::{Connection, Driver, Login, Secret, connect};
+use quorate_drivers::{Connection, Driver, Login, connect};
+use quorate_model::{Kind, Observation, Secret};
 use quorate_test_support::contract::{
     checks::{DEADLINE, ExpectedCluster},
     replay::{RecordedResponses, Replay, connection, recording},

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use quorate_domain::{
-    cluster::{ClusterName, Thresholds},
-    health::{ClusterState, Memory, OpenWork, Registration, Verdict, remember},
-    maintenance::HostCommands,
-    observation::{Note, Observation},
-    view::{ClusterView, render},
+    health::{ClusterState, Memory, remember},
+    view::render,
+};
+use quorate_model::{
+    ClusterName, ClusterView, HostCommands, Note, Observation, OpenWork, Registration, Thresholds,
+    Verdict,
 };
 use serde_json::{Value, json};
 

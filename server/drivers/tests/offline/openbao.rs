@@ -10,8 +10,8 @@ mod token_end;
 
 use std::sync::Arc;
 
-use quorate_domain::cluster::Kind;
 use quorate_drivers::{Driver, connect};
+use quorate_model::Kind;
 use quorate_test_support::contract::replay::{RecordedResponses, Replay, connection};
 
 fn lines(rows: &[(&str, &'static str)]) -> RecordedResponses {

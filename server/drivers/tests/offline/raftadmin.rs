@@ -6,8 +6,8 @@ mod recorded;
 
 use std::sync::Arc;
 
-use quorate_domain::cluster::MemberId;
 use quorate_drivers::{Driver, connect};
+use quorate_model::MemberId;
 use quorate_test_support::contract::raftadmin::connection_for_busy_machine;
 
 fn driver(seeds: Vec<String>) -> Arc<dyn Driver> {

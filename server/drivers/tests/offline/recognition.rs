@@ -1,11 +1,11 @@
 //! Recognizing a backend without credentials, on recorded responses and stand-ins.
 
 use axum::{Router, http::StatusCode};
-use quorate_domain::cluster::Kind;
 use quorate_drivers::{
     http::HttpError,
     recognition::{NodeObstacle, RecognitionFailure, RecognizedBackend, Transport, recognize},
 };
+use quorate_model::Kind;
 use quorate_test_support::{
     contract::replay::{Replay, recording},
     openraft, openziti, ports,

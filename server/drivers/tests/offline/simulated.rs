@@ -25,7 +25,7 @@ async fn simulated_cluster_keeps_contract() {
 
 #[tokio::test]
 async fn simulated_cluster_starts_healthy() {
-    let connection = replay::connection(quorate_domain::cluster::Kind::Simulated, Vec::new());
+    let connection = replay::connection(quorate_model::Kind::Simulated, Vec::new());
     let driver = quorate_simulated::connect(&connection);
     checks::assert_reports_healthy_cluster(&driver, &ExpectedCluster::of_four("n1")).await;
 }

@@ -1,7 +1,7 @@
 //! The contract on recorded responses of Vault, as far as the free edition supports it.
 
-use quorate_domain::{cluster::Kind, observation::Answer};
 use quorate_drivers::connect;
+use quorate_model::{Answer, Kind};
 use quorate_test_support::contract::{
     checks::{DEADLINE, claims, report},
     replay::{RecordedResponses, Replay, connection},

@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf};
 
 use age::secrecy::ExposeSecret as _;
 use quorate_audit_verify::note::{Note, SigningKey};
-use quorate_domain::{selector::ClusterSelector, snapshots::SnapshotOrigin, timestamp::Timestamp};
+use quorate_model::{ClusterSelector, SnapshotOrigin, Timestamp};
 use tempfile::TempDir;
 use url::Url;
 

@@ -10,7 +10,7 @@ use quorate_audit_verify::{
     verify::{self, VerifyError},
 };
 use quorate_control::{Control, ControlError, Hold, audit_people};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde_json::json;
 
 use crate::cli::{exit::Exit, output, privileges, wait_for};

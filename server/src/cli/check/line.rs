@@ -1,9 +1,7 @@
 //! One result of `quorate check`, for people and as JSON.
 
-use quorate_domain::{
-    health::{Issue, IssueCode, Severity, UnreadableWork},
-    text::work_unreadable,
-};
+use quorate_domain::text::work_unreadable;
+use quorate_model::{Issue, IssueCode, Severity, UnreadableWork};
 use serde::Serialize;
 
 use crate::cli::output;
@@ -79,8 +77,9 @@ impl Line {
         // A cluster of one voter and a backend without authentication may be intended, and must be
         // able to pass.
         let result = match (issue.code, issue.severity) {
-            (IssueCode::ToleranceNone | IssueCode::NoAuthentication, _)
-            | (_, Severity::Info) => Mark::Warning,
+            (IssueCode::ToleranceNone | IssueCode::NoAuthentication, _) | (_, Severity::Info) => {
+                Mark::Warning
+            }
             _ => Mark::Problem,
         };
         let next_steps = issue.next_steps.iter().map(|step| Advice {

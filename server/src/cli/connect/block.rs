@@ -1,10 +1,7 @@
 //! The `[[clusters]]` block: its text, its default name and its seeds. No I/O.
 
-use quorate_domain::{
-    cluster::{Kind, Role},
-    observation::Observation,
-};
 use quorate_drivers::http::{address_of, is_loopback, may_follow, origin};
+use quorate_model::{Kind, Observation, Role};
 use toml::Value;
 use url::Url;
 

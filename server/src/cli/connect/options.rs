@@ -3,14 +3,14 @@
 use std::{fs, io, net::SocketAddr, path::PathBuf};
 
 use clap::{Args, ValueEnum};
-use quorate_domain::{cluster::Kind, text::quoted};
+use quorate_domain::text::quoted;
 use quorate_drivers::{
-    Secret,
     credential_guide::CredentialMethod,
     discovery::Seed,
     http::{address_of, origin},
     recognition::Transport,
 };
+use quorate_model::{Kind, Secret};
 use url::Url;
 
 use super::{installation::sudo, stop::Stop};

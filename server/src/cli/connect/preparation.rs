@@ -2,12 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use quorate_domain::{cluster::Kind, text::quoted};
+use quorate_domain::text::quoted;
 use quorate_drivers::{
     credential_guide::{CredentialGuide, CredentialMethod, GuideContext},
     http::address_of,
     recognition::RecognizedBackend,
 };
+use quorate_model::Kind;
 use url::Url;
 
 use super::{

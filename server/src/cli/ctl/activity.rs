@@ -2,10 +2,8 @@
 
 use clap::{Args, builder::PossibleValuesParser};
 use quorate_control::Clock;
-use quorate_domain::{
-    activity::{ActivityItem, ActivityKind, rows, without_earlier_states},
-    timestamp::Timestamp,
-};
+use quorate_domain::activity::{rows, without_earlier_states};
+use quorate_model::{ActivityItem, ActivityKind, Timestamp};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -131,7 +129,7 @@ fn lines(items: Vec<ActivityItem>, shows_all: bool) -> Vec<Vec<String>> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_domain::activity::ActivityTone;
+    use quorate_model::ActivityTone;
 
     use super::*;
 

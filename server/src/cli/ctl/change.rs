@@ -5,7 +5,8 @@ use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
 use clap::Args;
 use quorate_app::words::actions as words;
-use quorate_domain::{preflight::Level, quorum::Quorum, text};
+use quorate_domain::text;
+use quorate_model::{Level, Quorum};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 

@@ -3,8 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use quorate_app::words::actions as words;
-use quorate_domain::problem::Problem;
-use quorate_drivers::Secret;
+use quorate_model::{Problem, Secret};
 use reqwest::{Certificate, Method, RequestBuilder, Response, StatusCode, redirect};
 use serde_json::Value;
 use url::Url;

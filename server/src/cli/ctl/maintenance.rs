@@ -5,7 +5,7 @@ mod end;
 mod run;
 
 use clap::{Args, Subcommand};
-use quorate_domain::maintenance::Expect;
+use quorate_model::Expect;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 

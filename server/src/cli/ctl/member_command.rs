@@ -6,10 +6,8 @@ use std::{
 };
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use quorate_domain::{
-    maintenance::{Expect, Maintenance},
-    text::Reported,
-};
+use quorate_domain::text::Reported;
+use quorate_model::{Expect, Maintenance};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize as _;
 use serde_json::Value;

@@ -8,7 +8,7 @@ pub mod recovery;
 pub mod runbook;
 
 use clap::{Args, Subcommand};
-use quorate_domain::{maintenance::Expect, plan::Goal, preflight::ReasonCode};
+use quorate_model::{Expect, Goal, ReasonCode};
 use serde_json::{Value, json};
 
 use super::{

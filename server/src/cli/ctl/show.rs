@@ -1,7 +1,7 @@
 //! Read commands: a few lines for people, or the JSON of the REST API.
 
 use quorate_app::words;
-use quorate_domain::{cluster::MemberId, job::ChangeState, view::MemberState};
+use quorate_model::{ChangeState, MemberId, MemberState};
 use serde::Deserialize as _;
 use serde_json::Value;
 

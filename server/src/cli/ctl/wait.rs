@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use indicatif::ProgressBar;
-use quorate_domain::{cluster::Kind, maintenance::STABLE_MS};
+use quorate_model::{Kind, STABLE_MS};
 use serde::Deserialize as _;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;

@@ -8,15 +8,11 @@ use quorate_control::{
     ClusterSetup, Control, PollIntervals, Schedule, SnapshotSchedule, StorageSettings,
 };
 use quorate_demo::supervisor::{self, ANY_SPARE, Request};
-use quorate_domain::{
-    cluster::{ClusterName, Kind, Thresholds},
-    health::Registration,
-    maintenance::HostCommands,
-    policy::{Policy, PolicyMode},
-    selector::ClusterSelector,
-    snapshots::KeepRule,
+use quorate_drivers::Connection;
+use quorate_model::{
+    ClusterName, ClusterSelector, HostCommands, KeepRule, Kind, Policy, PolicyMode, Registration,
+    Secret, Thresholds,
 };
-use quorate_drivers::{Connection, Secret};
 use tokio::time::{sleep, timeout};
 use url::Url;
 

@@ -11,11 +11,11 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use quorate_control::Clock;
-use quorate_domain::snapshots::{RestoreFailure, RestoreTest};
 use quorate_drivers::{
-    Secret,
-    restore_test::{self, RestoreError, RestoreSetup, Sandbox, SealKeys},
+    restore_test,
+    restore_test::{RestoreError, RestoreSetup, Sandbox, SealKeys},
 };
+use quorate_model::{RestoreFailure, RestoreTest, Secret};
 use quorate_object_storage::{Manifest, StorageError};
 use serde_json::json;
 

@@ -12,7 +12,7 @@ use clap::Args;
 use futures::StreamExt as _;
 use quorate_audit_verify::note::VerifierKey;
 use quorate_control::{SNAPSHOT_DIRECTORY, installation_keys};
-use quorate_domain::recovery::RestorableSnapshot;
+use quorate_model::RestorableSnapshot;
 use quorate_object_storage::{
     Signature, SnapshotName, Storage, StorageError, StorageSettings, StoredSnapshot,
 };

@@ -1,7 +1,7 @@
 //! `[[audit.reports]]`: reports that are created on a schedule.
 
 use quorate_control::{Format, Language, ReportPlan, Schedule, StorageSettings};
-use quorate_domain::audit::{EntryKind, Filter};
+use quorate_model::audit::{EntryKind, Filter};
 use serde::Deserialize;
 
 use super::{CopyContent, Destination, is_plain_name};

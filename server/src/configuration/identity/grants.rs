@@ -1,7 +1,7 @@
 //! `[[identity.grants]]` and denied users: the role mapping of external users.
 
 use quorate_control::{GroupOrUser, RoleMapping};
-use quorate_domain::permission::{AccessRole, Grant};
+use quorate_model::{AccessRole, Grant};
 use serde::Deserialize;
 
 use super::{IdentitySection, Problems};

@@ -15,7 +15,7 @@ use std::{
 use grants::GrantSection;
 pub use oidc::{OidcClient, check_address};
 use quorate_control::RoleMapping;
-use quorate_drivers::Secret;
+use quorate_model::Secret;
 use serde::Deserialize;
 use step_up::StepUpSection;
 use toml::{Table, Value};

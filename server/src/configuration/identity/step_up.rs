@@ -1,7 +1,7 @@
 //! `[identity.step_up]`: which actions need a step-up proof, and by which methods.
 
 use quorate_control::step_up::{LINK_WAIT_LONGEST, Method, StepUpRules};
-use quorate_domain::action::Verb;
+use quorate_model::Verb;
 use serde::Deserialize;
 
 use super::{IdentitySection, Problems, TimeSpan};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_domain::observation::Note;
 use quorate_drivers::{ConnectError, Connection, Driver};
+use quorate_model::Note;
 
 use super::has_same_secrets;
 

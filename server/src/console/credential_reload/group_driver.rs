@@ -4,16 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use parking_lot::{Mutex, RwLock};
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId},
-    health::TrafficReport,
-    hosts::PortState,
-    observation::Observation,
-    recovery::NodeProbe,
-    timestamp::Timestamp,
-};
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
+use quorate_model::{
+    Kind, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
+};
 use tokio::sync::watch;
 use url::Url;
 

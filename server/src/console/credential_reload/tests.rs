@@ -1,7 +1,6 @@
 #![allow(clippy::unwrap_used)]
 
-use quorate_domain::cluster::Kind;
-use quorate_drivers::Secret;
+use quorate_model::{Kind, Secret};
 use quorate_test_support::wait;
 
 use super::*;
@@ -171,7 +170,7 @@ async fn group_waits_for_first_readable_token() {
     let driver =
         ReloadingDriver::every(every, Files::new(read, test_driver), Kind::Agent, &[]).unwrap();
     let group = driver.group("7").unwrap();
-    let note = quorate_domain::observation::Note::CredentialUnreadable {
+    let note = quorate_model::Note::CredentialUnreadable {
         why: "it is gone".to_owned(),
         has_earlier: false,
     };

@@ -3,12 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use quorate_domain::{
-    change::Step,
-    cluster::{Kind, MemberId},
-    observation::Observation,
-};
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, Exchange, SnapshotTarget};
+use quorate_model::{Kind, MemberId, Observation, Step};
 
 pub struct Unconnected(pub Kind);
 

@@ -5,10 +5,7 @@ use quorate_app::{
     words::{self, issues, notifications},
 };
 use quorate_control::{Notification, NotifiedIssue};
-use quorate_domain::{
-    health::{IssueCode, Severity},
-    timestamp::Timestamp,
-};
+use quorate_model::{IssueCode, Severity, Timestamp};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -167,10 +164,7 @@ pub fn test_alertmanager(severity: Severity, now: Timestamp) -> Value {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_domain::{
-        health::{Issue, IssueCode},
-        next_step::{NextStep, Statement},
-    };
+    use quorate_model::{Issue, IssueCode, NextStep, Statement};
 
     use super::*;
 

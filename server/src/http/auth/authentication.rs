@@ -12,7 +12,7 @@ use axum::{
 pub use modes::{asserted_operator, provider_operator};
 use quorate_app::{pages::suspended, session::Visitor};
 use quorate_control::{BreakGlassSession, Operator};
-use quorate_domain::audit::{AuthMethod, Source};
+use quorate_model::{AuthMethod, Source};
 use serde_json::Value;
 use tower_sessions::Session;
 

@@ -10,8 +10,7 @@ use quorate_app::pages::one_time_link as pages;
 use quorate_control::{
     BREAK_GLASS, BREAK_GLASS_SESSION_KEY, BreakGlassSession, ControlError, Operator,
 };
-use quorate_domain::audit::{AuthMethod, Source};
-use quorate_drivers::Secret;
+use quorate_model::{AuthMethod, Secret, Source};
 use tower_sessions::Session;
 
 use crate::{

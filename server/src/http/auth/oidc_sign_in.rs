@@ -14,7 +14,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use quorate_app::session::Visitor;
-use quorate_domain::audit::{AuthMethod, Source};
+use quorate_model::{AuthMethod, Source};
 use serde::Deserialize;
 use tower_sessions::{Session, cookie::SameSite};
 

@@ -5,11 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use async_trait::async_trait;
 use quorate_control::{Control, ControlError, SessionRecord};
-use quorate_domain::{
-    audit::{AuthMethod, Source},
-    permission::Grant,
-    timestamp::Timestamp,
-};
+use quorate_model::{AuthMethod, Grant, Source, Timestamp};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use time::OffsetDateTime;

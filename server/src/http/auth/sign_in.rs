@@ -9,8 +9,7 @@ use axum::{
 };
 use quorate_app::{pages::one_time_link as pages, session::Visitor, words::access as words};
 use quorate_control::ControlError;
-use quorate_domain::audit::{AuthMethod, Source};
-use quorate_drivers::Secret;
+use quorate_model::{AuthMethod, Secret, Source};
 use serde::Deserialize;
 use tower_sessions::{Session, cookie::SameSite};
 

@@ -24,8 +24,7 @@ use quorate_control::{
     ControlError, Operator,
     step_up::{Assertion, PassedChallenge, ProofId, ProtectedAction},
 };
-use quorate_domain::audit::Source;
-use quorate_drivers::Secret;
+use quorate_model::{Secret, Source};
 use serde::Deserialize;
 use serde_json::Value;
 use tower_sessions::Session;

@@ -8,7 +8,7 @@ use axum::{
 };
 use quorate_app::{base::segment, session::Visitor};
 use quorate_control::{ControlError, Decision, Operator};
-use quorate_domain::job::Change;
+use quorate_model::Change;
 use serde::Deserialize;
 
 use crate::http::{

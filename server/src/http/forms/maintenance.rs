@@ -7,7 +7,7 @@ use axum::{
     response::Response,
 };
 use quorate_app::{base::segment, live::split_group_name, session::Visitor};
-use quorate_domain::maintenance::MaintenanceEnd;
+use quorate_model::MaintenanceEnd;
 use serde::Deserialize;
 
 use crate::http::{

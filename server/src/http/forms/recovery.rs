@@ -18,7 +18,7 @@ use quorate_app::{
     words::{actions, recovery as words},
 };
 use quorate_control::{ControlError, Operator};
-use quorate_domain::plan::{Plan, PlanRequest};
+use quorate_model::{Plan, PlanRequest};
 
 use crate::http::{
     auth::signed_in::SignedIn,
@@ -112,7 +112,7 @@ async fn gather(
     };
     let view = console.control.monitor.view_now(operator, cluster)?;
     let open = plans.open(operator).into_iter();
-    let mut open = open.filter(|it| it.state != quorate_domain::plan::PlanState::Proposed);
+    let mut open = open.filter(|it| it.state != quorate_model::PlanState::Proposed);
     Ok(RecoveryPage {
         cluster: cluster.to_owned(),
         query,

@@ -11,7 +11,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use quorate_app::session::Visitor;
-use quorate_domain::audit::Source;
+use quorate_model::Source;
 
 use super::{
     oversize::is_upload,

@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use quorate_control::ControlError;
-use quorate_domain::{audit::Source, problem::Problem};
+use quorate_model::{Problem, Source};
 use serde::Serialize;
 
 /// A problem as a response. [`shape`] writes its body once the request id is known.

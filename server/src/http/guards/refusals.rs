@@ -1,7 +1,7 @@
 //! Audit entries of requests that are refused before any use case runs.
 
 use quorate_control::Control;
-use quorate_domain::audit::Source;
+use quorate_model::Source;
 
 /// Records the refusal under `action`. `control` limits the number of audit entries.
 pub async fn record(control: &Control, action: &str, text: &str, source: &Source) {

@@ -13,7 +13,7 @@ use axum::{
     response::Response,
 };
 use futures::FutureExt as _;
-use quorate_domain::audit::{Assurance, Source};
+use quorate_model::{Assurance, Source};
 
 use super::{client, oversize, peer::Peer, problems::HttpError};
 use crate::http::{auth::break_glass, state::Console};

@@ -10,8 +10,8 @@ use std::{
 use anyhow::{Context as _, bail};
 use axum::serve::Listener;
 use quorate_control::Control;
-use quorate_domain::audit::Source;
 use quorate_limits::CONNECTIONS;
+use quorate_model::Source;
 use serde::Deserialize;
 use tokio::net::{UnixListener, UnixStream};
 use tokio_util::sync::CancellationToken;

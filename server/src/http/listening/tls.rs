@@ -13,7 +13,7 @@ use std::{
 };
 
 use quorate_control::Control;
-use quorate_domain::audit::Source;
+use quorate_model::Source;
 use rustls::{
     RootCertStore, ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},

@@ -16,7 +16,7 @@ use quorate_app::{
     session::Visitor,
 };
 use quorate_control::{Attention, ControlError, Operator, Viewer};
-use quorate_domain::audit::Source;
+use quorate_model::Source;
 use serde::{Deserialize as _, de::value::MapDeserializer};
 use serde_json::Value;
 

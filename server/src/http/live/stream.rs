@@ -11,8 +11,8 @@ use axum::{
 use bytes::Bytes;
 use futures::future::{BoxFuture, select_all};
 use quorate_control::{ControlError, Operator, Viewer};
-use quorate_domain::timestamp::Timestamp;
 use quorate_limits::{Full, Slot};
+use quorate_model::Timestamp;
 use tokio::{sync::mpsc, time::MissedTickBehavior};
 use tokio_stream::wrappers::ReceiverStream;
 

@@ -5,7 +5,7 @@ use axum::{
     response::Response,
 };
 use quorate_control::Operator;
-use quorate_domain::activity::{ActivityKind, ActivityQuery};
+use quorate_model::{ActivityKind, ActivityQuery};
 
 use super::page::{self, Query};
 use crate::http::{guards::problems::HttpError, state::Console};

@@ -7,7 +7,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use quorate_control::{Doubt, Format, Language, Operator};
-use quorate_domain::audit::{EntryKind, Filter, Outcome};
+use quorate_model::audit::{EntryKind, Filter, Outcome};
 
 use super::{
     body::Fields,

@@ -7,8 +7,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use quorate_control::Operator;
-use quorate_domain::audit::Source;
-use quorate_drivers::Secret;
+use quorate_model::{Secret, Source};
 
 use crate::http::{
     auth::break_glass, guards::problems::HttpError, listening::Usage, state::Console,

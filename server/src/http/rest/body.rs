@@ -6,7 +6,7 @@ use axum::{
     http::StatusCode,
     response::IntoResponse as _,
 };
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde::{
     Deserialize,
     de::{Deserializer, MapAccess, Visitor},

@@ -7,13 +7,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use quorate_control::{ChangeParameters, Decision, Operator};
-use quorate_domain::{
-    action::{Action, Verb},
-    change::Preview,
-    cluster::MemberId,
-    job::Change,
-    permission::{Permission, roles_with},
-};
+use quorate_domain::permission::roles_with;
+use quorate_model::{Action, Change, MemberId, Permission, Preview, Verb};
 use serde_json::json;
 
 use super::{

@@ -6,12 +6,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use quorate_control::Operator;
-use quorate_domain::{
-    cluster::{ClusterName, Kind},
-    health::{Issue, Verdict},
-    quorum::Quorum,
-    view::{ClusterSummary, Leader},
-};
+use quorate_model::{ClusterName, ClusterSummary, Issue, Kind, Leader, Quorum, Verdict};
 use serde::Serialize;
 
 use super::{

@@ -7,7 +7,7 @@ use axum::{
     response::Response,
 };
 use quorate_control::{Attention, ControlError, Operator};
-use quorate_domain::view::ClusterView;
+use quorate_model::ClusterView;
 
 use super::{groups, page::Query};
 use crate::http::{

@@ -10,10 +10,7 @@ use axum::{
 };
 use parking_lot::Mutex;
 use quorate_control::{ControlError, Operator};
-use quorate_domain::{
-    maintenance::{Expect, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
-    preflight::Level,
-};
+use quorate_model::{Expect, Level, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::watch;

@@ -6,7 +6,7 @@ use axum::{
     response::Response,
 };
 use quorate_control::Operator;
-use quorate_domain::{groups::Class, view::ClusterView};
+use quorate_model::{Class, ClusterView};
 use serde_json::{Value, json};
 
 use super::page::{self, Query};

@@ -7,9 +7,8 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use quorate_control::{ControlError, Operator};
-use quorate_domain::{
-    cluster::ClusterName,
-    maintenance::{Expect, Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget},
+use quorate_model::{
+    ClusterName, Expect, Maintenance, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget,
 };
 
 use super::{

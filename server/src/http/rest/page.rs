@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use quorate_control::Page;
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 use serde::Serialize;
 
 use crate::http::guards::problems::HttpError;

@@ -7,10 +7,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use quorate_control::Operator;
-use quorate_domain::{
-    maintenance::Expect,
-    plan::{Goal, Plan, PlanRequest},
-};
+use quorate_model::{Expect, Goal, Plan, PlanRequest};
 
 use super::{
     body::Fields,

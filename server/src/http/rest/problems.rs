@@ -5,7 +5,7 @@ use axum::{
     response::Response,
 };
 use quorate_control::Operator;
-use quorate_domain::{cluster::ClusterName, health::Issue};
+use quorate_model::{ClusterName, Issue};
 use serde::Serialize;
 
 use super::page::{self, Query};

@@ -10,7 +10,7 @@ use axum::{
 };
 use futures::TryStreamExt as _;
 use quorate_control::Operator;
-use quorate_domain::recovery::RecoveryOptions;
+use quorate_model::RecoveryOptions;
 
 use super::{page::Query, uninterrupted};
 use crate::http::{

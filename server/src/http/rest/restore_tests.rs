@@ -7,7 +7,7 @@ use axum::{
     response::Response,
 };
 use quorate_control::Operator;
-use quorate_domain::snapshots::RestoreTest;
+use quorate_model::RestoreTest;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 

@@ -2,8 +2,7 @@
 //! limited in size, redirects are not followed, and nothing in them is logged.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use quorate_domain::text::remote;
-use quorate_drivers::Secret;
+use quorate_model::{Secret, remote};
 use reqwest::{
     Client, RequestBuilder, StatusCode,
     header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE},

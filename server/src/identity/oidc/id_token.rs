@@ -1,6 +1,6 @@
 //! Checks an ID token: issued for Quorate, and for this particular sign-in.
 
-use quorate_drivers::Secret;
+use quorate_model::Secret;
 use serde_json::Value;
 use subtle::ConstantTimeEq as _;
 

@@ -4,13 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use quorate::console::Settings;
 use quorate_control::{ClusterSetup, PollIntervals};
-use quorate_domain::{
-    cluster::{ClusterName, Kind, Thresholds},
-    health::Registration,
-    maintenance::HostCommands,
-    permission::AccessRole,
+use quorate_drivers::{Connection, Driver};
+use quorate_model::{
+    AccessRole, ClusterName, HostCommands, Kind, Registration, Secret, Thresholds,
 };
-use quorate_drivers::{Connection, Driver, Secret};
 use quorate_test_support::wait;
 use serde_json::{Value, json};
 

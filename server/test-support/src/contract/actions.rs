@@ -1,6 +1,6 @@
 //! Actions on one member.
 
-use quorate_domain::action::Action;
+use quorate_model::Action;
 
 pub fn promote(id: &str) -> Action {
     Action::Promote { member: id.into() }

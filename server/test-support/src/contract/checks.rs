@@ -6,15 +6,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{
-    action::{Action, Verb},
-    capability,
-    change::{Step, prepare},
-    cluster::{Kind, MemberId, Role},
-    lag,
-    observation::{Answer, NodeReport, Observation},
-};
+use quorate_domain::{change::prepare, lag};
 use quorate_drivers::{Applied, Driver, SnapshotTarget};
+use quorate_model::{
+    Action, Answer, Kind, MemberId, NodeReport, Observation, Role, Step, Verb, capability,
+};
 
 use super::console_view::view_of;
 use crate::wait;

@@ -1,13 +1,12 @@
 //! Renders an observation as Quorate shows it.
 
 use quorate_domain::{
-    action::Action,
-    cluster::{ClusterName, Thresholds},
-    health::{ClusterState, OpenWork, Registration, remember},
-    maintenance::HostCommands,
-    observation::Observation,
-    preflight::{self, Check, Level, ReasonCode},
-    view::{self, ClusterView},
+    health::{ClusterState, remember},
+    preflight, view,
+};
+use quorate_model::{
+    Action, Check, ClusterName, ClusterView, HostCommands, Level, Observation, OpenWork,
+    ReasonCode, Registration, Thresholds,
 };
 
 pub fn view_of(observation: &Observation) -> ClusterView {

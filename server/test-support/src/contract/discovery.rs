@@ -2,11 +2,8 @@
 
 use std::{fs, path::Path, sync::Arc, time::Duration};
 
-use quorate_domain::{
-    cluster::Kind,
-    observation::{Note, Observation},
-};
-use quorate_drivers::{Connection, Diagnosis, Driver, Lookups, Secret, connect};
+use quorate_drivers::{Connection, Diagnosis, Driver, Lookups, connect};
+use quorate_model::{Kind, Note, Observation, Secret};
 use serde_json::Value;
 
 use crate::{

@@ -5,8 +5,9 @@ use std::{
     time::Duration,
 };
 
-use quorate_domain::{cluster::Kind, groups::GroupTable, timestamp::Timestamp};
-use quorate_drivers::{Connection, Driver, Secret, connect};
+use quorate_domain::groups::GroupTable;
+use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::{Kind, Secret, Timestamp};
 
 use crate::{dragonboat::TOKEN, wait};
 
@@ -24,7 +25,11 @@ pub fn connect_program(seed: String) -> Arc<dyn Driver> {
 }
 
 /// Polls until `holds` is true for the groups.
-pub async fn observe_until(driver: &Arc<dyn Driver>, what: &str, holds: impl Fn(&GroupTable) -> bool) {
+pub async fn observe_until(
+    driver: &Arc<dyn Driver>,
+    what: &str,
+    holds: impl Fn(&GroupTable) -> bool,
+) {
     wait::for_ok(what, wait::within(TIMEOUT).every_ms(100), async || {
         driver.observe(TIMEOUT).await;
         let fleet = driver.groups();
@@ -37,7 +42,7 @@ pub async fn observe_until(driver: &Arc<dyn Driver>, what: &str, holds: impl Fn(
     .await;
 }
 
-pub fn groups_view(fleet: &RwLock<GroupTable>) -> quorate_domain::groups::GroupsView {
+pub fn groups_view(fleet: &RwLock<GroupTable>) -> quorate_model::GroupsView {
     fleet.read().unwrap().view(Timestamp::default())
 }
 

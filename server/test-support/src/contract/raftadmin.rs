@@ -2,11 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::{
-    cluster::Kind,
-    observation::{Answer as NodeAnswer, Observation},
-};
 use quorate_drivers::{Connection, Diagnosis, connect};
+use quorate_model::{Answer as NodeAnswer, Kind, Observation};
 
 pub fn connection(seeds: Vec<String>) -> Connection {
     Connection {

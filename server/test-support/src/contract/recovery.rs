@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_domain::{action::Action, change::Step, recovery::RecoveryOperation};
 use quorate_drivers::{Applied, Driver, SnapshotTarget};
+use quorate_model::{Action, RecoveryOperation, Step};
 
 /// `leader` is the one that the decision was based on. The content of a restore is some text.
 pub async fn recover(

@@ -14,8 +14,8 @@ use axum::{
     extract::{Request, State},
     response::Response,
 };
-use quorate_domain::cluster::Kind;
-use quorate_drivers::{Connection, Secret};
+use quorate_drivers::Connection;
+use quorate_model::{Kind, Secret};
 use serde_json::Value;
 
 use crate::etcd::with_grpc;

@@ -2,13 +2,8 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_domain::{
-    action::{Action, Verb},
-    capability,
-    cluster::{Kind, Role},
-    observation::{Answer, Observation},
-};
 use quorate_drivers::Driver;
+use quorate_model::{Action, Answer, Kind, Observation, Role, Verb, capability};
 
 use super::checks::{assert_refused_with, claims, report};
 

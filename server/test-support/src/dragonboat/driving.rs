@@ -2,13 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::{
-    action::Action,
-    cluster::{Kind, MemberId, Role},
-    lag,
-    observation::Observation,
-};
-use quorate_drivers::{Connection, Driver, Secret, connect};
+use quorate_domain::lag;
+use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::{Action, Kind, MemberId, Observation, Role, Secret};
 
 use crate::{
     contract::checks::{apply_until_accepted, claims, observe_until, report, role},

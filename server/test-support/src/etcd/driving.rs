@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::Kind;
 
 use crate::etcd::Cluster;
 

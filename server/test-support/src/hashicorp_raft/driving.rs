@@ -2,12 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::{
-    action::Action,
-    cluster::{Kind, MemberId, Role},
-    observation::Observation,
-};
-use quorate_drivers::{Connection, Driver, Secret, connect};
+use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::{Action, Kind, MemberId, Observation, Role, Secret};
 
 use crate::{
     contract::checks::{apply_until_accepted, claims, observe_until, role},

@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::cluster::Kind;
-use quorate_drivers::{Connection, Driver, Secret, connect};
+use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::{Kind, Secret};
 
 use crate::openbao::Cluster;
 

@@ -2,11 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::{
-    cluster::{Kind, MemberId},
-    observation::Observation,
-};
-use quorate_drivers::{Connection, Driver, Secret, connect};
+use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::{Kind, MemberId, Observation, Secret};
 
 use crate::{
     contract::checks::{claims, observe_until},

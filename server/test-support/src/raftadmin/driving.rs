@@ -2,13 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_domain::{
-    action::Action,
-    cluster::{MemberId, Role},
-    lag,
-    observation::Observation,
-};
+use quorate_domain::lag;
 use quorate_drivers::{Applied, Driver, connect};
+use quorate_model::{Action, MemberId, Observation, Role};
 use serde_json::Value;
 
 use crate::{
@@ -143,7 +139,7 @@ pub fn leader(observation: &Observation) -> String {
 pub fn report_of<'a>(
     observation: &'a Observation,
     member: &str,
-) -> Option<&'a quorate_domain::observation::NodeReport> {
+) -> Option<&'a quorate_model::NodeReport> {
     observation
         .nodes
         .iter()

@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::FileExt as _, path::Path, process::Command};
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Running, client, json as body_of};
 use quorate_test_support::wait;
 use serde_json::{Value, json};

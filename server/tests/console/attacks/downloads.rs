@@ -1,7 +1,7 @@
 //! A stolen session or token of an administrator downloads a snapshot, with all data of the cluster.
 
 use quorate::configuration::Configuration;
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Form as _, Running, cookie, json};
 use quorate_test_support::wait;
 

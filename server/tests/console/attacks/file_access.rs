@@ -7,7 +7,7 @@ use std::{
     process::Command,
 };
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_object_storage::StorageSettings;
 use quorate_test_console::console::client;
 use quorate_test_support::wait;
@@ -38,7 +38,7 @@ async fn storage_follows_no_links() {
         let settings = StorageSettings {
             name: "local".to_owned(),
             url: Url::from_directory_path(&inside).unwrap(),
-            selector: quorate_domain::selector::ClusterSelector::all(),
+            selector: quorate_model::ClusterSelector::all(),
             endpoint: None,
             region: None,
             access_key_file: None,

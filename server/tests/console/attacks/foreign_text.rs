@@ -7,10 +7,7 @@ use std::{
 
 use axum::{Router, http::StatusCode};
 use quorate::{configuration::Configuration, console::notifications::receivers};
-use quorate_domain::{
-    permission::{AccessRole, Grant},
-    selector::ClusterSelector,
-};
+use quorate_model::{AccessRole, ClusterSelector, Grant};
 use quorate_test_console::console::{CLUSTER, Running, client};
 use quorate_test_support::wait;
 use reqwest::RequestBuilder;
@@ -79,7 +76,7 @@ async fn storage_response_is_reduced_to_status_and_code() {
     assert!(run.send().await.unwrap().status().is_success());
     let mut shown = String::new();
     wait::until("the failure is reported", wait::DEFAULT, async || {
-        shown = read("problems").await;
+        shown = read("issues").await;
         shown.contains("status 400, ExpiredToken: check the credentials")
     })
     .await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::permission::{AccessRole, Grant};
+use quorate_model::{AccessRole, Grant};
 use quorate_test_console::console::{CLUSTER, Running, json};
 use serde_json::{Value, json};
 use sqlx::{ConnectOptions as _, Connection as _, sqlite::SqliteConnectOptions};
@@ -27,7 +27,7 @@ async fn fill(console: &Running) {
 
 async fn viewer_of(console: &Running, cluster: &str) -> String {
     let grant = Grant {
-        selector: quorate_domain::selector::ClusterSelector::new(&[cluster], &[]),
+        selector: quorate_model::ClusterSelector::new(&[cluster], &[]),
         ..Grant::everywhere(AccessRole::Viewer)
     };
     let (control, life) = (&console.control, Duration::from_secs(3_600));

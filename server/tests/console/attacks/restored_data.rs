@@ -4,7 +4,8 @@ use std::{path::Path, process::Command, sync::Arc, time::Duration};
 
 use quorate::console::Settings;
 use quorate_control::{CopyKind, FileSink, SinkSettings, everywhere};
-use quorate_domain::{action::Verb, approval::Rule, permission::AccessRole};
+use quorate_domain::approval::Rule;
+use quorate_model::{AccessRole, Verb};
 use quorate_test_console::console::{Form as _, Running, cookie, json};
 use quorate_test_support::wait;
 use serde_json::{Value, json as body};
@@ -48,7 +49,7 @@ fn copying(file: &Path, kind: CopyKind) -> impl Fn(&mut Settings) + Copy {
         sink.kind = kind;
         settings.copies = vec![Arc::new(FileSink::with(file.to_owned(), sink))];
         settings.approvals.rules = vec![Rule {
-            selector: quorate_domain::selector::ClusterSelector::all(),
+            selector: quorate_model::ClusterSelector::all(),
             actions: vec![Verb::Promote],
             approvals: 1,
             expires_after_ms: 3_600_000,

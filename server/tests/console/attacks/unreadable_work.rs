@@ -1,6 +1,6 @@
 //! The advice for an unreadable maintenance and for an unreadable pause of policies.
 
-use quorate_domain::{permission::AccessRole, policy::PolicyMode};
+use quorate_model::{AccessRole, PolicyMode};
 use quorate_test_console::console::Running;
 use quorate_test_support::{stored::Part, wait};
 use tokio::process::Command;

@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate_control::Control;
-use quorate_domain::{audit::Source, permission::AccessRole, timestamp::Timestamp};
+use quorate_model::{AccessRole, Source, Timestamp};
 use quorate_test_console::console::{Form as _, Running, client, json as body_of};
 use quorate_test_support::{
     fake_clock::{DAY_SECONDS, FakeClock},
@@ -63,7 +63,7 @@ async fn items(program: &Program, token: &str, path: &str) -> Vec<Value> {
 }
 
 async fn issue(program: &Program, token: &str) -> Option<Value> {
-    let issues = items(program, token, "problems").await;
+    let issues = items(program, token, "issues").await;
     issues.into_iter().find(|issue| issue["code"] == ISSUE)
 }
 

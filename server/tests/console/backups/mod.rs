@@ -10,7 +10,7 @@ use std::{
 };
 
 use quorate::configuration::Configuration;
-use quorate_domain::{permission::AccessRole, policy::PolicyMode};
+use quorate_model::{AccessRole, PolicyMode};
 use quorate_object_storage::BackupName;
 use quorate_test_console::{
     console::{Running, client, json as body_of},
@@ -318,7 +318,7 @@ async fn failing_backup_is_an_issue_until_fixed() {
     .unwrap();
     let program = site.start("").await;
     let issue = async || {
-        let issues = items(&program, &token, "problems").await;
+        let issues = items(&program, &token, "issues").await;
         issues.into_iter().find(|it| it["code"] == "backup-fails")
     };
     wait::until("the issue appears", wait::DEFAULT, async || {

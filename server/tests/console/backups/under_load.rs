@@ -3,7 +3,7 @@
 use std::{cell::Cell, ffi::OsStr, path::Path, time::Duration};
 
 use quorate_control::{Doubt, everywhere};
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_simulated::Cluster;
 use quorate_test_console::console::Running;
 use quorate_test_support::{seed, wait};

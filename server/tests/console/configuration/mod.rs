@@ -120,7 +120,7 @@ fn approval_rule_names_actions_and_has_defaults() {
         panic!("{rules:?}")
     };
     assert_eq!(usual.selector.clusters, ["*"]);
-    assert_eq!(usual.actions, [quorate_domain::action::Verb::Remove]);
+    assert_eq!(usual.actions, [quorate_model::Verb::Remove]);
     let figures = |rule: &quorate_domain::approval::Rule| {
         (
             rule.approvals,
@@ -130,7 +130,7 @@ fn approval_rule_names_actions_and_has_defaults() {
     };
     assert_eq!(figures(usual), (1, 3_600_000, 300_000));
     assert_eq!(figures(strict), (2, 60_000, 1_000));
-    assert_eq!(strict.actions, quorate_domain::action::Verb::ALL);
+    assert_eq!(strict.actions, quorate_model::Verb::ALL);
 }
 
 /// The configuration version in the start entry is the same for the same keys and values.

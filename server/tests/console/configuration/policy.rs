@@ -1,6 +1,6 @@
 //! The keys of `[clusters.policy]`.
 
-use quorate_domain::policy::{Policy, PolicyMode};
+use quorate_model::{Policy, PolicyMode};
 
 use super::*;
 

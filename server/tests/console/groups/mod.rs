@@ -6,13 +6,10 @@ mod timeline;
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_control::{ClusterSetup, PollIntervals};
-use quorate_domain::{
-    cluster::{ClusterName, Kind, Thresholds},
-    health::Registration,
-    maintenance::HostCommands,
-    permission::AccessRole,
+use quorate_drivers::{Connection, connect};
+use quorate_model::{
+    AccessRole, ClusterName, HostCommands, Kind, Registration, Secret, Thresholds,
 };
-use quorate_drivers::{Connection, Secret, connect};
 use quorate_test_console::console::{Events, Running};
 use quorate_test_support::{dragonboat::fake_hosts::FakeHosts, wait};
 use reqwest::Method;

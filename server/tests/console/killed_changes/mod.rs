@@ -12,7 +12,7 @@ use std::{
 };
 
 use quorate_control::Control;
-use quorate_domain::audit::{Entry, EntryKind, Filter};
+use quorate_model::audit::{Entry, EntryKind, Filter};
 use quorate_test_console::console::client;
 use quorate_test_support::{seed, wait};
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::audit::{Entry, EntryKind, Outcome};
+use quorate_model::audit::{Entry, EntryKind, Outcome};
 
 use super::{KillTest, simulated_cluster::Call};
 

@@ -1,6 +1,6 @@
 //! Credentials created in a break-glass session, after the session ended.
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::Form as _;
 use serde_json::json;
 

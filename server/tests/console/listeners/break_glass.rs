@@ -11,10 +11,7 @@ use quorate::{
     console::{Application, Settings},
     http::listening::break_glass::BreakGlassSocket,
 };
-use quorate_domain::{
-    audit::{Assurance, AuthMethod, Outcome},
-    permission::AccessRole,
-};
+use quorate_model::{AccessRole, Assurance, AuthMethod, audit::Outcome};
 use quorate_test_console::console::{Events, Form as _, Running, cookie, json as body_of};
 use quorate_test_support::wait;
 use reqwest::{Client, RequestBuilder, Response};

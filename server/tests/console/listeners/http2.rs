@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate::http::listening::tls::TlsFiles;
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Events, Form as _, Running, client_builder, cookie};
 use reqwest::{Client, Version};
 use tempfile::TempDir;

@@ -10,7 +10,7 @@ mod socket;
 
 use quorate::{configuration::Configuration, identity::Identity};
 use quorate_control::Control;
-use quorate_domain::audit::{Entry, Filter};
+use quorate_model::audit::{Entry, Filter};
 
 const GRANTS: &str = r#"
     [[identity.grants]]

@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate::{configuration::Configuration, http::listening::tls::TlsFiles};
-use quorate_domain::audit::Assurance;
+use quorate_model::Assurance;
 use quorate_test_console::console::{Running, client_builder, json as body_of};
 use quorate_test_support::wait;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
@@ -188,10 +188,7 @@ async fn without_client_certificate_only_health_and_tokens_work() {
     let client = setup.client(None);
     let health = client.get(format!("{}/healthz", setup.address));
     assert_eq!(health.send().await.unwrap().status(), 200);
-    let token = setup
-        .console
-        .token(quorate_domain::permission::AccessRole::Viewer)
-        .await;
+    let token = setup.console.token(quorate_model::AccessRole::Viewer).await;
     let rest = client.get(format!("{}/api/v1/clusters", setup.address));
     let rest = rest.bearer_auth(&token).header("remote-user", "root");
     assert_eq!(rest.send().await.unwrap().status(), 200);

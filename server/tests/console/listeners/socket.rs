@@ -1,7 +1,7 @@
 //! At a Unix socket, the operating system identifies the proxy by its process.
 
 use quorate::configuration::{Configuration, Listen};
-use quorate_domain::audit::Assurance;
+use quorate_model::Assurance;
 use quorate_test_console::console::{Running, client_builder};
 use reqwest::Client;
 use tempfile::TempDir;

@@ -1,9 +1,6 @@
 //! Step-up by a fresh sign-in: requested as such, and accepted only as such.
 
-use quorate_domain::{
-    action::{Action, Verb},
-    audit::Outcome,
-};
+use quorate_model::{Action, Verb, audit::Outcome};
 use quorate_test_console::console::{Events, cookie};
 
 use super::{OidcSetup, SOON, location, parameter, provider::now, session_of};

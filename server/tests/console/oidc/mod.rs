@@ -11,7 +11,10 @@ use std::time::Duration;
 
 use provider::{CLIENT, Provider, SECRET, now};
 use quorate::{configuration::Configuration, identity::Identity};
-use quorate_domain::audit::{AuthMethod, Entry, Filter, Outcome};
+use quorate_model::{
+    AuthMethod,
+    audit::{Entry, Filter, Outcome},
+};
 use quorate_test_console::console::{Events, Form as _, Running, cookie};
 use reqwest::Response;
 use serde_json::json;
@@ -359,7 +362,7 @@ async fn oidc_disables_local_sign_in_but_not_tokens() {
     let setup = OidcSetup::start().await;
     let console = &setup.console;
     let secret = console
-        .account("local", quorate_domain::permission::AccessRole::Admin)
+        .account("local", quorate_model::AccessRole::Admin)
         .await;
     let link = console.post(&format!("/sign-in/link/{secret}")).form(&[]);
     let form = console
@@ -380,9 +383,7 @@ async fn oidc_disables_local_sign_in_but_not_tokens() {
         let request = console.get("/access").header(name, "Bearer anna");
         assert_eq!(request.send().await.unwrap().status(), 303, "{name}");
     }
-    let token = console
-        .token(quorate_domain::permission::AccessRole::Viewer)
-        .await;
+    let token = console.token(quorate_model::AccessRole::Viewer).await;
     let rest = console.get("/api/v1/clusters").bearer_auth(&token);
     assert_eq!(rest.send().await.unwrap().status(), 200);
 }

@@ -1,6 +1,6 @@
 //! Sign-out at Quorate, at the provider, and by back-channel logout.
 
-use quorate_domain::audit::{AuthMethod, Outcome};
+use quorate_model::{AuthMethod, audit::Outcome};
 use quorate_test_console::console::{Events, Form as _};
 use serde_json::{Value, json};
 

@@ -1,8 +1,7 @@
 //! A deny list of users or groups also applies to their tokens, pending changes and approvals.
 
-use quorate_domain::{
-    action::Verb, approval::Rule, permission::AccessRole, selector::ClusterSelector,
-};
+use quorate_domain::approval::Rule;
+use quorate_model::{AccessRole, ClusterSelector, Verb};
 use quorate_test_console::console::{Running, json as body_of};
 use quorate_test_support::wait;
 use serde_json::{Value, json};

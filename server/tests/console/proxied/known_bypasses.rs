@@ -9,13 +9,10 @@ use std::{
 
 use axum::http::HeaderMap;
 use quorate_control::{ClusterSetup, PollIntervals};
-use quorate_domain::{
-    cluster::{ClusterName, Kind, Thresholds},
-    health::Registration,
-    maintenance::HostCommands,
-    permission::AccessRole,
+use quorate_drivers::Connection;
+use quorate_model::{
+    AccessRole, ClusterName, HostCommands, Kind, Registration, Secret, Thresholds,
 };
-use quorate_drivers::{Connection, Secret};
 use quorate_test_console::console::{Running, cookie, json as body_of};
 use quorate_test_support::wait;
 use serde_json::json;

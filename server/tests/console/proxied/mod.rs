@@ -10,9 +10,9 @@ mod trust;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use quorate::{configuration::Configuration, identity::Identity};
-use quorate_domain::{
-    audit::{AuthMethod, Entry, Filter},
-    permission::AccessRole,
+use quorate_model::{
+    AccessRole, AuthMethod,
+    audit::{Entry, Filter},
 };
 use quorate_test_console::console::{Events, Form as _, Running, cookie, json as body_of};
 use reqwest::RequestBuilder;

@@ -1,6 +1,6 @@
 //! Behind a sign-on proxy, step-up uses a passkey.
 
-use quorate_domain::action::Verb;
+use quorate_model::Verb;
 use quorate_test_console::console::{Form as _, cookie};
 use quorate_test_support::authenticator::{Authenticator, Said};
 

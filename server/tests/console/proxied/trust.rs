@@ -1,7 +1,7 @@
 //! Which plain headers are trusted, and from which sender. Each attack names its source.
 
 use quorate::configuration::Configuration;
-use quorate_domain::audit::AuthMethod;
+use quorate_model::AuthMethod;
 use quorate_test_console::console::json as body_of;
 
 use super::{SECRET, Said as _, TRUST_LOCALHOST, by_headers, headers_mode, log, recorded};

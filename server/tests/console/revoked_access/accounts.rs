@@ -1,6 +1,6 @@
 //! Two concurrent account changes, and a request that started before its session ended.
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::{Running, cookie};
 use serde_json::json;
 use tokio::{

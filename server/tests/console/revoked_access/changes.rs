@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
+use quorate_model::{
+    AccessRole, ClusterSelector,
     audit::{EntryKind, Outcome},
-    permission::AccessRole,
-    selector::ClusterSelector,
 };
 use quorate_test_console::console::{Running, cookie, json as body_of};
 use quorate_test_support::wait;
@@ -140,7 +139,7 @@ async fn one_person_cannot_take_every_approval_slot() {
     let console = Running::with(|settings| {
         settings.approvals.rules = vec![quorate_domain::approval::Rule {
             selector: ClusterSelector::all(),
-            actions: vec![quorate_domain::action::Verb::Promote],
+            actions: vec![quorate_model::Verb::Promote],
             approvals: 1,
             expires_after_ms: 3_600_000,
             execute_within_ms: 3_600_000,

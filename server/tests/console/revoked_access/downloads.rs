@@ -3,14 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use quorate_domain::{
-    audit::EntryKind,
-    change::Step,
-    cluster::{Kind, MemberId},
-    observation::Observation,
-    permission::AccessRole,
-};
 use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
+use quorate_model::{AccessRole, Kind, MemberId, Observation, Step, audit::EntryKind};
 use quorate_test_console::console::{Running, json as body_of};
 use quorate_test_support::wait;
 use serde_json::json;

@@ -6,7 +6,7 @@ mod changes;
 mod downloads;
 
 use quorate_control::Control;
-use quorate_domain::audit::{Entry, Filter};
+use quorate_model::audit::{Entry, Filter};
 use quorate_test_console::console::Running;
 use reqwest::Response;
 use serde_json::{Value, json};

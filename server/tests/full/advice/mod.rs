@@ -30,9 +30,7 @@ pub async fn next_steps(
     words: &str,
 ) -> Vec<Value> {
     let of = |view: &Value| {
-        let steps = issue(view, code, member)?["next_steps"]
-            .as_array()?
-            .clone();
+        let steps = issue(view, code, member)?["next_steps"].as_array()?.clone();
         let mut texts = steps.iter().filter_map(|step| step["text"].as_str());
         texts.any(|text| text.contains(words)).then_some(steps)
     };

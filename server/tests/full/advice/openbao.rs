@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::{
     console::watching::{Console, act, driver, member},
     program::Program,
@@ -257,8 +257,7 @@ async fn b2_token_with_limited_uses_is_refused_and_replaced() {
     std::fs::write(program.path("token"), &cluster.operator).unwrap();
     program
         .wait_for_view("bao", "the issue is gone", |view| {
-            view["leader"]["status"] == "agreed"
-                && issue(view, "credential-ended", None).is_none()
+            view["leader"]["status"] == "agreed" && issue(view, "credential-ended", None).is_none()
         })
         .await;
 }

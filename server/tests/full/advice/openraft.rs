@@ -3,7 +3,7 @@
 use std::{path::PathBuf, process::Command, time::Duration};
 
 use quorate_demo::supervisor::{Demo, NodeLine, Options};
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::{
     self,
     watching::{Console, act, driver},

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, act, member};
 use quorate_test_support::openziti::{OneTimeFault, Shape, StandIn};
 use serde_json::{Value, json};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, connect};
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, act, member};
 use quorate_test_support::raftadmin::Nodes;
 use serde_json::json;

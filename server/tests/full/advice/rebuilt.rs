@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::{
     console::{
         self,
@@ -83,9 +83,7 @@ async fn e9_cause_openbao_cluster_is_initialized_again() {
     .await;
     accept(&console).await;
     let has_no_issues = |view: &Value| view["issues"] == json!([]);
-    console
-        .wait_for_view("no issues", 60, has_no_issues)
-        .await;
+    console.wait_for_view("no issues", 60, has_no_issues).await;
     console.running.stop().await;
 }
 

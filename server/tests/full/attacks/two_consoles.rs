@@ -1,7 +1,7 @@
 //! Two ways around the slot of a cluster: a second Quorate, and a second name. OpenBao removes any
 //! voter without a check of its own.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::{
     console::watching::{Console, act, driver},
     program::Program,

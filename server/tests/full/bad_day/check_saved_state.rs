@@ -1,6 +1,6 @@
 //! With one seed, `quorate check` needs what the server has saved to name the cause.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::program::Program;
 use quorate_test_support::{
     etcd::{self, Restore},

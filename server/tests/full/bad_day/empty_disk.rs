@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::{
     console::{
         self,

@@ -2,8 +2,8 @@
 
 use std::{path::Path, process::Command};
 
-use quorate_domain::{action::Action, cluster::Kind};
-use quorate_drivers::{Applied, Connection, Login, Secret, connect};
+use quorate_drivers::{Applied, Connection, Login, connect};
+use quorate_model::{Action, Kind, Secret};
 use quorate_test_console::console::watching::{Console, act, connection, member, rules};
 use quorate_test_support::{
     contract::checks::apply,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::{
     console::watching::{Console, act, driver, rules},
     program::Program,

@@ -1,6 +1,6 @@
 //! One cluster ID, two histories.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::{
     console::watching::{Console, rules},
     program::Program,

@@ -2,8 +2,8 @@
 
 use std::{fs, sync::Arc, time::Duration};
 
-use quorate_domain::cluster::Kind;
-use quorate_drivers::{Connection, Driver, Secret, connect};
+use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::{Kind, Secret};
 use quorate_test_console::console::watching::{Console, act, connection, member};
 use quorate_test_support::{kubeadm::ControlPlane, wait};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Faults that users report from their worst days, on real programs with default timings.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, driver};
 use quorate_test_support::{
     openbao::{Cluster, Seal, Shape},

@@ -2,7 +2,7 @@
 
 use std::{process::Command, time::Duration};
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::{
     console::watching::{Console, act, member},
     program::Program,
@@ -184,10 +184,7 @@ async fn returning_member_changes_the_verdict_once() {
     let mut states: Vec<(String, String)> = Vec::new();
     for _ in 0..80 {
         let issues = view["issues"].as_array().unwrap();
-        assert!(
-            issues.iter().all(|it| it["severity"] == "info"),
-            "{view:#}"
-        );
+        assert!(issues.iter().all(|it| it["severity"] == "info"), "{view:#}");
         let state = text(&member(&view, "n3")["state"]).to_owned();
         states.push((state, text(&view["verdict"]).to_owned()));
         tokio::time::sleep(Duration::from_millis(250)).await;

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, process::Command};
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::{
     Events,
     watching::{Console, driver},

@@ -1,6 +1,6 @@
 //! What Quorate knows reaches its checks.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{act, rules};
 use quorate_test_support::{
     etcd,

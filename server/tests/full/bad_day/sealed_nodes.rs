@@ -1,6 +1,6 @@
 //! A sealed node reports neither its ID nor whether it has data.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::{console::watching::member, program::Program};
 use quorate_test_support::openbao::Cluster;
 use serde_json::Value;

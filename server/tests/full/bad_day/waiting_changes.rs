@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::{cluster::Kind, permission::AccessRole};
+use quorate_model::{AccessRole, Kind};
 use quorate_test_console::{
     console::{
         Form as _,

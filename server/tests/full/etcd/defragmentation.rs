@@ -1,10 +1,7 @@
 //! A schedule returns the unused space of all members.
 
 use quorate_control::{DefragmentSchedule, Schedule};
-use quorate_domain::{
-    cluster::Kind,
-    plan::{PlanState, Task},
-};
+use quorate_model::{Kind, PlanState, Task};
 use quorate_test_console::console::watching::{Console, driver};
 use quorate_test_support::{
     etcd::{self, Cluster, Shape},

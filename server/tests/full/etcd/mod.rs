@@ -7,8 +7,8 @@ mod repair;
 
 use std::time::Duration;
 
-use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, connect};
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, act, issue, member, rules};
 use quorate_test_support::{
     etcd::{self, Cluster, Shape},

@@ -1,7 +1,7 @@
 //! Every member name that Quorate shows is accepted wherever a member can be entered. On etcd, names differ
 //! from ids.
 
-use quorate_domain::permission::AccessRole;
+use quorate_model::AccessRole;
 use quorate_test_console::console::watching::{act, member};
 use quorate_test_support::etcd::{self, Cluster, Shape};
 use serde_json::{Value, json};

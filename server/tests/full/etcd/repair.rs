@@ -1,7 +1,7 @@
 //! Adds and replaces etcd members by following only Quorate's advice. Test names begin with the row in the
 //! list of reports.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, act, driver, issue, member, rules};
 use quorate_test_support::etcd::{self, Shape, Version};
 use serde_json::{Value, json};

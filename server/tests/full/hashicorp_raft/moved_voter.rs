@@ -1,6 +1,6 @@
 //! A voter of a hashicorp/raft program with the embedded agent returns at another address.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, act, driver, member};
 use quorate_test_support::hashicorp_raft::{Nodes, TOKEN};
 use serde_json::{Value, json};

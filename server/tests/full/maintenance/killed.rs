@@ -1,6 +1,6 @@
 //! Kills Quorate at random moments of plans that replace and restart the members of a real etcd cluster.
 
-use quorate_domain::audit::{Entry, EntryKind};
+use quorate_model::audit::{Entry, EntryKind};
 use quorate_test_console::program::Program;
 use quorate_test_support::{
     etcd::{

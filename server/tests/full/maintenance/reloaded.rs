@@ -5,7 +5,7 @@ use std::{
     sync::atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
-use quorate_domain::audit::Outcome;
+use quorate_model::audit::Outcome;
 use quorate_test_support::process::{self, run};
 use serde_json::json;
 

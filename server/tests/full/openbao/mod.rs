@@ -6,7 +6,7 @@ mod partitions;
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, act, driver, issue, member, rules};
 use quorate_test_support::{
     lossy_proxy::{Dropped, LossyProxy},

@@ -1,8 +1,7 @@
 //! An OpenBao voter returns at another address with its old data, as a Kubernetes pod does.
 
-use quorate_domain::{
-    action::Verb, approval::Rule, cluster::Kind, permission::AccessRole, selector::ClusterSelector,
-};
+use quorate_domain::approval::Rule;
+use quorate_model::{AccessRole, ClusterSelector, Kind, Verb};
 use quorate_test_console::console::{
     self,
     watching::{Console, act, driver, member, rules},

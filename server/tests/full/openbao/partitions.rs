@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::cluster::{Kind, MemberId};
+use quorate_model::{Kind, MemberId};
 use quorate_test_console::console::watching::{Console, act, driver, member};
 use quorate_test_support::{
     link::Cut,

@@ -7,8 +7,8 @@ mod needs_namespaces;
 use std::{path::Path, process::Command, sync::Arc};
 
 use quorate_control::{Schedule, SnapshotSchedule};
-use quorate_domain::{cluster::Kind, selector::ClusterSelector, snapshots::KeepRule};
 use quorate_drivers::Driver;
+use quorate_model::{ClusterSelector, KeepRule, Kind};
 use quorate_test_console::{
     console::watching::{Console, driver},
     object_storage::{ObjectStorage, new_identity, store_snapshot},

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::audit::Entry;
+use quorate_model::audit::Entry;
 use quorate_test_console::console::{self, Form as _};
 use quorate_test_support::wait;
 use reqwest::RequestBuilder;

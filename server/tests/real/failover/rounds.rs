@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::audit::{Entry, EntryKind};
+use quorate_model::audit::{Entry, EntryKind};
 use quorate_test_support::{postgres::PostgresServer, process::Process, wait};
 use serde_json::json;
 use tokio::{sync::oneshot, task::JoinSet};

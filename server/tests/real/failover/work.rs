@@ -1,6 +1,6 @@
 //! What people and programs do with a real etcd cluster while an instance or the database fails.
 
-use quorate_domain::audit::{Entry, EntryKind};
+use quorate_model::audit::{Entry, EntryKind};
 use quorate_test_support::{
     etcd::{
         self, Cluster, Shape,

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc, time::Duration};
 
-use quorate_domain::cluster::Kind;
 use quorate_drivers::Driver;
+use quorate_model::Kind;
 use quorate_test_console::console::{self, watching};
 use quorate_test_support::{etcd::free_host, process::Process, tools, wait};
 use serde_json::Value;

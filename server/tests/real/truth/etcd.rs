@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use quorate_domain::cluster::Kind;
-use quorate_drivers::{Connection, Driver, Login, Secret};
+use quorate_drivers::{Connection, Driver, Login};
+use quorate_model::{Kind, Secret};
 use quorate_test_console::console::{self, watching};
 use quorate_test_support::{
     certificates::{Certificates, SOON},

@@ -2,8 +2,8 @@
 
 use std::{os::unix::fs::symlink, sync::Arc, time::Duration};
 
-use quorate_domain::cluster::Kind;
-use quorate_drivers::{Connection, Driver, Secret};
+use quorate_drivers::{Connection, Driver};
+use quorate_model::{Kind, Secret};
 use quorate_test_console::console::{self, watching};
 use quorate_test_support::{
     certificates::{Certificates, SOON},

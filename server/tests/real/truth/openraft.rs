@@ -7,8 +7,8 @@ use std::{
     sync::Arc,
 };
 
-use quorate_domain::cluster::Kind;
 use quorate_drivers::Driver;
+use quorate_model::Kind;
 use quorate_test_console::console::{self, watching};
 use quorate_test_support::{process::Process, wait};
 use serde_json::{Value, json};

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use quorate_domain::cluster::Kind;
 use quorate_drivers::Driver;
+use quorate_model::Kind;
 use quorate_test_console::console::{
     self,
     watching::{self, Console, act},

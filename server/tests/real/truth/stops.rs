@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::Console;
 use quorate_test_support::{seed, wait};
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::SliceRandom};

@@ -3,8 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use quorate_model::Timestamp;
+
 use super::{Place, Row, START};
-use crate::types::Timestamp;
 
 const FUTURE: &str = "from the future";
 const NEWEST: &str = "the newest";

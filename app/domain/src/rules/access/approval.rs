@@ -4,17 +4,13 @@
 //! Pure: no clock, no store. The caller resolves accounts and tokens to people: a person is a text
 //! that is the same for the same person and different for everybody else.
 
+use quorate_model::{
+    Action, Approval, ApprovalRequirement, Approvals, ChangeState, ClusterName, ClusterSelector,
+    Needed, Plan, PlanState, Timestamp, Verb,
+};
 use serde::Serialize;
 
-pub use crate::types::{Approval, ApprovalRequirement, Approvals, Needed};
-use crate::{
-    rules::planning::change::PreviewBasis,
-    text,
-    types::{
-        Action, ChangeState, ClusterName, Plan, PlanState, Timestamp, Verb,
-        selector::ClusterSelector,
-    },
-};
+use crate::{rules::planning::change::PreviewBasis, text};
 
 /// A configured rule: which changes need approval, by how many people, and for how long.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,10 +1,8 @@
 //! Which permissions the grants of a user include, and which role is missing.
 
-pub use crate::types::{AccessRole, Grant, Permission};
-use crate::{
-    text,
-    types::{ClusterName, Verb},
-};
+use quorate_model::{AccessRole, ClusterName, Grant, Permission, Verb};
+
+use crate::text;
 
 /// The roles that include `permission`.
 #[must_use]
@@ -91,8 +89,9 @@ pub fn missing(
 
 #[cfg(test)]
 mod tests {
+    use quorate_model::ClusterSelector;
+
     use super::*;
-    use crate::types::selector::ClusterSelector;
 
     fn allowed(grants: &[Grant], permission: Permission) -> bool {
         let tags = ["prod".to_owned()];

@@ -2,13 +2,12 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use crate::{
-    text,
-    types::{
-        ActivityOverview, ClusterName, ClusterView, IssueCode, Lane, LaneState, StateSample,
-        StateSpan, Timestamp, Verdict,
-    },
+use quorate_model::{
+    ActivityOverview, ClusterName, ClusterView, IssueCode, Lane, LaneState, StateSample, StateSpan,
+    Timestamp, Verdict,
 };
+
+use crate::text;
 
 /// Lanes of single clusters with trouble.
 const MAX_LANES: usize = 8;

@@ -1,14 +1,13 @@
 #![allow(clippy::unwrap_used)]
 
-use super::*;
-use crate::{
-    test_cluster::TestCluster,
-    types::{
-        ChangeId, ChangeState, ClusterName, EventCause, EventContext,
-        LaneState::{Healthy, Maintenance, NoFailureTolerated, NoQuorum, NotWatched},
-        PlanState, Severity, Timestamp,
-    },
+use quorate_model::{
+    ChangeId, ChangeState, ClusterName, EventCause, EventContext,
+    LaneState::{Healthy, Maintenance, NoFailureTolerated, NoQuorum, NotWatched},
+    PlanState, Severity, Timestamp,
 };
+
+use super::*;
+use crate::test_cluster::TestCluster;
 
 const DAY: u64 = 24 * 60;
 

@@ -6,11 +6,12 @@ mod history;
 mod maintenance;
 mod member_issues;
 
+use quorate_model::{ClusterView, MemberState, Note, Role, Term};
+
 use super::*;
 use crate::{
     rules::view::render,
     test_cluster::{FIRST_POLL, TestCluster},
-    types::{ClusterView, MemberState, Note, Role, Term},
 };
 
 fn found(view: &ClusterView) -> Vec<(IssueCode, Option<String>, Severity)> {
@@ -26,11 +27,7 @@ fn found(view: &ClusterView) -> Vec<(IssueCode, Option<String>, Severity)> {
         .collect()
 }
 
-fn about(
-    code: IssueCode,
-    id: &str,
-    severity: Severity,
-) -> (IssueCode, Option<String>, Severity) {
+fn about(code: IssueCode, id: &str, severity: Severity) -> (IssueCode, Option<String>, Severity) {
     (code, Some(id.to_owned()), severity)
 }
 

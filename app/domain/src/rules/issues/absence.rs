@@ -1,11 +1,13 @@
 //! Why a cluster has no quorum: the voters that do not take part, grouped by cause, and the shortest
 //! way back to a majority.
 
+use quorate_model::{Answer, NextStep};
+
 use super::advice;
 use crate::{
     rules::observe::status::{ClusterStatus, MemberStatus},
-    text::{self, Absent},
-    types::{Answer, NextStep},
+    text,
+    text::Absent,
 };
 
 /// The voters that keep the cluster from its majority. Without a leader, one that runs is not to blame.

@@ -6,15 +6,13 @@
 
 use std::collections::BTreeMap;
 
-use super::{advice::endpoint, issue, warning::expiry_severity};
-use crate::{
-    rules::observe::status::ClusterStatus,
-    text,
-    types::{
-        Answer, Issue, IssueCode, Hazard, NodeReport, Note, ResponseDetails, ResponseStatus,
-        Severity, Statement, Timestamp,
-    },
+use quorate_model::{
+    Answer, Hazard, Issue, IssueCode, NodeReport, Note, ResponseDetails, ResponseStatus, Severity,
+    Statement, Timestamp,
 };
+
+use super::{advice::endpoint, issue, warning::expiry_severity};
+use crate::{rules::observe::status::ClusterStatus, text};
 
 /// Why Quorate gets no status from a node, if the reason has an issue of its own.
 pub(super) fn cause(status: &ClusterStatus<'_>, node: &NodeReport) -> Option<IssueCode> {
@@ -173,13 +171,7 @@ fn denied(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     };
     found.extend(by_reason.into_iter().map(|(why, nodes)| {
         let describe = |names: &[&str]| text::members_denied(names, why);
-        issue_about(
-            status,
-            IssueCode::MemberDenied,
-            &nodes,
-            severity,
-            describe,
-        )
+        issue_about(status, IssueCode::MemberDenied, &nodes, severity, describe)
     }));
 }
 

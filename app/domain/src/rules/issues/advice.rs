@@ -1,9 +1,12 @@
 //! Next steps that depend on the state of the whole cluster.
 
+use quorate_model::{
+    Action, Answer, Divergence, Goal, MemberState, NextStep, NodeReport, Role, StoreSize,
+};
+
 use crate::{
     rules::observe::status::{ClusterStatus, MemberStatus},
     text,
-    types::{Action, Answer, Divergence, Goal, MemberState, NextStep, NodeReport, Role, StoreSize},
 };
 
 /// How to reach members that do not answer. Until one has reported the membership, the most likely

@@ -1,11 +1,12 @@
 //! What a backend itself complains about: alarms, and errors that Quorate cannot classify. The same
 //! complaint from several members is one issue.
 
+use quorate_model::{Hazard, Issue, IssueCode, MemberId, Note, Severity, Statement};
+
 use super::{advice, issue, warning::differing_members};
 use crate::{
     rules::observe::status::{ClusterStatus, MemberStatus},
     text,
-    types::{Issue, IssueCode, Hazard, MemberId, Note, Severity, Statement},
 };
 
 pub(super) fn complaint_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {

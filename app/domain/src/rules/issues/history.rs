@@ -1,5 +1,7 @@
 //! Issues about the history of a cluster. Their next steps protect data first.
 
+use quorate_model::{Hazard, Issue, IssueCode, Member, Note, Severity};
+
 use super::{advice, issue};
 use crate::{
     rules::observe::{
@@ -7,7 +9,6 @@ use crate::{
         status::{ClusterStatus, MemberStatus},
     },
     text,
-    types::{Issue, IssueCode, Hazard, Member, Note, Severity},
 };
 
 /// Runs after all other issues, because it replaces those that are only its symptoms.

@@ -1,10 +1,11 @@
 //! Why a new member does not arrive.
 
+use quorate_model::{Answer, IssueCode, JoinObstacle, NextStep, Note, Statement};
+
 use super::advice;
 use crate::{
     rules::observe::status::{ClusterStatus, MemberStatus},
     text,
-    types::{Answer, IssueCode, JoinObstacle, NextStep, Note, Statement},
 };
 
 /// What the driver has found at the member's peer address.

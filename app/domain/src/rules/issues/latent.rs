@@ -1,15 +1,17 @@
 //! Faults that do no harm while everything runs, and stop the cluster at the next election or restart.
 
+use quorate_model::{
+    Hazard, Issue, IssueCode, JoinObstacle, Kind, MemberId, NextStep, PeerAddress, Severity,
+};
+
 use super::issue;
 use crate::{
     rules::observe::{
-        links::{self, BrokenLink},
+        links,
+        links::BrokenLink,
         status::{ClusterStatus, MemberStatus},
     },
     text,
-    types::{
-        Issue, IssueCode, Hazard, JoinObstacle, Kind, MemberId, NextStep, PeerAddress, Severity,
-    },
 };
 
 /// How long the others may still dial the former address of a name, in milliseconds. The DNS of

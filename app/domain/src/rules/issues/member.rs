@@ -1,5 +1,10 @@
 //! Issues about one member: why it does not answer, its lag, its pending role change.
 
+use quorate_model::{
+    Action, Answer, Issue, IssueCode, MemberState, NextStep, NodeReport, Note, ResponseStatus,
+    Role, Severity, Statement,
+};
+
 use super::{
     access::{cause, issue_about},
     advice, issue, joining, votes_and_answers,
@@ -10,10 +15,6 @@ use crate::{
         status::{ClusterStatus, MemberStatus},
     },
     text,
-    types::{
-        Action, Answer, Issue, IssueCode, MemberState, NextStep, NodeReport, Note,
-        ResponseStatus, Role, Severity, Statement,
-    },
 };
 
 /// A role change that stays pending for this long is worth a warning, in milliseconds.

@@ -1,15 +1,13 @@
 //! Issues derived from the notes of a driver.
 
+use quorate_model::{Hazard, Issue, IssueCode, MemberId, NextStep, Note, Severity, Statement};
+
 use super::{
     access::{causes_of_silence, is_certificate_ending},
     advice, issue, issue_key,
     warning::expiry_severity,
 };
-use crate::{
-    rules::observe::status::ClusterStatus,
-    text,
-    types::{Issue, IssueCode, Hazard, MemberId, NextStep, Note, Severity, Statement},
-};
+use crate::{rules::observe::status::ClusterStatus, text};
 
 /// After a change of leader, ignore the backend's own health report for this long, in milliseconds.
 const HEALTH_SETTLES_MS: u64 = 6_000;
@@ -18,8 +16,7 @@ const HEALTH_SETTLES_MS: u64 = 6_000;
 const CREDENTIAL_SOON_MS: u64 = 24 * 3_600_000;
 
 pub(super) fn note_issues(status: &ClusterStatus<'_>, note: &Note, found: &mut Vec<Issue>) {
-    let cluster_issue =
-        |code, severity, statement| issue(status, code, None, severity, statement);
+    let cluster_issue = |code, severity, statement| issue(status, code, None, severity, statement);
     let new_issue = match note {
         Note::PlainHttp { address } => cluster_issue(
             IssueCode::PlainHttp,

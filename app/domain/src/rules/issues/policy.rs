@@ -1,14 +1,12 @@
 //! What a policy does, what it needs from a person, and which of its keys cannot work.
 
-use super::issue;
-use crate::{
-    rules::observe::status::ClusterStatus,
-    text,
-    types::{
-        ClusterView, Issue, IssueCode, NextStep, Policy, PolicyState, Severity, Statement,
-        Verb, capability,
-    },
+use quorate_model::{
+    ClusterView, Issue, IssueCode, NextStep, Policy, PolicyState, Severity, Statement, Verb,
+    capability,
 };
+
+use super::issue;
+use crate::{rules::observe::status::ClusterStatus, text};
 
 /// How long an action stays an issue, in milliseconds: long enough for every receiver.
 const ACTION_SHOWN_MS: u64 = 60_000;
@@ -47,10 +45,7 @@ pub(super) fn policy_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) 
     }
     let problems = conflicts(policy, status);
     if !problems.is_empty() && !status.members.is_empty() {
-        warn(
-            IssueCode::PolicyConflict,
-            text::policy_conflict(&problems),
-        );
+        warn(IssueCode::PolicyConflict, text::policy_conflict(&problems));
     }
 }
 
@@ -69,9 +64,7 @@ fn defer_to_policy(status: &ClusterStatus<'_>, issue: &mut Issue) {
         .position(is_change)
         .filter(|_| is_lost_voter)
     {
-        issue
-            .next_steps
-            .splice(first.., [text::policy_has_plan()]);
+        issue.next_steps.splice(first.., [text::policy_has_plan()]);
         issue.hint = Statement::new("", issue.next_steps.clone()).hint();
     }
 }
@@ -145,7 +138,6 @@ pub fn add_conflict_of_program(view: &mut ClusterView, policy: &Policy) {
         let (code, severity) = (IssueCode::PolicyConflict, Severity::Warning);
         view.issues
             .push(Issue::new(code, None, since, severity, statement));
-        view.issues
-            .sort_by_key(|it| std::cmp::Reverse(it.severity));
+        view.issues.sort_by_key(|it| std::cmp::Reverse(it.severity));
     }
 }

@@ -1,11 +1,9 @@
 //! Issues about restore tests: the newest one failed, or none has passed for too long.
 
+use quorate_model::{Action, Issue, IssueCode, NextStep, RestoreFailure, Severity};
+
 use super::issue;
-use crate::{
-    rules::observe::status::ClusterStatus,
-    text,
-    types::{Action, Issue, IssueCode, NextStep, RestoreFailure, Severity},
-};
+use crate::{rules::observe::status::ClusterStatus, text};
 
 pub(super) fn restore_test_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let (tests, cluster) = (&status.memory.restore_tests, &status.registration.name);
@@ -37,11 +35,12 @@ pub(super) fn restore_test_issues(status: &ClusterStatus<'_>, found: &mut Vec<Is
 
 #[cfg(test)]
 mod tests {
+    use quorate_model::{RestoreTest, RestoreTestStatus, Timestamp, Verdict};
+
     use super::*;
     use crate::{
         rules::{snapshots::last_proof_at, view::render},
         test_cluster::TestCluster,
-        types::{RestoreTest, RestoreTestStatus, Timestamp, Verdict},
     };
 
     const DAY_MS: u64 = 24 * 3_600_000;

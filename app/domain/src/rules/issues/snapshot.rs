@@ -1,10 +1,11 @@
 //! Issues about snapshots: late, failed, or much smaller than before.
 
+use quorate_model::{Action, Issue, IssueCode, NextStep, Severity};
+
 use super::issue;
 use crate::{
     rules::{observe::status::ClusterStatus, snapshots::usual_size_if_small},
     text,
-    types::{Action, Issue, IssueCode, NextStep, Severity},
 };
 
 pub(super) fn snapshot_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
@@ -50,18 +51,17 @@ pub(super) fn snapshot_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>
 
 #[cfg(test)]
 mod tests {
+    use quorate_model::{SnapshotStatus, Verdict};
+
     use super::*;
-    use crate::{
-        test_cluster::TestCluster,
-        types::{SnapshotStatus, Verdict},
-    };
+    use crate::test_cluster::TestCluster;
 
     #[test]
     fn snapshot_issues_name_cause_and_keep_verdict() {
         let mut state = TestCluster::voters(3).state();
         let now = state.observation.as_ref().map(|it| it.taken_at);
         let now = now.unwrap_or_default();
-        let codes = |state: &crate::types::ClusterState| {
+        let codes = |state: &crate::state::ClusterState| {
             let view = crate::rules::view::render(state, now);
             assert_eq!(view.verdict, Verdict::Ok);
             let codes = view.issues.iter().map(|it| it.code);

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_model::{Issue, IssueCode, NodeReport, Note, PeerAddress, Severity, Timestamp};
+
 use super::{
     access::{issue_about, nodes},
     advice,
@@ -14,12 +16,9 @@ use crate::{
         status::{ClusterStatus, MemberStatus},
         trends::UNSTABLE_WITHIN_MS,
     },
+    state::DIFFERING_COMPARISONS,
     text,
     text::listed,
-    types::{
-        DIFFERING_COMPARISONS, Issue, IssueCode, NodeReport, Note, PeerAddress, Severity,
-        Timestamp,
-    },
 };
 
 const DAY_MS: u64 = 24 * 3_600_000;

@@ -1,14 +1,12 @@
 //! What maintenance and plans mean for issues: they explain some, and have a few of their own.
 
-use super::issue;
-use crate::{
-    rules::observe::status::ClusterStatus,
-    text,
-    types::{
-        ClusterView, Issue, IssueCode, Hazard, MemberId, OpenWork, PlanState, Reservation,
-        Severity, Statement, Timestamp, UnreadableKind,
-    },
+use quorate_model::{
+    ClusterView, Hazard, Issue, IssueCode, MemberId, OpenWork, PlanState, Reservation, Severity,
+    Statement, Timestamp, UnreadableKind,
 };
+
+use super::issue;
+use crate::{rules::observe::status::ClusterStatus, text};
 
 /// How long a planned move of leadership explains a missing leader, in milliseconds.
 const HANDOVER_MS: u64 = 5_000;
@@ -181,9 +179,7 @@ fn mute(work: &OpenWork, found: &mut [Issue], now: Timestamp) {
             (Some(id), _) => is_reserved(id) || is_affected(id),
             (
                 None,
-                IssueCode::ToleranceNone
-                | IssueCode::EvenVoters
-                | IssueCode::JointConfiguration,
+                IssueCode::ToleranceNone | IssueCode::EvenVoters | IssueCode::JointConfiguration,
             ) => plan.is_some_and(|plan| plan.changes_voters),
             (None, _) if issue.severity == Severity::Info => {
                 let is_symptom = matches!(

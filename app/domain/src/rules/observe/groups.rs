@@ -6,14 +6,15 @@
 //! leaders they name. A claim to lead counts by the same rule as everywhere: a majority of the
 //! voters names it in its term.
 
-pub use crate::types::{Class, GroupRow, GroupsView, HostState, HostView};
-use crate::{rules::observe::quorum::majority, types::MemberId};
+use quorate_model::{Class, GroupRow, GroupsView, HostState, HostView, MemberId};
+
+use crate::rules::observe::quorum::majority;
 
 mod fleet;
 mod order;
 mod summary;
 
-pub use fleet::{GroupTable, GroupEvent, Host, News};
+pub use fleet::{GroupEvent, GroupTable, Host, News};
 pub use summary::with_groups;
 
 /// The current role of a replica in its group, as its host reports it.

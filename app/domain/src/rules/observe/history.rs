@@ -1,12 +1,14 @@
 //! Follows the history of a cluster: data that went back, forced recoveries, and sides that take
 //! writes separately.
 
+use quorate_model::{
+    ForcedRecovery, Leader, LeadingNode, LogPosition, Member, MemberId, Membership, Note,
+    Observation, Rollback, SelfReport, Split, Timestamp,
+};
+
 use crate::{
     rules::observe::{leader::active_report, quorum::majority},
-    types::{
-        ForcedRecovery, Lineage, Leader, LeadingNode, LogPosition, Member, MemberId, Membership,
-        Note, Observation, Rollback, SelfReport, Split, Timestamp,
-    },
+    state::Lineage,
 };
 
 /// A new leader may report old figures for this long, in milliseconds.

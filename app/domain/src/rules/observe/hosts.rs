@@ -7,11 +7,9 @@ use std::{
     net::IpAddr,
 };
 
-use crate::types::{
-    ClusterName, HostView, Member, MemberId, PeerAddress, Registration, is_same_host, short_name,
-};
-pub use crate::types::{
-    HostAliases, HostSummary, HostedMember, PortState, is_at_host, normalize_host,
+use quorate_model::{
+    ClusterName, HostAliases, HostSummary, HostView, HostedMember, Member, MemberId, PeerAddress,
+    PortState, Registration, is_at_host, is_same_host, normalize_host, short_name,
 };
 
 /// The last addresses that DNS has returned for each normalized name.

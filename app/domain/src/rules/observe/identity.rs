@@ -7,8 +7,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_model::{ClusterName, MemberId, Membership, Observation, Timestamp};
+
 use super::leader::{active_report, leader};
-use crate::types::{ClusterName, ClusterState, MemberId, Membership, Observation, Timestamp};
+use crate::state::ClusterState;
 
 /// A new leader may report an old index for this long, in milliseconds.
 const INDEX_SETTLES_MS: u64 = 3_000;

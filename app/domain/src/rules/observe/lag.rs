@@ -1,9 +1,8 @@
 //! The lag of a member and where that value comes from. Unknown stays unknown.
 
-use crate::{
-    rules::observe::leader::{active_report, claimant},
-    types::{LagSource, MemberId, Observation, SelfReport},
-};
+use quorate_model::{LagSource, MemberId, Observation, SelfReport};
+
+use crate::rules::observe::leader::{active_report, claimant};
 
 /// The lag of `id` behind the leader in the same poll, in entries. The member's own indexes take
 /// precedence, because on some backends the leader's are seconds old. The larger difference of

@@ -4,13 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{
-    rules::observe::quorum,
-    types::{
-        ClaimProblem, Leader, LeaderStatus, MemberId, Membership, NodeReport, Observation,
-        SelfReport, Term, Timestamp,
-    },
+use quorate_model::{
+    ClaimProblem, Leader, LeaderStatus, MemberId, Membership, NodeReport, Observation, SelfReport,
+    Term, Timestamp,
 };
+
+use crate::rules::observe::quorum;
 
 /// The maximum age of an answer whose claim or named leader counts, in milliseconds.
 pub const CLAIM_HOLDS_MS: u64 = 2_000;

@@ -1,11 +1,12 @@
 //! Connections between members. A leader that reaches all followers hides that they do not reach each
 //! other, until they have to elect its successor.
 
+use quorate_model::{ClusterView, MemberId, Quorum};
+
 use super::{
     quorum::of_configs,
     status::{ClusterStatus, MemberStatus},
 };
-use crate::types::{ClusterView, MemberId, Quorum};
 
 /// A connection that `from` cannot open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,13 +95,14 @@ pub(crate) fn connected_quorum(
 
 #[cfg(test)]
 mod tests {
+    use quorate_model::{Action, ClusterView, IssueCode, Level, MemberId, ReasonCode, Verdict};
+
     use crate::{
         rules::{
-            planning::maintenance::{self, Stop},
+            planning::{maintenance, maintenance::Stop},
             preflight,
         },
         test_cluster::TestCluster,
-        types::{Action, ClusterView, IssueCode, Level, MemberId, ReasonCode, Verdict},
     };
 
     fn id(number: u32) -> MemberId {

@@ -1,7 +1,7 @@
 //! Membership changes that this Quorate did not request. Its slot does not keep another Quorate, an
 //! operator or the backend from changing the cluster.
 
-use crate::types::{Action, Kind, Member, MemberId, Membership, Role};
+use quorate_model::{Action, Kind, Member, MemberId, Membership, Role};
 
 /// How long the membership must stay the same after such a change, in milliseconds. Further changes
 /// often follow, and the removal of a leader causes an election.

@@ -4,13 +4,14 @@
 //! off from the other members, still answers and keeps its old log. A voter counts towards the
 //! majority only with the evidence defined here.
 
-pub use crate::types::{Divergence, Evidence, Participation};
+use quorate_model::{
+    BackendProfile, Divergence, Evidence, Leader, Member, MemberId, Note, Observation,
+    Participation, Progress, SelfReport, Term, Timestamp,
+};
+
 use crate::{
-    rules::observe::leader::{self, active_report},
-    types::{
-        Leader, Member, MemberId, Memory, Note, Observation, Progress, SelfReport, Term, Timestamp,
-        backend::BackendProfile,
-    },
+    rules::observe::{leader, leader::active_report},
+    state::Memory,
 };
 
 /// What a member and the leader report about their connection.

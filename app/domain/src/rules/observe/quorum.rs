@@ -1,8 +1,7 @@
 //! Majorities, tolerance and joint configurations: the arithmetic behind all other rules. It does
 //! not depend on health or time; the caller decides which members count.
 
-pub use crate::types::Quorum;
-use crate::types::{MemberId, Membership};
+use quorate_model::{MemberId, Membership, Quorum};
 
 /// The smallest number that is more than half of `voters`; 0 for no voters.
 #[must_use]

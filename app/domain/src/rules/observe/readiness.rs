@@ -1,7 +1,6 @@
 //! Starting → no leader → catching up → ready, and which reads a node can serve.
 
-use crate::types::Answer;
-pub use crate::types::{Readiness, Reads};
+use quorate_model::{Answer, Readiness, Reads};
 
 /// What determines a node's readiness. The difference between its own commit and applied index is
 /// not used: it is 0 on an empty node.

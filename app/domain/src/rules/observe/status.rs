@@ -1,18 +1,17 @@
 //! The status of each member at `now`, computed once for issues and rendering.
 
+use quorate_model::{
+    Answer, Divergence, LagSource, Leader, LeaderStatus, Member, MemberId, MemberState, Membership,
+    NodeReport, Note, Observation, OpenWork, Participation, Quorum, Registration, Reservation,
+    ResponseStatus, SelfReport, Timestamp,
+};
+
 use crate::{
     rules::observe::{
-        lag,
-        leader::{self, active_report},
-        participation::{self, Connection},
-        quorum,
+        lag, leader, leader::active_report, participation, participation::Connection, quorum,
     },
+    state::Memory,
     text,
-    types::{
-        Answer, Divergence, LagSource, Leader, LeaderStatus, Member, MemberId, MemberState,
-        Membership, Memory, NodeReport, Note, Observation, OpenWork, Participation, Quorum,
-        Registration, Reservation, ResponseStatus, SelfReport, Timestamp,
-    },
 };
 
 /// How long an answer counts towards the quorum, in milliseconds: the time between two polls of a

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::{
-    MemberId, MemberView, Memory, RequestReading, Timestamp, Traffic, TrafficReport, ZoneRoundTrip,
+use quorate_model::{
+    MemberId, MemberView, RequestReading, Timestamp, Traffic, TrafficReport, ZoneRoundTrip,
 };
+
+use crate::state::Memory;
 
 /// How long a report is valid, in milliseconds. Some backends are read once a minute.
 const REPORT_HOLDS_MS: u64 = 75_000;
@@ -105,8 +107,10 @@ pub(crate) fn zone_round_trips(
 
 #[cfg(test)]
 mod tests {
+    use quorate_model::RequestCounts;
+
     use super::*;
-    use crate::{test_cluster::TestCluster, text, types::RequestCounts};
+    use crate::{test_cluster::TestCluster, text};
 
     fn at(seconds: i64) -> Timestamp {
         Timestamp::from_unix_ms(seconds * 1_000)

@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_model::{MemberId, NodeReport, Note, Observation, Timestamp};
+
 use crate::{
     rules::observe::leader::active_report,
-    types::{
-        DIFFERING_COMPARISONS, MemberId, Memory, NodeReport, Note, Observation, Timestamp, Trends,
-    },
+    state::{DIFFERING_COMPARISONS, Memory, Trends},
 };
 
 /// Changes of the leader within this time count as instability, in milliseconds.

@@ -1,8 +1,9 @@
 //! Whether a cluster survives the loss of a zone. It reads only members, issues and voter sets, so
 //! it also works on the projected view of a plan.
 
+use quorate_model::{ClusterView, MemberId, MemberState, MemberView, Zone};
+
 use super::links;
-use crate::types::{ClusterView, MemberId, MemberState, MemberView, Zone};
 
 /// The zones of all members, by name.
 pub(crate) fn zones(view: &ClusterView) -> Vec<Zone> {
@@ -69,11 +70,9 @@ fn survives_after_promotions(view: &ClusterView, zone: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::{
-        rules::preflight::check,
-        test_cluster::TestCluster,
-        types::{Action, Level, ReasonCode},
-    };
+    use quorate_model::{Action, Level, ReasonCode};
+
+    use crate::{rules::preflight::check, test_cluster::TestCluster};
 
     fn zoned([first, second, third]: [&str; 3]) -> TestCluster {
         let cluster = TestCluster::voters(3).zone("n1", first);

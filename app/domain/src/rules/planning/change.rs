@@ -1,15 +1,13 @@
 //! Previews a change and prepares its step, the expected result, and the fingerprint of the state
 //! that they are based on.
 
-use crate::{
-    rules::preflight,
-    text,
-    types::{Action, ClusterView, RecoveryOperation, Revision, capability},
+use quorate_model::{
+    Action, ClusterView, Expectation, Picture, PictureMember, PreparedChange, Preview,
+    RecoveryOperation, Revision, Step, StepText, capability,
 };
-pub use crate::{
-    text::command::with_reason,
-    types::{Expectation, Picture, PictureMember, PreparedChange, Preview, Step, StepText},
-};
+
+pub use crate::text::command::with_reason;
+use crate::{rules::preflight, text};
 
 mod basis;
 mod expectation;

@@ -1,21 +1,20 @@
 //! "May I stop this now?": the checks of a stop, the order of waiting requests, and the evidence that
 //! a member has restarted and is back.
 
-pub use crate::types::{
-    Expect, HostCommands, MaintainedMember, Maintenance, MaintenanceEnd, MaintenanceRequest,
-    MaintenanceState, MaintenanceTarget, Presence, RebootProof, Reservation, RestartProof,
-    STABLE_MS, StopPreview, StopVerdict,
+use quorate_model::{
+    Action, Check, ClusterView, Expect, Hazard, HostCommands, Level, MaintainedMember, Maintenance,
+    MaintenanceEnd, MaintenanceRequest, MaintenanceState, MaintenanceTarget, MemberId, MemberState,
+    MemberView, Picture, PictureMember, Presence, ReasonCode, RebootProof, Reservation,
+    RestartProof, STABLE_MS, StopPreview, StopVerdict,
 };
+
 use crate::{
     rules::{
         observe::{groups::GroupTable, links, quorum::of_configs},
-        preflight::{self, projected_quorum},
+        preflight,
+        preflight::projected_quorum,
     },
     text,
-    types::{
-        Action, Check, ClusterView, Hazard, Level, MemberId, MemberState, MemberView, Picture,
-        PictureMember, ReasonCode,
-    },
 };
 
 mod hosts;
@@ -328,10 +327,7 @@ impl Judgement<'_> {
         }
         for issue in &view.issues {
             let hazard = issue.restriction.as_ref().map(|it| it.hazard);
-            let affected = issue
-                .restriction
-                .as_ref()
-                .map_or(&[][..], |it| &it.members);
+            let affected = issue.restriction.as_ref().map_or(&[][..], |it| &it.members);
             let level = match hazard {
                 Some(Hazard::CannotRestart) if self.stops_any_of(affected) => {
                     self.refuse(ReasonCode::CannotRestart, issue.text.clone());

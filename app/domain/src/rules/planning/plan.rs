@@ -3,22 +3,19 @@
 
 use std::collections::BTreeMap;
 
+use quorate_model::{
+    Check, ClusterView, Deviation, Goal, HostView, Level, MemberId, MemberState, OpenPlan, PartOf,
+    Picture, PictureMember, Plan, PlanRequest, PlanState, PlanStep, PlanStepKind, PlanStepState,
+    Quorum, ReasonCode, Recovery, RecoveryStep, Registration, StopReason, Task, Verb, WaitReason,
+};
 use sha2::{Digest, Sha256};
 
-pub use crate::types::{
-    Deviation, Goal, OpenPlan, PartOf, Plan, PlanRequest, PlanState, PlanStep, PlanStepKind,
-    PlanStepState, StopReason, Task, WaitReason,
-};
 use crate::{
     rules::{
         observe::{groups::GroupTable, quorum::majority},
         preflight,
     },
     text,
-    types::{
-        Check, ClusterView, HostView, Level, MemberId, MemberState, Picture, PictureMember, Quorum,
-        ReasonCode, Recovery, RecoveryStep, Registration, Verb,
-    },
 };
 
 mod comparison;

@@ -1,20 +1,19 @@
 //! A policy as a pure function: from the state of a cluster, what has been observed over time, and
 //! earlier plans, to one goal for the planner or the reason why there is none.
 
-pub use crate::types::{
-    Delay, DiscoveredNode, Hold, Policy, PolicyAction, PolicyMode, PolicyPause, PolicyState,
-    PolicyStatus, Purpose, Reshape, ShapeChange,
+use quorate_model::{
+    ClusterView, Delay, DiscoveredNode, Goal, GroupRow, Hazard, Hold, IssueCode, Plan, PlanState,
+    Policy, PolicyAction, PolicyMode, PolicyPause, PolicyState, PolicyStatus, Purpose,
+    Registration, Reshape, ShapeChange, Timestamp,
 };
+
 use crate::{
     rules::{
         observe::groups::GroupTable,
-        planning::plan::{self, Subject},
+        planning::{plan, plan::Subject},
         preflight,
     },
     text,
-    types::{
-        ClusterView, IssueCode, Goal, GroupRow, Hazard, Plan, PlanState, Registration, Timestamp,
-    },
 };
 
 mod needs;

@@ -1,9 +1,10 @@
 //! The view of a cluster after an edit that went well. Plans judge it with the usual checks.
 
-use crate::{
-    rules::preflight::projected_quorum,
-    types::{ClusterView, Issue, Hazard, MemberId, MemberState, MemberView, Participation, Role},
+use quorate_model::{
+    ClusterView, Hazard, Issue, MemberId, MemberState, MemberView, Participation, Role,
 };
+
+use crate::rules::preflight::projected_quorum;
 
 pub(super) enum Edit<'a> {
     /// A learner that is in sync.

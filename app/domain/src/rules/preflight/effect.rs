@@ -1,10 +1,11 @@
 //! The effect of a voter change on the majority.
 
-use super::{Checks, Level, ReasonCode, pending_demotion, required_voters, why_not_replicating};
+use quorate_model::{Action, Level, MemberId, ReasonCode};
+
+use super::{Checks, pending_demotion, required_voters, why_not_replicating};
 use crate::{
     rules::{observe::zones, preflight::projected_quorum},
     text,
-    types::{Action, MemberId},
 };
 
 impl Checks<'_> {

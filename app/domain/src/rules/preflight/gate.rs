@@ -1,12 +1,12 @@
 //! The preconditions of every action: permission to change, a recent poll, an agreed leader, a
 //! working majority, and no other running change.
 
-use super::{Checks, ReasonCode};
-use crate::{
-    rules::observe::leader::CLAIM_HOLDS_MS,
-    text,
-    types::{Action, Issue, Hazard, LeaderStatus, RecoveryOperation, capability},
+use quorate_model::{
+    Action, Hazard, Issue, LeaderStatus, ReasonCode, RecoveryOperation, capability,
 };
+
+use super::Checks;
+use crate::{rules::observe::leader::CLAIM_HOLDS_MS, text};
 
 impl Checks<'_> {
     /// Refusals that do not depend on the action. False if there is no data to judge by.

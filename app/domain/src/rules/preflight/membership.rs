@@ -1,13 +1,12 @@
 //! Rules for adding, promoting, demoting and removing members.
 
-use super::{Checks, ReasonCode, projected_quorum, why_not_replicating};
-use crate::{
-    rules::observe::lag::is_growing,
-    text,
-    types::{
-        Action, IssueCode, LeaderStatus, MemberId, MemberState, MemberView, PeerAddress, Role,
-    },
+use quorate_model::{
+    Action, IssueCode, LeaderStatus, MemberId, MemberState, MemberView, PeerAddress, ReasonCode,
+    Role,
 };
+
+use super::{Checks, projected_quorum, why_not_replicating};
+use crate::{rules::observe::lag::is_growing, text};
 
 /// A learner without contact to the leader for this long is not promoted, in milliseconds. Some
 /// backends hear from a healthy follower only every five seconds.

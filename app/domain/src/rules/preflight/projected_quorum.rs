@@ -1,9 +1,8 @@
 //! The voter sets and the quorum after an action, by simple bookkeeping.
 
-use crate::{
-    rules::observe::{links, quorum},
-    types::{Action, ClusterView, MemberId, MemberView, Quorum},
-};
+use quorate_model::{Action, ClusterView, MemberId, MemberView, Quorum};
+
+use crate::rules::observe::{links, quorum};
 
 /// The quorum after `action`, if exactly the voters take part that do now.
 pub(crate) fn after(view: &ClusterView, action: &Action) -> Quorum {

@@ -1,15 +1,14 @@
 //! What open issues refuse and warn of. This table also decides which member may lead next and
 //! which one a snapshot is read from.
 
-use super::{Checks, Level, ReasonCode, snapshot_source};
-use crate::{
-    text,
-    types::{
-        Action, ClusterView, Hazard,
-        Level::{Allow, Refuse, Warn},
-        MemberId, MemberView, Restriction, Verb,
-    },
+use quorate_model::{
+    Action, ClusterView, Hazard, Level,
+    Level::{Allow, Refuse, Warn},
+    MemberId, MemberView, ReasonCode, Restriction, Verb,
 };
+
+use super::{Checks, snapshot_source};
+use crate::text;
 
 /// Whether an action depends on a member that an issue is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,11 +1,9 @@
 //! Rules for changes of the members' stores.
 
-use super::{Checks, ReasonCode};
-use crate::{
-    rules::preflight::projected_quorum,
-    text,
-    types::{IssueCode, MemberId},
-};
+use quorate_model::{IssueCode, MemberId, ReasonCode};
+
+use super::Checks;
+use crate::{rules::preflight::projected_quorum, text};
 
 impl Checks<'_> {
     /// The member does not answer meanwhile, so the majority must hold without it. Only if the cluster is
@@ -40,12 +38,8 @@ impl Checks<'_> {
     }
 
     fn is_space_needed(&self) -> bool {
-        let is_about_space = |code| {
-            matches!(
-                code,
-                IssueCode::StoreNearlyFull | IssueCode::BackendAlarm
-            )
-        };
+        let is_about_space =
+            |code| matches!(code, IssueCode::StoreNearlyFull | IssueCode::BackendAlarm);
         let mut issues = self.view.issues.iter();
         issues.any(|issue| is_about_space(issue.code))
     }

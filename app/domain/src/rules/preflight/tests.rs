@@ -1,10 +1,9 @@
 //! What each action refuses, warns of and allows. This file has the shared actions and assertions.
 
+use quorate_model::{Answer, Kind, Note, Role, Term};
+
 use super::*;
-use crate::{
-    test_cluster::TestCluster,
-    types::{Answer, Kind, Note, Role, Term},
-};
+use crate::test_cluster::TestCluster;
 
 mod accept_cluster;
 mod add_learner;

@@ -1,11 +1,12 @@
 //! Rules for moving leadership. A failed transfer costs one or two election timeouts without
 //! writes, so the target must be able to take over at once.
 
-use super::{Checks, ReasonCode, can_choose_leader, why_not_replicating};
+use quorate_model::{IssueCode, MemberId, MemberView, ReasonCode, Release, Role};
+
+use super::{Checks, can_choose_leader, why_not_replicating};
 use crate::{
     rules::{observe::links, preflight::projected_quorum},
     text,
-    types::{IssueCode, MemberId, MemberView, Release, Role},
 };
 
 /// A voter that restarted this recently may lack the newest entries, in milliseconds.

@@ -9,8 +9,9 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use quorate_model::{KeepRule, Timestamp};
+
 use super::{COMPARED_SIZES, usual_size_if_small};
-use crate::types::{KeepRule, Timestamp};
 
 const DAY_MS: i64 = 24 * 3_600_000;
 

@@ -1,12 +1,10 @@
 //! Which actions a view offers, and why the others are not available.
 
-use crate::{
-    rules::preflight,
-    types::{
-        Action, ActionVerdict, ClusterView, Issue, IssueCode, Level, MemberView, Verb,
-        capability,
-    },
+use quorate_model::{
+    Action, ActionVerdict, ClusterView, Issue, IssueCode, Level, MemberView, Verb, capability,
 };
+
+use crate::rules::preflight;
 
 /// Adds the allowed actions for each member and for the whole cluster.
 pub(super) fn add_actions(view: &mut ClusterView) {

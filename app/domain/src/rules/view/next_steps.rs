@@ -1,9 +1,12 @@
 //! Judges the changes that issues advise, so that no button leads to a refusal.
 
+use quorate_model::{
+    Action, Check, ClusterView, Hazard, Issue, Level, NextStep, ReasonCode, Statement,
+};
+
 use crate::{
     rules::{observe::leader::CLAIM_HOLDS_MS, preflight},
     text,
-    types::{Action, Check, ClusterView, Issue, Hazard, Level, NextStep, ReasonCode, Statement},
 };
 
 pub(super) fn check_next_steps(view: &mut ClusterView) {

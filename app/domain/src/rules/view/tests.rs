@@ -1,13 +1,11 @@
 //! The view as REST, the event stream and the page receive it.
 #![allow(clippy::expect_used, clippy::panic)]
 
+use quorate_model::{IssueCode, LagSource, Level, MemberState, Note, Readiness, Reads, Verb};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{
-    test_cluster::{FIRST_POLL, TestCluster},
-    types::{IssueCode, LagSource, Level, MemberState, Note, Readiness, Reads, Verb},
-};
+use crate::test_cluster::{FIRST_POLL, TestCluster};
 
 /// Every field of `pattern` must be in `found`, with the same type of value. A string in the
 /// pattern must match exactly, unless it is an ellipsis.
@@ -295,7 +293,7 @@ fn leadership_can_move_if_any_voter_qualifies() {
     );
     let (verdict, reasons) = away(TestCluster::voters(3).indexes("n1", 900, 900));
     assert_eq!(verdict, Level::Refuse);
-    assert_eq!(reasons, [crate::types::ReasonCode::TargetLagging]);
+    assert_eq!(reasons, [quorate_model::ReasonCode::TargetLagging]);
 }
 
 #[test]

@@ -1,9 +1,8 @@
 //! Texts for programs with an agent.
 
-use crate::{
-    text::{Reported, Script, quoted},
-    types::ClusterView,
-};
+use quorate_model::ClusterView;
+
+use crate::text::{Reported, Script, quoted};
 
 pub(super) struct Agent;
 

@@ -1,12 +1,11 @@
 //! Texts and commands for etcd: start a new member's process, and delete the data of a removed one.
 
-use crate::{
-    text::{
-        HostTemplates, PLACEHOLDER, RecoveryFacts, Reported, Script, StartOptions, command::quoted,
-    },
-    types::{
-        Action, ClusterView, ETCD_CLIENT_PORT, Member, MemberId, MemberView, NextStep, PeerAddress,
-    },
+use quorate_model::{
+    Action, ClusterView, ETCD_CLIENT_PORT, Member, MemberId, MemberView, NextStep, PeerAddress,
+};
+
+use crate::text::{
+    HostTemplates, PLACEHOLDER, RecoveryFacts, Reported, Script, StartOptions, command::quoted,
 };
 
 mod recovery;

@@ -1,13 +1,12 @@
 //! Texts and commands for OpenBao and Vault.
 
+use quorate_model::{Action, ClusterView, Member, RecoveryStep};
+
 use super::Endpoint;
-use crate::{
-    text::{
-        RecoveryFacts, Reported, Script,
-        changes::{removed, start_before_adding},
-        command::quoted,
-    },
-    types::{Action, ClusterView, Member, RecoveryStep},
+use crate::text::{
+    RecoveryFacts, Reported, Script,
+    changes::{removed, start_before_adding},
+    command::quoted,
 };
 
 mod recovery;

@@ -1,9 +1,8 @@
 //! Texts for OpenZiti.
 
-use crate::{
-    text::changes::removed,
-    types::{Action, ClusterView},
-};
+use quorate_model::{Action, ClusterView};
+
+use crate::text::changes::removed;
 
 pub(super) struct Openziti;
 

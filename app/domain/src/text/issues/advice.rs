@@ -1,9 +1,8 @@
 //! What to do next, one sentence each.
 
-use crate::{
-    text::{alternatives, keys_entered, listed, number},
-    types::UnsealProgress,
-};
+use quorate_model::UnsealProgress;
+
+use crate::text::{alternatives, keys_entered, listed, number};
 
 #[must_use]
 pub fn take_snapshot() -> String {

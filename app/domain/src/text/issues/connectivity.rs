@@ -1,10 +1,9 @@
 //! Problems of Quorate's own access to a cluster: addresses, credentials, permissions.
 
+use quorate_model::{Action, Kind, NextStep, Statement, Timestamp};
+
 use super::say;
-use crate::{
-    text::{duration, listed},
-    types::{Action, Kind, NextStep, Statement, Timestamp},
-};
+use crate::text::{duration, listed};
 
 /// `sources`: names of members, or addresses.
 #[must_use]

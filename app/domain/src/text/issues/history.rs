@@ -1,12 +1,11 @@
 //! Issues about a cluster whose history is not the known one.
 
-use super::advice;
-use crate::{
-    text::{grouped, listed},
-    types::{
-        Action, GuideSection, LeadingNode, LogPosition, NextStep, Rollback, Statement, Timestamp,
-    },
+use quorate_model::{
+    Action, GuideSection, LeadingNode, LogPosition, NextStep, Rollback, Statement, Timestamp,
 };
+
+use super::advice;
+use crate::text::{grouped, listed};
 
 #[must_use]
 pub fn data_went_back(rollback: &Rollback) -> Statement {

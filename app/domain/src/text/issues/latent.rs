@@ -1,11 +1,10 @@
 //! Faults that show only at the next election or restart. A link is the names of the member that
 //! connects and of the one that it connects to.
 
+use quorate_model::{Kind, NextStep, Statement};
+
 use super::say;
-use crate::{
-    text::listed,
-    types::{Kind, NextStep, Statement},
-};
+use crate::text::listed;
 
 /// How many links a sentence names.
 const NAMED_LINKS: usize = 3;

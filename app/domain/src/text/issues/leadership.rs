@@ -1,10 +1,9 @@
 //! Issues about a missing or unconfirmed leader.
 
+use quorate_model::{ClaimProblem, NextStep, Statement};
+
 use super::{say, wait_for_election};
-use crate::{
-    text::{listed, who_names_whom},
-    types::{ClaimProblem, NextStep, Statement},
-};
+use crate::text::{listed, who_names_whom};
 
 #[must_use]
 pub fn no_leader(next_steps: Vec<NextStep>) -> Statement {

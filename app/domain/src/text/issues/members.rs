@@ -1,10 +1,9 @@
 //! What is wrong with one member.
 
+use quorate_model::{Blockage, Kind, NextStep, PeerAddress, Statement, Unseal};
+
 use super::{check_auto_unseal, say, unseal, unseal_to_migrate};
-use crate::{
-    text::{Endpoint, duration, entries, listed, of_backend},
-    types::{Blockage, Kind, NextStep, PeerAddress, Statement, Unseal},
-};
+use crate::text::{Endpoint, duration, entries, listed, of_backend};
 
 /// A member that does not answer.
 #[derive(Clone, Copy, Debug)]

@@ -1,9 +1,8 @@
 //! Issues about restore tests, and their next steps.
 
-use crate::{
-    text::{duration, quoted},
-    types::{ClusterName, NextStep, RestoreFailure, RestoreLevel, RestoreTest, Statement},
-};
+use quorate_model::{ClusterName, NextStep, RestoreFailure, RestoreLevel, RestoreTest, Statement};
+
+use crate::text::{duration, quoted};
 
 #[must_use]
 pub fn restore_test_failed(failure: RestoreFailure, next_steps: Vec<NextStep>) -> Statement {

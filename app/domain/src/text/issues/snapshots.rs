@@ -1,9 +1,8 @@
 //! Issues about snapshots.
 
-use crate::{
-    text::{duration, listed, size},
-    types::{NextStep, Statement},
-};
+use quorate_model::{NextStep, Statement};
+
+use crate::text::{duration, listed, size};
 
 #[must_use]
 pub fn snapshot_late(age_ms: u64, next_steps: Vec<NextStep>) -> Statement {

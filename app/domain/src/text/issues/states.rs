@@ -1,9 +1,8 @@
 //! A member's state in a few words, for its row.
 
-use crate::{
-    text::{duration, grouped},
-    types::UnsealProgress,
-};
+use quorate_model::UnsealProgress;
+
+use crate::text::{duration, grouped};
 
 #[must_use]
 pub fn silent_for(milliseconds: u64) -> String {

@@ -1,10 +1,9 @@
 //! Issues that warn before something fails.
 
+use quorate_model::{Goal, Kind, NextStep, Statement, Timestamp};
+
 use super::say;
-use crate::{
-    text::{duration, listed, of_backend},
-    types::{Goal, Kind, NextStep, Statement, Timestamp},
-};
+use crate::text::{duration, listed, of_backend};
 
 const HOUR_MS: u64 = 3_600_000;
 

@@ -1,11 +1,10 @@
 //! The text and the command of each step of a plan.
 
-use crate::{
-    text::{
-        Endpoint, HostTemplates, PLACEHOLDER, StartOptions, alternatives, duration, of_backend,
-        placeholder_hint, unseal_step,
-    },
-    types::{ClusterView, MemberId, PlanStep, Registration, Task},
+use quorate_model::{ClusterView, MemberId, PlanStep, Registration, Task};
+
+use crate::text::{
+    Endpoint, HostTemplates, PLACEHOLDER, StartOptions, alternatives, duration, of_backend,
+    placeholder_hint, unseal_step,
 };
 
 const EMPTY: &str = "Its data directory must be empty: move old data aside first.";

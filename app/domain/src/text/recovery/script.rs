@@ -1,11 +1,10 @@
 //! The lines that the scripts of all backends share. A script stops at its first error, never deletes, and
 //! can be run again. It is a subshell, so that an error does not end the user's own shell.
 
+use quorate_model::{Member, PeerAddress};
+
 use super::RecoveryFacts;
-use crate::{
-    text::{HostTemplates, PLACEHOLDER, Reported, StartOptions, of_backend, quoted},
-    types::{Member, PeerAddress},
-};
+use crate::text::{HostTemplates, PLACEHOLDER, Reported, StartOptions, of_backend, quoted};
 
 /// Shell functions by name. A script has those that it calls.
 const FUNCTIONS: [(&str, &str); 3] = [

@@ -1,15 +1,13 @@
 //! The text and the command of each step of a recovery, and its notes.
 
+use quorate_model::{
+    ClusterView, Member, PeerAddress, PlanStepKind, Recovery, RecoveryMethod, RecoveryStep as Step,
+    Registration, RestorableSnapshot, Role, SnapshotOrigin,
+};
 use sha2::{Digest as _, Sha256};
 
 use super::script::{Script, host_of};
-use crate::{
-    text::{Endpoint, Reported, listed, of_backend, placeholder_hint, quoted},
-    types::{
-        ClusterView, Member, PeerAddress, PlanStepKind, Recovery, RecoveryMethod,
-        RecoveryStep as Step, Registration, RestorableSnapshot, Role, SnapshotOrigin,
-    },
-};
+use crate::text::{Endpoint, Reported, listed, of_backend, placeholder_hint, quoted};
 
 /// What the texts of one recovery depend on.
 pub struct RecoveryFacts<'a> {

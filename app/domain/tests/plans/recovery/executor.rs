@@ -1,12 +1,13 @@
 //! Runs recoveries with a person who follows the plan, and with the usual mistakes.
 
 use quorate_domain::{
-    action::Action,
-    cluster::Kind,
-    job::ChangeState,
-    plan::{self, Evidence, Goal, Next, Plan, StepChange, StopReason, Task, WaitReason, Work},
-    recovery::{self, NodeProbe, NodeState, RecoveryOperation, RecoveryStep as Step},
-    timestamp::Timestamp,
+    plan,
+    plan::{Evidence, Next, StepChange, Work},
+    recovery,
+};
+use quorate_model::{
+    Action, ChangeState, Goal, Kind, NodeProbe, NodeState, Plan, RecoveryOperation,
+    RecoveryStep as Step, StopReason, Task, Timestamp, WaitReason,
 };
 
 use super::{

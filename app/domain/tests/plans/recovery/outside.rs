@@ -3,10 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::{
-    cluster::{Kind, Member, Role},
-    plan::{Next, StopReason},
-    recovery::{Mismatch, NodeProbe, NodeState, RecoveryStep as Step},
+use quorate_domain::plan::Next;
+use quorate_model::{
+    Kind, Member, Mismatch, NodeProbe, NodeState, RecoveryStep as Step, Role, StopReason,
 };
 
 use super::{MAJORITY_LOST, Scene, both_goals, executor::Run, goal, positions};

@@ -1,11 +1,7 @@
 //! Sources, refusals and the order of steps, for every outage of clusters with up to seven members.
 
-use quorate_domain::{
-    cluster::Kind,
-    plan::{Goal, Task},
-    preflight::{Level, ReasonCode},
-    recovery::{self, RecoveryStep as Step},
-};
+use quorate_domain::recovery;
+use quorate_model::{Goal, Kind, Level, ReasonCode, RecoveryStep as Step, Task};
 
 use super::{
     KINDS, MAJORITY_LOST, NOW, SNAPSHOTS, Scene, both_goals, goal, has_seal, lag, members_at,

@@ -5,13 +5,8 @@ use std::{
     process::{Command, Output},
 };
 
-use quorate_domain::{
-    cluster::Kind,
-    health::ClusterState,
-    maintenance::HostCommands,
-    plan::{self, Goal, Plan, PlanStepKind, Subject},
-    recovery::RecoveryStep as Step,
-};
+use quorate_domain::{health::ClusterState, plan, plan::Subject};
+use quorate_model::{Goal, HostCommands, Kind, Plan, PlanStepKind, RecoveryStep as Step};
 
 use super::{KINDS, MAJORITY_LOST, REVISION, Scene, both_goals, goal, positions};
 use crate::cluster::Process::{Running, Stopped};

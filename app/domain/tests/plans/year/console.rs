@@ -3,15 +3,17 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_domain::{
-    action::Action,
-    cluster::MemberId,
-    health::{self, ClusterState},
-    job::ChangeState,
-    maintenance::Reservation,
-    plan::{self, Evidence, Next, Plan, PlanState, StepChange, Work},
-    policy::{self, Order, Policy, PolicyMode, PolicyStatus, Purpose, Restraint, Situation, Watch},
-    timestamp::Timestamp,
-    view::{self, ClusterView},
+    health,
+    health::ClusterState,
+    plan,
+    plan::{Evidence, Next, StepChange, Work},
+    policy,
+    policy::{Order, Restraint, Situation, Watch},
+    view,
+};
+use quorate_model::{
+    Action, ChangeState, ClusterView, MemberId, Plan, PlanState, Policy, PolicyMode, PolicyStatus,
+    Purpose, Reservation, Timestamp,
 };
 use rand::{Rng as _, rngs::StdRng};
 

@@ -1,10 +1,8 @@
 //! The machines of one cluster over time, and what Quorate can see of them.
 
-use quorate_domain::{
-    cluster::Kind,
-    observation::{Answer, Observation, Progress, ResponseDetails, ResponseStatus, SelfReport},
-    policy::NewNode,
-    timestamp::Timestamp,
+use quorate_domain::policy::NewNode;
+use quorate_model::{
+    Answer, Kind, Observation, Progress, ResponseDetails, ResponseStatus, SelfReport, Timestamp,
 };
 
 use super::{SECOND, START};
@@ -151,7 +149,7 @@ impl Site {
             .empty_nodes()
             .next()
             .map(|at| self.cluster.nodes[at].address());
-        let action = address.map(|address| quorate_domain::action::Action::AddLearner {
+        let action = address.map(|address| quorate_model::Action::AddLearner {
             address,
             member: None,
         });

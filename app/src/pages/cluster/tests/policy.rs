@@ -1,10 +1,6 @@
 //! The policy, the zones and the load of members as HTML.
 
-use quorate_domain::{
-    health::IssueCode,
-    permission::AccessRole,
-    view::{PolicyState, PolicyStatus},
-};
+use quorate_model::{AccessRole, IssueCode, PolicyState, PolicyStatus};
 
 use super::{graph, part, table};
 use crate::{

@@ -2,13 +2,9 @@
 
 use leptos::prelude::*;
 use leptos_router::{components::Router, location::RequestUrl};
-use quorate_domain::{
-    action::Verb,
-    health::{IssueCode, Severity, Verdict},
-    job::{ChangeId, ChangeState},
-    permission::AccessRole,
-    preflight::{Level, ReasonCode},
-    view::{ClusterView, LeaderStatus, MemberState},
+use quorate_model::{
+    AccessRole, ChangeId, ChangeState, ClusterView, IssueCode, LeaderStatus, Level, MemberState,
+    ReasonCode, Severity, Verb, Verdict,
 };
 use serde_json::json;
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate_audit_verify::manifest::hex;
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use super::{
     DeliveryManifest, FileEntry, MANIFEST_FILE, OUTBOX, blocking, delete_folder, digest, outbox_of,

@@ -4,8 +4,7 @@
 use std::time::Instant;
 
 use quorate_audit_log::Draft;
-use quorate_domain::{audit::AuthMethod, timestamp::Timestamp};
-use quorate_drivers::Secret;
+use quorate_model::{AuthMethod, Secret, Timestamp};
 use serde_json::json;
 
 use super::{

@@ -1,10 +1,8 @@
 //! A user's passkeys: list, use, remove. `registration` adds them.
 
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    permission::{Permission, allows},
-    timestamp::Timestamp,
-};
+use quorate_domain::permission::allows;
+use quorate_model::{Permission, Timestamp};
 use serde_json::json;
 
 use super::{

@@ -1,12 +1,7 @@
 //! The action that a proof is valid for: exactly one request, identified by its digest. Does not
 //! depend on users or methods.
 
-use quorate_domain::{
-    action::{Action, Verb},
-    cluster::ClusterName,
-    job::ChangeId,
-    plan::{Plan, PlanRequest, PlanStepState},
-};
+use quorate_model::{Action, ChangeId, ClusterName, Plan, PlanRequest, PlanStepState, Verb};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::action::Verb;
+use quorate_model::Verb;
 
 use super::{ProtectedAction, RelyingParty};
 
@@ -101,8 +101,8 @@ mod tests {
         let change = |verb: Verb| {
             let member = || "n3".into();
             let action = match verb {
-                Verb::Remove => quorate_domain::action::Action::Remove { member: member() },
-                _ => quorate_domain::action::Action::Promote { member: member() },
+                Verb::Remove => quorate_model::Action::Remove { member: member() },
+                _ => quorate_model::Action::Promote { member: member() },
             };
             ProtectedAction::Change {
                 cluster: "blue".into(),

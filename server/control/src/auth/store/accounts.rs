@@ -1,10 +1,8 @@
 //! Rows of accounts.
 
 use quorate_database::{Executor, FromRow, Row, query, query_as};
-use quorate_domain::{
-    permission::{Grant, Permission, allows},
-    timestamp::Timestamp,
-};
+use quorate_domain::permission::allows;
+use quorate_model::{Grant, Permission, Timestamp};
 
 use super::links;
 use crate::{

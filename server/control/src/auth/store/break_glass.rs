@@ -1,7 +1,7 @@
 //! Rows of emergency links. Used links stay, because the interface reports them.
 
 use quorate_database::{query, query_as};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use super::links::latest_expiry;
 use crate::{ControlError, Database, Result};

@@ -1,7 +1,7 @@
 //! Groups of users who sign in through an external provider, as of their last sign-in.
 
 use quorate_database::{query, query_as};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use crate::{Database, Json, Result};
 

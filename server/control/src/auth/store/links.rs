@@ -3,7 +3,7 @@
 
 use quorate_audit_log::DeletionPermit;
 use quorate_database::{Connection, FromRow, Row, query, query_as, query_scalar};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use super::accounts::StoredAccount;
 use crate::{

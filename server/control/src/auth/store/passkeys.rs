@@ -1,7 +1,7 @@
 //! Rows of passkeys: public keys, owners, and signature counters.
 
 use quorate_database::{FromRow, Row, query, query_as, signed, unsigned};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use crate::{
     Database, Result,

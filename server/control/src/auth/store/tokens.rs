@@ -1,7 +1,7 @@
 //! Rows of API tokens, keyed by the SHA-256 of their secrets.
 
 use quorate_database::{FromRow, Row, query, query_as};
-use quorate_domain::timestamp::Timestamp;
+use quorate_model::Timestamp;
 
 use crate::{
     Database, Json, Result, Token,

@@ -1,10 +1,8 @@
 //! Checks the permission again after the wait for the cluster's lock, and audits a denial.
 
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    cluster::ClusterName,
-    permission::{Permission, allows},
-};
+use quorate_domain::permission::allows;
+use quorate_model::{ClusterName, Permission};
 
 use super::{
     ChangeRequest,

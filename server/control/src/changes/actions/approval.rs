@@ -1,13 +1,9 @@
 //! Previews and saves a change that needs approval.
 
-use quorate_domain::{
-    approval::{ApprovalRequirement, Approvals, Bound, Needed},
-    audit::EntryKind,
-    change::{Preview, StepText},
-    job::{Change, ChangeState, StepRecord, StepState},
-    permission::Permission,
-    text,
-    view::ClusterView,
+use quorate_domain::{approval::Bound, text};
+use quorate_model::{
+    ApprovalRequirement, Approvals, Change, ChangeState, ClusterView, Needed, Permission, Preview,
+    StepRecord, StepState, StepText, audit::EntryKind,
 };
 
 use super::ChangeRequest;

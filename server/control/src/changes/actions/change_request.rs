@@ -4,15 +4,11 @@
 use std::sync::Arc;
 
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    action::Action,
-    audit::{AuthMethod, EntryKind, Outcome},
-    change::{self, PreviewBasis},
-    cluster::ClusterName,
-    job::{Change, ChangeId, ChangeState, StepRecord, StepState},
-    permission::{Permission, allows},
-    preflight::{self, Axis, Check, Level, ReasonCode},
-    view::ClusterView,
+use quorate_domain::{change, change::PreviewBasis, permission::allows, preflight};
+use quorate_model::{
+    Action, AuthMethod, Axis, Change, ChangeId, ChangeState, Check, ClusterName, ClusterView,
+    Level, Permission, ReasonCode, StepRecord, StepState,
+    audit::{EntryKind, Outcome},
 };
 use serde_json::{Value, json};
 

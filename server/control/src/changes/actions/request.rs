@@ -1,7 +1,8 @@
 //! Validates the limits and the format of a request before the cluster is polled.
 
 use quorate_audit_log::escape;
-use quorate_domain::{action::Action, change::PreviewBasis, control_chars::is_control_or_bidi};
+use quorate_domain::change::PreviewBasis;
+use quorate_model::{Action, is_control_or_bidi};
 
 use crate::{ChangeParameters, ControlError, Result};
 

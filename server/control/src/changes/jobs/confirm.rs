@@ -6,14 +6,8 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    cluster::MemberId,
-    job::Change,
-    outside_change,
-    preflight::{self, Check},
-    text,
-    view::{ClusterView, MemberView},
-};
+use quorate_domain::{outside_change, preflight, text};
+use quorate_model::{Change, Check, ClusterView, MemberId, MemberView};
 
 use super::{Ending, Job};
 use crate::{Operator, monitor::POLL_WAIT, wording};

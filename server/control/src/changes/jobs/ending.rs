@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    audit::{EntryKind, Outcome},
-    change,
-    job::{Change, ChangeState},
-};
+use quorate_domain::change;
 use quorate_drivers::Exchange;
+use quorate_model::{
+    Change, ChangeState,
+    audit::{EntryKind, Outcome},
+};
 
 use super::{Job, audited_state, settle, steps};
 use crate::{monitor::POLL_WAIT, wording};

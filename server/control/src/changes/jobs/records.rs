@@ -1,12 +1,6 @@
 //! What the audit log and the activity log record about a change.
 
-use quorate_domain::{
-    action::Action,
-    event::{EventCause, EventKind},
-    job::Change,
-    preflight::Check,
-    view::ClusterView,
-};
+use quorate_model::{Action, Change, Check, ClusterView, EventCause, EventKind};
 use serde_json::{Value, json};
 
 /// The state that the decision was based on, for the audit log.

@@ -1,7 +1,7 @@
 //! A backend's response to a step, stored until the outcome is recorded.
 
-use quorate_domain::cluster::MemberId;
 use quorate_drivers::{Applied, Exchange, SnapshotReceipt};
+use quorate_model::MemberId;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

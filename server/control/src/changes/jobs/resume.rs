@@ -4,10 +4,9 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use quorate_audit_log::{Draft, reading};
-use quorate_domain::{
+use quorate_model::{
+    Change, ChangeId, ChangeState, Expectation,
     audit::{Entry, EntryKind, Outcome},
-    change::Expectation,
-    job::{Change, ChangeId, ChangeState},
 };
 use tokio::time::Instant;
 

@@ -3,15 +3,9 @@
 use std::time::Duration;
 
 use quorate_audit_log::Intent;
-use quorate_domain::{
-    action::Action,
-    change::{self, Expectation},
-    cluster::MemberId,
-    health::IssueCode,
-    job::Change,
-    recovery::RecoveryOperation,
-    text::duration,
-    view::ClusterView,
+use quorate_domain::{change, text::duration};
+use quorate_model::{
+    Action, Change, ClusterView, Expectation, IssueCode, MemberId, RecoveryOperation,
 };
 use tokio::time::Instant;
 

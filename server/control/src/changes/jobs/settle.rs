@@ -4,14 +4,8 @@
 use std::time::Duration;
 
 use quorate_audit_log::reading;
-use quorate_domain::{
-    action::Action,
-    audit::Outcome,
-    change::{self, Expectation},
-    health::Issue,
-    job::{Change, ChangeState},
-    view::ClusterView,
-};
+use quorate_domain::change;
+use quorate_model::{Action, Change, ChangeState, ClusterView, Expectation, Issue, audit::Outcome};
 
 use super::{Ending, Job, audited_state, ending::outcome_draft, run::describe_result, steps};
 use crate::{Changes, Result, monitor::POLL_WAIT};

@@ -1,10 +1,6 @@
 //! Progress of a change's steps.
 
-use quorate_domain::{
-    audit::Entry,
-    job::{Change, ChangeState, StepState},
-    timestamp::Timestamp,
-};
+use quorate_model::{Change, ChangeState, StepState, Timestamp, audit::Entry};
 
 /// Starts the first pending step.
 pub(crate) fn begin_next(change: &mut Change, now: Timestamp) {

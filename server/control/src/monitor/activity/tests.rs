@@ -1,10 +1,6 @@
 #![allow(clippy::unwrap_used)]
 
-use quorate_domain::{
-    activity::StateSample,
-    event::{Event, EventContext},
-    health::{IssueCode, Severity},
-};
+use quorate_model::{Event, EventContext, IssueCode, Severity, StateSample};
 
 use super::*;
 use crate::{Control, Settings};

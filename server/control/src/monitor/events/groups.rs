@@ -5,11 +5,7 @@
 
 use std::collections::VecDeque;
 
-use quorate_domain::{
-    cluster::{ClusterName, MemberId, Term},
-    event::{Event, EventContext, EventKind},
-    timestamp::Timestamp,
-};
+use quorate_model::{ClusterName, Event, EventContext, EventKind, MemberId, Term, Timestamp};
 
 use super::{EventLog, IN_MEMORY};
 use crate::Result;

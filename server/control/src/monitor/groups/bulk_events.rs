@@ -2,7 +2,7 @@
 //! group's own timeline. While a group has a monitor, the monitor reports its events, because it
 //! knows more. Each continues where the other stopped, so that no event is duplicated or lost.
 
-use quorate_domain::{cluster::ClusterName, timestamp::Timestamp};
+use quorate_model::{ClusterName, Timestamp};
 
 use super::{Groups, PoisonError};
 use crate::{Monitor, monitor::ClusterMonitor};

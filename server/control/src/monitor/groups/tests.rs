@@ -2,12 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    action::Action,
-    cluster::{Kind, Thresholds},
-    health::Registration,
-    job::ChangeId,
-};
+use quorate_model::{Action, ChangeId, Kind, Registration, Thresholds};
 use quorate_simulated::Cluster;
 
 use super::*;

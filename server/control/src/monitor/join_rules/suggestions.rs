@@ -3,10 +3,7 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use ipnet::IpNet;
-use quorate_domain::{
-    cluster::{Kind, Member},
-    observation::Observation,
-};
+use quorate_model::{Kind, Member, Observation};
 
 use super::{Address, Port, is_join_rule, joining_addresses, written};
 

@@ -1,9 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
-use quorate_domain::{
-    cluster::{Kind, Member, Membership, Role},
-    observation::{Answer, NodeReport, ResponseDetails},
-    timestamp::Timestamp,
+use quorate_model::{
+    Answer, Kind, Member, Membership, NodeReport, ResponseDetails, Role, Timestamp,
 };
 
 use super::*;

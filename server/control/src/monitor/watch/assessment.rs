@@ -3,14 +3,10 @@
 
 use std::{collections::BTreeSet, sync::PoisonError};
 
-use quorate_domain::{
-    activity::{LaneState, sample_of},
-    cluster::Membership,
-    event::EventKind,
-    health::remember,
-    observation::{Note, Observation, ResponseStatus},
-    timestamp::Timestamp,
-    view::{ClusterView, LeaderStatus, MemberView, render},
+use quorate_domain::{activity::sample_of, health::remember, view::render};
+use quorate_model::{
+    ClusterView, EventKind, LaneState, LeaderStatus, MemberView, Membership, Note, Observation,
+    ResponseStatus, Timestamp,
 };
 
 use super::{ClusterMonitor, PollResult, PollSummary};

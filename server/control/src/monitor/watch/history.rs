@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use quorate_audit_log::Intent;
-use quorate_domain::{
-    action::Action, change::Step, observation::Note, recovery::RecoveryOperation,
-};
 use quorate_drivers::{Applied, Receipt, SnapshotTarget};
+use quorate_model::{Action, Note, RecoveryOperation, Step};
 use serde_json::json;
 
 use super::ClusterMonitor;

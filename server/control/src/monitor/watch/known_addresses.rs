@@ -2,8 +2,9 @@
 //! membership or the address of a member.
 
 use parking_lot::Mutex;
-use quorate_domain::{groups::GroupTable, observation::Observation, timestamp::Timestamp};
+use quorate_domain::groups::GroupTable;
 use quorate_drivers::discovery::MemberAddresses;
+use quorate_model::{Observation, Timestamp};
 use serde::{Deserialize, Serialize};
 use url::Url;
 
@@ -125,7 +126,8 @@ impl KnownAddresses {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use quorate_domain::{groups::News, observation::Answer};
+    use quorate_domain::groups::News;
+    use quorate_model::Answer;
 
     use super::*;
 
@@ -163,7 +165,7 @@ mod tests {
 
     fn observation() -> Observation {
         Observation {
-            kind: quorate_domain::cluster::Kind::Agent,
+            kind: quorate_model::Kind::Agent,
             program: None,
             version: None,
             taken_at: Timestamp::from_unix_ms(1),

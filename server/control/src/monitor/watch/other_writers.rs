@@ -8,13 +8,11 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_domain::{
-    action::Action,
-    cluster::Membership,
     identity::{ClusterIdentity, KnownIdentities},
-    observation::Observation,
-    outside_change::{self, SETTLE_MS},
-    timestamp::Timestamp,
+    outside_change,
+    outside_change::SETTLE_MS,
 };
+use quorate_model::{Action, Membership, Observation, Timestamp};
 use tokio::time::Instant;
 
 use super::ClusterMonitor;

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use quorate_domain::{
-    cluster::MemberId,
-    event::EventKind,
-    health::{Issue, IssueCode, Lineage, Memory, Severity, Trends, Verdict},
-    observation::ResponseStatus,
+    health::{Lineage, Memory, Trends},
     text,
-    timestamp::Timestamp,
-    view::{ClusterView, MemberView},
+};
+use quorate_model::{
+    ClusterView, EventKind, Issue, IssueCode, MemberId, MemberView, ResponseStatus, Severity,
+    Timestamp, Verdict,
 };
 use serde::{Deserialize, Serialize};
 

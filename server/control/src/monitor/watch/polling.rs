@@ -3,12 +3,8 @@
 use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
-use quorate_domain::{
-    observation::{Answer, Note, Observation, ResponseStatus},
-    timestamp::Timestamp,
-    view::ClusterView,
-};
 use quorate_drivers::Depth;
+use quorate_model::{Answer, ClusterView, Note, Observation, ResponseStatus, Timestamp};
 use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
 

@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use quorate_domain::{
-    timestamp::Timestamp,
-    view::{ClusterSummary, ClusterView, summary},
-};
+use quorate_domain::view::summary;
+use quorate_model::{ClusterSummary, ClusterView, Timestamp};
 
 use super::ClusterMonitor;
 

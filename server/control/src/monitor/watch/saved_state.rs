@@ -1,7 +1,7 @@
 //! The latest state, on its way to the store. The poll loop never waits for the disk: it puts the
 //! newest state here, and an older one that is not written yet is skipped.
 
-use quorate_domain::cluster::Membership;
+use quorate_model::Membership;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use quorate_domain::{cluster::MemberId, health::Verdict};
 use quorate_drivers::Depth;
+use quorate_model::{MemberId, Verdict};
 use tokio::time::Instant;
 
 /// After a change, polls stay frequent for this long: until the longest election has ended and its

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_domain::{cluster::ClusterName, health::Registration};
+use quorate_model::{ClusterName, Registration};
 
 use super::ClusterMonitor;
 use crate::monitor::clusters::{CheckedSetup, ClusterScope};

@@ -2,12 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use quorate_domain::{
-    cluster::{Kind, Thresholds},
-    observation::Answer,
-    view::LeaderStatus,
-};
 use quorate_drivers::Driver;
+use quorate_model::{Answer, Kind, LeaderStatus, Thresholds};
 use quorate_simulated::Cluster;
 
 use super::*;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::health::Registration;
+use quorate_model::Registration;
 use tokio::time::Instant;
 
 use super::ClusterMonitor;

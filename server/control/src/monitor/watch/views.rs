@@ -2,11 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_domain::{
-    cluster::ClusterName,
-    event::Event,
-    view::{ClusterSummary, ClusterView, risk_order},
-};
+use quorate_domain::view::risk_order;
+use quorate_model::{ClusterName, ClusterSummary, ClusterView, Event};
 use tokio::sync::watch;
 
 use super::{MAX_POLL_AGE_MS, POLL_TIMEOUT};

@@ -1,10 +1,9 @@
 #![allow(clippy::unwrap_used)]
 
-use quorate_domain::{
-    health::IssueCode::{
-        self, CertificateExpires, MemberUnreachable, NoLeader, SourceFailed, ToleranceNone,
-    },
-    next_step::Statement,
+use quorate_model::{
+    IssueCode,
+    IssueCode::{CertificateExpires, MemberUnreachable, NoLeader, SourceFailed, ToleranceNone},
+    Statement,
 };
 
 use super::*;

@@ -9,13 +9,15 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures::future::join_all;
 use quorate_audit_log::Draft;
 use quorate_domain::{
-    action::{Action, Verb},
-    cluster::{ClusterName, MemberId},
-    maintenance::{self, Maintenance, MaintenanceTarget, Queued, Stop, StopPreview, StopVerdict},
-    preflight::{Check, Level, ReasonCode},
+    maintenance,
+    maintenance::{Queued, Stop},
     text,
 };
 use quorate_drivers::RestartTest;
+use quorate_model::{
+    Action, Check, ClusterName, Level, Maintenance, MaintenanceTarget, MemberId, ReasonCode,
+    StopPreview, StopVerdict, Verb,
+};
 use serde_json::json;
 
 use super::{

@@ -3,12 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, stream};
-use quorate_domain::{
-    cluster::MemberId,
-    job::ChangeState,
-    maintenance::{self, Maintenance},
-    plan::PartOf,
-};
+use quorate_domain::maintenance;
+use quorate_model::{ChangeState, Maintenance, MemberId, PartOf};
 
 use super::{Maintenances, grant::members_in};
 use crate::{ChangeParameters, Operator, changes::actions::Mandate, monitor::ClusterMonitor};

@@ -4,14 +4,16 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
 use quorate_domain::{
-    cluster::{ClusterName, MemberId},
-    hosts::{HostMap, HostSummary, HostedMember, KnownHost},
-    maintenance::{
-        self, Coverage, Expect, Maintenance, MaintenanceRequest, MaintenanceTarget, Uncounted,
-    },
+    hosts::{HostMap, KnownHost},
+    maintenance,
+    maintenance::{Coverage, Uncounted},
     text,
 };
 use quorate_drivers::RestartTest;
+use quorate_model::{
+    ClusterName, Expect, HostSummary, HostedMember, Maintenance, MaintenanceRequest,
+    MaintenanceTarget, MemberId,
+};
 
 use super::{Maintenances, finish_test, request::question, watch::blocker};
 use crate::{

@@ -3,13 +3,11 @@
 use std::sync::Arc;
 
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    maintenance::{
-        Expect, Maintenance, MaintenanceRequest, MaintenanceState, MaintenanceTarget, StopPreview,
-    },
-    text,
-};
+use quorate_domain::text;
 use quorate_limits::OPEN_MAINTENANCE;
+use quorate_model::{
+    Expect, Maintenance, MaintenanceRequest, MaintenanceState, MaintenanceTarget, StopPreview,
+};
 
 use super::{
     Entry, LONGEST_MS, Maintenances, SHORTEST_MS, clusters_of, draft, for_cluster, hidden_cluster,

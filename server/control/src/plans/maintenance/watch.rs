@@ -4,15 +4,13 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use quorate_domain::{
-    health::IssueCode,
-    hosts::PortState,
-    maintenance::{
-        self, Expect, MaintainedMember, Maintenance, MaintenanceState, Presence, RestartProof,
-        Sighting, Stability, StopPreview,
-    },
-    observation::ResponseStatus,
+    maintenance,
+    maintenance::{Sighting, Stability},
     text,
-    view::MemberState,
+};
+use quorate_model::{
+    Expect, IssueCode, MaintainedMember, Maintenance, MaintenanceState, MemberState, PortState,
+    Presence, ResponseStatus, RestartProof, StopPreview,
 };
 
 use super::{MAX_FAILED_TRANSFERS, Maintenances, draft, is_failed_transfer};
@@ -163,15 +161,14 @@ impl Maintenances {
                     .member(&member.id)
                     .is_some_and(|it| it.state == MemberState::Sealed);
                 // A plan shows this text to the readers of its own cluster.
-                let name = if it.plan.is_some()
-                    && it.request.target.cluster() != Some(&member.cluster)
-                {
-                    text::member_of_other_cluster()
-                } else {
-                    let moved = view.issue_about(IssueCode::RaftAddressUnreachable, &member.id);
-                    absent = absent.or(moved.map(|issue| issue.text.clone()));
-                    member.label().to_owned()
-                };
+                let name =
+                    if it.plan.is_some() && it.request.target.cluster() != Some(&member.cluster) {
+                        text::member_of_other_cluster()
+                    } else {
+                        let moved = view.issue_about(IssueCode::RaftAddressUnreachable, &member.id);
+                        absent = absent.or(moved.map(|issue| issue.text.clone()));
+                        member.label().to_owned()
+                    };
                 absent = absent.or_else(|| Some(text::waits_for_return(&name, is_sealed)));
             }
         }

@@ -4,12 +4,8 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use quorate_domain::{
-    observation::Note,
-    policy::{DiscoveredNode, NewNode},
-    recovery::{NodeProbe, NodeState},
-    view::ClusterView,
-};
+use quorate_domain::policy::NewNode;
+use quorate_model::{ClusterView, DiscoveredNode, NodeProbe, NodeState, Note};
 use tokio::time::Instant;
 
 use crate::monitor::ClusterMonitor;

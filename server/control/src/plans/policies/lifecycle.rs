@@ -3,12 +3,8 @@
 use std::sync::Arc;
 
 use quorate_database::query_as;
-use quorate_domain::{
-    cluster::ClusterName,
-    health::UnreadableKind,
-    plan::{Plan, PlanState},
-    policy,
-};
+use quorate_domain::policy;
+use quorate_model::{ClusterName, Plan, PlanState, UnreadableKind};
 
 use super::{ALL, Policies, SavedPolicy};
 use crate::{Json, Result};

@@ -4,12 +4,12 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::Draft;
 use quorate_domain::{
-    cluster::ClusterName,
-    event::EventKind,
-    plan::{Plan, PlanRequest, PlanState},
-    policy::{self, Decision, Order, PolicyMode, Situation, Watch},
+    policy,
+    policy::{Decision, Order, Situation, Watch},
     text,
-    view::ClusterView,
+};
+use quorate_model::{
+    ClusterName, ClusterView, EventKind, Plan, PlanRequest, PlanState, PolicyMode,
 };
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;

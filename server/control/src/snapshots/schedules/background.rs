@@ -3,13 +3,9 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use quorate_domain::{
-    audit::{Actor, AuthMethod, Source},
-    cluster::ClusterName,
-    job::{Change, ChangeId, ChangeState},
-    permission::AccessRole,
-    snapshots::reason_to_wait,
-    timestamp::Timestamp,
+use quorate_domain::snapshots::reason_to_wait;
+use quorate_model::{
+    AccessRole, Actor, AuthMethod, Change, ChangeId, ChangeState, ClusterName, Source, Timestamp,
 };
 use quorate_schedule::{Failure, Progress};
 

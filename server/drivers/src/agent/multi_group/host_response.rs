@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
-use quorate_domain::{groups::Host, timestamp::Timestamp};
+use quorate_domain::groups::Host;
 use quorate_limits::{GROUP_HOSTS, GROUP_REPLICAS, Limit};
+use quorate_model::Timestamp;
 use url::Url;
 
 use super::{KnownHost, MultiGroup};

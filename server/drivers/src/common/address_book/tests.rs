@@ -1,6 +1,6 @@
 #![allow(clippy::unwrap_used)]
 
-use quorate_domain::cluster::{Kind, Role};
+use quorate_model::{Kind, Role};
 
 use super::*;
 

@@ -2,10 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_model::Secret;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
-
-use crate::Secret;
 
 /// How Quorate gets its token from OpenBao or Vault: `[clusters.login]`.
 ///

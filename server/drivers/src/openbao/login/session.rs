@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_model::Secret;
 use serde::Deserialize;
 use serde_json::json;
 use url::Url;
@@ -15,7 +16,6 @@ use super::{
     state::{Lease, LoginState, Need},
 };
 use crate::{
-    Secret,
     http::{Client, HttpError, Reply},
     openbao::{
         probe::{TOKEN, api_url},

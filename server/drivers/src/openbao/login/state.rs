@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::Secret;
+use quorate_model::Secret;
 
 /// The pause while the cluster has no active node, and after the first error.
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);

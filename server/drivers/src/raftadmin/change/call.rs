@@ -1,10 +1,6 @@
 //! Chooses the call for one step, after the checks that the library does not make. Sends nothing.
 
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::{Member, MemberId, Membership, Role},
-};
+use quorate_model::{Action, Member, MemberId, Membership, Role, Step};
 
 use crate::{
     Applied,

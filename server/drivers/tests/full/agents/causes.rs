@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_domain::health::{IssueCode, Severity};
 use quorate_drivers::connect;
+use quorate_model::{IssueCode, Severity};
 use quorate_test_support::{
     contract::checks::apply_until_accepted, fake_clock::FakeClock, openraft::processes::Processes,
 };
@@ -17,9 +17,7 @@ async fn cause_agents_reject_the_token() {
     let nodes = hashicorp_raft().await;
     let wrong = connect(connection("another-token", nodes.origins())).unwrap();
     let mut watched = WatchedCluster::new(wrong);
-    let first = watched
-        .until_first_issue(IssueCode::MemberDenied, 20)
-        .await;
+    let first = watched.until_first_issue(IssueCode::MemberDenied, 20).await;
     assert_eq!(first.severity, Severity::Critical);
     let step = first.next_steps[0].text.as_str();
     assert!(
@@ -100,9 +98,7 @@ async fn cause_clock_of_one_member_is_wrong() {
     cluster.kill(2);
     cluster.environment = clock.environment();
     cluster.revive().await;
-    let first = watched
-        .until_first_issue(IssueCode::ClockSkew, 60)
-        .await;
+    let first = watched.until_first_issue(IssueCode::ClockSkew, 60).await;
     assert!(
         first.text.starts_with("The clock of node-2 is 1 min"),
         "{first:#?}"

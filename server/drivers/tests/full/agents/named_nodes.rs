@@ -11,8 +11,8 @@ use std::{
     time::Duration,
 };
 
-use quorate_domain::cluster::Kind;
-use quorate_drivers::{Connection, Secret};
+use quorate_drivers::Connection;
+use quorate_model::{Kind, Secret};
 use quorate_test_support::{dns::Dns, tools};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use tempfile::TempDir;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_domain::{health::IssueCode, view::ClusterView};
 use quorate_drivers::{Connection, connect};
+use quorate_model::{ClusterView, IssueCode};
 
 use super::{
     add_voter,

@@ -5,13 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{
-    cluster::Kind,
-    groups::{Class, with_groups},
-    health::{IssueCode, Verdict},
-    view::ClusterView,
-};
+use quorate_domain::groups::with_groups;
 use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::{Class, ClusterView, IssueCode, Kind, Verdict};
 use quorate_test_support::{
     dragonboat::Hosts, load_balancer::LoadBalancer, openraft::Cluster, raftadmin, wait,
 };

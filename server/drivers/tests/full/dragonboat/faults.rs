@@ -1,10 +1,6 @@
 //! Frozen, dead and partitioned hosts, and the accidents that Dragonboat allows.
 
-use quorate_domain::{
-    action::Action,
-    observation::{Note, Observation},
-    view::LeaderStatus,
-};
+use quorate_model::{Action, LeaderStatus, Note, Observation};
 use quorate_test_support::{
     contract::checks::{
         self, DEADLINE, apply_until_accepted, assert_refused_with, claims, observe_until, report,

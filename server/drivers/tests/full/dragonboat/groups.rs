@@ -2,11 +2,8 @@
 
 use std::time::Instant;
 
-use quorate_domain::{
-    action::Action,
-    cluster::MemberId,
-    groups::{Class, GroupTable, HostState},
-};
+use quorate_domain::groups::GroupTable;
+use quorate_model::{Action, Class, HostState, MemberId};
 use quorate_test_support::{
     contract::{
         checks::apply_until_accepted,

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use quorate_domain::{action::Action, health::Severity, observation::Note, view::ClusterView};
-use quorate_drivers::{Applied, Connection, Diagnosis, Driver, Login, Secret, connect};
+use quorate_drivers::{Applied, Connection, Diagnosis, Driver, Login, connect};
+use quorate_model::{Action, ClusterView, Note, Secret, Severity};
 use quorate_test_support::{
     contract::{
         actions::remove,
@@ -129,7 +129,7 @@ async fn assert_session_survives_restarts(cluster: &mut Cluster) {
         "all answer again, by a new token",
         30,
         |observation| {
-            let leads = |node: &quorate_domain::observation::NodeReport| {
+            let leads = |node: &quorate_model::NodeReport| {
                 node.says
                     .as_ref()
                     .is_some_and(|status| status.claims_leadership)

@@ -3,16 +3,11 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::{Kind, Role},
-    lag,
-    observation::{Answer, NodeReport, Observation},
-    preflight::ReasonCode,
-    view::{LagSource, MemberState},
-};
+use quorate_domain::lag;
 use quorate_drivers::{Applied, Connection, Driver, SnapshotTarget, connect};
+use quorate_model::{
+    Action, Answer, Kind, LagSource, MemberState, NodeReport, Observation, ReasonCode, Role, Step,
+};
 use quorate_test_support::{
     contract::{
         actions::{promote, remove, transfer},

@@ -1,8 +1,8 @@
 //! A learner that has all entries and is partitioned or frozen while nothing is written. etcd
 //! itself would promote it.
 
-use quorate_domain::{cluster::Role, preflight::ReasonCode};
 use quorate_drivers::Applied;
+use quorate_model::{ReasonCode, Role};
 use quorate_test_support::{
     contract::{
         actions::promote,
@@ -22,11 +22,11 @@ async fn assert_unreachable_learner_is_not_promoted(version: Version) {
     let cluster = etcd::start(shape).await;
     let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
     let n4 = cluster.id("n4");
-    let contact = |observation: &quorate_domain::observation::Observation| {
+    let contact = |observation: &quorate_model::Observation| {
         let progress = observation.progress.get(&n4.as_str().into());
         progress.and_then(|progress| progress.last_contact_ms)
     };
-    let can_be_promoted = |observation: &quorate_domain::observation::Observation| {
+    let can_be_promoted = |observation: &quorate_model::Observation| {
         role(observation, &n4) == Some(Role::Learner)
             && refusals(observation, &promote(&n4)).is_empty()
     };

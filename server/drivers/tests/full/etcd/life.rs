@@ -3,14 +3,9 @@
 
 use std::time::Instant;
 
-use quorate_domain::{
-    action::Action,
-    cluster::{MemberId, Role},
-    lag,
-    observation::{Answer, Note, Observation},
-    view::LeaderStatus,
-};
+use quorate_domain::lag;
 use quorate_drivers::{Applied, snapshot};
+use quorate_model::{Action, Answer, LeaderStatus, MemberId, Note, Observation, Role};
 use quorate_test_support::{
     contract::{
         actions::{promote, remove, transfer},

@@ -3,10 +3,9 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_domain::{
-    action::Action, cluster::Role, lag, observation::Answer, preflight::ReasonCode,
-};
+use quorate_domain::lag;
 use quorate_drivers::{Applied, Driver};
+use quorate_model::{Action, Answer, ReasonCode, Role};
 use quorate_test_support::{
     contract::{
         actions::{promote, remove, transfer},

@@ -7,8 +7,8 @@ mod stores;
 
 use certificates::Signed;
 use operator::Operator;
-use quorate_domain::{cluster::Kind, health::IssueCode, observation::ResponseStatus};
-use quorate_drivers::{Connection, Login, Secret};
+use quorate_drivers::{Connection, Login};
+use quorate_model::{IssueCode, Kind, ResponseStatus, Secret};
 use quorate_test_support::{
     etcd::{self, Cluster, Shape, Version},
     load_balancer::LoadBalancer,

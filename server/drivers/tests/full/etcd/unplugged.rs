@@ -10,8 +10,8 @@ use std::{
     time::Duration,
 };
 
-use quorate_domain::observation::Observation;
 use quorate_drivers::{Driver, connect};
+use quorate_model::Observation;
 use quorate_test_support::{
     contract::checks::{DEADLINE, claims, observe_until},
     etcd::{driving::connection, hex},

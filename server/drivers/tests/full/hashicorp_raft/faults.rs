@@ -1,6 +1,6 @@
 //! Frozen, dead and partitioned members, and a Raft core that hangs.
 
-use quorate_domain::{action::Action, observation::Observation};
+use quorate_model::{Action, Observation};
 use quorate_test_support::{
     contract::checks::{self, assert_refused_with, claims, observe_until, report},
     hashicorp_raft::driving::{id, leader, other, settled, start_three_voters},

@@ -20,7 +20,7 @@ use axum::{
     serve::Listener,
 };
 use futures::StreamExt;
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_support::{etcd::with_grpc, own_network::MEMBER};
 use rcgen::{CertificateParams, KeyPair, SanType};
 use rustls::pki_types::PrivateKeyDer;

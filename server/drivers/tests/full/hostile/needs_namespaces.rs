@@ -8,15 +8,8 @@ use std::{
 
 use futures::future::join_all;
 use prost::Message;
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::Kind,
-    observation::{Answer, Observation},
-};
-use quorate_drivers::{
-    Applied, Connection, Driver, Login, Lookups, Secret, SnapshotTarget, connect,
-};
+use quorate_drivers::{Applied, Connection, Driver, Login, Lookups, SnapshotTarget, connect};
+use quorate_model::{Action, Answer, Kind, Observation, Secret, Step};
 use quorate_test_support::{
     dns::Dns,
     own_network::{MEMBER, METADATA, OTHER, in_own_network},

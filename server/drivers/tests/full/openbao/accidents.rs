@@ -3,13 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::Role,
-    observation::{Answer, Note, Observation},
-};
 use quorate_drivers::{Applied, SnapshotTarget, connect};
+use quorate_model::{Action, Answer, Note, Observation, Role, Step};
 use quorate_test_support::{
     contract::{
         actions::promote,

@@ -2,8 +2,8 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_domain::action::Action;
 use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::Action;
 use quorate_test_support::openbao::{Cluster, Shape, driving::connection};
 use serde_json::json;
 use tempfile::TempDir;

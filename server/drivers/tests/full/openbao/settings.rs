@@ -4,13 +4,10 @@ mod causes;
 
 use std::{path::Path, sync::Arc};
 
-use quorate_domain::{
-    cluster::Kind,
-    health::{IssueCode, Verdict},
-    observation::ResponseStatus,
-    view::{ClusterView, LeaderStatus, MemberView},
+use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::{
+    ClusterView, IssueCode, Kind, LeaderStatus, MemberView, ResponseStatus, Secret, Verdict,
 };
-use quorate_drivers::{Connection, Driver, Secret, connect};
 use quorate_test_support::{
     load_balancer::LoadBalancer,
     openbao::{Certificate, Cluster, Shape},

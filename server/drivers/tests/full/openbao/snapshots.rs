@@ -2,8 +2,8 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_domain::action::Action;
 use quorate_drivers::{Applied, connect};
+use quorate_model::Action;
 use quorate_test_support::{
     contract::checks::apply,
     holding_proxy,

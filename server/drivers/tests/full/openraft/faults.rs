@@ -2,13 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::MemberId,
-    observation::{Answer, Note},
-};
-use quorate_drivers::{Applied, Secret, SnapshotTarget, connect};
+use quorate_drivers::{Applied, SnapshotTarget, connect};
+use quorate_model::{Action, Answer, MemberId, Note, Secret, Step};
 use quorate_test_support::{
     contract::checks::{self, DEADLINE, apply_until_accepted, claims, observe_until, report, role},
     openraft::{

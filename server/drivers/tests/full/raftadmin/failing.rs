@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
-use quorate_domain::action::Action;
 use quorate_drivers::Driver;
+use quorate_model::Action;
 use quorate_test_support::{
     contract::checks::{claims, observe_until, report},
     raftadmin::{

@@ -1,12 +1,7 @@
 //! raftadmin lets anyone stop a node. The driver never uses that call.
 
 use prost::Message;
-use quorate_domain::{
-    action::Verb,
-    capability,
-    health::IssueCode,
-    observation::{Note, Observation},
-};
+use quorate_model::{IssueCode, Note, Observation, Verb, capability};
 use quorate_test_support::{
     contract::{
         checks::{claims, observe_until, report},
@@ -56,10 +51,7 @@ async fn accident_38_warns_that_anyone_can_stop_node() {
     .await;
     assert!(claims(&observation).is_empty() && has_warning(&observation));
     let view = view_of(&observation);
-    assert!(
-        view.issue(IssueCode::MemberFault).is_some(),
-        "{view:#?}"
-    );
+    assert!(view.issue(IssueCode::MemberFault).is_some(), "{view:#?}");
     // No verb of Quorate uses this call.
     let raft_status = nodes.raft_status("a").await;
     assert_eq!(

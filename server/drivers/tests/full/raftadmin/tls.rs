@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use quorate_domain::observation::Note;
-use quorate_drivers::{Connection, Secret, connect};
+use quorate_drivers::{Connection, connect};
+use quorate_model::{Note, Secret};
 use quorate_test_support::{
     contract::{
         checks::{self, claims},

@@ -1,9 +1,6 @@
 //! Simulated programs with many groups, read in bulk through one address.
 
-use quorate_domain::{
-    groups::{Class, HostState},
-    timestamp::Timestamp,
-};
+use quorate_model::{Class, HostState, Timestamp};
 use quorate_test_support::{
     contract::groups::{TIMEOUT, connect_program, fleet, groups_view, observe_until},
     dragonboat::fake_hosts::{self, FakeHosts},

@@ -2,13 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::{
-    action::Action,
-    change::Step,
-    cluster::{MemberId, Revision},
-    observation::{Answer, Note},
-};
 use quorate_drivers::{Applied, Driver, SnapshotTarget};
+use quorate_model::{Action, Answer, MemberId, Note, Revision, Step};
 use quorate_test_support::contract::checks::{DEADLINE, report};
 use serde_json::{Value, json};
 

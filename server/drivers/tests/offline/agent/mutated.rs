@@ -1,6 +1,7 @@
 //! Three healthy agents, one of which changes a response.
 
-use quorate_domain::{groups::with_groups, health::Verdict, observation::Observation};
+use quorate_domain::groups::with_groups;
+use quorate_model::{Observation, Verdict};
 use quorate_test_support::contract::groups::TIMEOUT;
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Probes and the operations of a recovery.
 
-use quorate_domain::recovery::{NodeState, RecoveryOperation};
 use quorate_drivers::Applied;
+use quorate_model::{NodeState, RecoveryOperation};
 use quorate_test_support::contract::{
     checks::DEADLINE,
     recovery::{recover, refusal_code},

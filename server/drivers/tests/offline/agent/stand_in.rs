@@ -13,8 +13,8 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use quorate_domain::cluster::Kind;
-use quorate_drivers::{Connection, Driver, Secret, connect};
+use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::{Kind, Secret};
 use serde_json::{Value, json};
 
 /// The responses of a stand-in. Tests change them while it runs.

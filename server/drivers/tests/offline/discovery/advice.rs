@@ -1,7 +1,7 @@
 //! Follows the advice of issues about seeds.
 
-use quorate_domain::observation::{Note, Observation};
 use quorate_drivers::{Lookups, connect};
+use quorate_model::{Note, Observation};
 use quorate_test_support::{
     contract::discovery::{answering, connection, driver, observe_until, port},
     dns::Dns,

@@ -2,12 +2,8 @@
 
 use std::{sync::Arc, time::Instant};
 
-use quorate_domain::{
-    observation::{Answer, Observation},
-    preflight::ReasonCode,
-    view::LeaderStatus,
-};
 use quorate_drivers::{Driver, connect};
+use quorate_model::{Answer, LeaderStatus, Observation, ReasonCode};
 use quorate_test_support::contract::{
     actions::transfer,
     checks::{DEADLINE, claims, report},

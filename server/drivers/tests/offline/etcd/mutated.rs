@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_domain::observation::{Note, Observation};
+use quorate_model::{Note, Observation};
 use quorate_test_support::contract::replay::{Replay, recording};
 use serde_json::{Value, json};
 

@@ -1,14 +1,10 @@
 //! The contract on recorded responses, and the outcome of each recorded response to a change.
 
-use quorate_domain::{
-    action::{Action, Verb},
-    capability,
-    cluster::{Kind, MemberId},
-    lag,
-    observation::{Answer, Note, Observation},
-    view::LagSource,
-};
+use quorate_domain::lag;
 use quorate_drivers::{Applied, Depth, connect};
+use quorate_model::{
+    Action, Answer, Kind, LagSource, MemberId, Note, Observation, Verb, capability,
+};
 use quorate_test_support::contract::{
     checks::{self, DEADLINE, apply, claims, report, role},
     replay::recording,

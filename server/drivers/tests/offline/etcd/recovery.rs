@@ -2,13 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::{
-    cluster::Member,
-    health::{ForcedRecovery, Lineage},
-    observation::{Note, Observation},
-    recovery::{NodeState, RecoveryOperation},
-};
+use quorate_domain::health::Lineage;
 use quorate_drivers::{Applied, Connection, Driver, clock, connect, discovery::MemberAddresses};
+use quorate_model::{ForcedRecovery, Member, NodeState, Note, Observation, RecoveryOperation};
 use quorate_test_support::contract::{
     checks::{DEADLINE, claims},
     recovery::{recover, refusal_code},

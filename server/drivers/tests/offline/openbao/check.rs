@@ -1,10 +1,7 @@
 //! What the token lacks is an issue or a line of `quorate check`, never both.
 
-use quorate_domain::{
-    health::{Issue, IssueCode},
-    view::ClusterView,
-};
 use quorate_drivers::Diagnosis;
+use quorate_model::{ClusterView, Issue, IssueCode};
 use quorate_test_support::contract::{
     checks::DEADLINE,
     console_view::view_of,

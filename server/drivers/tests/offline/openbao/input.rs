@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use quorate_domain::observation::{Answer, Note, Observation};
 use quorate_drivers::Driver;
+use quorate_model::{Answer, Note, Observation};
 use quorate_test_support::contract::{
     checks::{DEADLINE, claims, report},
     replay::{Replay, recording},

@@ -2,18 +2,13 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
-use quorate_domain::{
-    action::Action,
-    cluster::Kind,
-    health::{ForcedRecovery, Lineage},
-    observation::{Note, Observation},
-    recovery::NodeState,
-};
+use quorate_domain::health::Lineage;
 use quorate_drivers::{
     Connection, Driver, clock, connect,
     discovery::MemberAddresses,
     openbao::{TokenLogin, TokenLoginMethod},
 };
+use quorate_model::{Action, ForcedRecovery, Kind, NodeState, Note, Observation};
 use quorate_test_support::{
     contract::{
         checks::{DEADLINE, assert_refused_with},

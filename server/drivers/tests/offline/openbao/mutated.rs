@@ -3,13 +3,10 @@
 
 use std::sync::Arc;
 
-use quorate_domain::{
-    cluster::Kind,
-    health::{IssueCode, Verdict},
-    observation::{Note, Observation, Unseal, UnsealProgress},
-    view::ClusterView,
-};
 use quorate_drivers::{Depth, Driver, connect};
+use quorate_model::{
+    ClusterView, IssueCode, Kind, Note, Observation, Unseal, UnsealProgress, Verdict,
+};
 use quorate_test_support::contract::{
     checks::{DEADLINE, report},
     console_view::first_view_of,

@@ -2,13 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_domain::{
-    action::{Action, Verb},
-    capability,
-    cluster::{Kind, Role},
-    observation::{Answer, Note},
-};
 use quorate_drivers::{Applied, Depth};
+use quorate_model::{Action, Answer, Kind, Note, Role, Verb, capability};
 use quorate_test_support::contract::{
     checks::{self, DEADLINE, ExpectedCluster, apply, claims, report, role},
     replay::{Replay, TOKEN},
@@ -119,7 +114,7 @@ async fn reports_pending_promotion_and_demotion() {
     let replay = four_nodes().await;
     let driver = driver(&replay, "n1");
     let line = "GET /v1/sys/storage/raft/autopilot/state";
-    let pending_role = |observation: &quorate_domain::observation::Observation, id: &str| {
+    let pending_role = |observation: &quorate_model::Observation, id: &str| {
         observation
             .membership
             .as_ref()

@@ -2,11 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::{
-    cluster::Kind,
-    recovery::{NodeState, RecoveryOperation},
-};
 use quorate_drivers::{Applied, Connection, Driver, connect};
+use quorate_model::{Kind, NodeState, RecoveryOperation};
 use quorate_test_support::{
     contract::{
         checks::DEADLINE,

@@ -1,7 +1,7 @@
 //! The long renewal that finds the end of a stored token.
 
-use quorate_domain::cluster::Kind;
 use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::Kind;
 use quorate_test_support::contract::replay::{Replay, connection};
 use serde_json::json;
 

@@ -3,15 +3,9 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    change::preview,
-    cluster::Role,
-    health::IssueCode,
-    observation::Note,
-    preflight::{Level, ReasonCode},
-    view::MemberState,
-};
+use quorate_domain::change::preview;
 use quorate_drivers::Applied;
+use quorate_model::{IssueCode, Level, MemberState, Note, ReasonCode, Role};
 use quorate_test_support::{
     contract::{
         actions::{demote, promote, remove, transfer},

@@ -8,11 +8,8 @@ use std::{
     thread,
 };
 
-use quorate_domain::{
-    cluster::Kind,
-    observation::{Answer, Note},
-};
 use quorate_drivers::{Connection, connect};
+use quorate_model::{Answer, Kind, Note};
 use quorate_test_support::{
     contract::checks::report,
     openziti::{self, ADMINISTRATOR, Shape, StandIn, login},

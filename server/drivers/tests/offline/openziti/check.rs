@@ -1,7 +1,7 @@
 //! `quorate check` names each cause in one line.
 
-use quorate_domain::cluster::Kind;
-use quorate_drivers::{Connection, Diagnosis, Secret, connect};
+use quorate_drivers::{Connection, Diagnosis, connect};
+use quorate_model::{Kind, Secret};
 use quorate_test_support::{
     openziti::{NOBODY, Shape, StandIn, login},
     ports,

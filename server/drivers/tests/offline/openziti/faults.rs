@@ -2,13 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    cluster::Role,
-    observation::{Answer, Note},
-    preflight::ReasonCode,
-    view::LeaderStatus,
-};
 use quorate_drivers::Applied;
+use quorate_model::{Answer, LeaderStatus, Note, ReasonCode, Role};
 use quorate_test_support::{
     contract::{
         actions::{demote, promote, remove, transfer},

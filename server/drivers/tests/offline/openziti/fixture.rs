@@ -3,16 +3,16 @@
 use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 
 use quorate_domain::{
-    action::Action,
     change::prepare,
-    cluster::{ClusterName, Kind, Thresholds},
-    health::{ClusterState, Memory, OpenWork, Registration, remember},
-    maintenance::HostCommands,
-    observation::Observation,
-    preflight::{self, Check, Level, ReasonCode},
-    view::{ClusterView, render},
+    health::{ClusterState, Memory, remember},
+    preflight,
+    view::render,
 };
 use quorate_drivers::{Applied, Connection, Driver, SnapshotTarget, connect};
+use quorate_model::{
+    Action, Check, ClusterName, ClusterView, HostCommands, Kind, Level, Observation, OpenWork,
+    ReasonCode, Registration, Thresholds,
+};
 use quorate_test_support::{
     openziti::{Shape, StandIn},
     wait,

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_domain::cluster::Kind;
 use quorate_drivers::{Driver, connect};
+use quorate_model::Kind;
 use quorate_test_support::{
     contract::checks::{self, DEADLINE, ExpectedCluster},
     openziti::{Shape, StandIn},

@@ -1,7 +1,7 @@
 //! Snapshots and integrity checks.
 
-use quorate_domain::{action::Action, observation::Note};
 use quorate_drivers::Applied;
+use quorate_model::{Action, Note};
 use quorate_test_support::openziti::{OneTimeFault, Shape};
 
 use super::fixture::{Fixture, allowed};
@@ -9,7 +9,7 @@ use super::fixture::{Fixture, allowed};
 #[tokio::test]
 async fn snapshots_stay_on_controller_and_are_rate_limited() {
     let fixture = Fixture::start(Shape::default()).await;
-    let action = quorate_domain::action::Action::Snapshot;
+    let action = quorate_model::Action::Snapshot;
     let taken = fixture.apply(action.clone()).await;
     let Applied::Accepted(receipt) = taken else {
         panic!("{taken:?}")

@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::observation::Observation;
 use quorate_drivers::{Connection, Driver, connect};
+use quorate_model::Observation;
 use quorate_test_support::openziti::{Shape, StandIn};
 use serde_json::{Value, json};
 

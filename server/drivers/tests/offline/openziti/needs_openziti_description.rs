@@ -1,7 +1,7 @@
 //! Compares the driver's calls and the stand-in's responses with upstream's API description: every
 //! field must exist there with the same type.
 
-use quorate_domain::action::Action;
+use quorate_model::Action;
 use quorate_test_support::{
     contract::{
         actions::{demote, promote, remove, transfer},

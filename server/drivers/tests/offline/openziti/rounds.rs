@@ -3,11 +3,8 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    action::Action,
-    preflight::{Level, ReasonCode},
-};
 use quorate_drivers::{Applied, SnapshotTarget};
+use quorate_model::{Action, Level, ReasonCode};
 use quorate_test_support::{
     contract::{
         actions::{demote, promote, remove, transfer},

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use quorate_domain::observation::Answer;
-use quorate_drivers::{Secret, connect};
+use quorate_drivers::connect;
+use quorate_model::{Answer, Secret};
 use quorate_test_support::{
     contract::checks::report,
     openziti::{self, NOBODY, Shape, StandIn, login},

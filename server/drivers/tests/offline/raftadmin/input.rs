@@ -8,8 +8,8 @@ use std::{
 };
 
 use prost::Message;
-use quorate_domain::observation::{Answer as NodeAnswer, Note};
-use quorate_drivers::{Connection, Secret, connect};
+use quorate_drivers::{Connection, connect};
+use quorate_model::{Answer as NodeAnswer, Note, Secret};
 use quorate_test_support::{
     contract::{
         checks::{claims, report, role},

@@ -1,7 +1,7 @@
 //! The recorded cluster, in which one member changes a response.
 
 use prost::Message;
-use quorate_domain::observation::Observation;
+use quorate_model::Observation;
 use quorate_test_support::{
     contract::raftadmin::POLL_TIMEOUT,
     raftadmin::stand_in::{Answer, Configuration, RecordedCluster, Stats, message},

@@ -3,12 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use prost::Message;
-use quorate_domain::{
-    action::Action,
-    cluster::Kind,
-    observation::{Answer as NodeAnswer, Note},
-};
 use quorate_drivers::{Applied, Driver, connect};
+use quorate_model::{Action, Answer as NodeAnswer, Kind, Note};
 use quorate_test_support::{
     contract::{
         actions::{remove, transfer},
@@ -290,9 +286,9 @@ async fn sends_change_with_configuration_index_only() {
 
     // A step based on another membership is not sent.
     let observation = driver.observe(POLL_TIMEOUT).await;
-    let step = quorate_domain::change::Step {
+    let step = quorate_model::Step {
         action: remove("d"),
-        revision: quorate_domain::cluster::Revision("of another day".to_owned()),
+        revision: quorate_model::Revision("of another day".to_owned()),
         leader: Some(id("a")),
         address: None,
     };

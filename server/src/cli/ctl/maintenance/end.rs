@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use quorate_domain::maintenance::Expect;
+use quorate_model::Expect;
 use serde_json::{Value, json};
 
 use super::{Target, print_state, report, state_line};

@@ -1,7 +1,7 @@
 //! `quorate ctl maintenance run`: a maintenance around the caller's command.
 
 use clap::Args;
-use quorate_domain::maintenance::Expect;
+use quorate_model::Expect;
 use serde_json::json;
 use tokio::process::Command;
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use futures::TryStreamExt as _;
-use quorate_domain::plan::Goal;
+use quorate_model::Goal;
 use reqwest::{
     Body, Method,
     header::{CONTENT_LENGTH, CONTENT_TYPE},

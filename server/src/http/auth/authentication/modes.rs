@@ -2,7 +2,7 @@
 
 use axum::{extract::Request, http::Method};
 use quorate_control::Operator;
-use quorate_domain::audit::{AuthMethod, Source};
+use quorate_model::{AuthMethod, Source};
 use tower_sessions::Session;
 
 use super::{StreamIdentity, is_page, source_with_session};

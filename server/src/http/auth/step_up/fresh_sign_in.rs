@@ -11,7 +11,7 @@ use quorate_control::{
     Operator,
     step_up::{FreshSignIn, Method},
 };
-use quorate_domain::audit::Source;
+use quorate_model::Source;
 use serde_json::Value;
 use tower_sessions::Session;
 

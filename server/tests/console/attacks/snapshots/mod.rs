@@ -15,7 +15,7 @@ use std::{
 
 use quorate::configuration::Configuration;
 use quorate_control::{ClusterSetup, PollIntervals};
-use quorate_domain::permission::{AccessRole, Grant};
+use quorate_model::{AccessRole, Grant};
 use quorate_simulated::Cluster;
 use quorate_test_console::console::{Running, json as body_of, watching::Console};
 use quorate_test_support::wait;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_domain::permission::{AccessRole, Grant};
+use quorate_model::{AccessRole, Grant};
 use quorate_test_console::console::{client, json as body_of};
 use quorate_test_support::{
     fake_clock::{DAY_SECONDS, FakeClock},

@@ -1,9 +1,6 @@
 //! A user of one cluster looks for the storage of another team.
 
-use quorate_domain::{
-    permission::{AccessRole, Grant},
-    selector::ClusterSelector,
-};
+use quorate_model::{AccessRole, ClusterSelector, Grant};
 use quorate_test_console::console::cookie;
 
 use super::{CLUSTER, Machine, OTHER_CLUSTER, create_token, scheduled_storage};

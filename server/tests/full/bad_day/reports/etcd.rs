@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, act, driver};
 use quorate_test_support::etcd::{self, Cluster, Shape, Version};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Healthy clusters with an address, a certificate or a token that needs an explanation.
 
-use quorate_domain::{cluster::Kind, timestamp::Timestamp};
+use quorate_model::{Kind, Timestamp};
 use quorate_test_console::{
     console::watching::{Console, driver},
     program::Program,

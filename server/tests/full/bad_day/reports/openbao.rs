@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, driver, issue};
 use quorate_test_support::{
     openbao::{Cluster, Seal, Shape},

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, driver};
 use quorate_test_support::{etcd, openbao, process::Process, wait};
 use serde_json::{Value, json};

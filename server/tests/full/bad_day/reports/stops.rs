@@ -3,7 +3,7 @@
 
 use std::{fs, process::Command, time::Duration};
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, act, driver};
 use quorate_test_support::{
     certificates::Certificates,

@@ -1,7 +1,7 @@
 //! The accidents, and what a cluster under test must offer for them. A member is its index in
 //! `Subject::voters`, because a restore can change the IDs.
 
-use quorate_domain::cluster::Kind;
+use quorate_model::Kind;
 use serde_json::Value;
 
 use super::Writer;

@@ -1,7 +1,8 @@
 #![allow(clippy::unwrap_used)]
 
+use quorate_model::{Actor, AuthMethod, MemberId, ReasonCode, Revision, Term, Verdict};
+
 use super::*;
-use crate::types::{Actor, AuthMethod, MemberId, ReasonCode, Revision, Term, Verdict};
 
 fn rule(clusters: &str, tags: &str, actions: &[Verb], approvals: u32) -> Rule {
     let words = |text: &str| text.split_whitespace().map(str::to_owned).collect();

@@ -12,9 +12,7 @@ fn issue_keeps_its_start_time() {
         .later(3_000);
     let view = cluster.view();
     assert!(
-        view.issues
-            .iter()
-            .all(|issue| issue.since == FIRST_POLL),
+        view.issues.iter().all(|issue| issue.since == FIRST_POLL),
         "{:?}",
         view.issues
     );
@@ -140,7 +138,9 @@ fn cached_membership_issue_has_its_time() {
 
 #[test]
 fn clock_set_back_ends_grace_periods_and_keeps_history() {
-    use crate::types::{Memory, Timestamp};
+    use quorate_model::Timestamp;
+
+    use crate::state::Memory;
 
     let (now, ahead) = (Timestamp::from_unix_ms(0), Timestamp::from_unix_ms(60_000));
     let mut memory = Memory {

@@ -95,11 +95,7 @@ fn silence_severity_grows_with_time_and_low_tolerance() {
         .view();
     assert_eq!(
         found(&learner),
-        [about(
-            IssueCode::MemberUnreachable,
-            "n4",
-            Severity::Warning
-        )]
+        [about(IssueCode::MemberUnreachable, "n4", Severity::Warning)]
     );
 }
 
@@ -174,11 +170,7 @@ fn role_change_pending_for_a_minute_warns() {
     let old = cluster.later(60_000).view();
     assert_eq!(
         found(&old),
-        [about(
-            IssueCode::RoleChangePending,
-            "n4",
-            Severity::Warning
-        )]
+        [about(IssueCode::RoleChangePending, "n4", Severity::Warning)]
     );
 }
 

@@ -1,11 +1,10 @@
 #![allow(clippy::expect_used)]
 
-use crate::{
-    test_cluster::TestCluster,
-    types::{
-        Action, Answer, Issue, IssueCode, Kind, MemberId, Note, ResponseStatus, Role, StoreSize,
-    },
+use quorate_model::{
+    Action, Answer, Issue, IssueCode, Kind, MemberId, Note, ResponseStatus, Role, StoreSize,
 };
+
+use crate::test_cluster::TestCluster;
 
 fn etcd(voters: &[&str]) -> TestCluster {
     let mut cluster = TestCluster::voters(1);

@@ -1,10 +1,9 @@
 #![allow(clippy::expect_used)]
 
+use quorate_model::{Answer, ClusterView, ResponseStatus, StoreSize, Term, Verdict};
+
 use super::*;
-use crate::{
-    test_cluster::{FIRST_POLL, TestCluster},
-    types::{Answer, ClusterView, ResponseStatus, StoreSize, Term, Verdict},
-};
+use crate::test_cluster::{FIRST_POLL, TestCluster};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -299,7 +298,7 @@ fn automatic_removal_is_reported_before_and_after() {
 
 #[test]
 fn loopback_address_among_others_is_reported() {
-    let local = |member: &mut crate::types::Member| member.address = "127.0.0.1:8201".to_owned();
+    let local = |member: &mut quorate_model::Member| member.address = "127.0.0.1:8201".to_owned();
     let one = TestCluster::voters(3).member("n2", local);
     assert_eq!(
         only(one).map(|found| found.0),
@@ -315,7 +314,7 @@ fn loopback_address_among_others_is_reported() {
 #[test]
 fn leader_that_rejects_all_requests_is_bad() {
     let cluster = TestCluster::voters(3).response("n1", |response| {
-        response.status = Some(crate::types::ResponseStatus::NotServing);
+        response.status = Some(quorate_model::ResponseStatus::NotServing);
         response.restriction = Some("its audit device is full".to_owned());
     });
     let (code, severity, text) = only(cluster).expect("found");

@@ -6,11 +6,12 @@ use std::{
     sync::Arc,
 };
 
+use quorate_model::{Answer, Class, GroupRow, Timestamp};
+
 use super::{
-    Class, GroupRow, HostReport, Line, Part, assess_group, count,
+    HostReport, Line, Part, assess_group, count,
     order::{OrderKey, order_key},
 };
-use crate::types::{Answer, Timestamp};
 
 mod events;
 mod hosts;

@@ -1,13 +1,14 @@
 //! The summary of a program with many groups: the sentence of its card, its verdict, its issues.
 
-use super::{Class, GroupTable, Host};
+use quorate_model::{
+    Action, Answer, Class, ClusterView, Issue, IssueCode, LeaderStatus, MemberId, NextStep,
+    Severity, Statement, Timestamp, Verb, Verdict,
+};
+
+use super::{GroupTable, Host};
 use crate::{
     rules::{issues::work, view::verdict_of},
     text,
-    types::{
-        Action, Answer, ClusterView, Issue, IssueCode, LeaderStatus, MemberId, NextStep,
-        Severity, Statement, Timestamp, Verb, Verdict,
-    },
 };
 
 /// A poll this old is no basis for statements about the current state, in milliseconds.

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use quorate_model::{Answer, LeaderStatus, Level, Timestamp, Verb, Verdict};
+
 use super::*;
-use crate::types::{Answer, LeaderStatus, Level, Timestamp, Verb, Verdict};
 
 mod classes;
 mod events;

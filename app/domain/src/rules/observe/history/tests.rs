@@ -1,13 +1,11 @@
 #![allow(clippy::expect_used)]
 
-use crate::{
-    rules::preflight,
-    test_cluster::TestCluster,
-    types::{
-        Action, ClusterView, Issue, IssueCode, Kind, LeadingNode, Level, Memory, Note,
-        ReasonCode, Term, Verdict,
-    },
+use quorate_model::{
+    Action, ClusterView, Issue, IssueCode, Kind, LeadingNode, Level, Note, ReasonCode, Term,
+    Verdict,
 };
+
+use crate::{rules::preflight, state::Memory, test_cluster::TestCluster};
 
 const N2: &str = "https://n2.example:8200";
 

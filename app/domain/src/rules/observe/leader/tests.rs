@@ -2,11 +2,10 @@
 
 #![allow(clippy::expect_used)]
 
+use quorate_model::{Answer, Role};
+
 use super::*;
-use crate::{
-    test_cluster::TestCluster,
-    types::{Answer, Role},
-};
+use crate::test_cluster::TestCluster;
 
 fn status(cluster: &TestCluster) -> (LeaderStatus, Option<String>) {
     let leader = leader(&cluster.observation(), cluster.at);

@@ -1,10 +1,11 @@
 //! When a voter counts, through elections, restarts and moves.
 #![allow(clippy::expect_used)]
 
-use crate::{
-    test_cluster::TestCluster,
-    types::{Action, ClusterView, IssueCode, MemberState, SelfReport, Severity, Term, Verdict},
+use quorate_model::{
+    Action, ClusterView, IssueCode, MemberState, SelfReport, Severity, Term, Verdict,
 };
+
+use crate::test_cluster::TestCluster;
 
 fn found(view: &ClusterView) -> Vec<(IssueCode, Severity)> {
     let issues = view.issues.iter();

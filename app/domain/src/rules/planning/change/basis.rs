@@ -1,12 +1,12 @@
 //! The state that a decision was based on, and its fingerprint.
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use quorate_model::{
+    Action, Check, ClusterView, Level, MemberId, ReasonCode, Revision, Term, Verdict,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    text,
-    types::{Action, Check, ClusterView, Level, MemberId, ReasonCode, Revision, Term, Verdict},
-};
+use crate::text;
 
 /// The prefix of every fingerprint in this format.
 const FINGERPRINT: &str = "q1.";

@@ -1,14 +1,14 @@
 //! Checks whether the expected result was reached. Only the cluster's own configuration, reported
 //! while a leader is agreed, is proof; an accepted request is not.
 
-use super::{Expectation, Picture, PreparedChange};
+use quorate_model::{
+    Action, ClusterView, Expectation, IssueCode, LeaderStatus, MemberId, MemberView, PeerAddress,
+    Picture, PreparedChange, RecoveryOperation, Registration, Role,
+};
+
 use crate::{
     rules::{observe::leader::CLAIM_HOLDS_MS, preflight},
     text,
-    types::{
-        Action, ClusterView, IssueCode, LeaderStatus, MemberId, MemberView, PeerAddress,
-        RecoveryOperation, Registration, Role,
-    },
 };
 
 pub(super) fn of(view: &ClusterView, action: &Action) -> Expectation {

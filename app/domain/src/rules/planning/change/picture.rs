@@ -1,10 +1,8 @@
 //! The two quorum rings of a change: before → after.
 
-use super::{Picture, PictureMember};
-use crate::{
-    rules::preflight::projected_quorum,
-    types::{Action, ClusterView, MemberId, MemberState, Role},
-};
+use quorate_model::{Action, ClusterView, MemberId, MemberState, Picture, PictureMember, Role};
+
+use crate::rules::preflight::projected_quorum;
 
 pub(super) fn before(view: &ClusterView, action: &Action) -> Picture {
     Picture {
@@ -34,14 +32,6 @@ pub(super) fn after(view: &ClusterView, action: &Action) -> Picture {
         | Action::Recover { .. } => {}
     }
     after
-}
-
-impl Picture {
-    fn set_role(&mut self, id: &MemberId, role: Role) {
-        for member in self.members.iter_mut().filter(|member| member.id == *id) {
-            member.role = role;
-        }
-    }
 }
 
 fn members(view: &ClusterView, action: &Action) -> Vec<PictureMember> {

@@ -1,11 +1,10 @@
 //! Previews, prepared changes, fingerprints, and what counts as done.
 #![allow(clippy::expect_used)]
 
+use quorate_model::{Answer, MemberId, ReasonCode, Role, Term, Verdict};
+
 use super::*;
-use crate::{
-    test_cluster::TestCluster,
-    types::{Answer, MemberId, ReasonCode, Role, Term, Verdict},
-};
+use crate::test_cluster::TestCluster;
 
 fn promote() -> Action {
     Action::Promote {

@@ -1,12 +1,13 @@
 //! The stop of hosts of a program with many groups: every group must keep its majority.
 
+use quorate_model::{
+    HostState, HostView, Level, MemberId, MemberState, Picture, PictureMember, ReasonCode, Role,
+};
+
 use super::Judgement;
 use crate::{
     rules::observe::{groups::GroupTable, leader::CLAIM_HOLDS_MS},
     text,
-    types::{
-        HostState, HostView, Level, MemberId, MemberState, Picture, PictureMember, ReasonCode, Role,
-    },
 };
 
 impl Judgement<'_> {

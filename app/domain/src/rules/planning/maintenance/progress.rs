@@ -1,16 +1,11 @@
 //! From the grant to the end: whether a member is back.
 
-use crate::{
-    rules::observe::{
-        groups::{Class, GroupTable},
-        leader::CLAIM_HOLDS_MS,
-        status::ANSWER_HOLDS_MS,
-    },
-    types::{
-        ClusterView, IssueCode, LeaderStatus, Maintenance, MaintenanceState, MemberId,
-        MemberState, MemberView, Timestamp,
-    },
+use quorate_model::{
+    Class, ClusterView, IssueCode, LeaderStatus, Maintenance, MaintenanceState, MemberId,
+    MemberState, MemberView, Timestamp,
 };
+
+use crate::rules::observe::{groups::GroupTable, leader::CLAIM_HOLDS_MS, status::ANSWER_HOLDS_MS};
 
 #[must_use]
 pub fn state_at(maintenance: &Maintenance, now: Timestamp) -> MaintenanceState {
@@ -49,9 +44,7 @@ pub fn is_back(id: &MemberId, view: &ClusterView, fleet: Option<&GroupTable>) ->
                 let is_in_sync = |it: &MemberView| {
                     it.takes_part()
                         && it.state == MemberState::InStep
-                        && view
-                            .issue_about(IssueCode::MemberNotServing, id)
-                            .is_none()
+                        && view.issue_about(IssueCode::MemberNotServing, id).is_none()
                 };
                 view.leader.status == LeaderStatus::Agreed
                     && view.member(id).is_some_and(is_in_sync)

@@ -4,14 +4,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::{
-    rules::observe::leader::CLAIM_HOLDS_MS,
-    types::{
-        ClusterView, Expect, HostState, MaintainedMember, Maintenance, MaintenanceEnd, MemberId,
-        MemberState, PortState, Presence, RebootProgress, RebootProof, ResponseStatus,
-        RestartProof, Timestamp,
-    },
+use quorate_model::{
+    ClusterView, Expect, HostState, MaintainedMember, Maintenance, MaintenanceEnd, MemberId,
+    MemberState, PortState, Presence, RebootProgress, RebootProof, ResponseStatus, RestartProof,
+    Timestamp,
 };
+
+use crate::rules::observe::leader::CLAIM_HOLDS_MS;
 
 /// What was read about the process of a member just now. `None` proves nothing.
 #[derive(Clone, Debug, Default)]

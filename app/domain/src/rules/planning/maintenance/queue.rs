@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::types::{ClusterName, Level, Maintenance, ReasonCode, StopVerdict, Timestamp};
+use quorate_model::{ClusterName, Level, Maintenance, ReasonCode, StopVerdict, Timestamp};
 
 /// A maintenance that lasts longer is not worth keeping other clusters free, in milliseconds.
 const SHORT_MS: u64 = 3_600_000;

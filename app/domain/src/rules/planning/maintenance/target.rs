@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use quorate_model::{
+    ClusterName, ClusterView, Expect, MaintainedMember, MaintenanceTarget, MemberId, PeerAddress,
+    Registration, is_at_host, normalize_host,
+};
+
 use crate::{
     rules::observe::hosts::{ClusterPlacements, HostMap, KnownHost, Placement, overlaps},
     text,
-    types::{
-        ClusterName, ClusterView, Expect, MaintainedMember, MaintenanceTarget, MemberId,
-        PeerAddress, Registration, is_at_host, normalize_host,
-    },
 };
 
 /// The members that a maintenance must reserve.

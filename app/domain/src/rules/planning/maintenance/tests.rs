@@ -1,8 +1,7 @@
+use quorate_model::{Kind, Note, is_at_host};
+
 use super::*;
-use crate::{
-    test_cluster::{FIRST_POLL, TestCluster},
-    types::{Kind, Note, is_at_host},
-};
+use crate::test_cluster::{FIRST_POLL, TestCluster};
 
 fn judge(cluster: TestCluster, members: &str, is_one_unit: bool) -> StopVerdict {
     let members: Vec<MemberId> = members.split(' ').map(MemberId::from).collect();

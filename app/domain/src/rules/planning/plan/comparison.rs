@@ -3,14 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use super::executor::StepChange;
-use crate::{
-    rules::planning::change::is_new_node_at,
-    types::{
-        ChangeState, ClusterView, Deviation, Goal, MemberId, MemberView, Plan, PlanStep,
-        PlanStepState, Role, Task,
-    },
+use quorate_model::{
+    ChangeState, ClusterView, Deviation, Goal, MemberId, MemberView, Plan, PlanStep, PlanStepState,
+    Role, Task,
 };
+
+use super::executor::StepChange;
+use crate::rules::planning::change::is_new_node_at;
 
 /// Why the current step cannot simply go on.
 pub(super) enum Difference<'a> {

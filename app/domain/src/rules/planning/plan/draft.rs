@@ -1,18 +1,20 @@
 //! A plan while it is made: its steps so far, and the cluster as they would leave it.
 
+use quorate_model::{
+    Action, Check, ClusterView, Level, MemberId, PeerAddress, PlanStep, PlanStepKind, Quorum,
+    ReasonCode, Registration, Task,
+};
+
 use crate::{
     rules::{
         planning::{
             maintenance,
             project::{Edit, project},
         },
-        preflight::{self, projected_quorum},
+        preflight,
+        preflight::projected_quorum,
     },
     text,
-    types::{
-        Action, Check, ClusterView, Level, MemberId, PeerAddress, PlanStep, PlanStepKind, Quorum,
-        ReasonCode, Registration, Task,
-    },
 };
 
 /// How long a change may wait for its checks to pass, in milliseconds.

@@ -1,18 +1,15 @@
 //! Decides what a plan does next. It is called after each poll and after a restart, and starts nothing
 //! that the step has started before.
 
+use quorate_model::{
+    Action, ChangeState, Check, ClusterView, Deviation, Hazard, Issue, IssueCode, Level,
+    Maintenance, MemberId, MemberState, MemberView, NodeProbe, Plan, PlanStep, Quorum, ReasonCode,
+    Registration, Role, StopReason, Task, Timestamp, Unseal, Verb, WaitReason,
+};
+
 use super::has_other_members;
-use crate::{
-    rules::{
-        observe::groups::GroupTable,
-        planning::maintenance,
-        preflight::{self, projected_quorum},
-    },
-    types::{
-        Action, ChangeState, Check, ClusterView, Deviation, Issue, IssueCode, Hazard, Level,
-        Maintenance, MemberId, MemberState, MemberView, NodeProbe, Plan, PlanStep, Quorum,
-        ReasonCode, Registration, Role, StopReason, Task, Timestamp, Unseal, Verb, WaitReason,
-    },
+use crate::rules::{
+    observe::groups::GroupTable, planning::maintenance, preflight, preflight::projected_quorum,
 };
 
 mod membership;
@@ -238,10 +235,7 @@ impl Executor<'_> {
                 self.change_of_follower(false, Action::Defragment { member: self.id() })
             }
             Task::StopNode => {
-                let mut own = view
-                    .issues
-                    .iter()
-                    .filter(|it| it.member == step.member_id);
+                let mut own = view.issues.iter().filter(|it| it.member == step.member_id);
                 match own.any(|it| it.code == IssueCode::RemovedStillRunning) {
                     true => Next::Wait(WaitReason::Person),
                     false => finish_if(self.has_held(STOPPED_MS), WaitReason::Settling),

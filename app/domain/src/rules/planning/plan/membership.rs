@@ -5,6 +5,11 @@
 
 use std::{cmp::Reverse, net::IpAddr};
 
+use quorate_model::{
+    Action, Check, ClusterView, Goal, Level, MemberId, MemberState, MemberView, PeerAddress,
+    ReasonCode, Release, Role, Task,
+};
+
 use super::{
     draft::{Draft, Planned, Who},
     invalid, refusal,
@@ -15,10 +20,6 @@ use crate::{
         planning::{change::is_new_node_at, project::Edit},
     },
     text,
-    types::{
-        Action, Check, ClusterView, Goal, Level, MemberId, MemberState, MemberView, PeerAddress,
-        ReasonCode, Release, Role, Task,
-    },
 };
 
 enum Joiner {

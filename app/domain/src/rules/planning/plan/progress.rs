@@ -1,16 +1,15 @@
 //! Writes the executor's decisions into a plan.
 
+use quorate_model::{
+    ClusterView, Expect, Goal, IssueCode, MemberId, OpenPlan, Plan, PlanState, PlanStep,
+    PlanStepKind, PlanStepState, Role, StopReason, Task, Timestamp, WaitReason,
+};
+
 use super::{
     executor::{Evidence, Next},
     way_out::way_out,
 };
-use crate::{
-    text,
-    types::{
-        ClusterView, Expect, IssueCode, Goal, MemberId, OpenPlan, Plan, PlanState, PlanStep,
-        PlanStepKind, PlanStepState, Role, StopReason, Task, Timestamp, WaitReason,
-    },
-};
+use crate::text;
 
 /// Updates `plan` with the result of [`super::next`]. The caller starts the work.
 pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Timestamp) {

@@ -3,21 +3,16 @@
 //! Unlike other plans, it cannot judge its steps by a projected cluster, because there is no cluster. So it
 //! fixes what the result must be, and the executor compares the nodes with that.
 
+use quorate_model::{
+    Check, Class, ClusterView, Goal, IssueCode, LeaderStatus, Level, Member, MemberState,
+    MemberView, Mismatch, NodeProbe, NodeState, Plan, PlanState, ReasonCode, Recovery,
+    RecoveryMethod, RecoveryObservations, RecoveryOperation, RecoveryOptions, RecoveryProof,
+    RecoverySource, RecoveryStep, RestorableSnapshot, Role, SourceKind, Timestamp, Verb, Verdict,
+    capability,
+};
+
 use super::{assemble_recovery, invalid, refusal};
-pub use crate::types::{
-    Mismatch, NodeProbe, NodeState, Recovery, RecoveryMethod, RecoveryObservations,
-    RecoveryOperation, RecoveryOptions, RecoveryProof, RecoverySource, RecoveryStep,
-    RestorableSnapshot, SourceKind,
-};
-use crate::{
-    rules::observe::groups::{Class, GroupTable},
-    text,
-    types::{
-        Check, ClusterState, ClusterView, IssueCode, Goal, LeaderStatus, Level, Member,
-        MemberState, MemberView, Plan, PlanState, ReasonCode, Role, Timestamp, Verb, Verdict,
-        capability,
-    },
-};
+use crate::{rules::observe::groups::GroupTable, state::ClusterState, text};
 
 pub(super) mod proof;
 mod sources;

@@ -1,6 +1,8 @@
 //! The steps of a policy's plan. Failed members leave first: they only raise the majority. A working
 //! voter loses its vote after a learner has got one.
 
+use quorate_model::{Action, ClusterView, Level, MemberId, Purpose, Reshape, Role, Task};
+
 use super::{
     draft::{Draft, Planned, Who},
     invalid,
@@ -8,7 +10,6 @@ use super::{
 use crate::{
     rules::{planning::project::Edit, preflight},
     text,
-    types::{Action, ClusterView, Level, MemberId, Purpose, Reshape, Role, Task},
 };
 
 impl Draft<'_> {

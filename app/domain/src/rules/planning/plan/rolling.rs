@@ -1,6 +1,11 @@
 //! Plans that visit each member once: restarts, upgrades and defragmentation. Broken members come
 //! first, because the others cannot stop without them. The leader comes last.
 
+use quorate_model::{
+    Action, Check, Expect, HostState, Level, MemberId, MemberState, MemberView, ReasonCode,
+    Release, Task,
+};
+
 use super::{
     draft::{Draft, Planned, Who},
     invalid, refusal,
@@ -8,16 +13,9 @@ use super::{
 use crate::{
     rules::{
         observe::groups::GroupTable,
-        planning::{
-            maintenance::{self, Stop},
-            project::Edit,
-        },
+        planning::{maintenance, maintenance::Stop, project::Edit},
     },
     text,
-    types::{
-        Action, Check, Expect, HostState, Level, MemberId, MemberState, MemberView, ReasonCode,
-        Release, Task,
-    },
 };
 
 impl Draft<'_> {

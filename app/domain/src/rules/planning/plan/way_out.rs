@@ -1,14 +1,13 @@
 //! How to go on or back after a plan has stopped. Nothing is rolled back, so the way on is a new plan
 //! for what remains.
 
-use super::{Evidence, Subject, comparison::Comparison, has_other_members};
-use crate::{
-    text,
-    types::{
-        Action, ChangeState, Check, ClusterView, Goal, Member, MemberState, MemberView, NextStep,
-        NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode, SourceKind, Task,
-    },
+use quorate_model::{
+    Action, ChangeState, Check, ClusterView, Goal, Member, MemberState, MemberView, NextStep,
+    NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode, SourceKind, Task,
 };
+
+use super::{Evidence, Subject, comparison::Comparison, has_other_members};
+use crate::text;
 
 const UUID_LENGTH: usize = 36;
 

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::{Situation, voters::Voters, watch::is_in_sync};
-use crate::{
-    rules::preflight,
-    types::{
-        ClusterView, Delay, MemberId, MemberView, Policy, Purpose, Reshape, Role, ShapeChange,
-        Timestamp, Verb, capability,
-    },
+use quorate_model::{
+    ClusterView, Delay, MemberId, MemberView, Policy, Purpose, Reshape, Role, ShapeChange,
+    Timestamp, Verb, capability,
 };
+
+use super::{Situation, voters::Voters, watch::is_in_sync};
+use crate::rules::preflight;
 
 mod replace;
 

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{is_chore, shape_of};
-use crate::types::{
+use quorate_model::{
     ClusterView, Delay, MemberId, Plan, PlanState, Policy, PolicyPause, Purpose, Reshape, Timestamp,
 };
+
+use super::{is_chore, shape_of};
 
 /// A member swaps its role because of traffic at most once in this time, in milliseconds: longer than
 /// the daily and weekly cycles of load. No older plan matters, unless `pause_after_repair` is longer.

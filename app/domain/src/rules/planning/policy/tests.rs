@@ -1,11 +1,10 @@
 //! Single decisions. `tests/plans/year.rs` checks what they add up to.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
+use quorate_model::{Answer, Note, Role, Verb};
+
 use super::*;
-use crate::{
-    test_cluster::TestCluster,
-    types::{Answer, Note, Role, Verb},
-};
+use crate::test_cluster::TestCluster;
 
 mod open_plan;
 

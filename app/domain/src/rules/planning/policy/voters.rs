@@ -2,10 +2,9 @@
 
 use std::cmp::Reverse;
 
-use crate::{
-    rules::{observe::quorum::majority, preflight},
-    types::{Action, ClusterView, Level, MemberId, MemberView, Policy, Role, ShapeChange},
-};
+use quorate_model::{Action, ClusterView, Level, MemberId, MemberView, Policy, Role, ShapeChange};
+
+use crate::rules::{observe::quorum::majority, preflight};
 
 /// The voters of a cluster while a change is put together.
 #[derive(Clone)]

@@ -3,10 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::{
-    rules::preflight,
-    types::{ClusterView, MemberId, MemberState, MemberView, Revision, Timestamp},
-};
+use quorate_model::{ClusterView, MemberId, MemberState, MemberView, Revision, Timestamp};
+
+use crate::rules::preflight;
 
 /// A longer time without a confirmed leader may hide the return of a member, in milliseconds.
 const LONGEST_GAP_MS: u64 = 60_000;

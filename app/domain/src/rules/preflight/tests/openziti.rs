@@ -1,11 +1,10 @@
 //! OpenZiti changes a role by removing and adding, and lists every connected controller.
 #![allow(clippy::unwrap_used)]
 
+use quorate_model::{Kind, MemberState};
+
 use super::*;
-use crate::{
-    rules::planning::change,
-    types::{Kind, MemberState},
-};
+use crate::rules::planning::change;
 
 fn openziti() -> TestCluster {
     let mut cluster = TestCluster::voters(4).learner("n5");

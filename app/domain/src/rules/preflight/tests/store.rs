@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn integrity_check_needs_only_common_preconditions() {
-    use crate::types::{Capability, Verb};
+    use quorate_model::{Capability, Verb};
 
     let offered = |cluster: TestCluster| {
         let mut view = cluster.view();
@@ -31,7 +31,7 @@ fn integrity_check_needs_only_common_preconditions() {
 
 #[test]
 fn defragmentation_needs_majority_without_the_member() {
-    use crate::types::{Capability, Verb};
+    use quorate_model::{Capability, Verb};
     let defragment = |id: &str| Action::Defragment { member: id.into() };
     let offered = |cluster: TestCluster| {
         let mut view = cluster.view();
@@ -61,10 +61,12 @@ fn defragmentation_needs_majority_without_the_member() {
     allowed(&offered(three().silent("n2")), &defragment("n4"));
     refused(&three().view(), &defragment("n2"), ReasonCode::NotSupported);
     let full = |voters| {
-        offered(TestCluster::voters(voters).note(crate::types::Note::Alarm {
-            member: Some("n1".into()),
-            alarm: "NOSPACE".to_owned(),
-        }))
+        offered(
+            TestCluster::voters(voters).note(quorate_model::Note::Alarm {
+                member: Some("n1".into()),
+                alarm: "NOSPACE".to_owned(),
+            }),
+        )
     };
     for voters in [1, 2] {
         warned(
@@ -77,7 +79,7 @@ fn defragmentation_needs_majority_without_the_member() {
 
 #[test]
 fn alarm_is_disarmed_only_when_stores_have_space() {
-    use crate::types::{Capability, Note, StoreSize, Verb};
+    use quorate_model::{Capability, Note, StoreSize, Verb};
     let offered = |cluster: TestCluster| {
         let mut view = cluster.view();
         view.capabilities

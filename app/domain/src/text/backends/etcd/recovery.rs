@@ -1,11 +1,10 @@
 //! The script that builds an etcd member from a snapshot or from its own database. It is never
 //! `--force-new-cluster`: that keeps the IDs, so former members are not kept out, and it fails on a learner.
 
+use quorate_model::{Member, Release, Role};
+
 use super::{Peer, client_url, first_url, listen_url, new_name};
-use crate::{
-    text::{RecoveryFacts, Reported, Script, StartOptions, quoted},
-    types::{Member, Release, Role},
-};
+use crate::text::{RecoveryFacts, Reported, Script, StartOptions, quoted};
 
 /// Each entry is a peer URL, or `NAME=URL`. A former member's URL keeps its name and its client URL.
 pub(super) fn new_machines<'a>(

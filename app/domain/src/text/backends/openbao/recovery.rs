@@ -1,12 +1,10 @@
 //! The scripts that recover OpenBao and Vault.
 
+use quorate_model::{Member, PeerAddress, RecoveryStep, Role};
 use serde_json::json;
 
 use super::{Openbao, options};
-use crate::{
-    text::{Endpoint, Reported, Script, quoted},
-    types::{Member, PeerAddress, RecoveryStep, Role},
-};
+use crate::text::{Endpoint, Reported, Script, quoted};
 
 /// An entry is an API address, or `NAME=ADDRESS`. The node keeps the ID and the Raft address of its own
 /// configuration.

@@ -6,11 +6,8 @@
 use std::time::Instant;
 
 use quorate_audit_log::Draft;
-use quorate_domain::{
-    audit::{AuthMethod, Outcome},
-    control_chars::is_control_or_bidi,
-};
 use quorate_limits::PASSKEYS;
+use quorate_model::{AuthMethod, audit::Outcome, is_control_or_bidi};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;

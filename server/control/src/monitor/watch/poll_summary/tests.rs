@@ -1,4 +1,4 @@
-use quorate_domain::cluster::Term;
+use quorate_model::Term;
 
 use super::*;
 

@@ -2,12 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_domain::{
-    cluster::{Kind, Thresholds},
-    health::IssueCode,
-    view::ClusterView,
-};
 use quorate_drivers::{Connection, connect};
+use quorate_model::{ClusterView, IssueCode, Kind, Thresholds};
 use quorate_test_support::etcd::{self, Shape, Version};
 use serde_json::json;
 
@@ -46,9 +42,7 @@ async fn d2_cause_unstable_etcd_leadership() {
             .until("all take part again", 30, others)
             .await;
     }
-    let unstable = operator
-        .first_issue(IssueCode::LeadershipUnstable)
-        .await;
+    let unstable = operator.first_issue(IssueCode::LeadershipUnstable).await;
     let text = unstable.text;
     assert!(text.starts_with("Leadership is unstable: "), "{text}");
 }
@@ -201,9 +195,7 @@ async fn d1_cause_expired_etcd_certificate() {
         ca_pem: Some(signed.authority.clone().into_bytes()),
         ..connection(&cluster)
     });
-    let ends = operator
-        .first_issue(IssueCode::CertificateExpires)
-        .await;
+    let ends = operator.first_issue(IssueCode::CertificateExpires).await;
     assert!(ends.text.ends_with("expire in 2 days."), "{}", ends.text);
     signed.renew(Some(Duration::from_secs(5)));
     let has_expired = |view: &ClusterView| {

@@ -2,14 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_domain::{
-    action::Action,
-    change,
-    health::{Issue, IssueCode},
-    preflight::{self, Level, ReasonCode},
-    view::ClusterView,
-};
+use quorate_domain::{change, preflight};
 use quorate_drivers::{Applied, Connection, Driver, Receipt, SnapshotTarget, connect};
+use quorate_model::{Action, ClusterView, Issue, IssueCode, Level, ReasonCode};
 use quorate_test_support::etcd::Cluster;
 
 use crate::watched_cluster::WatchedCluster;

@@ -1,14 +1,7 @@
 //! Causes in the members' stores: no space, and data that differs.
 
-use quorate_domain::{
-    action::Action,
-    cluster::{Kind, MemberId},
-    health::IssueCode,
-    next_step::NextStep,
-    preflight::ReasonCode,
-    view::ClusterView,
-};
 use quorate_drivers::Connection;
+use quorate_model::{Action, ClusterView, IssueCode, Kind, MemberId, NextStep, ReasonCode};
 use quorate_test_support::etcd::{self, Cluster, Shape, Version};
 use serde_json::json;
 

@@ -1,12 +1,7 @@
 //! Unplugs a follower, then the leader. `ip netns` needs root.
 
-use quorate_domain::{
-    action::Action,
-    observation::Observation,
-    preflight::ReasonCode,
-    view::{LeaderStatus, MemberState},
-};
 use quorate_drivers::Applied;
+use quorate_model::{Action, LeaderStatus, MemberState, Observation, ReasonCode};
 use quorate_test_support::{
     contract::{
         actions::{remove, transfer},

@@ -5,8 +5,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_domain::{health::IssueCode, observation::ResponseStatus, view::ClusterView};
-use quorate_drivers::{Connection, Depth, Driver, Secret, connect};
+use quorate_drivers::{Connection, Depth, Driver, connect};
+use quorate_model::{ClusterView, IssueCode, ResponseStatus, Secret};
 use quorate_test_support::openbao::{Cluster, Node, Shape};
 use serde_json::json;
 

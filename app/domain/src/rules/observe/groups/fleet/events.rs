@@ -6,14 +6,10 @@
 
 use std::sync::Arc;
 
-use super::{
-    super::{Class, GroupRow},
-    GroupTable, Group, Host,
-};
-use crate::{
-    text,
-    types::{EventKind, MemberId, Term, Timestamp},
-};
+use quorate_model::{Class, EventKind, GroupRow, MemberId, Term, Timestamp};
+
+use super::{Group, GroupTable, Host};
+use crate::text;
 
 /// How long a group must be without an agreed leader before that becomes an event, in milliseconds.
 /// Otherwise one late answer of a host would look like an election in each group it leads.

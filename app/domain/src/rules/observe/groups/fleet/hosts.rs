@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use quorate_model::{Answer, Timestamp};
+
 use super::{GroupTable, Host, ReplicaCounts};
-use crate::types::{Answer, Timestamp};
 
 /// How long a host that no group misses may be silent before it is removed from the program's
 /// hosts, in milliseconds.

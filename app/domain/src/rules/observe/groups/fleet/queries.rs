@@ -6,11 +6,14 @@ use std::{
     sync::Arc,
 };
 
-use super::{
-    super::{Class, GroupRow, GroupsView, HostState, HostView, count, order::order_key},
-    GroupTable, Group, Host,
+use quorate_model::{
+    Answer, Class, GroupRow, GroupsView, HostState, HostView, MemberId, Timestamp,
 };
-use crate::types::{Answer, MemberId, Timestamp};
+
+use super::{
+    super::{count, order::order_key},
+    Group, GroupTable, Host,
+};
 
 impl GroupTable {
     #[must_use]

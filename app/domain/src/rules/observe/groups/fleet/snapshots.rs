@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{GroupTable, Group, Host, Part};
+use super::{Group, GroupTable, Host, Part};
 
 impl GroupTable {
     /// The groups to read from each host; the host with the most groups is first.

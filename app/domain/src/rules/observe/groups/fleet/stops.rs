@@ -1,13 +1,12 @@
 //! What the stop of hosts would mean for their groups.
 
+use quorate_model::{Class, MemberId, Quorum};
+
 use super::{
-    super::{Class, Line, Part, count},
-    GroupTable, Group, Host,
+    super::{Line, Part, count},
+    Group, GroupTable, Host,
 };
-use crate::{
-    rules::observe::quorum::majority,
-    types::{MemberId, Quorum},
-};
+use crate::rules::observe::quorum::majority;
 
 /// The groups in which the stopped hosts vote, by what would happen to them.
 #[derive(Clone, Debug, Default)]

@@ -1,11 +1,10 @@
 //! Events of groups that nobody watches.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
+use quorate_model::{EventKind, MemberId, Term};
+
 use super::*;
-use crate::{
-    rules::observe::groups::GroupEvent,
-    types::{EventKind, MemberId, Term},
-};
+use crate::rules::observe::groups::GroupEvent;
 
 const ALL: usize = usize::MAX;
 

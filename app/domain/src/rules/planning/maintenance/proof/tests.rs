@@ -1,12 +1,10 @@
 #![allow(clippy::unwrap_used)]
 
+use quorate_model::Answer;
 use serde_json::json;
 
 use super::*;
-use crate::{
-    test_cluster::{FIRST_POLL, TestCluster},
-    types::Answer,
-};
+use crate::test_cluster::{FIRST_POLL, TestCluster};
 
 /// A capital letter is a process that reports its start.
 fn sighting(word: &str) -> Sighting {

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use quorate_model::HostAliases;
+
 use super::*;
-use crate::{test_cluster::TestCluster, types::HostAliases};
+use crate::test_cluster::TestCluster;
 
 /// Each member is `NAME RAFT_ADDRESS [API_ADDRESS]`.
 fn cluster(name: &str, members: &[&str]) -> ClusterPlacements {

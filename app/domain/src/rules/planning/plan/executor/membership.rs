@@ -1,5 +1,10 @@
 //! The steps that change members. Each is done when its result holds, whoever has caused it.
 
+use quorate_model::{
+    Action, ChangeState, Deviation, IssueCode, MemberState, MemberView, PlanStep, Role, StopReason,
+    Task, Verb, WaitReason,
+};
+
 use super::{Executor, MAX_ATTEMPTS, Next, StepChange, check_change};
 use crate::{
     rules::{
@@ -10,10 +15,6 @@ use crate::{
         preflight,
     },
     text,
-    types::{
-        Action, ChangeState, Deviation, IssueCode, MemberState, MemberView, PlanStep, Role,
-        StopReason, Task, Verb, WaitReason,
-    },
 };
 
 /// How long a node that has started gets to join by itself, in milliseconds. It tries every two seconds.

@@ -1,6 +1,12 @@
 //! The steps of a recovery. Until the cluster is adopted, they are judged by what each node reports at
 //! its own address, because the polls still describe the lost cluster.
 
+use quorate_model::{
+    Action, IssueCode, Mismatch, NodeState, Plan, PlanStep, PlanStepState, Recovery,
+    RecoveryMethod, RecoveryOperation, RecoveryStep as Step, Role, StopReason, Task, Unseal,
+    WaitReason,
+};
+
 use super::{Executor, MAX_ATTEMPTS, Next};
 use crate::{
     rules::{
@@ -8,11 +14,6 @@ use crate::{
         preflight,
     },
     text,
-    types::{
-        Action, IssueCode, Mismatch, NodeState, Plan, PlanStep, PlanStepState, Recovery,
-        RecoveryMethod, RecoveryOperation, RecoveryStep as Step, Role, StopReason, Task, Unseal,
-        WaitReason,
-    },
 };
 
 /// How long a wrong result must last, in milliseconds. A node reports old values just after its start.
@@ -24,19 +25,6 @@ fn step_of(step: &PlanStep) -> Option<Step> {
     match step.task {
         Task::Recover { step, .. } => Some(step),
         _ => None,
-    }
-}
-
-impl Plan {
-    /// Quorate does not see when a person begins such a step, so it counts from when it is due.
-    pub(crate) fn has_begun_to_rewrite(&self) -> bool {
-        let mut steps = self.steps.iter();
-        let first = steps.position(|it| matches!(step_of(it), Some(Step::Rewrite | Step::Empty)));
-        let has_begun = |it: &PlanStep| it.started_at.is_some() || it.state == PlanStepState::Done;
-        first.is_some_and(|at| {
-            self.steps.get(at).is_some_and(has_begun)
-                || self.current().is_some_and(|(current, _)| current == at)
-        })
     }
 }
 

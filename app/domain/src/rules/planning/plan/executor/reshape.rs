@@ -1,11 +1,9 @@
 //! The steps that only the plans of policies have.
 
+use quorate_model::{ChangeState, Goal, Hold, StopReason, Task, WaitReason};
+
 use super::{Executor, Next};
-use crate::{
-    rules::planning::plan::reshape::transfer_into,
-    text,
-    types::{ChangeState, Goal, Hold, StopReason, Task, WaitReason},
-};
+use crate::{rules::planning::plan::reshape::transfer_into, text};
 
 /// How often a backend that chooses the next leader may choose one in another zone.
 const MAX_STEP_DOWNS: u32 = 3;

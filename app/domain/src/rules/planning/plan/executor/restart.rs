@@ -1,10 +1,13 @@
 //! The three steps of a restart: the maintenance, the restart itself, and the member's return.
 
+use quorate_model::{
+    Expect, Goal, Maintenance, MemberView, Quorum, Release, StopReason, Task, WaitReason,
+};
+
 use super::{Executor, Next, Work};
 use crate::{
-    rules::planning::maintenance::{self, Stop},
+    rules::planning::{maintenance, maintenance::Stop},
     text,
-    types::{Expect, Goal, Maintenance, MemberView, Quorum, Release, StopReason, Task, WaitReason},
 };
 
 impl Executor<'_> {

@@ -1,17 +1,15 @@
 //! What the probes of a recovery prove: whether the cluster is the planned one, and whether a retired node
 //! that runs has joined it or has returned with its former data.
 
+use quorate_model::{
+    ChangeState, ClusterView, Member, Mismatch, NodeProbe, NodeState, Plan, PlanStep,
+    PlanStepState, Recovery, RecoveryMethod, RecoveryObservations, RecoveryProof,
+    RecoveryStep as Step, Task,
+};
 use sha1::{Digest as _, Sha1};
 
 use super::{super::Evidence, has_leader};
-use crate::{
-    text,
-    types::{
-        ChangeState, ClusterView, Member, Mismatch, NodeProbe, NodeState, Plan, PlanStep,
-        PlanStepState, Recovery, RecoveryMethod, RecoveryObservations, RecoveryProof,
-        RecoveryStep as Step, Task,
-    },
-};
+use crate::text;
 
 /// The ID that etcd gives a cluster with these peer URLs and this token.
 #[must_use]

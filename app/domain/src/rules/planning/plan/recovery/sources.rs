@@ -2,13 +2,12 @@
 
 use std::cmp::Reverse;
 
-use super::{Situation, has_leader, survivors, survivors::Survivor};
-use crate::{
-    text,
-    types::{
-        RecoveryOptions, RecoverySource, RestorableSnapshot, RestoreFailure, Role, SourceKind,
-    },
+use quorate_model::{
+    RecoveryOptions, RecoverySource, RestorableSnapshot, RestoreFailure, Role, SourceKind,
 };
+
+use super::{Situation, has_leader, survivors, survivors::Survivor};
+use crate::text;
 
 /// What can be done for the cluster, and from which sources.
 #[must_use]

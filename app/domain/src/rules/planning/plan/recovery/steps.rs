@@ -1,14 +1,15 @@
 //! The result that a recovery must arrive at, and the steps to it.
 
+use quorate_model::{
+    Check, Member, MemberId, PeerAddress, PlanStep, Recovery, RecoveryMethod, RecoveryObservations,
+    RecoveryOptions, RecoveryProof, RecoveryStep as Step, Role, Task,
+};
 use sha2::{Digest as _, Sha256};
 
 use super::{Choice, LOST, Source, cluster_id_of, invalid, survivors::Survivor};
 use crate::{
-    text::{self, RecoveryFacts, Reported},
-    types::{
-        Check, Member, MemberId, PeerAddress, PlanStep, Recovery, RecoveryMethod,
-        RecoveryObservations, RecoveryOptions, RecoveryProof, RecoveryStep as Step, Role, Task,
-    },
+    text,
+    text::{RecoveryFacts, Reported},
 };
 
 /// A new etcd history starts this far above the old one, so that no client takes its cache for current.

@@ -1,9 +1,10 @@
 //! The members of a lost cluster, and what each of them still has.
 
-use super::Situation;
-use crate::types::{
+use quorate_model::{
     ClusterView, HostState, HostView, Member, MemberState, MemberView, PeerAddress, Role,
 };
+
+use super::Situation;
 
 /// A member, whether or not it has survived. In a program with many groups, a host.
 #[derive(Clone, Debug)]

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::{CALM_MS, IN_SYNC_MS, Need, Needs, Voters, can_demote, is_known};
-use crate::{
-    rules::planning::plan::{self, Subject},
-    types::{
-        Class, ClusterView, Delay, Goal, MemberView, Purpose, Reshape, Role, ShapeChange, Timestamp,
-    },
+use quorate_model::{
+    Class, ClusterView, Delay, Goal, MemberView, Purpose, Reshape, Role, ShapeChange, Timestamp,
 };
+
+use super::{CALM_MS, IN_SYNC_MS, Need, Needs, Voters, can_demote, is_known};
+use crate::rules::planning::{plan, plan::Subject};
 
 /// A repair waits this long for other voters that have failed at about the same time, in
 /// milliseconds. They would otherwise stay until the pause after it has passed.

@@ -1,12 +1,11 @@
 //! What a policy's open plan does when the cluster changes, and what it means for issues.
 
+use quorate_model::{IssueCode, NextStep, StopReason, Term};
+
 use super::*;
-use crate::{
-    rules::{
-        planning::plan::{Evidence, Next},
-        view::render,
-    },
-    types::{IssueCode, NextStep, StopReason, Term},
+use crate::rules::{
+    planning::plan::{Evidence, Next},
+    view::render,
 };
 
 fn next_step(plan: &Plan, case: &Case) -> Next {

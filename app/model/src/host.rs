@@ -1,0 +1,110 @@
+//! Hosts: machines with all their names, and the members of all clusters on them.
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{ClusterName, MemberId, PeerAddress, Role};
+
+/// The blocks `[[hosts]]`: for each name and alias, all names of that machine. Cheap to clone.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HostAliases(Arc<BTreeMap<String, Vec<String>>>);
+
+impl HostAliases {
+    /// Each list begins with the name to show.
+    #[must_use]
+    pub fn new(hosts: impl IntoIterator<Item = Vec<String>>) -> Self {
+        let mut by_name = BTreeMap::new();
+        for names in hosts {
+            let names: Vec<String> = names.iter().map(|name| normalize_host(name)).collect();
+            by_name.extend(names.iter().map(|name| (name.clone(), names.clone())));
+        }
+        Self(Arc::new(by_name))
+    }
+
+    /// The configured names of the first of these addresses that has any.
+    pub fn of<'a>(&self, addresses: impl IntoIterator<Item = &'a str>) -> &[String] {
+        let found = addresses.into_iter().find_map(|address| {
+            let host = normalize_host(PeerAddress::host_of(address));
+            self.0.get(&host).or_else(|| self.0.get(short_name(&host)?))
+        });
+        found.map_or(&[], Vec::as_slice)
+    }
+
+    /// Each machine once.
+    pub fn hosts(&self) -> impl Iterator<Item = &Vec<String>> {
+        self.0
+            .iter()
+            .filter_map(|(name, names)| (names.first() == Some(name)).then_some(names))
+    }
+}
+
+/// One spelling for each name and each IP address.
+#[must_use]
+pub fn normalize_host(host: &str) -> String {
+    let host = host.trim_matches(['[', ']', '.']);
+    match host.parse::<IpAddr>() {
+        Ok(address) => address.to_canonical().to_string(),
+        Err(_) => host.to_ascii_lowercase(),
+    }
+}
+
+/// `db-14` of `db-14.example`.
+pub fn short_name(host: &str) -> Option<&str> {
+    let (short, _) = host.split_once('.')?;
+    host.parse::<IpAddr>().is_err().then_some(short)
+}
+
+/// Whether two normalized names are equal, or one is the start of the other, as `db-14` of `db-14.example`.
+pub fn is_same_host(one: &str, other: &str) -> bool {
+    let extends = |long: &str, short: &str| {
+        let rest = long.strip_prefix(short);
+        rest.is_some_and(|rest| rest.starts_with('.')) && long.parse::<IpAddr>().is_err()
+    };
+    !one.is_empty() && (one == other || extends(one, other) || extends(other, one))
+}
+
+/// Whether `address` is on this host or pod, by their text alone.
+#[must_use]
+pub fn is_at_host(address: &str, host: &str) -> bool {
+    is_same_host(
+        &normalize_host(PeerAddress::host_of(address)),
+        &normalize_host(host),
+    )
+}
+
+/// The result of a TCP connection to a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PortState {
+    Open,
+    /// Refused: the host is up, and the member does not listen.
+    Closed,
+    /// No response, or no route to the host.
+    HostAway,
+}
+
+/// A row in the list of hosts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostSummary {
+    pub name: String,
+    /// Its other names and its addresses.
+    pub aliases: Vec<String>,
+    /// `None` unless its members agree on one.
+    pub zone: Option<String>,
+    pub members: Vec<HostedMember>,
+    /// By the last polls. Only a maintenance reserves this answer.
+    pub may_stop: bool,
+    /// Why it may not stop, or what Quorate could not check.
+    pub reason: Option<String>,
+    /// The ID of a granted maintenance of one of its members.
+    pub maintenance: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostedMember {
+    pub cluster: ClusterName,
+    pub id: MemberId,
+    pub name: String,
+    /// `None` in a program with many groups, where it differs by group.
+    pub role: Option<Role>,
+}

@@ -1,0 +1,528 @@
+//! Plans: whole jobs, as a fixed list of changes, waits and manual tasks.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Actor, Approvals, ChangeId, Check, ClusterName, Expect, MemberId, Mismatch, Needed, NextStep,
+    Picture, Recovery, RecoveryStep, Reshape, Role, Timestamp,
+};
+
+/// What a plan achieves. Each entry of `with` is the address of a new member, `NAME=ADDRESS`, or a
+/// member that has joined already.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "goal", rename_all = "snake_case")]
+pub enum Goal {
+    /// In a program with many groups and without a group, `member` is a host, and is replaced in all
+    /// its groups.
+    Replace {
+        member: String,
+        with: Vec<String>,
+    },
+    Resize {
+        voters: u32,
+        #[serde(default)]
+        with: Vec<String>,
+        /// The members that leave. The planner chooses more if there are still too many voters.
+        #[serde(default)]
+        remove: Vec<String>,
+    },
+    /// Removes all members of a zone. Without `with`, learners in other zones take their place.
+    Evacuate {
+        zone: String,
+        #[serde(default)]
+        with: Vec<String>,
+    },
+    /// With a version, it is an upgrade.
+    Restart {
+        #[serde(default)]
+        version: Option<String>,
+        #[serde(default = "Expect::restart")]
+        expect: Expect,
+    },
+    Defragment,
+    /// From a member, or from a snapshot by its ID or `latest`; with neither, from the best source.
+    /// `with` names new machines for a snapshot. Without it, those of the former members are used.
+    Recover {
+        #[serde(default)]
+        from: Option<String>,
+        #[serde(default)]
+        from_snapshot: Option<String>,
+        #[serde(default)]
+        with: Vec<String>,
+    },
+    /// Only a policy has this goal.
+    Reshape {
+        #[serde(flatten)]
+        shape: Reshape,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanRequest {
+    pub goal: Goal,
+    pub group: Option<String>,
+    /// Either this or `digest` is required: the membership that the caller saw.
+    pub revision: Option<String>,
+    /// The digest of the preview: only these steps may run.
+    pub digest: Option<String>,
+    pub reason: String,
+    pub ticket: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PlanState {
+    /// A preview; or, with an ID, the plan of a policy that a person may start.
+    Proposed,
+    AwaitingApproval,
+    Running,
+    /// It waits for a person to carry out the current step.
+    Waiting,
+    Paused,
+    Succeeded,
+    /// It met something unexpected. `outcome` and `next_steps` explain it.
+    Stopped,
+    Cancelled,
+    /// An approver denied it.
+    Denied,
+}
+
+impl PlanState {
+    #[must_use]
+    pub const fn is_final(self) -> bool {
+        matches!(
+            self,
+            Self::Succeeded | Self::Stopped | Self::Cancelled | Self::Denied
+        )
+    }
+
+    /// It holds the cluster's slot, also between its steps.
+    #[must_use]
+    pub const fn is_active(self) -> bool {
+        matches!(self, Self::Running | Self::Waiting)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Plan {
+    /// A UUID of version 7; empty in a preview.
+    pub id: String,
+    pub cluster: ClusterName,
+    pub group: Option<String>,
+    #[serde(flatten)]
+    pub goal: Goal,
+    /// "Replace etcd-2"
+    pub title: String,
+    pub state: PlanState,
+    /// A full sentence; `None` while nothing delays it.
+    pub waiting_for: Option<String>,
+    /// How it ended.
+    pub outcome: Option<String>,
+    /// How to go on or back, after it has stopped or was cancelled.
+    pub next_steps: Vec<NextStep>,
+    /// Which steps there are never changes.
+    pub steps: Vec<PlanStep>,
+    /// SHA-256 of the cluster, its members and the steps, in hex. Approvals are bound to it.
+    pub digest: String,
+    /// The warnings of all steps.
+    pub checks: Vec<Check>,
+    /// What to do if something goes wrong, and what remains to be done afterwards.
+    pub notes: Vec<String>,
+    pub before: Picture,
+    pub after: Picture,
+    /// The fewest failures that the cluster tolerates on the way. No step goes below it.
+    pub lowest_tolerance: i64,
+    /// The members that the completed steps have left, by group; the key is empty without groups.
+    pub membership: BTreeMap<String, BTreeMap<MemberId, Role>>,
+    /// The equivalent command line, with a placeholder for the reason.
+    pub command: String,
+    /// `None` in a preview, like `created_at`.
+    pub requested_by: Option<Actor>,
+    /// Who has resumed it last.
+    pub resumed_by: Option<Actor>,
+    pub reason: String,
+    pub ticket: Option<String>,
+    pub created_at: Option<Timestamp>,
+    pub ended_at: Option<Timestamp>,
+    /// In a preview: the approvals that it will need.
+    pub needs_approval: Option<Needed>,
+    pub approvals: Option<Approvals>,
+    #[serde(default)]
+    pub recovery: Option<Box<Recovery>>,
+    /// Its policy has cancelled it, because it was no longer needed.
+    #[serde(default)]
+    pub is_withdrawn: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PlanStepKind {
+    Change,
+    Wait,
+    Manual,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PlanStepState {
+    Pending,
+    Current,
+    Done,
+    Failed,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanStep {
+    pub kind: PlanStepKind,
+    pub state: PlanStepState,
+    pub task: Task,
+    /// "Start etcd on 10.0.3.14"
+    pub text: String,
+    /// Full sentences; may be empty.
+    pub detail: String,
+    pub group: Option<String>,
+    /// The name of the member, or the address of a new one.
+    pub member: Option<String>,
+    /// Its ID, once it has one.
+    pub member_id: Option<MemberId>,
+    /// The machine for `command`.
+    pub host: Option<String>,
+    /// A POSIX shell script. Run it only while the step is current and the plan is `waiting`.
+    pub command: Option<String>,
+    /// Quorate cannot observe the end of this step, so a person must confirm it.
+    pub needs_confirmation: bool,
+    /// A client runs the command of this step, so no other may. It ends the maintenance of the step when the
+    /// command has returned. Resuming the plan frees it.
+    pub claimed: bool,
+    /// It runs only while the leader reports that it has lost the member.
+    #[serde(default)]
+    pub needs_failure: bool,
+    /// The plan stops if the step takes longer, in milliseconds.
+    pub timeout_ms: u64,
+    pub started_at: Option<Timestamp>,
+    pub ended_at: Option<Timestamp>,
+    /// Since when the condition of a wait has held.
+    pub holds_since: Option<Timestamp>,
+    /// The number of earlier changes of this step: moves of leadership, and changes that were not sent.
+    pub attempt: u32,
+    pub change: Option<ChangeId>,
+    pub maintenance: Option<String>,
+}
+
+/// What a step does. Its member is that of the step.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "task", rename_all = "snake_case")]
+pub enum Task {
+    Snapshot,
+    /// A person starts an empty node. Done when it accepts connections.
+    StartNode {
+        address: String,
+    },
+    AddLearner {
+        address: String,
+    },
+    /// A person starts a member that was added. Done when it responds.
+    StartMember {
+        address: String,
+    },
+    /// A person makes a node join a backend without learners. Done when it is listed.
+    Join {
+        address: String,
+    },
+    /// Done when the member has been in sync for some seconds; with `as_voter`, as a voter.
+    AwaitSync {
+        as_voter: bool,
+    },
+    Promote,
+    Demote,
+    /// Done when a member of one of these zones leads.
+    LeadIn {
+        zones: Vec<String>,
+    },
+    /// Done at once if the member does not lead.
+    MoveLeadership,
+    /// Moves leadership first if the member leads, like `Defragment`.
+    Remove,
+    /// A person stops a removed member. Done when it no longer runs.
+    StopNode,
+    Defragment,
+    /// Done when the maintenance of the member is granted.
+    Reserve,
+    /// A person restarts the member. Done with the expected proof, and the version of the plan.
+    Restart,
+    /// Done when the maintenance has ended, and the member has the plan's version.
+    AwaitReturn,
+    /// `address` is the API address of the step's member.
+    Recover {
+        step: RecoveryStep,
+        address: Option<String>,
+    },
+}
+
+/// The open plan of a cluster, as its rules and its page need it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenPlan {
+    pub id: String,
+    pub title: String,
+    pub state: PlanState,
+    pub waiting_for: Option<String>,
+    /// The position of the current step, from 1.
+    pub step: u32,
+    pub steps: u32,
+    /// The members that it removes.
+    pub leaving: Vec<MemberId>,
+    /// The members whose issues it causes: new ones, and one that is being defragmented.
+    pub affected: Vec<MemberId>,
+    /// While members remain to be added: the members before, so that new ones are recognized.
+    pub adds_to: Option<Vec<MemberId>>,
+    /// It adds or removes voters, so their number is temporary.
+    pub changes_voters: bool,
+    /// It stops members and replaces data, so a lost quorum and a new history are expected.
+    pub is_recovery: bool,
+    /// Its purpose is another leader, whichever member leads now.
+    #[serde(skip)]
+    pub moves_leadership: bool,
+    /// See [`Plan::has_started`]. Until then, it holds nothing back.
+    pub has_started: bool,
+}
+
+/// The plan or the maintenance that a change belongs to. It has the approvals and the step-up.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", content = "id", rename_all = "snake_case")]
+pub enum PartOf {
+    Plan(String),
+    Maintenance(String),
+}
+
+impl Goal {
+    /// The planner chooses the members that leave.
+    #[must_use]
+    pub const fn resize(voters: u32, with: Vec<String>) -> Self {
+        Self::Resize {
+            voters,
+            with,
+            remove: Vec::new(),
+        }
+    }
+
+    /// A restart of each member's process.
+    #[must_use]
+    pub const fn restart(version: Option<String>) -> Self {
+        Self::Restart {
+            version,
+            expect: Expect::Restart,
+        }
+    }
+
+    /// What its steps [`Task::Restart`] do.
+    #[must_use]
+    pub const fn expect(&self) -> Expect {
+        match self {
+            Self::Restart { expect, .. } => *expect,
+            _ => Expect::Restart,
+        }
+    }
+
+    /// The new members that it names.
+    #[must_use]
+    pub fn with(&self) -> &[String] {
+        match self {
+            Self::Replace { with, .. }
+            | Self::Resize { with, .. }
+            | Self::Evacuate { with, .. }
+            | Self::Recover { with, .. } => with,
+            Self::Restart { .. } | Self::Defragment | Self::Reshape { .. } => &[],
+        }
+    }
+}
+
+impl Plan {
+    /// Quorate does not see when a person begins such a step, so it counts from when it is due.
+    pub fn has_begun_to_rewrite(&self) -> bool {
+        let mut steps = self.steps.iter();
+        let first = steps.position(|it| {
+            matches!(
+                it.task,
+                Task::Recover {
+                    step: RecoveryStep::Rewrite | RecoveryStep::Empty,
+                    ..
+                }
+            )
+        });
+        let has_begun = |it: &PlanStep| it.started_at.is_some() || it.state == PlanStepState::Done;
+        first.is_some_and(|at| {
+            self.steps.get(at).is_some_and(has_begun)
+                || self.current().is_some_and(|(current, _)| current == at)
+        })
+    }
+
+    /// On whose behalf its steps run.
+    #[must_use]
+    pub fn actor(&self) -> Option<&Actor> {
+        self.resumed_by.as_ref().or(self.requested_by.as_ref())
+    }
+
+    /// Whether this open plan is more than a proposal or a request. It may await approval again later.
+    #[must_use]
+    pub fn has_started(&self) -> bool {
+        !matches!(
+            self.state,
+            PlanState::Proposed | PlanState::AwaitingApproval
+        ) || self
+            .steps
+            .iter()
+            .any(|step| step.state != PlanStepState::Pending)
+    }
+
+    /// The first step that is not done, with its position from 0.
+    #[must_use]
+    pub fn current(&self) -> Option<(usize, &PlanStep)> {
+        let mut steps = self.steps.iter().enumerate();
+        steps.find(|(_, step)| step.state != PlanStepState::Done)
+    }
+}
+
+impl PlanStep {
+    /// Whether it is one of the steps that bring in the new member of `addition`. The member that
+    /// leaves may have the same name.
+    pub fn brings_in_member_of(&self, addition: &Self) -> bool {
+        let brings_in = matches!(
+            self.task,
+            Task::StartNode { .. }
+                | Task::AddLearner { .. }
+                | Task::Join { .. }
+                | Task::StartMember { .. }
+                | Task::AwaitSync { .. }
+                | Task::Promote
+        );
+        brings_in && self.group == addition.group && self.member == addition.member
+    }
+
+    /// A pending step without texts and without a member.
+    pub const fn new(task: Task, timeout_ms: u64) -> Self {
+        Self {
+            kind: task.kind(),
+            state: PlanStepState::Pending,
+            task,
+            text: String::new(),
+            detail: String::new(),
+            group: None,
+            member: None,
+            member_id: None,
+            host: None,
+            command: None,
+            needs_confirmation: false,
+            claimed: false,
+            needs_failure: false,
+            timeout_ms,
+            started_at: None,
+            ended_at: None,
+            holds_since: None,
+            attempt: 0,
+            change: None,
+            maintenance: None,
+        }
+    }
+}
+
+impl Task {
+    /// The approved address of the member that it adds.
+    #[must_use]
+    pub fn added_address(&self) -> Option<&str> {
+        match self {
+            Self::AddLearner { address } | Self::Join { address } => Some(address),
+            _ => None,
+        }
+    }
+
+    #[must_use]
+    pub const fn kind(&self) -> PlanStepKind {
+        match self {
+            Self::Snapshot
+            | Self::AddLearner { .. }
+            | Self::Promote
+            | Self::Demote
+            | Self::LeadIn { .. }
+            | Self::MoveLeadership
+            | Self::Remove
+            | Self::Defragment => PlanStepKind::Change,
+            Self::AwaitSync { .. } | Self::Reserve | Self::AwaitReturn => PlanStepKind::Wait,
+            Self::StartNode { .. }
+            | Self::StartMember { .. }
+            | Self::Join { .. }
+            | Self::StopNode
+            | Self::Restart => PlanStepKind::Manual,
+            Self::Recover { step, .. } => step.kind(),
+        }
+    }
+}
+
+/// Why a step has not ended yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WaitReason {
+    /// A person must carry out the step.
+    Person,
+    /// The new node runs, and may have old data. A person must empty it, or confirm that it is empty.
+    OldData,
+    /// A person must unseal the node at this API address.
+    Unseal {
+        address: String,
+    },
+    /// Its change or its maintenance is under way, and reports this.
+    Progress(Option<String>),
+    /// A check refuses it now, with this text.
+    Refused(String),
+    /// The cluster would tolerate fewer failures than the preview showed.
+    LowTolerance,
+    NotInSync,
+    /// The leader does not report the member as failed now.
+    FailureUnconfirmed,
+    /// A person must give Quorate a credential that the restored cluster accepts.
+    Credential,
+    /// Its condition holds, but not for long enough.
+    Settling,
+}
+
+/// A change of a member that leads away from the end state of a plan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Deviation {
+    Joined { name: String, address: String },
+    Left(String),
+    OtherRole(String, Role),
+}
+
+/// Why a plan does not go on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StopReason {
+    /// It is unknown whether the change of the step was made; with its outcome.
+    UnknownResult(String),
+    /// The change of the step has failed; with its outcome.
+    ChangeFailed(String),
+    /// The members have changed in a way that the steps do not explain.
+    OtherMembers,
+    Deviation(Deviation),
+    /// The cluster has split or was replaced; with the issue.
+    OtherHistory(String),
+    /// The step has waited too long, for this reason.
+    Timeout(WaitReason),
+    /// Somebody ended the maintenance before the restart.
+    MaintenanceEnded,
+    /// The member came back with this version.
+    OtherVersion(String),
+    /// The requester or an approver has lost the permission.
+    PermissionLost,
+    ClusterGone,
+    /// The policy that has started it is no longer automatic.
+    PolicyGone,
+    /// The failed member takes part again.
+    MemberReturned,
+    /// The learner has failed before it got its vote.
+    LearnerFailed,
+    /// The backend has chosen leaders in other zones only.
+    LeaderElsewhere,
+    /// The cluster has a leader again, and the recovery has rewritten nothing.
+    Healed,
+    WrongResult(Mismatch),
+}
