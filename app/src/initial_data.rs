@@ -115,10 +115,11 @@ mod render {
     }
 
     async fn session(control: &Control, operator: &Operator) -> UserSession {
-        let groups = match operator.grants.is_empty() {
+        let groups = if operator.grants.is_empty() {
             // Without the groups, the page still says that there is no role.
-            true => control.access.reported_groups(operator).await.ok(),
-            false => None,
+            control.access.reported_groups(operator).await.ok()
+        } else {
+            None
         };
         UserSession {
             groups: groups.unwrap_or_default(),

@@ -181,9 +181,10 @@ mod tests {
         for (name, read) in READERS {
             let (mut readable, mut refused) = (0, 0);
             for file in fs::read_dir(corpus.join(name)).unwrap() {
-                match read(&fs::read(file.unwrap().path()).unwrap()) {
-                    true => readable += 1,
-                    false => refused += 1,
+                if read(&fs::read(file.unwrap().path()).unwrap()) {
+                    readable += 1
+                } else {
+                    refused += 1
                 }
             }
             assert!(readable > 0, "{name}: nothing in its corpus can be read");

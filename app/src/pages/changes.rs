@@ -37,9 +37,12 @@ pub fn ChangesPage() -> impl IntoView {
     });
     let open = move || plans.with(|plans| maintenance.with(|all| work::sentence(plans, all)));
     let sentence = move || {
-        changes.with(|changes| match is_empty.get() {
-            true => words::NONE_YET.to_owned(),
-            false => words::sentence(running(changes).count(), waiting(changes).count()),
+        changes.with(|changes| {
+            if is_empty.get() {
+                words::NONE_YET.to_owned()
+            } else {
+                words::sentence(running(changes).count(), waiting(changes).count())
+            }
         })
     };
     view! {

@@ -161,9 +161,10 @@ impl Cluster<'_> {
         let api_address = member.api_address.as_deref().unwrap_or_default();
         let keywords = format!("{name} {} {api_address} {}", member.address, member.name);
         let page = with_query(&cluster_path(name), &[("member", member.id.to_string())]);
-        let role = match view.is_led_by(&member.id) {
-            true => common::LEADER,
-            false => common::role(member.role),
+        let role = if view.is_led_by(&member.id) {
+            common::LEADER
+        } else {
+            common::role(member.role)
         };
         let place = Candidate::new(
             Category::Member,

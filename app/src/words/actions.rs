@@ -114,9 +114,10 @@ pub const ADDRESS: &str = "Address of the new member";
 /// The label of the field for a new member's ID, and its hint.
 #[must_use]
 pub const fn expected_id(is_required: bool) -> (&'static str, &'static str) {
-    match is_required {
-        true => ("Member ID", "As in the configuration of the new member."),
-        false => ("Member ID (optional)", "If set, Quorate checks it."),
+    if is_required {
+        ("Member ID", "As in the configuration of the new member.")
+    } else {
+        ("Member ID (optional)", "If set, Quorate checks it.")
     }
 }
 pub const SHOW_WHAT_HAPPENS: &str = "Preview";

@@ -164,9 +164,10 @@ pub const CLOCK: &str = "Clock";
 /// Whether the server's clock was synchronized when the entry was written.
 #[must_use]
 pub const fn clock(synced: bool) -> &'static str {
-    match synced {
-        true => "Synchronized with a time server",
-        false => "Not synchronized with a time server",
+    if synced {
+        "Synchronized with a time server"
+    } else {
+        "Not synchronized with a time server"
     }
 }
 pub const ASSURANCE: &str = "Identity confirmed by";

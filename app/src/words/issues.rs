@@ -16,9 +16,10 @@ pub fn sentence(issues: usize, clusters: usize, quorate: bool) -> String {
         1 => "1 cluster".to_owned(),
         more => format!("{more} clusters"),
     };
-    match quorate {
-        true => format!("{issues} in {clusters} and in Quorate itself."),
-        false => format!("{issues} in {clusters}."),
+    if quorate {
+        format!("{issues} in {clusters} and in Quorate itself.")
+    } else {
+        format!("{issues} in {clusters}.")
     }
 }
 

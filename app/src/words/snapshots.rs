@@ -22,9 +22,10 @@ pub fn sentence(clusters: usize, missing: &[&str]) -> (String, String) {
         (1, all) => format!("1 of {all} clusters has a snapshot."),
         (with, all) => format!("{with} of {all} clusters have a snapshot."),
     };
-    let rest = match missing.is_empty() || with == 0 {
-        true => String::new(),
-        false => named("Missing", missing),
+    let rest = if missing.is_empty() || with == 0 {
+        String::new()
+    } else {
+        named("Missing", missing)
     };
     (statement, rest)
 }
@@ -53,14 +54,20 @@ pub fn restorable(restorable: usize, clusters: usize) -> String {
 /// What a restore test has done and proved. `best`: the most that a test of this backend can prove.
 #[must_use]
 pub fn restore_test_facts(test: &RestoreTest, best: Option<RestoreLevel>) -> Vec<(String, String)> {
-    let proved = |level| match test.level >= Some(level) {
-        true => "yes".to_owned(),
-        false => "not proved".to_owned(),
+    let proved = |level| {
+        if test.level >= Some(level) {
+            "yes".to_owned()
+        } else {
+            "not proved".to_owned()
+        }
     };
     let has_keys = best.max(test.level) == Some(RestoreLevel::Decrypts);
-    let started = test.program.as_ref().map(|program| match test.is_isolated {
-        true => format!("{program}, isolated"),
-        false => format!("{program}, not isolated"),
+    let started = test.program.as_ref().map(|program| {
+        if test.is_isolated {
+            format!("{program}, isolated")
+        } else {
+            format!("{program}, not isolated")
+        }
     });
     let keys = test.keys.map(|count| format!("{} keys", grouped(count)));
     let revision = test.revision.map(|it| format!("revision {}", grouped(it)));

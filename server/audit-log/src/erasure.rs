@@ -110,9 +110,10 @@ async fn key_ids_of(
     identifier: &str,
 ) -> Result<Vec<String>, LogError> {
     let ids = people::ids(&log.read, target).await?;
-    match ids.is_empty() {
-        true => Err(LogError::not_found("person in the log", identifier)),
-        false => Ok(ids),
+    if ids.is_empty() {
+        Err(LogError::not_found("person in the log", identifier))
+    } else {
+        Ok(ids)
     }
 }
 

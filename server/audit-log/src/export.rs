@@ -240,9 +240,10 @@ async fn removed(read: &Pool, size: u64) -> Result<Vec<Hash>, LogError> {
 }
 
 fn exported(format: Format, filter: &Filter, export: &Export) -> String {
-    let part = match *filter == Filter::default() {
-        true => "the whole log",
-        false => "a part of the log",
+    let part = if *filter == Filter::default() {
+        "the whole log"
+    } else {
+        "a part of the log"
     };
     format!(
         "Exported {part} up to entry {} as {}: {} entries.",

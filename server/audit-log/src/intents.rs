@@ -41,9 +41,10 @@ impl Log {
     /// # Errors
     /// `Unavailable`.
     pub fn require_active(&self) -> Result<(), LogError> {
-        match self.is_active() {
-            true => Ok(()),
-            false => Err(Trouble::NotActive.into()),
+        if self.is_active() {
+            Ok(())
+        } else {
+            Err(Trouble::NotActive.into())
         }
     }
 

@@ -49,13 +49,10 @@ impl Latch {
 
 impl std::fmt::Display for Latch {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let until = match self.is_restore {
-            true => {
-                "All access is suspended until an administrator runs `quorate audit acknowledge` on the server"
-            }
-            false => {
-                "New changes are disabled until an administrator acknowledges this on the Audit page or with `quorate audit acknowledge`"
-            }
+        let until = if self.is_restore {
+            "All access is suspended until an administrator runs `quorate audit acknowledge` on the server"
+        } else {
+            "New changes are disabled until an administrator acknowledges this on the Audit page or with `quorate audit acknowledge`"
         };
         write!(
             f,

@@ -143,9 +143,10 @@ impl Log {
         let file = directory.join(AUDIT_FILE);
         let opening = LogError::unavailable;
         let shared = Arc::new(Shared::of(directory, Arc::clone(&clock)));
-        let signing = match is_command {
-            true => Signing::AtOnce,
-            false => Signing::EverySecond,
+        let signing = if is_command {
+            Signing::AtOnce
+        } else {
+            Signing::EverySecond
         };
         let keys = KeyFile::of(directory);
         let opened = match &database {

@@ -54,9 +54,10 @@ impl Log {
 
 fn suspected_tampering(latch: &Latch) -> LogIssue {
     let (found, since) = (latch.found(), latch.since.in_words());
-    let (what, why) = match latch.is_restore {
-        true => (text::DATA_RESTORED, text::data_restored_fix(&found, &since)),
-        false => (text::AUDIT_DOUBTED, text::audit_doubted_fix(&found, &since)),
+    let (what, why) = if latch.is_restore {
+        (text::DATA_RESTORED, text::data_restored_fix(&found, &since))
+    } else {
+        (text::AUDIT_DOUBTED, text::audit_doubted_fix(&found, &since))
     };
     LogIssue {
         code: IssueCode::AuditRefuses,
@@ -90,19 +91,20 @@ fn copy_issue((label, is_late, error): (String, bool, Option<String>)) -> LogIss
         || text::AUDIT_COPY_SLOW.to_owned(),
         |error| text::audit_fix(&error),
     );
-    match is_late {
-        true => LogIssue {
+    if is_late {
+        LogIssue {
             code: IssueCode::AuditCopyBehind,
             severity: Severity::Critical,
             text: text::audit_copy_behind(&label),
             why,
-        },
-        false => LogIssue {
+        }
+    } else {
+        LogIssue {
             code: IssueCode::AuditCopyFails,
             severity: Severity::Warning,
             text: text::audit_copy_fails(&label),
             why,
-        },
+        }
     }
 }
 

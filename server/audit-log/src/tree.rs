@@ -39,9 +39,10 @@ impl Tree {
         let keys = file.read()?;
         let newest = checkpoints::newest(&mut *connection).await?;
         let Some(newest) = newest else {
-            let keys = match keys.is_empty() {
-                true => file.create()?,
-                false => keys,
+            let keys = if keys.is_empty() {
+                file.create()?
+            } else {
+                keys
             };
             return Self::at(connection, 0, origin_of(&keys)?).await;
         };
@@ -177,9 +178,10 @@ impl Tree {
 fn origin_of(keys: &[SigningKey]) -> Result<String, Trouble> {
     let mut names = keys.iter().map(|key| key.public().key().name.as_str());
     let first = names.next().ok_or(Trouble::KeyGone)?;
-    match names.all(|name| name == first) {
-        true => Ok(first.to_owned()),
-        false => Err(Trouble::Origin(first.to_owned())),
+    if names.all(|name| name == first) {
+        Ok(first.to_owned())
+    } else {
+        Err(Trouble::Origin(first.to_owned()))
     }
 }
 

@@ -107,9 +107,10 @@ pub(super) async fn run(file: PathBuf, mut grown: watch::Receiver<u64>, shared: 
 
 /// Waits until there is something to move or to truncate; `false` once the writer has ended.
 async fn has_work(grown: &mut watch::Receiver<u64>, shared: &Shared) -> bool {
-    match shared.is_wal_dirty() {
-        true => grown.has_changed().is_ok(),
-        false => grown.changed().await.is_ok(),
+    if shared.is_wal_dirty() {
+        grown.has_changed().is_ok()
+    } else {
+        grown.changed().await.is_ok()
     }
 }
 

@@ -153,18 +153,20 @@ async fn require_signing_key(
                 .as_ref()
                 .is_none_or(|it| *it != key.public().to_string())
         });
-        match has_keys && keys.is_empty() {
-            true => Err(Trouble::OtherKey),
-            false => tree::signed_by(newest, &keys, &[]),
+        if has_keys && keys.is_empty() {
+            Err(Trouble::OtherKey)
+        } else {
+            tree::signed_by(newest, &keys, &[])
         }
     });
     match signed {
         // The active instance reports that, so it must not keep an instance from becoming active.
         Ok(_) | Err(Trouble::Changed { .. }) => Ok(()),
         Err(trouble) => {
-            let source = match is_restored {
-                true => "the backup of the same time as the database",
-                false => "the other instance",
+            let source = if is_restored {
+                "the backup of the same time as the database"
+            } else {
+                "the other instance"
             };
             let hint = format!("Copy audit.key from {source} to {}.", directory.display());
             Err(LogError::invalid(trouble.to_string(), hint))

@@ -216,12 +216,13 @@ impl Writer {
         mut tree: Tree,
         began: Instant,
     ) -> sqlx::Result<()> {
-        let signed = match self.signing == Signing::AtOnce || tree.signed == 0 {
-            true => Some(
+        let signed = if self.signing == Signing::AtOnce || tree.signed == 0 {
+            Some(
                 tree.sign(&mut transaction, &self.keys, self.clock.now())
                     .await?,
-            ),
-            false => None,
+            )
+        } else {
+            None
         };
         let committing = Instant::now();
         transaction.commit().await?;
@@ -324,9 +325,10 @@ impl Writer {
         }
         let Some(newest) = newest else { return Ok(()) };
         let stored = checkpoints::of_size(connection, signed).await?;
-        match stored.is_some_and(|stored| stored.covers_same_entries(&newest.note)) {
-            true => Ok(()),
-            false => Err(Trouble::Changed { size: signed }.into()),
+        if stored.is_some_and(|stored| stored.covers_same_entries(&newest.note)) {
+            Ok(())
+        } else {
+            Err(Trouble::Changed { size: signed }.into())
         }
     }
 

@@ -238,12 +238,13 @@ impl Layout {
                 style: Style::Mono,
                 ..run
             };
-            let lines = match text.is_empty() {
-                true => vec![TextLine {
+            let lines = if text.is_empty() {
+                vec![TextLine {
                     glyphs: Vec::new(),
                     style: Style::Mono,
-                }],
-                false => self.lines(&run, MEASURE - 20.0, usize::MAX),
+                }]
+            } else {
+                self.lines(&run, MEASURE - 20.0, usize::MAX)
             };
             for line in lines {
                 let height = run.leading() + 1.5;

@@ -22,9 +22,10 @@ impl Name {
         let is_unique = ["machine", "console", "none"].contains(&actor.issuer.as_str());
         Self {
             text: actor.name.clone(),
-            identifier: match is_unique {
-                true => String::new(),
-                false => actor.subject.clone(),
+            identifier: if is_unique {
+                String::new()
+            } else {
+                actor.subject.clone()
             },
         }
     }

@@ -125,9 +125,10 @@ sentences! {
 impl Words {
     /// The sentence under the title.
     pub fn scope(self, shown: u64, size: u64) -> String {
-        match shown == size {
-            true => self.whole_log(size),
-            false => self.part_of_log(shown, size),
+        if shown == size {
+            self.whole_log(size)
+        } else {
+            self.part_of_log(shown, size)
         }
     }
 }

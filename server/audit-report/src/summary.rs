@@ -80,12 +80,15 @@ fn outcomes(words: Words, data: &ReportData) -> Vec<Bar> {
 
 fn ranked(words: Words, tally: &Tally, limit: usize) -> Vec<Bar> {
     let (names, others) = tally.ranked(limit);
-    let bar = |(name, count): (&Name, u64)| match name.text.is_empty() {
-        true => Bar::new(words.not_signed_in().to_owned(), MUTED, count),
-        false => Bar {
-            identifier: tally.is_shared(name).then(|| name.short_identifier()),
-            ..Bar::new(name.text.clone(), INK, count)
-        },
+    let bar = |(name, count): (&Name, u64)| {
+        if name.text.is_empty() {
+            Bar::new(words.not_signed_in().to_owned(), MUTED, count)
+        } else {
+            Bar {
+                identifier: tally.is_shared(name).then(|| name.short_identifier()),
+                ..Bar::new(name.text.clone(), INK, count)
+            }
+        }
     };
     let mut bars: Vec<Bar> = names.into_iter().map(bar).collect();
     if others > 0 {

@@ -93,9 +93,10 @@ pub fn words(error: &reqwest::Error) -> String {
     if error.is_timeout() {
         return "no response in time".to_owned();
     }
-    let what = match error.is_connect() {
-        true => "it is unreachable",
-        false => "the connection was interrupted",
+    let what = if error.is_connect() {
+        "it is unreachable"
+    } else {
+        "the connection was interrupted"
     };
     match error.source() {
         Some(cause) => format!("{what}: {}", remote::connection_cause(cause)),

@@ -64,9 +64,10 @@ impl JsonWebhook {
             start if start.is_empty() => format!("status {}", status.as_u16()),
             start => format!("status {}: {start}", status.as_u16()),
         };
-        match status.is_success() {
-            true => Ok(quoted),
-            false => Err(quoted),
+        if status.is_success() {
+            Ok(quoted)
+        } else {
+            Err(quoted)
         }
     }
 

@@ -206,9 +206,10 @@ impl ObjectStorage {
             found.update(&chunk);
         }
         let found: [u8; 32] = found.finalize().into();
-        match found == sha256 {
-            true => Ok(()),
-            false => Err(format!("{prefix} {key}, and it is a different one")),
+        if found == sha256 {
+            Ok(())
+        } else {
+            Err(format!("{prefix} {key}, and it is a different one"))
         }
     }
 
@@ -364,9 +365,12 @@ fn digest(bytes: &[u8]) -> [u8; 32] {
 
 /// A log's name as part of a key.
 fn plain(log: &str) -> String {
-    let plain = |c: char| match c.is_ascii_alphanumeric() || "-_.".contains(c) {
-        true => c,
-        false => '-',
+    let plain = |c: char| {
+        if c.is_ascii_alphanumeric() || "-_.".contains(c) {
+            c
+        } else {
+            '-'
+        }
     };
     log.chars().map(plain).collect()
 }

@@ -147,11 +147,12 @@ pub fn ranges<R: Read + Seek>(
         ranges.push(range);
     }
     zeros(file, at, at + 2 * BLOCK_LONG, length)?;
-    match at + 2 * BLOCK_LONG == length {
-        true => Ok(ranges),
-        false => Err(ArchiveError::NotCanonical {
+    if at + 2 * BLOCK_LONG == length {
+        Ok(ranges)
+    } else {
+        Err(ArchiveError::NotCanonical {
             at: at + 2 * BLOCK_LONG,
-        }),
+        })
     }
 }
 

@@ -120,9 +120,10 @@ fn bundle_of(
     let bundle = Bundle::begin(Cursor::new(Vec::new()), Cursor::new(Vec::new())).unwrap();
     let mut bundle = bundle.with_cuts(cuts);
     for (seq, bytes) in (1..).zip(entries) {
-        match seq <= removed {
-            true => bundle.removed(leaf(bytes)),
-            false => bundle.entry(bytes, shown(seq)).unwrap(),
+        if seq <= removed {
+            bundle.removed(leaf(bytes))
+        } else {
+            bundle.entry(bytes, shown(seq)).unwrap()
         }
     }
     let checkpoint = checkpoint(entries);

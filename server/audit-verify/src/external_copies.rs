@@ -53,11 +53,12 @@ impl ExternalCopies {
         for line in text.lines() {
             self.line(line);
         }
-        match before == (self.checkpoints.len(), self.entries.len(), self.cut)
+        if before == (self.checkpoints.len(), self.entries.len(), self.cut)
             && !text.lines().any(|line| line.contains(ENTRY))
         {
-            true => Err(NoteError::Malformed),
-            false => Ok(()),
+            Err(NoteError::Malformed)
+        } else {
+            Ok(())
         }
     }
 

@@ -264,9 +264,10 @@ impl Note {
                 }
             }
         }
-        match signers.is_empty() {
-            true => Err(NoteError::NotSigned),
-            false => Ok(signers),
+        if signers.is_empty() {
+            Err(NoteError::NotSigned)
+        } else {
+            Ok(signers)
         }
     }
 }

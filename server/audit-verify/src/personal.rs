@@ -166,9 +166,10 @@ impl Personal {
             put(&mut actor.subject, self.subject);
             put(&mut actor.name, self.name);
         }
-        let text = match own {
-            true => self.text,
-            false => self.text.map(|text| with_actor(&text, &entry.actor)),
+        let text = if own {
+            self.text
+        } else {
+            self.text.map(|text| with_actor(&text, &entry.actor))
         };
         put(&mut entry.text, text);
         let source = &mut entry.source;
@@ -196,9 +197,10 @@ impl Personal {
 
 /// The text of an account's part, with the actor's name restored if their own part is open.
 fn with_actor(text: &str, actor: &Actor) -> String {
-    match actor.name.is_empty() {
-        true => text.to_owned(),
-        false => text.replace(MASK, &actor.name),
+    if actor.name.is_empty() {
+        text.to_owned()
+    } else {
+        text.replace(MASK, &actor.name)
     }
 }
 

@@ -96,9 +96,10 @@ impl Report {
     }
 
     pub fn fault(&mut self, fault: impl Into<String>) {
-        match self.faults.len() < MAX_LINES {
-            true => self.faults.push(fault.into()),
-            false => self.faults_more += 1,
+        if self.faults.len() < MAX_LINES {
+            self.faults.push(fault.into())
+        } else {
+            self.faults_more += 1
         }
     }
 
@@ -203,9 +204,10 @@ impl std::fmt::Display for Report {
                 gap.entry, gap.signed, gap.found
             )?;
         }
-        let complete = match self.gaps.is_empty() {
-            true => "complete, in order, unchanged",
-            false => "in order, unchanged, but NOT COMPLETE",
+        let complete = if self.gaps.is_empty() {
+            "complete, in order, unchanged"
+        } else {
+            "in order, unchanged, but NOT COMPLETE"
         };
         match (self.holds(), self.hidden) {
             (false, _) => return write!(f, "NOT PROVED"),

@@ -236,12 +236,13 @@ pub(crate) fn require_room(directory: &Path, bytes: u64) -> Result<()> {
 /// # Errors
 /// `Invalid` if the installation in `directory` or its configuration has PostgreSQL.
 pub fn require_sqlite(directory: &Path, configured: Option<&Postgres>) -> Result<()> {
-    match configured.is_some() || Postgres::pointer(directory).exists() {
-        true => Err(ControlError::invalid(
+    if configured.is_some() || Postgres::pointer(directory).exists() {
+        Err(ControlError::invalid(
             "Quorate backs up and restores only SQLite, and this installation uses PostgreSQL",
             text::USE_PG_DUMP,
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 

@@ -78,9 +78,10 @@ pub async fn move_to_postgres(
 async fn prepare(directory: &Path, postgres: &Postgres) -> Result<File> {
     let (shown, is_copied) = (directory.display(), Postgres::pointer(directory).exists());
     if !directory.join(STORE_FILE).exists() {
-        let what = match is_copied {
-            true => format!("the installation in {shown} already uses PostgreSQL"),
-            false => format!("{shown} has no {STORE_FILE}"),
+        let what = if is_copied {
+            format!("the installation in {shown} already uses PostgreSQL")
+        } else {
+            format!("{shown} has no {STORE_FILE}")
         };
         let hint = "There is nothing to move. Start Quorate.";
         return Err(ControlError::invalid(what, hint));

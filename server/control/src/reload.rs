@@ -186,9 +186,10 @@ impl Control {
             let name = monitor.name();
             self.policies.end(name).await;
             service.stop_polling(monitor).await;
-            match arriving.iter().any(|it| it.0.registration.name == *name) {
-                true => self.notifications.expect_issues_again(),
-                false => service.remove(name),
+            if arriving.iter().any(|it| it.0.registration.name == *name) {
+                self.notifications.expect_issues_again()
+            } else {
+                service.remove(name)
             }
         }
         for (setup, earlier) in arriving {

@@ -286,9 +286,10 @@ impl Snapshots {
         let Some(snapshot) = seen else {
             // Check permission first: users who cannot download must not learn which snapshots
             // exist.
-            return Err(match anywhere {
-                true => missing(),
-                false => refuse(None).await,
+            return Err(if anywhere {
+                missing()
+            } else {
+                refuse(None).await
             });
         };
         if !self.is_allowed(operator, download, &snapshot.cluster) {

@@ -112,9 +112,10 @@ impl Connection {
     /// # Errors
     /// An error of the database.
     pub async fn begin_reading(&mut self) -> sqlx::Result<Transaction<'_>> {
-        let begin = match self.is_postgres() {
-            true => "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY",
-            false => "BEGIN",
+        let begin = if self.is_postgres() {
+            "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"
+        } else {
+            "BEGIN"
         };
         Transaction::start(Held::Borrowed(self), begin).await
     }
@@ -232,9 +233,10 @@ impl<'c> Transaction<'c> {
     }
 
     async fn write(connection: Held<'c>) -> sqlx::Result<Self> {
-        let begin = match connection.get().is_postgres() {
-            true => postgres::BEGIN_WRITING,
-            false => "BEGIN IMMEDIATE",
+        let begin = if connection.get().is_postgres() {
+            postgres::BEGIN_WRITING
+        } else {
+            "BEGIN IMMEDIATE"
         };
         Self::start(connection, begin).await
     }

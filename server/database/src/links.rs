@@ -48,9 +48,10 @@ pub fn open_without_foreign_links(path: &Path, access: FileAccess) -> io::Result
     while let Some(name) = names.pop() {
         let is_last = names.is_empty();
         // A named pipe must not block.
-        let flags = match is_last {
-            true => flags | OFlags::NONBLOCK,
-            false => on_the_way,
+        let flags = if is_last {
+            flags | OFlags::NONBLOCK
+        } else {
+            on_the_way
         };
         match open_in(&folder, &name, flags) {
             Ok(file) if is_last => return refuse_hard_link(&folder, file),

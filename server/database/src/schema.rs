@@ -70,14 +70,10 @@ impl Schema {
         }
         for migration in missing {
             let guards = migration.guards.iter();
-            let script = match is_postgres {
-                true => {
-                    dialect::tables(migration.tables)
-                        + &String::from_iter(guards.map(dialect::guard))
-                }
-                false => {
-                    migration.tables.to_owned() + &String::from_iter(guards.map(Guard::for_sqlite))
-                }
+            let script = if is_postgres {
+                dialect::tables(migration.tables) + &String::from_iter(guards.map(dialect::guard))
+            } else {
+                migration.tables.to_owned() + &String::from_iter(guards.map(Guard::for_sqlite))
             };
             transaction.script(&script).await?;
         }

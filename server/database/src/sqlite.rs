@@ -123,9 +123,10 @@ pub(crate) async fn run(
 
 fn value(row: &SqliteRow, index: usize) -> sqlx::Result<Value> {
     let raw = row.try_get_raw(index)?;
-    let kind = match raw.is_null() {
-        true => row.try_column(index)?.type_info().clone(),
-        false => raw.type_info().into_owned(),
+    let kind = if raw.is_null() {
+        row.try_column(index)?.type_info().clone()
+    } else {
+        raw.type_info().into_owned()
     };
     let bytes = || row.try_get_unchecked(index).map(Value::Bytes);
     match kind.name() {

@@ -166,9 +166,10 @@ impl Backend for Openbao {
 
     async fn probe(&self, url: Url, expected: Option<MemberId>, wait: Duration) -> NodeResponse {
         let only_itself = self.forwards_requests(&url);
-        let attempts = match self.cluster.state().address_book.is_shared(&url) {
-            true => relayed::ATTEMPTS,
-            false => 1,
+        let attempts = if self.cluster.state().address_book.is_shared(&url) {
+            relayed::ATTEMPTS
+        } else {
+            1
         };
         let mut attempt = 1;
         loop {

@@ -44,9 +44,10 @@ impl SnapshotName {
 
 impl Storage {
     pub(crate) fn path(&self, name: &SnapshotName, ending: &str) -> String {
-        match self.is_data_directory {
-            true => format!("{}.{ending}", name.file_stem()),
-            false => format!("{FOLDER}/{}/{}.{ending}", name.cluster, name.id),
+        if self.is_data_directory {
+            format!("{}.{ending}", name.file_stem())
+        } else {
+            format!("{FOLDER}/{}/{}.{ending}", name.cluster, name.id)
         }
     }
 

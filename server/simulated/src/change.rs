@@ -117,12 +117,13 @@ fn recover(world: &mut World, operation: &RecoveryOperation) -> Result<(), Refus
             return Ok(());
         }
     };
-    match addresses
+    if addresses
         .iter()
         .any(|it| probe(world, it).state == NodeState::Running)
     {
-        true => Ok(()),
-        false => Err(refusal("no-response", "nothing responds at this address")),
+        Ok(())
+    } else {
+        Err(refusal("no-response", "nothing responds at this address"))
     }
 }
 

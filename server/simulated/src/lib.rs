@@ -57,9 +57,12 @@ impl Cluster {
     /// Voters `n1`…, then learners, at `10.0.0.1:7000`…; `n1` leads in term 1.
     #[must_use]
     pub fn healthy(voters: usize, learners: usize) -> Self {
-        let role = |number| match number <= voters {
-            true => Role::Voter,
-            false => Role::Learner,
+        let role = |number| {
+            if number <= voters {
+                Role::Voter
+            } else {
+                Role::Learner
+            }
         };
         let numbers = 1..=voters + learners;
         Self::of_members(numbers.map(|number| (MemberId(format!("n{number}")), role(number))))

@@ -182,9 +182,10 @@ impl KeyCommand {
         match self {
             Self::List { json } => {
                 let keys = administration.signing_keys(&operator).await?;
-                match json {
-                    true => output::json(&keys),
-                    false => keys.iter().for_each(output::print),
+                if json {
+                    output::json(&keys)
+                } else {
+                    keys.iter().for_each(output::print)
                 }
             }
             Self::Generate { .. } => {}

@@ -145,9 +145,10 @@ pub fn cluster_lines(cluster: &Cluster, diagnosis: &ClusterDiagnosis) -> Vec<Lin
     lines.extend(issues.map(|issue| Line::of_issue(&name, issue)));
     if !cluster.join_allowed.is_empty() {
         for rule in unusual_join_rules(&cluster.join_allowed, &diagnosis.observation) {
-            let mark = match rule.is_mistake {
-                true => Mark::Problem,
-                false => Mark::Warning,
+            let mark = if rule.is_mistake {
+                Mark::Problem
+            } else {
+                Mark::Warning
             };
             let line = Line::new(mark, &name, &rule.text).with_code("join_allowed");
             lines.push(line.with_hint(Some(&rule.hint)));

@@ -229,9 +229,10 @@ impl Connect {
         let name = &connected.name;
         let mut closing = Vec::new();
         if self.lacks_join_rules() {
-            let step = match block.suggested_rules.is_empty() {
-                true => "list their addresses in join_allowed",
-                false => "check the suggested join_allowed, remove its #",
+            let step = if block.suggested_rules.is_empty() {
+                "list their addresses in join_allowed"
+            } else {
+                "check the suggested join_allowed, remove its #"
             };
             closing.push(format!(
                 "Before you add or replace members, {step}, and reload the configuration."

@@ -63,11 +63,12 @@ impl MoveArgs {
     async fn execute(&self, data_dir: &Path, postgres: &Postgres) -> anyhow::Result<Exit> {
         let log = preview_move(data_dir, postgres).await?;
         // The faults of a log stay for good, so they must not tie an installation to SQLite.
-        output::print_error(match log.is_complete() {
-            true => format!("quorate: verified the audit log ({} entries)", log.size),
-            false => output::plain_lines(&format!(
+        output::print_error(if log.is_complete() {
+            format!("quorate: verified the audit log ({} entries)", log.size)
+        } else {
+            output::plain_lines(&format!(
                 "{log}\nwarning: the audit log does not verify. The move copies it as it is"
-            )),
+            ))
         });
         let (mut tables, mut old_files) = (BTreeMap::new(), None);
         if !self.dry_run {

@@ -39,9 +39,10 @@ impl Notify {
         let configured = std::mem::take(&mut configuration.notify);
         let names: Vec<_> = configured.iter().map(|it| it.name.clone()).collect();
         let Some(receiver) = configured.into_iter().find(|it| it.name == name) else {
-            let names = match names.is_empty() {
-                true => "the configuration has no [[notify]] block".to_owned(),
-                false => format!("expected {}", names.join(" or ")),
+            let names = if names.is_empty() {
+                "the configuration has no [[notify]] block".to_owned()
+            } else {
+                format!("expected {}", names.join(" or "))
             };
             return output::misused(&format!("there is no receiver \"{name}\"; {names}"));
         };

@@ -39,9 +39,10 @@ impl Recover {
         configuration.clusters.retain(|it| it.name() == name);
         let data_dir = configuration.data_dir.clone();
         let work = self.print(configuration);
-        match data_dir.exists() {
-            true => privileges::run_as_owner(&data_dir, privileges::Root::Kept, work),
-            false => super::wait_for(work),
+        if data_dir.exists() {
+            privileges::run_as_owner(&data_dir, privileges::Root::Kept, work)
+        } else {
+            super::wait_for(work)
         }
     }
 

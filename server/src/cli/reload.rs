@@ -79,9 +79,10 @@ impl Reload {
                 let shown = data_dir.display();
                 format!("no server runs in {shown}. It reads the configuration when it starts. If one runs with an earlier server.data_dir, send it SIGHUP")
             })?;
-            match self.json {
-                true => output::json(&reloaded),
-                false => output::print(output::plain(&reloaded.to_string())),
+            if self.json {
+                output::json(&reloaded)
+            } else {
+                output::print(output::plain(&reloaded.to_string()))
             }
             Ok(Exit::Done)
         })

@@ -111,10 +111,11 @@ impl RestoreCommand {
         restore: &Restore,
     ) -> anyhow::Result<(File, Timestamp)> {
         let (storage, wanted) = (storage.connect()?, self.backup.to_string_lossy());
-        let name = match wanted == LATEST {
-            true => latest(storage.backups().await?, Clock::new().now())?,
-            false => BackupName::parse(&wanted)
-                .context("expected `latest`, or the name of an object in its folder backups")?,
+        let name = if wanted == LATEST {
+            latest(storage.backups().await?, Clock::new().now())?
+        } else {
+            BackupName::parse(&wanted)
+                .context("expected `latest`, or the name of an object in its folder backups")?
         };
         let mut file = restore.temporary_file()?;
         storage.fetch_backup(&name, file.try_clone()?).await?;

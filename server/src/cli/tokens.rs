@@ -111,9 +111,10 @@ pub(super) fn list(tokens: &[quorate_control::Token], json: bool) {
 
 fn lifetime(text: &str) -> Result<Duration, String> {
     let lifetime = text.parse::<TimeSpan>()?.duration();
-    match lifetime.is_zero() {
-        true => Err("expected a duration above 0".to_owned()),
-        false => Ok(lifetime),
+    if lifetime.is_zero() {
+        Err("expected a duration above 0".to_owned())
+    } else {
+        Ok(lifetime)
     }
 }
 

@@ -355,9 +355,10 @@ impl ClusterSection {
             .find(|kind| found == Some(kind.as_str()));
         if kind.is_none() {
             let is_library = |kind: &str| kind.contains("raft") || kind == "dragonboat";
-            let hint = match found.is_some_and(is_library) {
-                true => "; for programs with an embedded agent, use agent",
-                false => "",
+            let hint = if found.is_some_and(is_library) {
+                "; for programs with an embedded agent, use agent"
+            } else {
+                ""
             };
             let found = found.map_or("nothing".to_owned(), |kind| format!("\"{kind}\""));
             let [others @ .., last] = Kind::ALL.map(Kind::as_str);

@@ -35,9 +35,10 @@ pub fn apply(
             continue;
         }
         let path: Vec<&str> = path.split("__").collect();
-        let result = match is_reserved(&path.join(".")) {
-            true => Err(crate::NOT_IN_THIS_VERSION.to_owned()),
-            false => set(table, keys(), &path, &text),
+        let result = if is_reserved(&path.join(".")) {
+            Err(crate::NOT_IN_THIS_VERSION.to_owned())
+        } else {
+            set(table, keys(), &path, &text)
         };
         if let Err(problem) = result {
             problems.add(name, problem);

@@ -126,9 +126,12 @@ pub fn nearest<'a>(name: &str, keys: &'a Table) -> Option<&'a str> {
             .is_some_and(|rest| rest.starts_with('_'))
     };
     let without_unit = name.rsplit_once('_').map(|(start, _)| start);
-    let distance = |key: &str| match is_start_of(key) || without_unit == Some(key) {
-        true => 1,
-        false => strsim::damerau_levenshtein(name, key),
+    let distance = |key: &str| {
+        if is_start_of(key) || without_unit == Some(key) {
+            1
+        } else {
+            strsim::damerau_levenshtein(name, key)
+        }
     };
     keys.keys()
         .map(|key| (distance(key), key.as_str()))

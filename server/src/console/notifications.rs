@@ -45,9 +45,10 @@ pub fn receivers(configured: &[configuration::Receiver]) -> anyhow::Result<Vec<R
             Err(error) => problems.push(format!("notify: {}: {error:#}", block.name)),
         }
     }
-    match problems.is_empty() {
-        true => Ok(receivers),
-        false => Err(ConfigurationError { problems }.into()),
+    if problems.is_empty() {
+        Ok(receivers)
+    } else {
+        Err(ConfigurationError { problems }.into())
     }
 }
 

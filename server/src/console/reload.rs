@@ -150,8 +150,9 @@ pub fn connect(
             Err(error) => problems.push(format!("cluster {}: {error}", cluster.name())),
         }
     }
-    match problems.is_empty() {
-        true => Ok((drivers, setups)),
-        false => Err(ConfigurationError { problems }),
+    if problems.is_empty() {
+        Ok((drivers, setups))
+    } else {
+        Err(ConfigurationError { problems })
     }
 }

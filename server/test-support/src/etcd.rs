@@ -157,22 +157,21 @@ impl Cluster {
     }
 
     async fn new_node(&self, name: &str) -> Node {
-        let (client, listens) = match self.shape.by_default {
-            true => {
-                let host = free_host();
-                (format!("{host}:2379"), format!("{host}:2380"))
-            }
+        let (client, listens) = if self.shape.by_default {
+            let host = free_host();
+            (format!("{host}:2379"), format!("{host}:2380"))
+        } else {
             // The command that Quorate prints for a new member keeps the distance between these ports.
-            false => {
-                let port = ports::reserve_consecutive(2);
-                let host = self.shape.hosts.get(self.nodes.len());
-                let host = host.map_or("127.0.0.1", String::as_str);
-                (format!("{host}:{port}"), format!("{host}:{}", port + 1))
-            }
+
+            let port = ports::reserve_consecutive(2);
+            let host = self.shape.hosts.get(self.nodes.len());
+            let host = host.map_or("127.0.0.1", String::as_str);
+            (format!("{host}:{port}"), format!("{host}:{}", port + 1))
         };
-        let peer_proxy = match self.shape.has_peer_proxies {
-            true => Some(self.network.peer_proxy(listens.clone()).await),
-            false => None,
+        let peer_proxy = if self.shape.has_peer_proxies {
+            Some(self.network.peer_proxy(listens.clone()).await)
+        } else {
+            None
         };
         let open = format!("{}://{listens}", self.shape.peer_scheme);
         Node {

@@ -39,9 +39,10 @@ impl Part {
     }
 
     fn of(table: &str) -> Self {
-        match AUDIT_TABLES.contains(&table) {
-            true => Self::AuditLog,
-            false => Self::Store,
+        if AUDIT_TABLES.contains(&table) {
+            Self::AuditLog
+        } else {
+            Self::Store
         }
     }
 
@@ -113,12 +114,11 @@ pub async fn state_files(directory: &Path) -> StateFiles {
 /// Changes the audit log like an attacker who controls the machine and the database: its triggers are
 /// dropped first, and so is the checkpoint that the instance keeps for itself.
 pub async fn attack(directory: &Path, statements: &str) {
-    let drops = match is_postgres(directory) {
-        true => {
-            "SELECT 'DROP TRIGGER ' || tgname::TEXT || ' ON ' || tgrelid::regclass::TEXT
+    let drops = if is_postgres(directory) {
+        "SELECT 'DROP TRIGGER ' || tgname::TEXT || ' ON ' || tgrelid::regclass::TEXT
              FROM pg_trigger WHERE NOT tgisinternal"
-        }
-        false => "SELECT 'DROP TRIGGER ' || name FROM sqlite_master WHERE type = 'trigger'",
+    } else {
+        "SELECT 'DROP TRIGGER ' || name FROM sqlite_master WHERE type = 'trigger'"
     };
     let mut connection = Part::AuditLog.connect(directory).await;
     let drops = query_scalar::<String>(drops).fetch_all(&mut connection);
@@ -134,21 +134,23 @@ pub async fn attack(directory: &Path, statements: &str) {
 pub async fn refuse(directory: &Path, event: &str, table: &str) {
     const MESSAGE: &str = "database or disk is full";
     let trigger = format!("CREATE TRIGGER refusal BEFORE {event} ON {table} FOR EACH ROW");
-    let create = match is_postgres(directory) {
-        true => format!(
+    let create = if is_postgres(directory) {
+        format!(
             "CREATE FUNCTION refusal() RETURNS trigger LANGUAGE plpgsql
                  AS $$ BEGIN RAISE EXCEPTION '{MESSAGE}'; END $$;
              {trigger} EXECUTE FUNCTION refusal()"
-        ),
-        false => format!("{trigger} BEGIN SELECT RAISE(ABORT, '{MESSAGE}'); END"),
+        )
+    } else {
+        format!("{trigger} BEGIN SELECT RAISE(ABORT, '{MESSAGE}'); END")
     };
     Part::of(table).execute(directory, &create).await;
 }
 
 pub async fn accept(directory: &Path, table: &str) {
-    let statement = match is_postgres(directory) {
-        true => "DROP FUNCTION refusal CASCADE",
-        false => "DROP TRIGGER refusal",
+    let statement = if is_postgres(directory) {
+        "DROP FUNCTION refusal CASCADE"
+    } else {
+        "DROP TRIGGER refusal"
     };
     Part::of(table).execute(directory, statement).await;
 }
@@ -156,19 +158,19 @@ pub async fn accept(directory: &Path, table: &str) {
 /// SQL for these bytes.
 pub fn literal(bytes: &[u8]) -> String {
     let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-    match postgres::is_selected() {
-        true => format!("decode('{hex}', 'hex')"),
-        false => format!("x'{hex}'"),
+    if postgres::is_selected() {
+        format!("decode('{hex}', 'hex')")
+    } else {
+        format!("x'{hex}'")
     }
 }
 
 /// SQL that replaces a text in the audit entry `seq`.
 pub fn edit_entry(seq: u64, from: &str, to: &str) -> String {
-    let edited = match postgres::is_selected() {
-        true => {
-            format!("convert_to(replace(convert_from(bytes, 'UTF8'), '{from}', '{to}'), 'UTF8')")
-        }
-        false => format!("CAST(replace(bytes, '{from}', '{to}') AS BLOB)"),
+    let edited = if postgres::is_selected() {
+        format!("convert_to(replace(convert_from(bytes, 'UTF8'), '{from}', '{to}'), 'UTF8')")
+    } else {
+        format!("CAST(replace(bytes, '{from}', '{to}') AS BLOB)")
     };
     format!("UPDATE entries SET bytes = {edited} WHERE seq = {seq}")
 }

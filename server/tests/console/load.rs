@@ -111,9 +111,10 @@ async fn send(console: String, address: Ipv4Addr, requests: Vec<u8>, answers: Ar
 }
 
 fn request(line: &str, headers: &str, body: &str) -> String {
-    let kind = match body.starts_with('{') {
-        true => "application/json",
-        false => "application/x-www-form-urlencoded",
+    let kind = if body.starts_with('{') {
+        "application/json"
+    } else {
+        "application/x-www-form-urlencoded"
     };
     format!(
         "{line} HTTP/1.1\r\nhost: 127.0.0.1\r\n{headers}content-type: {kind}\r\ncontent-length: {}\r\n\r\n{body}",

@@ -33,9 +33,10 @@ pub async fn receiver(received: &Received) -> String {
     ) -> (StatusCode, String) {
         let body = serde_json::from_str(&body).unwrap();
         received.lock().unwrap().push((uri.path().to_owned(), body));
-        match uri.path().starts_with("/refuses") {
-            true => (StatusCode::FORBIDDEN, format!("Cannot POST {uri}")),
-            false => (StatusCode::OK, "ok".to_owned()),
+        if uri.path().starts_with("/refuses") {
+            (StatusCode::FORBIDDEN, format!("Cannot POST {uri}"))
+        } else {
+            (StatusCode::OK, "ok".to_owned())
         }
     }
     let router = Router::new().fallback(accept);

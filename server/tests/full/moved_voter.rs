@@ -10,9 +10,10 @@ use serde_json::{Value, json};
 /// Waits until Quorate no longer counts `moved`, and checks the resulting view. `reached` is false if its new
 /// address is unknown.
 pub async fn wait_until_excluded(console: &Console, moved: &str, reached: bool) -> Value {
-    let (state, code, answering) = match reached {
-        true => ("not_replicating", "member-not-replicating", 3),
-        false => ("unreachable", "member-unreachable", 2),
+    let (state, code, answering) = if reached {
+        ("not_replicating", "member-not-replicating", 3)
+    } else {
+        ("unreachable", "member-unreachable", 2)
     };
     let view = console
         .wait_for_view("the moved voter does not count", 60, |view| {

@@ -228,9 +228,10 @@ impl Memory {
         // After this time without a leader, the tolerance is 0. It rises again only with evidence, so no
         // grace period for the election applies.
         let is_late = lacked_leader && last.is_some_and(|last| now.since(last) > TRANSFER_MS);
-        let since = match is_late {
-            true => now.minus_ms(TRANSFER_MS),
-            false => now,
+        let since = if is_late {
+            now.minus_ms(TRANSFER_MS)
+        } else {
+            now
         };
         // A stalled voter counts again only when a poll shows that it stores entries.
         let still_stalled = participation::connections(observation).filter_map(|connection| {

@@ -155,9 +155,10 @@ pub(crate) fn verdict(status: &ClusterStatus<'_>, issues: &[Issue]) -> Verdict {
         return Verdict::Unknown;
     }
     if !quorum.holds() || status.is_hidden_by_rate_limit() {
-        return match status.may_hold_quorum() {
-            true => Verdict::Unknown,
-            false => Verdict::NoQuorum,
+        return if status.may_hold_quorum() {
+            Verdict::Unknown
+        } else {
+            Verdict::NoQuorum
         };
     }
     let all_take_part = status

@@ -111,9 +111,10 @@ pub fn open_work(view: &ClusterView) -> Option<String> {
 pub fn sentence_no_quorum(quorum: &Quorum) -> String {
     let verb = if quorum.majority == 1 { "is" } else { "are" };
     // Without a leader, the survivors do not replicate, but they count towards the next majority.
-    let state = match quorum.participating == 0 && quorum.answering < quorum.majority {
-        true => counted(quorum.answering, quorum, "running"),
-        false => replicating(quorum),
+    let state = if quorum.participating == 0 && quorum.answering < quorum.majority {
+        counted(quorum.answering, quorum, "running")
+    } else {
+        replicating(quorum)
     };
     format!("{state}; {} {verb} needed.", quorum.majority)
 }
@@ -123,9 +124,10 @@ pub fn sentence_no_quorum(quorum: &Quorum) -> String {
 pub fn lost_quorum(quorum: &Quorum) -> String {
     // Survivors count as replicating for as long as an election of their backend may take, and then
     // no longer. The number of those that run does not depend on that.
-    let state = match quorum.answering < quorum.majority {
-        true => counted(quorum.answering, quorum, "running"),
-        false => replicating(quorum),
+    let state = if quorum.answering < quorum.majority {
+        counted(quorum.answering, quorum, "running")
+    } else {
+        replicating(quorum)
     };
     format!("no quorum: {state}, {} needed", quorum.majority)
 }

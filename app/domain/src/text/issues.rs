@@ -146,9 +146,10 @@ pub fn unhealthy_members(
     is_trailing: bool,
     next_steps: Vec<NextStep>,
 ) -> Statement {
-    let why = match is_trailing {
-        true => ": max_trailing_logs is probably too small for the current write load",
-        false => "",
+    let why = if is_trailing {
+        ": max_trailing_logs is probably too small for the current write load"
+    } else {
+        ""
     };
     let text = format!("Autopilot reports {} as unhealthy{why}.", listed(names));
     Statement::new(text, next_steps)

@@ -369,9 +369,10 @@ pub fn host_has_hidden_members() -> String {
 
 #[must_use]
 pub fn waits_for_return(name: &str, is_sealed: bool) -> String {
-    match is_sealed {
-        true => format!("{name} is sealed. Unseal it, unless it unseals itself."),
-        false => format!("{name} does not replicate yet."),
+    if is_sealed {
+        format!("{name} is sealed. Unseal it, unless it unseals itself.")
+    } else {
+        format!("{name} does not replicate yet.")
     }
 }
 

@@ -154,9 +154,10 @@ pub fn change_without_quorum(quorum: &Quorum) -> String {
 #[must_use]
 pub fn change_running(kind: Kind) -> String {
     let rules = kind.membership_rules();
-    let advice = match rules.joins_sealed && !rules.joins_as_voter {
-        true => "If it waits for a new member, you can stop waiting on its page.",
-        false => "Only one change at a time is possible.",
+    let advice = if rules.joins_sealed && !rules.joins_as_voter {
+        "If it waits for a new member, you can stop waiting on its page."
+    } else {
+        "Only one change at a time is possible."
     };
     format!("Another change is running. {advice}")
 }

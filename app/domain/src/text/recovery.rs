@@ -30,15 +30,16 @@ pub fn recover_if_gone() -> NextStep {
 }
 
 pub(crate) fn recovery_situation(view: &ClusterView, has_leader: bool) -> String {
-    match has_leader {
-        true => format!(
+    if has_leader {
+        format!(
             "{} has a leader. It can go back to a snapshot, and the steps for a lost majority are a runbook to keep.",
             view.name
-        ),
-        false => format!(
+        )
+    } else {
+        format!(
             "{} has no leader. Recover it only if its members do not come back: a recovery can lose writes.",
             view.name
-        ),
+        )
     }
 }
 

@@ -160,9 +160,10 @@ fn judge_end(case: &Case, run: &Run, end: &Cluster, counts: &mut Counts) -> Chec
         return Err("the plan ends without a reason".to_owned());
     }
     let is_reached = run.cluster.roles() == end.roles() && case.is_reached_in(&run.cluster);
-    match plan.state == PlanState::Succeeded && !is_reached {
-        true => Err("the plan succeeds without reaching its goal".to_owned()),
-        false => Ok(()),
+    if plan.state == PlanState::Succeeded && !is_reached {
+        Err("the plan succeeds without reaching its goal".to_owned())
+    } else {
+        Ok(())
     }
 }
 

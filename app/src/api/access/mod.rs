@@ -111,9 +111,10 @@ async fn gather(control: &Control, operator: &Operator) -> Result<AccessPageData
     );
     let needs_current_password =
         has_account && control.sign_in.needs_current_password(operator).await?;
-    let administration = match allows(&operator.grants, Permission::Administer, None) {
-        true => Some(administration(control, operator).await?),
-        false => None,
+    let administration = if allows(&operator.grants, Permission::Administer, None) {
+        Some(administration(control, operator).await?)
+    } else {
+        None
     };
     Ok(AccessPageData {
         me: operator.actor.clone(),

@@ -77,12 +77,13 @@ impl Request {
 
     pub fn rejection_notice(self) -> AnyView {
         reactive_view(move || {
-            self.rejection
-                .get()
-                .map(|failure| match failure.is_unanswered() {
-                    true => rejection(&failure),
-                    false => problem_notice(&failure.0, Some(words::NOT_DONE)),
-                })
+            self.rejection.get().map(|failure| {
+                if failure.is_unanswered() {
+                    rejection(&failure)
+                } else {
+                    problem_notice(&failure.0, Some(words::NOT_DONE))
+                }
+            })
         })
     }
 

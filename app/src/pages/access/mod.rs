@@ -122,9 +122,10 @@ fn content(section: Section, access: &AccessPageData, runner: ActionRunner) -> A
 fn people_hint() -> &'static str {
     let Proxied(is_proxied) = use_context::<Proxied>().unwrap_or_default();
     let SignOn(provider) = use_context::<SignOn>().unwrap_or_default();
-    match is_proxied || provider.is_some() {
-        true => words::PEOPLE_BY_SIGN_ON,
-        false => words::PEOPLE_BY_ACCOUNT,
+    if is_proxied || provider.is_some() {
+        words::PEOPLE_BY_SIGN_ON
+    } else {
+        words::PEOPLE_BY_ACCOUNT
     }
 }
 
@@ -137,9 +138,10 @@ fn you(access: &AccessPageData) -> AnyView {
     let passkeys = text_panel("passkeys", words::PASSKEYS, passkeys.into_any());
     let password = password::panel(access);
     let account = own_account(access);
-    let (left, right) = match password::is_missing(access) {
-        true => (vec![password, passkeys], vec![account]),
-        false => (vec![account], vec![password, passkeys]),
+    let (left, right) = if password::is_missing(access) {
+        (vec![password, passkeys], vec![account])
+    } else {
+        (vec![account], vec![password, passkeys])
     };
     view! { <div class="columns"><div>{left}</div><div>{right}</div></div> }.into_any()
 }

@@ -35,9 +35,10 @@ fn content(list: &List<'_>) -> AnyView {
     };
     let problem = list.problem.map(words::passkey_problem);
     let items: Vec<_> = list.passkeys.iter().map(item).collect();
-    let form = match list.possible {
-        true => form(),
-        false => warning(words::NOT_POSSIBLE, words::NOT_POSSIBLE_HINT),
+    let form = if list.possible {
+        form()
+    } else {
+        warning(words::NOT_POSSIBLE, words::NOT_POSSIBLE_HINT)
     };
     view! {
         <p class="sign-in-sentence">{words::PASSKEYS_SENTENCE}</p>

@@ -52,13 +52,14 @@ pub fn panel(access: &AccessPageData) -> AnyView {
     ) {
         return ().into_any();
     }
-    let (title, sentence, button) = match is_missing(access) {
-        true => (
+    let (title, sentence, button) = if is_missing(access) {
+        (
             words::SET_PASSWORD,
             words::SET_PASSWORD_SENTENCE,
             "button button-primary",
-        ),
-        false => (words::CHANGE_PASSWORD, words::ENDS_OTHERS, "button"),
+        )
+    } else {
+        (words::CHANGE_PASSWORD, words::ENDS_OTHERS, "button")
     };
     let current = access
         .needs_current_password

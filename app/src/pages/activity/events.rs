@@ -139,9 +139,10 @@ pub fn end(base: &str, shown: &ShownActivity) -> AnyView {
 }
 
 fn empty(base: &str, filter: &ActivityFilter) -> AnyView {
-    let text = match filter.cluster.is_some() || filter.category.is_some() {
-        true => words::EMPTY_FILTERED,
-        false => words::EMPTY,
+    let text = if filter.cluster.is_some() || filter.category.is_some() {
+        words::EMPTY_FILTERED
+    } else {
+        words::EMPTY
     };
     let everything = ActivityFilter {
         range: LaneRange::Month,

@@ -59,9 +59,10 @@ pub fn clocks(base: &str, shown: &ShownActivity) -> AnyView {
         clocks.extend(local);
         clocks.dedup();
         let link = |clock: WallClock| {
-            let label = match local == Some(clock) {
-                true => format!("{} ({})", words::LOCAL_TIME, clock.name()),
-                false => clock.name(),
+            let label = if local == Some(clock) {
+                format!("{} ({})", words::LOCAL_TIME, clock.name())
+            } else {
+                clock.name()
             };
             let href = filter.link(&base, &|it| it.clock = clock);
             choice(None, href, label, clock == filter.clock)

@@ -56,9 +56,10 @@ fn rejection(code: &str) -> AnyView {
 /// Who has approved or denied a change or a plan.
 pub fn facts(approvals: &Approvals, is_waiting: bool) -> AnyView {
     let given: Vec<_> = approvals.given.iter().map(approval_line).collect();
-    let given = match given.is_empty() {
-        true => words::NOBODY_YET.into_any(),
-        false => given.into_any(),
+    let given = if given.is_empty() {
+        words::NOBODY_YET.into_any()
+    } else {
+        given.into_any()
     };
     let denied = approvals.denied.as_ref().map(|denied| {
         view! { <div><dt>{words::DENIED_BY}</dt><dd>{approval_line(denied)}</dd></div> }

@@ -178,15 +178,16 @@ pub fn ActionButton(
         Some(refusal) if !is_explained => words::disabled(&label, &refusal.brief),
         _ => label.clone(),
     };
-    let class = move || match refused.with(Option::is_some) {
-        true => {
+    let class = move || {
+        if refused.with(Option::is_some) {
             if appearance == ButtonStyle::Small {
                 "button button-small"
             } else {
                 "button"
             }
+        } else {
+            appearance.class()
         }
-        false => appearance.class(),
     };
     view! {
         <div class="act needs-script">
@@ -216,9 +217,10 @@ pub fn refusals(session: Option<&UserSession>, view: &ClusterView, verbs: &[Verb
             continue;
         };
         // The full sentence about a role names one action.
-        let why = match refused.is_about_role {
-            true => format!("{}.", refused.brief),
-            false => refused.full,
+        let why = if refused.is_about_role {
+            format!("{}.", refused.brief)
+        } else {
+            refused.full
         };
         let label = words::member_verb(*verb, true);
         match reasons.iter_mut().find(|(_, other)| *other == why) {

@@ -40,9 +40,10 @@ pub fn running(cluster: LiveCluster, is_banner: Memo<bool>) -> AnyView {
     let state = use_live().state;
     let current = memo(move || state.with(|state| cluster.read(|view| work(view, state))));
     reactive_view(move || {
-        let class = match is_banner.get() {
-            true => "banner running",
-            false => "issue running",
+        let class = if is_banner.get() {
+            "banner running"
+        } else {
+            "issue running"
         };
         let work = current.get()?;
         let (label, href, open) = if work.is_plan {

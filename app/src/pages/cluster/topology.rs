@@ -153,9 +153,10 @@ fn by_role(
         Some((id, _)) => card(cluster, id, chosen),
         None => {
             let status = arrangement.status.unwrap_or(LeaderStatus::Unknown);
-            let class = match is_leaderless(status) {
-                true => "node node-nobody tone-bad",
-                false => "node node-nobody tone-plain",
+            let class = if is_leaderless(status) {
+                "node node-nobody tone-bad"
+            } else {
+                "node node-nobody tone-plain"
             };
             view! { <p class=class>{words::LEADER} ": " {words::no_leader(status)}</p> }.into_any()
         }
@@ -272,9 +273,10 @@ impl CardContent {
             state: member.state,
             in_maintenance: member.maintenance.is_some(),
             zone: member.zone.clone().unwrap_or_default(),
-            lag_history: match shows_lag {
-                true => member.lag_history.clone(),
-                false => Vec::new(),
+            lag_history: if shows_lag {
+                member.lag_history.clone()
+            } else {
+                Vec::new()
             },
         }
     }

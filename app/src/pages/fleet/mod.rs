@@ -116,9 +116,10 @@ fn figures(state: &PageState) -> AnyView {
     let (lag, place) = words::highest_lag(&state.fleet);
     let tone = |clusters: usize, tone: Tone| if clusters > 0 { tone } else { Tone::Plain };
     let mut tones = state.fleet.iter().map(Tone::of_summary);
-    let worst = match tones.any(|it| it == Tone::Bad) {
-        true => Tone::Bad,
-        false => Tone::Warn,
+    let worst = if tones.any(|it| it == Tone::Bad) {
+        Tone::Bad
+    } else {
+        Tone::Warn
     };
     figure_row([
         Figure {

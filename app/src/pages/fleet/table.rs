@@ -18,9 +18,10 @@ const MORE_ROWS: usize = 10;
 /// `shown` has the names of the clusters, in order.
 pub fn table(shown: Memo<Vec<String>>, query: Memo<FleetQuery>) -> AnyView {
     let total = memo(move || shown.with(Vec::len));
-    let limit = RwSignal::new(match query.get_untracked().all {
-        true => usize::MAX,
-        false => ROWS,
+    let limit = RwSignal::new(if query.get_untracked().all {
+        usize::MAX
+    } else {
+        ROWS
     });
     let rows = move || shown.with(|names| names.iter().take(limit.get()).cloned().collect());
     let has_more = memo(move || limit.get() < total.get());

@@ -17,9 +17,10 @@ pub(super) fn panels(clusters: &[Cluster], schedules: &[ScheduleStatus]) -> Vec<
 }
 
 fn panel(clusters: &[Cluster], schedule: &ScheduleStatus) -> AnyView {
-    let state = match schedule.paused {
-        true => (Tone::Warn, words::PAUSED),
-        false => (Tone::Ok, words::ACTIVE),
+    let state = if schedule.paused {
+        (Tone::Warn, words::PAUSED)
+    } else {
+        (Tone::Ok, words::ACTIVE)
     };
     let names = schedule
         .clusters
@@ -64,9 +65,10 @@ fn buttons(clusters: &[Cluster], schedule: &ScheduleStatus) -> Option<AnyView> {
         let tags = cluster.map_or(&[][..], |cluster| &cluster.tags);
         session.allows_on(Permission::Act(Verb::Snapshot), &scheduled.name, tags)
     });
-    let (switch, label) = match schedule.paused {
-        true => ("resume", words::RESUME),
-        false => ("pause", words::PAUSE),
+    let (switch, label) = if schedule.paused {
+        ("resume", words::RESUME)
+    } else {
+        ("pause", words::PAUSE)
     };
     let target = path(&format!("/snapshots/schedules/{}", segment(&schedule.name)));
     is_allowed.then(|| {

@@ -179,9 +179,10 @@ impl Log {
             return Ok(Comparison::Agrees);
         }
         let have = entries::size(&self.read).await?;
-        let why = match size > have {
-            true => format!("it reaches entry {size}, but the log ends at {have}"),
-            false => format!("it has other content for the first {size} entries"),
+        let why = if size > have {
+            format!("it reaches entry {size}, but the log ends at {have}")
+        } else {
+            format!("it has other content for the first {size} entries")
         };
         self.report_mismatch(name, size, author, why, Some(evidence))
             .await
@@ -198,9 +199,10 @@ impl Log {
     ) -> Result<Comparison, LogError> {
         let is_restore = self.shows_restore(name, size, author).await?;
         let name = name.to_owned();
-        let trouble = match is_restore {
-            true => Trouble::Restored { name, why },
-            false => Trouble::CopyDiffers { name, why },
+        let trouble = if is_restore {
+            Trouble::Restored { name, why }
+        } else {
+            Trouble::CopyDiffers { name, why }
         };
         self.shared.report_tampering(&trouble, evidence);
         Ok(Comparison::Unknown(NOT_ACKNOWLEDGED.to_owned()))

@@ -41,9 +41,10 @@ impl FileSink {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
                 let folder = folder_of(&self.path);
                 let folder = folder.map_err(|error| format!("its folder: {error}"))?;
-                match folder.permissions().readonly() {
-                    true => Err("its folder is read-only".to_owned()),
-                    false => Ok(()),
+                if folder.permissions().readonly() {
+                    Err("its folder is read-only".to_owned())
+                } else {
+                    Ok(())
                 }
             }
             Err(error) => Err(error.to_string()),

@@ -274,9 +274,10 @@ impl DeliveryManifest {
     /// meantime stays queued.
     pub(super) async fn remove(self) {
         let removed = blocking(self.folder.clone(), move || {
-            match read_manifest(&self.folder)?.files == self.files {
-                true => delete_folder(&self.folder),
-                false => Ok(()),
+            if read_manifest(&self.folder)?.files == self.files {
+                delete_folder(&self.folder)
+            } else {
+                Ok(())
             }
         });
         if let Err(error) = removed.await {

@@ -37,9 +37,12 @@ fn fitted(planned: &[f32], needed: &[f32]) -> Vec<f32> {
     if moved <= 0.0 {
         return planned.to_vec();
     }
-    let width = |(has, needs): (&f32, &f32)| match needs > has {
-        true => has + (needs - has) * moved / missing,
-        false => has - (has - needs) * moved / spare,
+    let width = |(has, needs): (&f32, &f32)| {
+        if needs > has {
+            has + (needs - has) * moved / missing
+        } else {
+            has - (has - needs) * moved / spare
+        }
     };
     both().map(width).collect()
 }

@@ -116,9 +116,10 @@ fn printable(text: &str, max_chars: usize) -> String {
         .filter(char::is_ascii_graphic)
         .take(max_chars)
         .collect();
-    match some.is_empty() {
-        true => "-".to_owned(),
-        false => some,
+    if some.is_empty() {
+        "-".to_owned()
+    } else {
+        some
     }
 }
 

@@ -80,9 +80,10 @@ impl Accounts {
             .recorded(draft, async move {
                 let table = &service.account_table;
                 let added = table.insert(&added, &hash, made_by.as_deref());
-                match added.await? {
-                    true => Ok(()),
-                    false => Err(name_taken(&name)),
+                if added.await? {
+                    Ok(())
+                } else {
+                    Err(name_taken(&name))
                 }
             })
             .await?;
@@ -120,9 +121,10 @@ impl Accounts {
             .recorded(draft, async move {
                 let _settled = service.access.sessions.rotations.pause().await;
                 let (table, id) = (&service.account_table, stored.account.id);
-                match table.set_disabled(&id, disable).await? {
-                    true => Ok(()),
-                    false => Err(last_administrator()),
+                if table.set_disabled(&id, disable).await? {
+                    Ok(())
+                } else {
+                    Err(last_administrator())
                 }
             })
             .await
@@ -157,9 +159,10 @@ impl Accounts {
         self.core
             .recorded(draft, async move {
                 let (table, id) = (&service.account_table, stored.account.id);
-                match table.set_grants(&id, &grants).await? {
-                    true => Ok(()),
-                    false => Err(last_administrator()),
+                if table.set_grants(&id, &grants).await? {
+                    Ok(())
+                } else {
+                    Err(last_administrator())
                 }
             })
             .await
@@ -168,9 +171,10 @@ impl Accounts {
     /// An early check, for a clear error. The store checks again when it writes: two administrators
     /// may remove each other's role at the same time.
     async fn check_administrator_left(&self, taken: &Account) -> Result<()> {
-        match self.account_table.administrator_left(&taken.id).await? {
-            true => Ok(()),
-            false => Err(last_administrator()),
+        if self.account_table.administrator_left(&taken.id).await? {
+            Ok(())
+        } else {
+            Err(last_administrator())
         }
     }
 }

@@ -67,9 +67,10 @@ impl Accounts {
             .recorded(draft, async move {
                 let (table, account) = (&service.link_table, stored.account);
                 let made = table.replace(&account.id, &hash, made_by.as_deref(), now);
-                match made.await? {
-                    true => Ok(()),
-                    false => Err(disabled(&account.name)),
+                if made.await? {
+                    Ok(())
+                } else {
+                    Err(disabled(&account.name))
                 }
             })
             .await?;

@@ -34,9 +34,10 @@ impl Access {
     /// # Errors
     /// `Suspended`.
     pub async fn require_not_suspended(&self) -> Result<()> {
-        match self.core.log.has_unconfirmed_restore().await {
-            true => Err(ControlError::Suspended),
-            false => Ok(()),
+        if self.core.log.has_unconfirmed_restore().await {
+            Err(ControlError::Suspended)
+        } else {
+            Ok(())
         }
     }
 }

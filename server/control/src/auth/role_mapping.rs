@@ -111,9 +111,12 @@ impl RoleMapping {
         });
         let denied: Vec<&str> = groups.collect();
         let users = self.given.len() + self.denied.len() - given.len() - denied.len();
-        let listed = |names: String| match names.is_empty() {
-            true => "none".to_owned(),
-            false => names,
+        let listed = |names: String| {
+            if names.is_empty() {
+                "none".to_owned()
+            } else {
+                names
+            }
         };
         let text = format!(
             "The configured roles of groups changed. Roles: {}. Denied groups: {}. Rules for single users: \

@@ -276,10 +276,11 @@ impl Access {
         self.core
             .recorded(draft, async move {
                 let _settled = service.sessions.rotations.pause().await;
-                match service.sessions.table.delete(&hash).await? {
-                    true => Ok(()),
+                if service.sessions.table.delete(&hash).await? {
+                    Ok(())
+                } else {
                     // It got a new id or ended in the meantime.
-                    false => Err(ControlError::not_found("session", &short)),
+                    Err(ControlError::not_found("session", &short))
                 }
             })
             .await

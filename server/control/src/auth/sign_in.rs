@@ -81,12 +81,13 @@ impl SignIn {
                 let (table, now) = (&service.account_table, service.core.now());
                 let passwords = (former.as_deref(), hash.as_str());
                 let set = table.set_password(&account.id, passwords, now, keep.as_deref());
-                match set.await? {
-                    true => Ok(()),
-                    false => Err(ControlError::invalid(
+                if set.await? {
+                    Ok(())
+                } else {
+                    Err(ControlError::invalid(
                         "the password has just been changed in another session",
                         "Sign in again. If you did not change it, tell an administrator.",
-                    )),
+                    ))
                 }
             })
             .await

@@ -130,9 +130,10 @@ impl Accounts {
         let service = self.clone();
         self.core
             .recorded(Draft::access(operator, "token_created", text), async move {
-                match service.token_table.insert(&added, &hash).await? {
-                    true => Ok(()),
-                    false => Err(name_taken(&added.token.name)),
+                if service.token_table.insert(&added, &hash).await? {
+                    Ok(())
+                } else {
+                    Err(name_taken(&added.token.name))
                 }
             })
             .await?;

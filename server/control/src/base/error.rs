@@ -184,10 +184,7 @@ impl ControlError {
             Self::NotAllowed { needs } => (
                 403,
                 "not-allowed",
-                match needs.contains(" on ") {
-                    true => format!("Ask an administrator for the role {needs}."),
-                    false => format!("Ask an administrator for the role {needs} on this cluster."),
-                },
+                if needs.contains(" on ") { format!("Ask an administrator for the role {needs}.") } else { format!("Ask an administrator for the role {needs} on this cluster.") },
             ),
             Self::StepUpNeeded { ask } => (
                 403,
@@ -227,10 +224,7 @@ impl ControlError {
             Self::Blocked { preview } => (
                 422,
                 "maintenance-blocked",
-                match preview.clusters.iter().any(|it| it.is_final) {
-                    true => "Nothing was reserved, and waiting does not help.",
-                    false => "Nothing was reserved. Try again later, or wait for your turn with --wait.",
-                }
+                if preview.clusters.iter().any(|it| it.is_final) { "Nothing was reserved, and waiting does not help." } else { "Nothing was reserved. Try again later, or wait for your turn with --wait." }
                 .to_owned(),
             ),
             Self::WrongState { hint, .. } => (409, "wrong-state", (*hint).to_owned()),
@@ -293,11 +287,14 @@ impl ControlError {
 
     /// Wraps an error of the store while `doing`, for `map_err`.
     pub(crate) fn store(doing: &'static str) -> impl FnOnce(sqlx::Error) -> Self {
-        move |source| match quorate_database::sqlite::is_damage(&source) {
-            true => Self::StoreDamaged {
-                found: source.to_string(),
-            },
-            false => Self::Store { doing, source },
+        move |source| {
+            if quorate_database::sqlite::is_damage(&source) {
+                Self::StoreDamaged {
+                    found: source.to_string(),
+                }
+            } else {
+                Self::Store { doing, source }
+            }
         }
     }
 

@@ -47,9 +47,10 @@ impl Refusals {
     fn admit(&self, draft: &Draft, now: Instant) -> bool {
         let bytes = draft.stored_bytes();
         let is_anonymous = draft.actor.means == AuthMethod::Nobody;
-        let holder = match is_anonymous {
-            true => network(draft.source.address()),
-            false => draft.actor.key(),
+        let holder = if is_anonymous {
+            network(draft.source.address())
+        } else {
+            draft.actor.key()
         };
         let share = REFUSALS.share.map_or(REFUSALS.most, |share| share.most);
         let mut minute = self.0.lock();
@@ -104,9 +105,10 @@ impl Summary {
 }
 
 fn summary_draft(first: &Draft, is_anonymous: bool) -> Draft {
-    let (actor, source) = match is_anonymous {
-        true => (nobody("not signed in"), Source::default()),
-        false => (first.actor.clone(), first.source.clone()),
+    let (actor, source) = if is_anonymous {
+        (nobody("not signed in"), Source::default())
+    } else {
+        (first.actor.clone(), first.source.clone())
     };
     let mut draft = Draft::new(EntryKind::Refusal, SUMMARY, actor, source, "");
     draft.outcome = Some(Outcome::Refused);

@@ -168,9 +168,10 @@ async fn watch(
     let mut polls = 0;
     loop {
         let began = Instant::now();
-        let depth = match polls < COMPLETE_POLLS {
-            true => Depth::Complete,
-            false => Depth::Evidence,
+        let depth = if polls < COMPLETE_POLLS {
+            Depth::Complete
+        } else {
+            Depth::Evidence
         };
         monitor.recall_history();
         let observation = driver.poll(depth, POLL_TIMEOUT).await;
@@ -179,9 +180,10 @@ async fn watch(
         if let Some((observation, view)) = monitor.judge_without_saving(observation, is_discovering)
         {
             let is_undecided = monitor.state.read().memory.history.suspected.is_some();
-            let time = match is_undecided {
-                true => LONGEST_WATCH_TIME,
-                false => WATCH_TIME,
+            let time = if is_undecided {
+                LONGEST_WATCH_TIME
+            } else {
+                WATCH_TIME
             };
             let end = *first_judged.get_or_insert(began) + time;
             if began >= end || is_futile(polls, &observation) {

@@ -65,9 +65,10 @@ impl JoinRule {
                 port: address.port,
             });
         };
-        let port = match any_port {
-            true => Port::Any,
-            false => Port::of(port, scheme.as_deref()),
+        let port = if any_port {
+            Port::Any
+        } else {
+            Port::of(port, scheme.as_deref())
         };
         // Every new member's address has a port: without one the rule would never match.
         let is_valid = is_known(scheme.as_deref()) && port != Port::None;
@@ -202,9 +203,10 @@ impl JoinRule {
             _ => return None,
         };
         let is_common = members.iter().all(|member| member.port == nearest.port);
-        let port = match is_common || is_exact {
-            true => nearest.port,
-            false => Port::Any,
+        let port = if is_common || is_exact {
+            nearest.port
+        } else {
+            Port::Any
         };
         let corrected = self.with(nearest.scheme.as_deref(), port);
         Some(UnusualJoinRule {
@@ -300,12 +302,15 @@ fn joining_addresses(observation: &Observation) -> Vec<Address> {
         .iter()
         .flat_map(|membership| &membership.members);
     let rules = observation.kind.membership_rules();
-    let texts = members.filter_map(|member| match rules.adds_by_api_address {
-        true => member
-            .api_address
-            .clone()
-            .or_else(|| polled_address(member)),
-        false => Some(member.address.clone()),
+    let texts = members.filter_map(|member| {
+        if rules.adds_by_api_address {
+            member
+                .api_address
+                .clone()
+                .or_else(|| polled_address(member))
+        } else {
+            Some(member.address.clone())
+        }
     });
     // A member of etcd may have several.
     let texts: Vec<String> = texts.collect();

@@ -62,9 +62,12 @@ pub(crate) fn no_member(view: &ClusterView, id: &MemberId) -> ControlError {
 
 /// "n1 (8e9e05c52164694d) at http://10.0.0.1:2380"
 fn candidates<'a>(members: impl Iterator<Item = &'a MemberView>) -> Vec<String> {
-    let candidate = |member: &MemberView| match member.name == member.id.as_str() {
-        true => format!("{} at {}", member.id, member.address),
-        false => format!("{} ({}) at {}", member.name, member.id, member.address),
+    let candidate = |member: &MemberView| {
+        if member.name == member.id.as_str() {
+            format!("{} at {}", member.id, member.address)
+        } else {
+            format!("{} ({}) at {}", member.name, member.id, member.address)
+        }
     };
     members.map(candidate).collect()
 }

@@ -132,9 +132,10 @@ impl ReceiverState {
                     tracked.issue.issue.code,
                     IssueCode::DatabaseDown | IssueCode::ApprovalNeeded
                 );
-            match has_ended && !tracked.is_over() {
-                true => self.end(tracked, now),
-                false => self.issues.push(tracked),
+            if has_ended && !tracked.is_over() {
+                self.end(tracked, now)
+            } else {
+                self.issues.push(tracked)
             }
         }
         self.issues.retain(|tracked| {

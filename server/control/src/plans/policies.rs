@@ -120,9 +120,10 @@ impl Policies {
             .map(|it| self.get(operator, it))
             .transpose()?
             .map(|it| it.cluster);
-        let (action, verb) = match is_paused {
-            true => ("policy_paused", "Paused"),
-            false => ("policy_resumed", "Resumed"),
+        let (action, verb) = if is_paused {
+            ("policy_paused", "Paused")
+        } else {
+            ("policy_resumed", "Resumed")
         };
         let needed = (Permission::Act(Verb::Promote), cluster.as_ref());
         self.plans

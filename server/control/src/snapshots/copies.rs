@@ -127,14 +127,18 @@ impl Snapshots {
 /// ` Stored in backups. Could not be stored in local yet: …`
 pub(super) fn describe_copies(copies: &[SnapshotCopy]) -> String {
     let of = |state: CopyState| copies.iter().filter(move |copy| copy.state == state);
-    let names = |copy: &SnapshotCopy| match copy.encrypted {
-        true => format!("{} (encrypted)", copy.storage),
-        false => copy.storage.clone(),
+    let names = |copy: &SnapshotCopy| {
+        if copy.encrypted {
+            format!("{} (encrypted)", copy.storage)
+        } else {
+            copy.storage.clone()
+        }
     };
     let stored: Vec<String> = of(CopyState::Stored).map(names).collect();
-    let mut text = match stored.is_empty() {
-        true => String::new(),
-        false => format!(" Stored in {}.", listed(&stored)),
+    let mut text = if stored.is_empty() {
+        String::new()
+    } else {
+        format!(" Stored in {}.", listed(&stored))
     };
     for copy in of(CopyState::Pending) {
         let error = copy

@@ -134,9 +134,10 @@ impl Snapshots {
                 tracing::warn!(%error, storage = name, "cannot delete an old snapshot");
                 let is_complete = storage.snapshot(&stored, &[]).await.is_ok();
                 SnapshotCopy {
-                    state: match is_complete {
-                        true => CopyState::Stored,
-                        false => CopyState::Deleting,
+                    state: if is_complete {
+                        CopyState::Stored
+                    } else {
+                        CopyState::Deleting
                     },
                     // The next comparison reads it again, and finds out whether it is complete after all.
                     fingerprint: before.fingerprint.clone().filter(|_| is_complete),

@@ -169,9 +169,10 @@ impl Inventory<'_> {
 
     /// A foreign snapshot is read again when the keys change.
     fn with_keys(&self, fingerprint: &str, is_foreign: bool) -> String {
-        match is_foreign {
-            true => Digest::of(format!("{fingerprint}{:?}", self.keys).as_bytes()).sha256,
-            false => fingerprint.to_owned(),
+        if is_foreign {
+            Digest::of(format!("{fingerprint}{:?}", self.keys).as_bytes()).sha256
+        } else {
+            fingerprint.to_owned()
         }
     }
 

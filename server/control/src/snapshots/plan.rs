@@ -116,9 +116,10 @@ impl SnapshotSettings {
         let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) else {
             return Ok(());
         };
-        let hint = match known.is_empty() {
-            true => "Add the storage to the configuration.".to_owned(),
-            false => format!("Configured are: {}.", listed(&known)),
+        let hint = if known.is_empty() {
+            "Add the storage to the configuration.".to_owned()
+        } else {
+            format!("Configured are: {}.", listed(&known))
         };
         let problem = format!("there is no storage named `{unknown}` for this cluster");
         Err(ControlError::invalid(problem, hint))

@@ -165,9 +165,10 @@ impl Schedules {
         is_paused: bool,
         reason: &str,
     ) -> Result<()> {
-        let (action, done) = match is_paused {
-            true => ("schedule_paused", "Paused"),
-            false => ("schedule_resumed", "Resumed"),
+        let (action, done) = if is_paused {
+            ("schedule_paused", "Paused")
+        } else {
+            ("schedule_resumed", "Resumed")
         };
         let schedule = &self.find(operator, name)?;
         let permission = Permission::Act(Verb::Snapshot);

@@ -75,9 +75,10 @@ async fn entries_are_append_only() {
             values(1)
         ),
     ];
-    attacks.push(match quorate_test_support::postgres::is_selected() {
-        true => "TRUNCATE entries".to_owned(),
-        false => format!("INSERT OR REPLACE {}", values(1)),
+    attacks.push(if quorate_test_support::postgres::is_selected() {
+        "TRUNCATE entries".to_owned()
+    } else {
+        format!("INSERT OR REPLACE {}", values(1))
     });
     for attack in attacks {
         let attempt = query(sqlx::AssertSqlSafe(attack.clone())).execute(&mut raw);

@@ -285,9 +285,10 @@ mod sqlite {
             other.execute("BEGIN IMMEDIATE").await.unwrap();
             // Change something, so that there is state to save.
             let silent = took.len() % 2 == 0;
-            match silent {
-                true => fixture.cluster.kill("n4"),
-                false => fixture.cluster.revive("n4"),
+            if silent {
+                fixture.cluster.kill("n4")
+            } else {
+                fixture.cluster.revive("n4")
             }
             fixture
                 .wait_for_view(|view| {

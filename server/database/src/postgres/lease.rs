@@ -216,9 +216,12 @@ impl Lease {
     /// waits does not go on. `None` if it was dropped for that reason.
     pub async fn while_valid<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         let mut work = pin!(work);
-        poll_fn(|context| match self.is_valid() {
-            true => work.as_mut().poll(context).map(Some),
-            false => Poll::Ready(None),
+        poll_fn(|context| {
+            if self.is_valid() {
+                work.as_mut().poll(context).map(Some)
+            } else {
+                Poll::Ready(None)
+            }
         })
         .await
     }

@@ -103,15 +103,16 @@ pub(super) fn read(url: Url, at: Timestamp, identity: Identity, view: View) -> N
     // Behind a load balancer, two calls may reach two members.
     let is_member = |id: &str| view.membership.members.iter().any(|member| member.id == id);
     let are_two_members = is_member(&identity.member) && is_member(&view.member);
-    let identity = match are_two_members && identity.member != view.member {
-        true => Identity {
+    let identity = if are_two_members && identity.member != view.member {
+        Identity {
             member: view.member.clone(),
             raft_address: None,
             recovery_command: Vec::new(),
             recoveries: Vec::new(),
             ..identity
-        },
-        false => identity,
+        }
+    } else {
+        identity
     };
     if view.member.is_empty() || identity.member != view.member {
         let why = HttpError::Shape("it reports no name, or two different ones".to_owned());

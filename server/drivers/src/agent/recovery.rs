@@ -49,9 +49,10 @@ impl Agent {
                     None => false,
                 };
                 return Some(NodeProbe {
-                    state: match has_groups {
-                        true => NodeState::Running,
-                        false => NodeState::Empty,
+                    state: if has_groups {
+                        NodeState::Running
+                    } else {
+                        NodeState::Empty
                     },
                     cluster_id: identity.cluster_id,
                     recoveries: identity.recoveries,

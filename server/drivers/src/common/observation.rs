@@ -136,9 +136,10 @@ fn with_addresses<B: Backend>(
     let answering = || own.iter().filter(|node| node.answered());
     for member in &mut membership.members {
         let url = state.address_book.url_of(member);
-        let elsewhere = match answering().any(|node| Some(&node.url) == url.as_ref()) {
-            true => None,
-            false => answering().find(|node| node.confirmed_id.as_ref() == Some(&member.id)),
+        let elsewhere = if answering().any(|node| Some(&node.url) == url.as_ref()) {
+            None
+        } else {
+            answering().find(|node| node.confirmed_id.as_ref() == Some(&member.id))
         };
         let url = elsewhere.map(|node| node.url.clone()).or(url);
         member.api_address = url.as_ref().map(address_of);

@@ -60,9 +60,10 @@ async fn wait_for_proof<F: Future<Output = bool>>(
         }
         let results = join_all(checks).await;
         for ((id, url), has_proof) in std::mem::take(&mut open).into_iter().zip(results) {
-            match has_proof {
-                true => proven.push(id),
-                false => open.push((id, url)),
+            if has_proof {
+                proven.push(id)
+            } else {
+                open.push((id, url))
             }
         }
         if open.is_empty() || Instant::now() >= until {

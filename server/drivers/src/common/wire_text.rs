@@ -39,9 +39,12 @@ pub(crate) fn is_valid_zone(zone: &str) -> bool {
 pub(crate) fn one_line(text: &str, most: usize) -> String {
     let words: Vec<&str> = text.split_whitespace().collect();
     let line = words.join(" ");
-    let shown = line.chars().map(|letter| match is_control_or_bidi(letter) {
-        true => char::REPLACEMENT_CHARACTER,
-        false => letter,
+    let shown = line.chars().map(|letter| {
+        if is_control_or_bidi(letter) {
+            char::REPLACEMENT_CHARACTER
+        } else {
+            letter
+        }
     });
     shown.take(most).collect()
 }

@@ -140,9 +140,10 @@ impl Etcd {
         let now = Instant::now();
         let is_due = self.cluster.state().memory.silent.is_reading_due(now);
         let received = async {
-            match is_due {
-                true => self.read_received_bytes(url, wait).await,
-                false => None,
+            if is_due {
+                self.read_received_bytes(url, wait).await
+            } else {
+                None
             }
         };
         let (details, received) = tokio::join!(self.read_progress(url, wait), received);

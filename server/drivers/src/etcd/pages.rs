@@ -106,9 +106,12 @@ impl Pages {
         let clocks = &mut memory.clocks;
         clocks.retain(|_, (read, _)| read.elapsed() < CLOCK_EVERY * 2);
         let last = clocks.get(origin).copied();
-        let is_due = last.is_none_or(|(read, count)| match count < FIRST_CLOCK_READINGS {
-            true => read.elapsed() >= FIRST_CLOCK_READINGS_EVERY,
-            false => read.elapsed() >= CLOCK_EVERY,
+        let is_due = last.is_none_or(|(read, count)| {
+            if count < FIRST_CLOCK_READINGS {
+                read.elapsed() >= FIRST_CLOCK_READINGS_EVERY
+            } else {
+                read.elapsed() >= CLOCK_EVERY
+            }
         });
         if is_due {
             let count = last.map_or(0, |(_, count)| count).saturating_add(1);

@@ -153,9 +153,10 @@ impl Etcd {
     /// How often to call `url`. A balancer may lead to a member that does not answer, and the next call to
     /// another one.
     pub(super) fn attempts(&self, url: &Url) -> usize {
-        match self.cluster.state().memory.shared.contains(url) {
-            true => 3,
-            false => 1,
+        if self.cluster.state().memory.shared.contains(url) {
+            3
+        } else {
+            1
         }
     }
 

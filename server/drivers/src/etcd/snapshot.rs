@@ -113,9 +113,10 @@ async fn next_chunk(stream: &mut GrpcStream) -> Result<Option<Vec<u8>>, GrpcFail
 /// An endless stream of empty chunks would reach no limit.
 fn read_blob(message: &[u8]) -> Result<Vec<u8>, HttpError> {
     let blob = decode::<SnapshotChunk>(message)?.blob;
-    match blob.is_empty() {
-        true => Err(HttpError::Shape("a chunk has no data".to_owned())),
-        false => Ok(blob),
+    if blob.is_empty() {
+        Err(HttpError::Shape("a chunk has no data".to_owned()))
+    } else {
+        Ok(blob)
     }
 }
 

@@ -137,9 +137,10 @@ impl AddressPolicy {
         let seeds = connection.seeds.iter();
         let seeds: Vec<Url> = seeds.filter_map(|seed| origin(seed).ok()).collect();
         // Until a member has answered, only the configuration shows whether the cluster is local.
-        let is_local = match seeds.is_empty() {
-            true => connection.lookups.are_local,
-            false => seeds.iter().all(is_loopback),
+        let is_local = if seeds.is_empty() {
+            connection.lookups.are_local
+        } else {
+            seeds.iter().all(is_loopback)
         };
         Self {
             configured: seeds.iter().filter_map(host_and_port).collect(),

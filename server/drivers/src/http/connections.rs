@@ -252,9 +252,12 @@ impl Connections {
             let allowed = self.cluster.policy.check_literal(request.url());
             allowed.map_err(|NotAllowed(address)| HttpError::NotAllowed(address))?;
         }
-        let client = |clients: &Clients| match is_configured {
-            true => clients.configured.clone(),
-            false => clients.reported.clone(),
+        let client = |clients: &Clients| {
+            if is_configured {
+                clients.configured.clone()
+            } else {
+                clients.reported.clone()
+            }
         };
         let origin = address_of(request.url());
         let servers = &self.cluster.servers;

@@ -115,9 +115,10 @@ impl KnownServers {
         let Some(expires) = server.certificate_expires else {
             return false;
         };
-        let period = match ends_soon(expires) {
-            true => CHECK_ENDING_EVERY,
-            false => CHECK_CERTIFICATE_EVERY,
+        let period = if ends_soon(expires) {
+            CHECK_ENDING_EVERY
+        } else {
+            CHECK_CERTIFICATE_EVERY
         };
         let due = server.certificate_checked.elapsed() >= period;
         if due {

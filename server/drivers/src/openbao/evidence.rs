@@ -83,9 +83,10 @@ impl Openbao {
         let last_autopilot = last_autopilot?;
         let node = self.node(leader, wait);
         let addresses = async {
-            match last.ha_nodes_read.elapsed() >= ADDRESSES_TTL {
-                true => Some(node.get_data::<HaStatus>("sys/ha-status").await),
-                false => None,
+            if last.ha_nodes_read.elapsed() >= ADDRESSES_TTL {
+                Some(node.get_data::<HaStatus>("sys/ha-status").await)
+            } else {
+                None
             }
         };
         let autopilot = node.get_data::<Autopilot>("sys/storage/raft/autopilot/state");

@@ -257,9 +257,10 @@ pub(super) async fn probe_node(
     // arrive in time.
     let configuration = node.get("sys/storage/raft/configuration");
     let configuration = configuration.within(node.wait * 3 / 4);
-    let configuration = match only_itself {
-        true => without_forwarding(configuration),
-        false => configuration,
+    let configuration = if only_itself {
+        without_forwarding(configuration)
+    } else {
+        configuration
     };
     // Each response is parsed on arrival, so that a slow member does not keep the others in memory.
     let configuration = async { ConfigurationReply::read(&configuration.send().await?) };

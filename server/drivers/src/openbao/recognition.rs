@@ -38,9 +38,10 @@ pub(crate) async fn recognize(client: &Client, url: &Url) -> Result<RecognizedBa
 /// OpenBao began with version 2, and Vault has reported `enterprise` since before its version 2.
 fn kind(health: &Health) -> Kind {
     let version = health.version.as_deref().unwrap_or_default();
-    match health.enterprise.is_some() || version.starts_with("1.") {
-        true => Kind::Vault,
-        false => Kind::Openbao,
+    if health.enterprise.is_some() || version.starts_with("1.") {
+        Kind::Vault
+    } else {
+        Kind::Openbao
     }
 }
 

@@ -86,9 +86,10 @@ impl Openbao {
         let mut members = state.membership.iter().flat_map(|it| &it.members);
         let known = members.find(|it| it.address == address);
         let known = known.map(|it| it.id.clone());
-        match node.claims_leadership() {
-            true => (node.confirmed_id.clone().or(known)).or_else(|| Some(MemberId::from(address))),
-            false => known,
+        if node.claims_leadership() {
+            (node.confirmed_id.clone().or(known)).or_else(|| Some(MemberId::from(address)))
+        } else {
+            known
         }
     }
 

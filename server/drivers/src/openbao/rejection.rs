@@ -83,9 +83,10 @@ pub(super) fn classify(
         node.response.status = Some(match &why {
             // The next login ends this, or the node's lag does. Its own status still counts.
             _ if session.is_some() && is_invalid_token(&why) => {
-                node.answer = match has_login_failed && state.membership.is_none() {
-                    true => why.answer(),
-                    false => Answer::Answered,
+                node.answer = if has_login_failed && state.membership.is_none() {
+                    why.answer()
+                } else {
+                    Answer::Answered
                 };
                 ResponseStatus::Unauthorized
             }
@@ -94,13 +95,15 @@ pub(super) fn classify(
                 let accepted_before = rejections.accepted.get(&node.url).is_some();
                 // A node that alone rejects the token may hold old data. It proves nothing then.
                 let concerns_all = !is_accepted || (is_invalid && accepted_before);
-                node.answer = match concerns_all && state.membership.is_some() {
-                    true => Answer::Answered,
-                    false => why.answer(),
+                node.answer = if concerns_all && state.membership.is_some() {
+                    Answer::Answered
+                } else {
+                    why.answer()
                 };
-                match concerns_all && is_invalid && has_worked {
-                    true => ResponseStatus::CredentialEnded,
-                    false => ResponseStatus::Unauthorized,
+                if concerns_all && is_invalid && has_worked {
+                    ResponseStatus::CredentialEnded
+                } else {
+                    ResponseStatus::Unauthorized
                 }
             }
             // A standby only passes on the response of the leader, or waits for it.

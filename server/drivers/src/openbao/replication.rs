@@ -85,9 +85,10 @@ impl Openbao {
         let proofs = members.iter();
         let proofs = proofs.map(|member| self.prove(member, before, began, deadline));
         let proofs = join_all(proofs).await;
-        let followers = match proofs.contains(&Proof::IfFollowing) {
-            true => following(&polling::poll(self, self.cluster.status_timeout * 2).await),
-            false => Vec::new(),
+        let followers = if proofs.contains(&Proof::IfFollowing) {
+            following(&polling::poll(self, self.cluster.status_timeout * 2).await)
+        } else {
+            Vec::new()
         };
         let proven = members.into_iter().zip(proofs);
         let proven = proven.filter(|((id, _), proof)| match proof {
@@ -124,9 +125,10 @@ impl Openbao {
         let applied_at =
             |url: Url| async move { self.leader_status(&url).await?.raft_applied_index };
         let applied = applied_after(before, slice::from_ref(member), until, applied_at).await;
-        match applied.is_empty() {
-            true => Proof::Missing,
-            false => Proof::Given,
+        if applied.is_empty() {
+            Proof::Missing
+        } else {
+            Proof::Given
         }
     }
 

@@ -78,9 +78,10 @@ pub(super) fn self_report(
             _ if sys_leader.is_self => Some(id.clone()),
             Some(servers) => {
                 let own = servers.iter().find(|server| server.leader).map(member_id);
-                match node.reported.is_configuration_old {
-                    true => own.and_then(|_| named().filter(|_| !has_moved)),
-                    false => own,
+                if node.reported.is_configuration_old {
+                    own.and_then(|_| named().filter(|_| !has_moved))
+                } else {
+                    own
                 }
             }
             // A standby without its own copy reads the last leader from its store, even if no leader
@@ -248,11 +249,12 @@ fn unhealthy(poll: &Poll<'_, Openbao>) -> Option<Note> {
             trailing.push(MemberId::from(id.as_str()));
         }
     }
-    Some(match members.is_empty() {
-        true => Note::BackendUnhealthy {
+    Some(if members.is_empty() {
+        Note::BackendUnhealthy {
             text: "Autopilot reports the cluster as unhealthy.".to_owned(),
-        },
-        false => Note::UnhealthyMembers { members, trailing },
+        }
+    } else {
+        Note::UnhealthyMembers { members, trailing }
     })
 }
 

@@ -101,9 +101,10 @@ impl Openbao {
         // The restore may have removed the token.
         self.maintain_token(&leader, true, login_wait).await;
         let after = self.read_settings(&leader).await;
-        let program = match self.is_vault(&self.cluster.state()) {
-            true => "vault",
-            false => "bao",
+        let program = if self.is_vault(&self.cluster.state()) {
+            "vault"
+        } else {
+            "bao"
         };
         Ok(Applied::Accepted(Receipt {
             exchange,
@@ -285,12 +286,13 @@ fn settings_note(
             options.push(format!("-{name}={value}"));
         }
     }
-    let state = match changes.is_empty() {
-        true => "Autopilot has the settings of the snapshot, which Quorate cannot read.".to_owned(),
-        false => format!(
+    let state = if changes.is_empty() {
+        "Autopilot has the settings of the snapshot, which Quorate cannot read.".to_owned()
+    } else {
+        format!(
             "The restore has changed autopilot's {}.",
             changes.join(", ")
-        ),
+        )
     };
     (!options.is_empty()).then(|| {
         format!(

@@ -41,9 +41,10 @@ pub(super) async fn run(
     result.program = Some(format!("etcd {version}"));
     result.is_isolated = sandbox.why_not_isolated().is_none();
 
-    let tool = match version.starts_with("3.4.") {
-        true => "etcdctl",
-        false => "etcdutl",
+    let tool = if version.starts_with("3.4.") {
+        "etcdctl"
+    } else {
+        "etcdutl"
     };
     (setup.progress)(&format!("Restoring the snapshot with {tool}"));
     let restore = [&["snapshot", "restore", SNAPSHOT][..], &MEMBER].concat();

@@ -129,9 +129,10 @@ async fn send(request: RequestBuilder) -> Result<Result<Value, String>, RestoreE
     })?;
     let status = response.status();
     let body: Value = response.json().await.unwrap_or_default();
-    Ok(match status.is_success() {
-        true => Ok(body),
-        false => Err(format!("status {}, {}", status.as_u16(), body["errors"])),
+    Ok(if status.is_success() {
+        Ok(body)
+    } else {
+        Err(format!("status {}, {}", status.as_u16(), body["errors"]))
     })
 }
 
@@ -229,9 +230,10 @@ impl Node<'_> {
         );
         if let Err(error) = self.start(&seal, Some(key)).await {
             let is_about_key = self.sandbox.output().contains("Error configuring seal");
-            return Err(match is_about_key {
-                true => wrong_key("The seal key must have 32 bytes: raw, in hex or in base64."),
-                false => error,
+            return Err(if is_about_key {
+                wrong_key("The seal key must have 32 bytes: raw, in hex or in base64.")
+            } else {
+                error
             });
         }
         let client = &self.client;
@@ -240,11 +242,12 @@ impl Node<'_> {
             let has_failed = sandbox.output().contains("failed to unseal core");
             (is_unsealed || has_failed).then_some(is_unsealed)
         };
-        match self.sandbox.wait_for("unseal", outcome).await? {
-            true => Ok(()),
-            false => Err(wrong_key(&format!(
+        if self.sandbox.wait_for("unseal", outcome).await? {
+            Ok(())
+        } else {
+            Err(wrong_key(&format!(
                 "The seal key does not fit. Give the key with the ID {id}."
-            ))),
+            )))
         }
     }
 

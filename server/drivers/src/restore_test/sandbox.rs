@@ -263,9 +263,10 @@ impl Sandbox {
                 return Ok(found);
             }
             if has_ended || Instant::now() > end {
-                let limit = match has_ended {
-                    true => "before it ended".to_owned(),
-                    false => format!("within {} s", self.timeout.as_secs()),
+                let limit = if has_ended {
+                    "before it ended".to_owned()
+                } else {
+                    format!("within {} s", self.timeout.as_secs())
                 };
                 return Err(RestoreError::not_loaded(format!(
                     "The program did not {what} {limit}: {}. Use the program and version that the cluster runs.",

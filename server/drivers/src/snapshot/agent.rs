@@ -126,9 +126,10 @@ impl Content {
             return Ok(());
         }
         self.complete_parts += 1;
-        match hex(&std::mem::take(&mut self.sums).finalize()) == digest {
-            true => Ok(()),
-            false => Err(SnapshotError::Digest(format!("a file in {folder}"))),
+        if hex(&std::mem::take(&mut self.sums).finalize()) == digest {
+            Ok(())
+        } else {
+            Err(SnapshotError::Digest(format!("a file in {folder}")))
         }
     }
 }

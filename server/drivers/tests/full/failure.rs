@@ -175,9 +175,10 @@ async fn fail_new_member_while_it_catches_up<S: TestCluster>(
         TIMEOUT_SECONDS,
         |observation| {
             let checks = preflight::check(&view_of(observation), &promote(new_member));
-            let reported = match faulty.can_answer() {
-                true => lag_of(observation, new_member).is_some_and(|lag| lag > 100),
-                false => !report(observation, new_member).answered(),
+            let reported = if faulty.can_answer() {
+                lag_of(observation, new_member).is_some_and(|lag| lag > 100)
+            } else {
+                !report(observation, new_member).answered()
             };
             reported && checks.iter().any(|check| check.level == Level::Refuse)
         },

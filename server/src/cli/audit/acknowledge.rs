@@ -24,10 +24,7 @@ impl Acknowledge {
     pub async fn execute(self, instance: &Instance) -> anyhow::Result<()> {
         let (control, operator) = (&instance.control, &instance.operator);
         let administration = &control.audit_administration;
-        let doubt = match self.clock {
-            true => Doubt::Clock,
-            false => Doubt::Log,
-        };
+        let doubt = if self.clock { Doubt::Clock } else { Doubt::Log };
         match administration.suspicion(operator, doubt).await? {
             Some(suspicion) => output::print(output::plain(&format!("Problem: {suspicion}"))),
             None if self.dry_run => output::print("There is nothing to acknowledge."),

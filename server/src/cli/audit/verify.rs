@@ -222,9 +222,10 @@ fn read_copies(path: &Path, copies: &mut ExternalCopies) -> anyhow::Result<()> {
 
 fn print_report(report: &Report) -> Exit {
     output::print(report.to_string());
-    match report.is_complete() {
-        true => Exit::Done,
-        false => Exit::Failed,
+    if report.is_complete() {
+        Exit::Done
+    } else {
+        Exit::Failed
     }
 }
 

@@ -120,9 +120,10 @@ impl Installation {
             "Created {}, but the server has not applied it: {error:#}",
             added.display()
         );
-        let config = match self.is_packaged() {
-            true => String::new(),
-            false => format!(" --config {}", quoted(&self.file.display().to_string())),
+        let config = if self.is_packaged() {
+            String::new()
+        } else {
+            format!(" --config {}", quoted(&self.file.display().to_string()))
         };
         Err(Stop::new(Exit::Failed, "not-reloaded", text)
             .hint("Remove the cause.")
@@ -158,9 +159,10 @@ fn create(folder: &Path, file: &Path, text: &str) -> io::Result<()> {
 
 /// What printed commands need to get the rights of this one.
 pub fn sudo() -> &'static str {
-    match getuid().is_root() && std::env::var_os("SUDO_USER").is_some() {
-        true => "sudo ",
-        false => "",
+    if getuid().is_root() && std::env::var_os("SUDO_USER").is_some() {
+        "sudo "
+    } else {
+        ""
     }
 }
 

@@ -284,9 +284,10 @@ pub fn read_file(path: &str) -> io::Result<String> {
         return Err(io::Error::other("it is not a regular file"));
     }
     let text = fs::read_to_string(path)?;
-    match text.trim().is_empty() {
-        true => Err(io::Error::other("it is empty")),
-        false => Ok(text),
+    if text.trim().is_empty() {
+        Err(io::Error::other("it is empty"))
+    } else {
+        Ok(text)
     }
 }
 

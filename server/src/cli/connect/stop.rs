@@ -129,16 +129,13 @@ impl Connect {
                     ca_file: self.ca_file.as_deref(),
                     tls_server_name: self.tls_server_name.as_deref(),
                 };
-                let step = match *has_keys {
-                    true => GuideStep {
+                let step = if *has_keys { GuideStep {
                         text: "Give the address of an unsealed member, or unseal this one. Run this once for each key:".to_owned(),
                         command: of_backend(backend.kind).unseal_command(node, *migrates),
-                    },
-                    false => GuideStep {
+                    } } else { GuideStep {
                         text: "Give the address of an unsealed member, or check in the log of this one why it cannot unseal itself.".to_owned(),
                         command: None,
-                    },
-                };
+                    } };
                 failed("sealed", format!("{address} is sealed, so it cannot report its cluster."))
                     .steps(vec![step])
                     .next(self.command(&address, &[]))

@@ -83,9 +83,10 @@ impl ChangeArgs {
         (path, body): (&[&str], &Value),
         repetition: Repetition<'_>,
     ) -> Result<Value, Failure> {
-        match self.wait {
-            true => self.limit.post(client, (path, body), repetition).await,
-            false => client.post(path, body, repetition.key()).await,
+        if self.wait {
+            self.limit.post(client, (path, body), repetition).await
+        } else {
+            client.post(path, body, repetition.key()).await
         }
     }
 }

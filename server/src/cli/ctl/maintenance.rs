@@ -160,9 +160,10 @@ impl StartArgs {
         }
         let mut body = self.body(expect)?;
         body["boot_id"] = json!(boot_id);
-        let granted = match self.wait {
-            true => self.await_turn(client, body, &stop_signals()?).await?,
-            false => client.post(&["maintenance"], &body, None).await?,
+        let granted = if self.wait {
+            self.await_turn(client, body, &stop_signals()?).await?
+        } else {
+            client.post(&["maintenance"], &body, None).await?
         };
         print_warnings(&granted);
         Ok(show::print(&self.read, &granted, print_state))
@@ -170,9 +171,10 @@ impl StartArgs {
 
     fn require_target(&self) -> Result<(), Failure> {
         let text = "name the members to stop, or add --zone ZONE";
-        match self.target.is_single_word() {
-            true => Err(Failure::Ended(Exit::Usage, text.to_owned())),
-            false => Ok(()),
+        if self.target.is_single_word() {
+            Err(Failure::Ended(Exit::Usage, text.to_owned()))
+        } else {
+            Ok(())
         }
     }
 
@@ -207,12 +209,11 @@ impl StartArgs {
         let id = text(&maintenance, "/id");
         while maintenance["state"] == "waiting" {
             report(&mut waiter, &maintenance);
-            let polled = match waiter.pause().await {
-                true => waiter.get(&["maintenance", &id]).await,
-                false => {
-                    let text = "gave up waiting; do not stop the members".to_owned();
-                    Err(Failure::Ended(Exit::Refused, text))
-                }
+            let polled = if waiter.pause().await {
+                waiter.get(&["maintenance", &id]).await
+            } else {
+                let text = "gave up waiting; do not stop the members".to_owned();
+                Err(Failure::Ended(Exit::Refused, text))
             };
             // A request that stays in the queue would be granted with nobody there to end it.
             if polled.is_err() {

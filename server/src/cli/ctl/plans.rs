@@ -391,9 +391,10 @@ pub async fn all(
 }
 
 fn step_text(step: &Value) -> String {
-    match step["group"].is_string() {
-        true => format!("{} ({})", text(step, "/text"), text(step, "/group")),
-        false => text(step, "/text"),
+    if step["group"].is_string() {
+        format!("{} ({})", text(step, "/text"), text(step, "/group"))
+    } else {
+        text(step, "/text")
     }
 }
 
@@ -405,9 +406,10 @@ fn current(plan: &Value) -> Option<(usize, &Value)> {
 
 /// Prints the state of a plan, and how to go on if it has stopped.
 fn print(plan: &Value, is_json: bool) {
-    match is_json {
-        true => output::json(plan),
-        false => print_state(plan, &format!("plan {}:", text(plan, "/id"))),
+    if is_json {
+        output::json(plan)
+    } else {
+        print_state(plan, &format!("plan {}:", text(plan, "/id")))
     }
 }
 

@@ -105,9 +105,10 @@ async fn run(client: &Client, args: &RunArgs) -> Result<Exit, Failure> {
         let [cluster, id, error] = ["/cluster", "/change", "/error"].map(|it| text(run, it));
         let has_started = run["change"].is_string();
         if !is_json {
-            output::print(match has_started {
-                true => format!("{cluster}: change {id}"),
-                false => format!("{cluster}: not started: {error}"),
+            output::print(if has_started {
+                format!("{cluster}: change {id}")
+            } else {
+                format!("{cluster}: not started: {error}")
             });
         }
         if !has_started {

@@ -50,9 +50,10 @@ pub fn view_path<'a>(cluster: &'a str, group: Option<&'a str>) -> Vec<&'a str> {
 
 /// Prints a response, as JSON if requested, otherwise with `lines`.
 pub fn print(read: &ReadArgs, answer: &Value, lines: impl FnOnce(&Value)) -> Exit {
-    match read.json {
-        true => output::json(answer),
-        false => lines(answer),
+    if read.json {
+        output::json(answer)
+    } else {
+        lines(answer)
     }
     Exit::Done
 }

@@ -141,9 +141,10 @@ fn verified(snapshot: &Value) -> &'static str {
         return "signature only";
     }
     // Quorate cannot read a snapshot that the cluster keeps itself.
-    match snapshot.pointer("/sha256").is_some_and(Value::is_string) {
-        true => "yes",
-        false => "no",
+    if snapshot.pointer("/sha256").is_some_and(Value::is_string) {
+        "yes"
+    } else {
+        "no"
     }
 }
 

@@ -36,9 +36,10 @@ impl Palette {
 
     /// Removes the control characters of `text`, so that the only escape sequences are those of `style`.
     pub fn paint(self, style: Style, text: &str) -> String {
-        match self.has_colour {
-            true => format!("{style}{}{style:#}", plain(text)),
-            false => plain(text),
+        if self.has_colour {
+            format!("{style}{}{style:#}", plain(text))
+        } else {
+            plain(text)
         }
     }
 

@@ -122,9 +122,12 @@ fn print_table(read: &[Read<'_>], tests: &Tests) {
             Err(_) => "UNREADABLE",
         };
         let test = tests.get(&listed.name.id);
-        let test = test.and_then(|it| match it["passed"] == true {
-            true => it["level"].as_str(),
-            false => Some("FAILED"),
+        let test = test.and_then(|it| {
+            if it["passed"] == true {
+                it["level"].as_str()
+            } else {
+                Some("FAILED")
+            }
         });
         let cells = [
             manifest.map(|it| it.at.to_string()),

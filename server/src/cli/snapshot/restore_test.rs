@@ -82,9 +82,10 @@ impl Test {
                 }
             }
         }
-        Ok(match result.passed {
-            true => Exit::Done,
-            false => Exit::Failed,
+        Ok(if result.passed {
+            Exit::Done
+        } else {
+            Exit::Failed
         })
     }
 

@@ -29,15 +29,16 @@ impl IdentitySection {
         self.check_certificate_names(problems);
         // The certificate identifies the proxy, so any address is accepted.
         let is_any = self.trusted_proxies.is_empty() && !self.proxy_certificate_names.is_empty();
-        let peers = match is_any {
-            true => None,
-            false => match TrustedProxies::parse(&self.trusted_proxies) {
+        let peers = if is_any {
+            None
+        } else {
+            match TrustedProxies::parse(&self.trusted_proxies) {
                 Ok(peers) => Some(peers),
                 Err(problem) => {
                     problems.add("identity.trusted_proxies", problem);
                     return None;
                 }
-            },
+            }
         };
         Some(ProxyMode::Headers {
             names,

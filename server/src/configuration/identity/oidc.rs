@@ -113,9 +113,10 @@ impl IdentitySection {
     }
 
     fn scopes(&self, problems: &mut Problems) -> Vec<String> {
-        let mut scopes = match self.scopes.is_empty() {
-            true => SCOPES.map(str::to_owned).to_vec(),
-            false => self.scopes.clone(),
+        let mut scopes = if self.scopes.is_empty() {
+            SCOPES.map(str::to_owned).to_vec()
+        } else {
+            self.scopes.clone()
         };
         let is_name =
             |scope: &String| !scope.is_empty() && scope.bytes().all(|byte| byte.is_ascii_graphic());

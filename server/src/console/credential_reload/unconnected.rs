@@ -43,9 +43,10 @@ impl Driver for Unconnected {
 
     /// Without a driver, open work on a group would end as if its cluster were no longer configured.
     fn group(&self, _: &str) -> Option<Arc<dyn Driver>> {
-        match self.0.profile().can_have_groups {
-            true => Some(Arc::new(Self(self.0))),
-            false => None,
+        if self.0.profile().can_have_groups {
+            Some(Arc::new(Self(self.0)))
+        } else {
+            None
         }
     }
 

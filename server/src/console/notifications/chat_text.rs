@@ -11,9 +11,10 @@ pub fn line(text: &str) -> String {
     let words: Vec<String> = text.split_whitespace().map(word).collect();
     let line = words.join(" ");
     // "1." would start a list.
-    match line.starts_with(|c: char| c.is_ascii_digit()) {
-        true => format!("{WORD_JOINER}{line}"),
-        false => line,
+    if line.starts_with(|c: char| c.is_ascii_digit()) {
+        format!("{WORD_JOINER}{line}")
+    } else {
+        line
     }
 }
 

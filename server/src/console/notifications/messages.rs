@@ -89,9 +89,10 @@ pub fn test_slack() -> Value {
 fn slack_issue(issue: &NotifiedIssue, links: &Links) -> String {
     let (issue, place) = (&issue.issue, place(issue));
     if issue.ended_at.is_some() {
-        let ended = match issue.is_resolved {
-            true => notifications::ended(place, &issue.text),
-            false => notifications::unmonitored(place, &issue.text),
+        let ended = if issue.is_resolved {
+            notifications::ended(place, &issue.text)
+        } else {
+            notifications::unmonitored(place, &issue.text)
         };
         return chat_text::line(&ended);
     }

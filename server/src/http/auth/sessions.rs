@@ -178,9 +178,10 @@ impl SessionStore for Store {
     async fn save(&self, record: &Record) -> session_store::Result<()> {
         let (hash, stored) = (hash(record.id), to_stored(record));
         let updated = self.0.sessions.update(&hash, stored).await;
-        match updated.map_err(failed)? {
-            true => Ok(()),
-            false => Err(Error::Backend("the session has ended".to_owned())),
+        if updated.map_err(failed)? {
+            Ok(())
+        } else {
+            Err(Error::Backend("the session has ended".to_owned()))
         }
     }
 

@@ -41,9 +41,10 @@ pub async fn standby(request: Request) -> Response {
         "Nothing was done. Send requests to the instance whose /readyz responds with 200. If there is none, try again in a few seconds: Quorate's log shows what it waits for.",
     );
     let status = StatusCode::SERVICE_UNAVAILABLE;
-    match wants_page(&request) {
-        true => try_again((status, format!("{title}\n\n{hint}\n"))),
-        false => try_again(HttpError::new(status, "standby", title, hint).into_document("")),
+    if wants_page(&request) {
+        try_again((status, format!("{title}\n\n{hint}\n")))
+    } else {
+        try_again(HttpError::new(status, "standby", title, hint).into_document(""))
     }
 }
 

@@ -39,9 +39,10 @@ pub async fn receive(State(console): State<Console>, mut request: Request, next:
     let path = path_for_log(request.uri().path());
     let id = source.request_id.clone().unwrap_or_default();
     request.extensions_mut().insert(source);
-    let timeout = match oversize::is_upload(&request) {
-        true => UPLOAD_TIMEOUT,
-        false => REQUEST_TIMEOUT,
+    let timeout = if oversize::is_upload(&request) {
+        UPLOAD_TIMEOUT
+    } else {
+        REQUEST_TIMEOUT
     };
     let began = Instant::now();
     let answer = AssertUnwindSafe(next.run(request)).catch_unwind();

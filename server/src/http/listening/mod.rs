@@ -79,9 +79,12 @@ impl Socket {
     /// # Errors
     /// None at present.
     pub fn own_url(&self) -> anyhow::Result<Url> {
-        let at = |scheme: &str, address: &SocketAddr| match address.ip().is_unspecified() {
-            true => format!("{scheme}://127.0.0.1:{}/", address.port()),
-            false => format!("{scheme}://{address}/"),
+        let at = |scheme: &str, address: &SocketAddr| {
+            if address.ip().is_unspecified() {
+                format!("{scheme}://127.0.0.1:{}/", address.port())
+            } else {
+                format!("{scheme}://{address}/")
+            }
         };
         let text = match self {
             Self::Tcp(_, address) => at("http", address),

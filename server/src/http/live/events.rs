@@ -235,9 +235,10 @@ fn check_access(console: &Console, operator: &Operator, identity: StreamIdentity
         Box::pin(async move {
             let operator = current_operator(&console, &identity, source, ends).await?;
             // After a role change, the client reconnects to get a new session id.
-            match operator.grants == grants {
-                true => Ok(()),
-                false => Err(End::Broken),
+            if operator.grants == grants {
+                Ok(())
+            } else {
+                Err(End::Broken)
             }
         })
     })

@@ -100,9 +100,10 @@ pub async fn acknowledge(
 ) -> Result<Response, HttpError> {
     let mut fields = Fields::of(request).await?;
     let reason = fields.text("reason")?.unwrap_or_default();
-    let doubt = match fields.flag("clock")? {
-        true => Doubt::Clock,
-        false => Doubt::Log,
+    let doubt = if fields.flag("clock")? {
+        Doubt::Clock
+    } else {
+        Doubt::Log
     };
     fields.end(&["reason", "clock"])?;
     let entry = console

@@ -44,9 +44,10 @@ pub async fn operator(
     source: Source,
 ) -> Result<Operator, HttpError> {
     console.control.access.require_not_suspended().await?;
-    match break_glass::is_break_glass(console) {
-        true => break_glass::by_bearer(console, headers, source).await,
-        false => by_api_token(console, headers, source).await,
+    if break_glass::is_break_glass(console) {
+        break_glass::by_bearer(console, headers, source).await
+    } else {
+        by_api_token(console, headers, source).await
     }
 }
 

@@ -141,9 +141,10 @@ async fn decide(
         other => Box::new(other.map_err(denial)?),
     };
     if eviction.is_dry_run() {
-        return match preview.ready {
-            true => Ok(Allowed::MayStop),
-            false => Err(denial(ControlError::Blocked { preview })),
+        return if preview.ready {
+            Ok(Allowed::MayStop)
+        } else {
+            Err(denial(ControlError::Blocked { preview }))
         };
     }
     let key = (operator.actor.subject.clone(), request.holder.clone());

@@ -65,9 +65,10 @@ pub async fn start(
                 .preview(&operator, &request.target, request.expect)
                 .await?,
         );
-        return match preview.ready {
-            true => Ok(Json(preview).into_response()),
-            false => Err(ControlError::Blocked { preview }.into()),
+        return if preview.ready {
+            Ok(Json(preview).into_response())
+        } else {
+            Err(ControlError::Blocked { preview }.into())
         };
     }
     let start = async move { console.control.maintenance.start(&operator, &request).await };

@@ -176,9 +176,10 @@ impl Processes {
             };
             let mut redirect = None;
             for response in join_all((0..25).map(put)).await.into_iter().flatten() {
-                match response.status().is_success() {
-                    true => written += 1,
-                    false => redirect = response.json::<Value>().await.ok(),
+                if response.status().is_success() {
+                    written += 1
+                } else {
+                    redirect = response.json::<Value>().await.ok()
                 }
             }
             let named =

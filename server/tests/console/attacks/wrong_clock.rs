@@ -250,9 +250,10 @@ async fn lost_checked_time_does_not_confirm_clock() {
     let token = token(&site, &clock, "ahead");
     let file = site.data().join("checked-time.json");
     for is_deleted in [false, true] {
-        match is_deleted {
-            true => std::fs::remove_file(&file).unwrap(),
-            false => std::fs::write(&file, "").unwrap(),
+        if is_deleted {
+            std::fs::remove_file(&file).unwrap()
+        } else {
+            std::fs::write(&file, "").unwrap()
         }
         let program = site.start(&clock.export_command()).await;
         assert!(issue(&program, &token).await.is_some());

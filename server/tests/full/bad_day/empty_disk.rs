@@ -203,9 +203,10 @@ async fn start_three_voters() -> (Nodes, Console, &'static str) {
     }
     wait_until_healthy(&console).await;
     let view = console.view().await;
-    let follower = match view["leader"]["member"] == "c" {
-        true => "b",
-        false => "c",
+    let follower = if view["leader"]["member"] == "c" {
+        "b"
+    } else {
+        "c"
     };
     (nodes, console, follower)
 }

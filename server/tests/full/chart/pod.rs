@@ -130,9 +130,12 @@ async fn files_of(shell: &Shell, volume: &Value, root: &Path) -> Vec<(PathBuf, S
         _ => return Vec::new(),
     };
     let object = shell.get(&object).await;
-    let content = |key: &str| match object["kind"] == "Secret" {
-        true => decode(&object["data"][key]),
-        false => relocate(text(&object["data"][key]), root),
+    let content = |key: &str| {
+        if object["kind"] == "Secret" {
+            decode(&object["data"][key])
+        } else {
+            relocate(text(&object["data"][key]), root)
+        }
     };
     let Some(items) = source["items"].as_array() else {
         let keys = object["data"].as_object().unwrap().keys();

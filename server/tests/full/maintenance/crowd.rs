@@ -51,9 +51,10 @@ impl Round {
         for turn in 0.. {
             let member = *self.fleet.members.choose(&mut random).unwrap();
             let is_host = (number + turn) % 3 == 2;
-            let members = match is_host {
-                true => self.fleet.on_host(member.host),
-                false => vec![member],
+            let members = if is_host {
+                self.fleet.on_host(member.host)
+            } else {
+                vec![member]
             };
             let target = Target { members, is_host };
             let down_ms = random.random_range(0..3_000);
@@ -77,9 +78,10 @@ impl Round {
     /// With `late_ms`, the caller releases first and the members stop later, as with `ssh HOST reboot`.
     async fn use_rest(&self, caller: &Caller, target: &Target, down_ms: u64, late_ms: Option<u64>) {
         let (members, first) = (&target.members, target.members[0]);
-        let mut request = match target.is_host {
-            true => json!({ "host": host_address(first.host) }),
-            false => json!({ "cluster": cluster_name(first.cluster), "members": [first.name()] }),
+        let mut request = if target.is_host {
+            json!({ "host": host_address(first.host) })
+        } else {
+            json!({ "cluster": cluster_name(first.cluster), "members": [first.name()] })
         };
         request["reason"] = json!("patch night");
         request["wait"] = json!(true);
@@ -120,9 +122,10 @@ impl Round {
             "--reason",
             "patch night",
         ]);
-        ctl.args(match target.is_host {
-            true => ["--host".to_owned(), host_address(first.host)],
-            false => [cluster_name(first.cluster), first.name()],
+        ctl.args(if target.is_host {
+            ["--host".to_owned(), host_address(first.host)]
+        } else {
+            [cluster_name(first.cluster), first.name()]
         });
         ctl.args(["--", "sh", "-c", ASK_FOR_RESTART]).arg(&file);
         let restart = self

@@ -181,9 +181,10 @@ impl GroupTable {
             }
             let mut clusters = self.clusters.borrow_mut();
             let process = &mut clusters[member.cluster].nodes[member.node].process;
-            match freezes {
-                true => process.freeze(),
-                false => process.kill(),
+            if freezes {
+                process.freeze()
+            } else {
+                process.kill()
             }
             *state.failed_at.insert(Instant::now())
         };
@@ -192,9 +193,10 @@ impl GroupTable {
         let state = states.get_mut(&member).unwrap();
         if !state.is_held && state.failed_at == Some(since) {
             let cluster = &mut self.clusters.borrow_mut()[member.cluster];
-            match freezes {
-                true => cluster.nodes[member.node].process.thaw(),
-                false => cluster.restart(&member.name()),
+            if freezes {
+                cluster.nodes[member.node].process.thaw()
+            } else {
+                cluster.restart(&member.name())
             }
             state.failed_at = None;
             state.recovered_at = Some(Instant::now());

@@ -117,13 +117,14 @@ impl MovedVoterSetup {
 async fn joins_by_itself(cluster: &Cluster, id: &str) -> bool {
     let joins = !cluster.node(id).retry_join.is_empty();
     cluster
-        .until("it has started without data", 60, async |it| match joins {
-            true => {
+        .until("it has started without data", 60, async |it| {
+            if joins {
                 let leader = it.leader().await.unwrap_or_default();
                 let members = it.members(&leader).await;
                 members.iter().any(|(member, _)| member == id)
+            } else {
+                it.health(id).await == Some(501)
             }
-            false => it.health(id).await == Some(501),
         })
         .await;
     joins

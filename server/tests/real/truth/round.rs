@@ -177,9 +177,10 @@ async fn one_fault<S: Subject>(
         subject.inject(&member, fault).await;
     }
     if effect == Effect::Absent {
-        let what = match is_leader {
-            true => "the leader, by any fault",
-            false => fault.name(),
+        let what = if is_leader {
+            "the leader, by any fault"
+        } else {
+            fault.name()
         };
         let detect = detection(console, checker, what, since, subject.times().detection, 0);
         let pause = Duration::from_millis(random.random_range(0..3_000));
@@ -220,10 +221,11 @@ async fn write_until_missing<S: Subject>(
     let (start, mut stored) = (Instant::now(), 0);
     loop {
         for _ in 0..10 {
-            match subject.write(60_000).await {
-                true => stored += 1,
+            if subject.write(60_000).await {
+                stored += 1
+            } else {
                 // The cluster has not recovered, so an alarm is not false.
-                false => checker.set(member, Some(Effect::Uncertain)),
+                checker.set(member, Some(Effect::Uncertain))
             }
         }
         let since = Instant::now();

@@ -165,9 +165,10 @@ fn denied(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
             by_reason.entry(why).or_default().push(node);
         }
     }
-    let severity = match causes_of_silence(status).is_empty() {
-        true => Severity::Warning,
-        false => Severity::Critical,
+    let severity = if causes_of_silence(status).is_empty() {
+        Severity::Warning
+    } else {
+        Severity::Critical
     };
     found.extend(by_reason.into_iter().map(|(why, nodes)| {
         let describe = |names: &[&str]| text::members_denied(names, why);

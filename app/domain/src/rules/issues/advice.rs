@@ -41,9 +41,10 @@ pub(super) fn reach(member: &MemberStatus<'_>) -> Vec<NextStep> {
 /// no new member while a voter is away.
 pub(super) fn replace(status: &ClusterStatus<'_>, missing: &MemberStatus<'_>) -> Vec<NextStep> {
     let name = &missing.member.name;
-    let bring_back = NextStep::manual(match missing.has_timed_out() {
-        true => text::check_timeouts(&[name.as_str()]),
-        false => text::start_again(name),
+    let bring_back = NextStep::manual(if missing.has_timed_out() {
+        text::check_timeouts(&[name.as_str()])
+    } else {
+        text::start_again(name)
     });
     if !status.quorum.holds() {
         return vec![bring_back];
@@ -81,22 +82,24 @@ pub(super) fn replace(status: &ClusterStatus<'_>, missing: &MemberStatus<'_>) ->
 
 /// The step after a removal. `as_learner` is its text if the backend has learners.
 fn then_add(status: &ClusterStatus<'_>, as_learner: String) -> NextStep {
-    match status.observation.kind.membership_rules().joins_as_voter {
-        true => join(status, text::then_join()),
-        false => NextStep::manual(as_learner),
+    if status.observation.kind.membership_rules().joins_as_voter {
+        join(status, text::then_join())
+    } else {
+        NextStep::manual(as_learner)
     }
 }
 
 /// The step after the removal of a member whose machine stays.
 fn then_add_again(status: &ClusterStatus<'_>) -> NextStep {
-    match status
+    if status
         .observation
         .kind
         .membership_rules()
         .refuses_former_ids
     {
-        true => then_add(status, text::then_add_with_unused_id()),
-        false => then_add(status, text::then_add_again()),
+        then_add(status, text::then_add_with_unused_id())
+    } else {
+        then_add(status, text::then_add_again())
     }
 }
 

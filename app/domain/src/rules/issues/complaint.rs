@@ -85,9 +85,10 @@ pub(super) fn minority<'s, 'a>(
 ) -> &'s [&'s MemberStatus<'a>] {
     let voters = differing.iter().filter(|it| it.member.role.votes()).count();
     let spare = status.quorum.voters.saturating_sub(status.quorum.majority);
-    match u32::try_from(voters).is_ok_and(|voters| voters <= spare) {
-        true => differing,
-        false => &[],
+    if u32::try_from(voters).is_ok_and(|voters| voters <= spare) {
+        differing
+    } else {
+        &[]
     }
 }
 

@@ -152,9 +152,10 @@ pub(super) fn member_issues(
             text::member_starting(name),
         );
     } else if let Some(why) = status.why_not_replicating(member).filter(|_| has_leader) {
-        let severity = match member.participation.counts {
-            true => Severity::Info,
-            false => absent,
+        let severity = if member.participation.counts {
+            Severity::Info
+        } else {
+            absent
         };
         let next_steps = advice::reconnect(status, member);
         let statement = text::member_not_replicating(name, &why, next_steps);

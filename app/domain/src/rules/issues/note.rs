@@ -104,9 +104,10 @@ pub(super) fn note_issues(status: &ClusterStatus<'_>, note: &Note, found: &mut V
         ),
         Note::CredentialUnreadable { why, has_earlier } => cluster_issue(
             IssueCode::CredentialUnreadable,
-            match has_earlier {
-                true => Severity::Warning,
-                false => Severity::Critical,
+            if has_earlier {
+                Severity::Warning
+            } else {
+                Severity::Critical
             },
             text::credential_unreadable(why, *has_earlier),
         ),

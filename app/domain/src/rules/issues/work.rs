@@ -133,17 +133,18 @@ fn of(
     now: Timestamp,
 ) -> Option<(IssueCode, Severity, Statement)> {
     let until = reservation.until?;
-    Some(match until > now {
-        true => (
+    Some(if until > now {
+        (
             IssueCode::InMaintenance,
             Severity::Info,
             text::in_maintenance(name, reservation, until),
-        ),
-        false => (
+        )
+    } else {
+        (
             IssueCode::MaintenanceOverdue,
             Severity::Warning,
             text::maintenance_overdue(name, reservation, until),
-        ),
+        )
     })
 }
 

@@ -250,9 +250,10 @@ pub(crate) fn sides(observation: &Observation) -> Vec<&LeadingNode> {
     let was_member = |node: &LeadingNode| member_at(observation, node).is_some();
     let are_separate = |one: &LeadingNode, other: &LeadingNode| {
         let (id, other_id) = (&one.member.id, &other.member.id);
-        match one.cluster_id == other.cluster_id {
-            true => id == other_id || !one.voters.contains(other_id) || !other.voters.contains(id),
-            false => was_member(one) && was_member(other),
+        if one.cluster_id == other.cluster_id {
+            id == other_id || !one.voters.contains(other_id) || !other.voters.contains(id)
+        } else {
+            was_member(one) && was_member(other)
         }
     };
     let is_side = |one: &&LeadingNode| {

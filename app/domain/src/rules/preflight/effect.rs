@@ -31,9 +31,10 @@ impl Checks<'_> {
             self.warn(ReasonCode::ToleranceFalls, text::tolerance_falls(was, is));
         }
         if is == 0 {
-            let text = match self.is_repair() && was == 0 {
-                true => text::no_failure_tolerated_until_replaced(),
-                false => text::no_failure_tolerated(),
+            let text = if self.is_repair() && was == 0 {
+                text::no_failure_tolerated_until_replaced()
+            } else {
+                text::no_failure_tolerated()
             };
             self.warn(ReasonCode::NoTolerance, text);
         }

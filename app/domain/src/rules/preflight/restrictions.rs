@@ -223,9 +223,10 @@ fn level_for(
     let affects_leader = members.iter().any(|id| view.is_led_by(id));
     let level = level(restriction.hazard, verb, involved, affects_leader);
     // The membership of a learner decides nothing.
-    match restriction.hazard == Hazard::OtherMembership && !members.iter().any(votes) {
-        true => level.min(Warn),
-        false => level,
+    if restriction.hazard == Hazard::OtherMembership && !members.iter().any(votes) {
+        level.min(Warn)
+    } else {
+        level
     }
 }
 

@@ -22,9 +22,10 @@ impl Checks<'_> {
         let meanwhile = projected_quorum::during_absence(self.view, id);
         if !meanwhile.holds() {
             let text = text::quorum_lost_meanwhile(&member.name, &meanwhile);
-            match self.view.quorum.voters < 3 && self.is_space_needed() {
-                true => self.warn(ReasonCode::QuorumWouldBeLost, text),
-                false => self.refuse(ReasonCode::QuorumWouldBeLost, text),
+            if self.view.quorum.voters < 3 && self.is_space_needed() {
+                self.warn(ReasonCode::QuorumWouldBeLost, text)
+            } else {
+                self.refuse(ReasonCode::QuorumWouldBeLost, text)
             }
             return;
         }

@@ -155,9 +155,10 @@ impl Checks<'_> {
         {
             let text = text::target_is_older(&older.name, version, newest);
             // A leader with damaged data is the greater danger.
-            match view.is_unsafe(&leader.id) {
-                true => self.warn(ReasonCode::TargetOlder, text),
-                false => self.refuse(ReasonCode::TargetOlder, text),
+            if view.is_unsafe(&leader.id) {
+                self.warn(ReasonCode::TargetOlder, text)
+            } else {
+                self.refuse(ReasonCode::TargetOlder, text)
             }
         }
     }

@@ -115,9 +115,10 @@ pub fn login_failed(mount: &str, why: &str, hint: &str, left_ms: Option<u64>) ->
 
 #[must_use]
 pub fn credential_unreadable(why: &str, has_earlier: bool) -> Statement {
-    let effect = match has_earlier {
-        true => "Quorate still uses an earlier credential",
-        false => "Quorate cannot poll this cluster",
+    let effect = if has_earlier {
+        "Quorate still uses an earlier credential"
+    } else {
+        "Quorate cannot poll this cluster"
     };
     say(
         format!("{effect}: {why}."),

@@ -229,17 +229,17 @@ pub fn member_fault(name: &str, fault: &str) -> Statement {
 /// A member that takes part and rejects all requests. `why` ends a sentence.
 #[must_use]
 pub fn member_not_serving(name: &str, leads: bool, why: &str) -> Statement {
-    let text = match leads {
-        true => format!(
+    let text = if leads {
+        format!(
             "{name} is the leader and rejects all requests: {why}. This does not resolve by itself."
-        ),
-        false => format!("{name} rejects all requests: {why}."),
+        )
+    } else {
+        format!("{name} rejects all requests: {why}.")
     };
-    let step = match leads {
-        true => {
-            "Fix the cause on the leader, or stop its process so that another member becomes the leader."
-        }
-        false => "Fix the cause on this member.",
+    let step = if leads {
+        "Fix the cause on the leader, or stop its process so that another member becomes the leader."
+    } else {
+        "Fix the cause on this member."
     };
     say(text, step)
 }

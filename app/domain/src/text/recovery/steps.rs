@@ -153,11 +153,10 @@ fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
         }
         Step::Stop => {
             script.stop();
-            let detail = match is_loaded {
-                true => {
-                    "Until it restarts, it keeps the settings of the temporary keys, and no node can join."
-                }
-                false => "",
+            let detail = if is_loaded {
+                "Until it restarts, it keeps the settings of the temporary keys, and no node can join."
+            } else {
+                ""
             };
             (format!("Stop {name}"), detail.to_owned())
         }
@@ -188,12 +187,13 @@ fn fetch(step: Step, script: &mut Script<'_>) -> (String, String) {
     let id = quoted(facts.snapshot.map_or("", |it| &it.id));
     let file = quoted(&facts.snapshot_file().unwrap_or_default());
     let fetched = format!("{file}.{id}");
-    let (identity, detail) = match facts.snapshot.is_some_and(|it| it.is_encrypted) {
-        true => (
+    let (identity, detail) = if facts.snapshot.is_some_and(|it| it.is_encrypted) {
+        (
             r#" --identity "${AGE_IDENTITY_FILE:?set it to the file with the private key}""#,
             "It is encrypted: set AGE_IDENTITY_FILE to the path of its private key first.",
-        ),
-        false => ("", ""),
+        )
+    } else {
+        ("", "")
     };
     script.line(format!(
         "quorate snapshot fetch {id} --cluster {}{}{identity} --out {fetched}",

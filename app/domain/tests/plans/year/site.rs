@@ -222,9 +222,10 @@ impl Site {
         if !cluster.picks_successor() && !leads_in_zone && in_zone(ZONES[0], Node::is_voter) > 0 {
             return Err("the leader is in another zone".to_owned());
         }
-        match cluster.kind == Kind::Etcd || self.empty_nodes().next().is_none() {
-            true => Ok(()),
-            false => Err("an empty node has not joined".to_owned()),
+        if cluster.kind == Kind::Etcd || self.empty_nodes().next().is_none() {
+            Ok(())
+        } else {
+            Err("an empty node has not joined".to_owned())
         }
     }
 }

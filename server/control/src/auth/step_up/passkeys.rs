@@ -50,9 +50,10 @@ impl StepUp {
         let all = allows(&operator.grants, Permission::Administer, None);
         let names = self.access.display_names().await?;
         let own = operator.key();
-        let stored = match all {
-            true => self.passkey_table.list().await?,
-            false => self.passkey_table.of_person(&own).await?,
+        let stored = if all {
+            self.passkey_table.list().await?
+        } else {
+            self.passkey_table.of_person(&own).await?
         };
         let listed = stored.into_iter().map(|stored| Passkey {
             own: stored.person == own,
@@ -99,17 +100,15 @@ impl StepUp {
         if keep_one && self.passkey_table.of_person(&key.person).await?.len() == 1 {
             return Err(self.last_one(operator, &key.name).await);
         }
-        let whose = match own {
-            true => "their own".to_owned(),
-            false => display_key(&key.person),
+        let whose = if own {
+            "their own".to_owned()
+        } else {
+            display_key(&key.person)
         };
         let name = &operator.actor.name;
         let text = format!("{name} removed the passkey {} ({whose}).", key.name);
         let draft = Draft::access(operator, "passkey_removed", text);
-        let mut draft = match own {
-            true => draft,
-            false => draft.naming(&whose),
-        };
+        let mut draft = if own { draft } else { draft.naming(&whose) };
         draft.sent = json!({ "passkey": key.name, "credential": key.credential });
         let service = self.clone();
         self.core

@@ -90,9 +90,10 @@ pub(super) fn written(scheme: Option<&str>, host: &str, port: Port) -> String {
         Some("tls") => "tls:".to_owned(),
         Some(scheme) => format!("{scheme}://"),
     };
-    let host = match host.contains(':') {
-        true => format!("[{host}]"),
-        false => host.to_owned(),
+    let host = if host.contains(':') {
+        format!("[{host}]")
+    } else {
+        host.to_owned()
     };
     match port {
         Port::Any => format!("{scheme}{host}:*"),

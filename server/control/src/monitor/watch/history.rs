@@ -34,9 +34,10 @@ impl ClusterMonitor {
             _ => None,
         };
         let has_new_id = self.is_replaced();
-        let mut applied = match has_new_id || retired.is_some() {
-            true => self.client.send(intent, step, place, longest).await,
-            false => Applied::Accepted(Receipt::default()),
+        let mut applied = if has_new_id || retired.is_some() {
+            self.client.send(intent, step, place, longest).await
+        } else {
+            Applied::Accepted(Receipt::default())
         };
         if let Applied::Accepted(receipt) = &mut applied {
             let mut received = receipt

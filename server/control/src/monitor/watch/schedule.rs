@@ -187,9 +187,10 @@ impl PollSchedule {
         let (details, is_viewed) = (self.intervals.details, demand == Demand::Viewer);
         match self.complete.zip(self.changed) {
             Some((complete, changed)) if self.has_problem() => {
-                let longest = match is_viewed {
-                    true => VIEWED_PROBLEM_CHECK.min(details),
-                    false => details,
+                let longest = if is_viewed {
+                    VIEWED_PROBLEM_CHECK.min(details)
+                } else {
+                    details
                 };
                 let lasted = complete.saturating_duration_since(changed);
                 lasted.clamp(PROBLEM_CHECK.min(longest), longest)

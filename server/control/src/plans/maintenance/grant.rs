@@ -69,11 +69,14 @@ impl Maintenances {
         let (monitors, force) = (self.monitors_of(&it), it.request.force);
         self.require_permission(operator, &clusters_of(&it), force, "maintenance_start")
             .await?;
-        let require = |preview: StopPreview| match preview.ready || force {
-            true => Ok(preview),
-            false => Err(ControlError::Blocked {
-                preview: Box::new(preview),
-            }),
+        let require = |preview: StopPreview| {
+            if preview.ready || force {
+                Ok(preview)
+            } else {
+                Err(ControlError::Blocked {
+                    preview: Box::new(preview),
+                })
+            }
         };
         // Before leadership moves, which a broken link makes harmful.
         if !force {

@@ -70,9 +70,8 @@ impl Maintenances {
         if is_blocked && self.update_members(&mut it).is_ok() {
             preview = self.judge_in_turn(&it, &operator);
         }
-        let (preview, pause) = match preview.ready {
-            false => (preview, CHECK_RARELY),
-            true => match self.grant(it.clone(), requester, &operator).await {
+        let (preview, pause) = if preview.ready {
+            match self.grant(it.clone(), requester, &operator).await {
                 Ok(()) => return Ok(CHECK_EVERY),
                 Err(ControlError::Blocked { preview }) if self.is_last_try(&it.id, &preview) => {
                     // All its clusters show the outcome.
@@ -110,7 +109,9 @@ impl Maintenances {
                     });
                     return Err(error);
                 }
-            },
+            }
+        } else {
+            (preview, CHECK_RARELY)
         };
         let waiting_for = blocker(&preview);
         if waiting_for != it.waiting_for {

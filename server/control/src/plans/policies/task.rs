@@ -281,9 +281,10 @@ impl Policies {
         }
         let gives_way =
             policy::is_chore(seen) || matches!(seen.state, PlanState::Waiting | PlanState::Paused);
-        let outcome = match gives_way {
-            true => "The policy has cancelled it, because a repair is more urgent.",
-            false => "The policy has withdrawn it, because the situation has changed.",
+        let outcome = if gives_way {
+            "The policy has cancelled it, because a repair is more urgent."
+        } else {
+            "The policy has withdrawn it, because the situation has changed."
         };
         let entry = draft(
             Some(&operator_of(&seen.cluster)),

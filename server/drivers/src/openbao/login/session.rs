@@ -194,9 +194,10 @@ impl Session {
             return;
         }
         tracing::warn!(cluster = %self.cluster, %why, "cannot log in");
-        match is_rejection(&why) {
-            true => state.record_rejection(why.to_string(), digest, self.login.has_lockout(), now),
-            false => state.record_error(why.to_string(), digest, now),
+        if is_rejection(&why) {
+            state.record_rejection(why.to_string(), digest, self.login.has_lockout(), now)
+        } else {
+            state.record_error(why.to_string(), digest, now)
         }
     }
 

@@ -113,9 +113,10 @@ impl LoginState {
             return Some(Need::Login);
         };
         let left = token.expires?.saturating_duration_since(now);
-        (left <= token.lifetime / 2).then_some(match token.is_renewable {
-            true => Need::Renewal,
-            false => Need::Login,
+        (left <= token.lifetime / 2).then_some(if token.is_renewable {
+            Need::Renewal
+        } else {
+            Need::Login
         })
     }
 
@@ -170,9 +171,10 @@ impl LoginState {
     /// A rate limit or a fault that may pass. Near the end of the token, a login is the better chance.
     pub fn record_renewal_error(&mut self, now: Instant) {
         let has_time = |it: &HeldToken| it.expires.is_none_or(|at| now + it.lifetime / 4 < at);
-        match self.token.as_ref().is_some_and(has_time) {
-            true => self.pause(now + SHORTEST_PAUSE, None),
-            false => self.record_refused_renewal(),
+        if self.token.as_ref().is_some_and(has_time) {
+            self.pause(now + SHORTEST_PAUSE, None)
+        } else {
+            self.record_refused_renewal()
         }
     }
 
@@ -188,9 +190,10 @@ impl LoginState {
         let is_fresh = self.need(now).is_none();
         let Some(token) = &mut self.token else { return };
         token.is_rejected = true;
-        self.early_ends = match is_fresh && now < token.issued + EARLY {
-            true => self.early_ends.saturating_add(1),
-            false => 0,
+        self.early_ends = if is_fresh && now < token.issued + EARLY {
+            self.early_ends.saturating_add(1)
+        } else {
+            0
         };
         if self.early_ends >= EARLY_ENDS {
             let pause = doubled(PAUSE_AFTER_REJECTION, self.early_ends - EARLY_ENDS + 1);

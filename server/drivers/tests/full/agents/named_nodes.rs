@@ -114,10 +114,11 @@ impl NamedNodes {
 
     /// Sets whether Quorate finds this node. The other nodes always do.
     pub fn set_reachable(&self, name: &str, reachable: bool) {
-        let address = match reachable {
-            true => self.addresses[name],
+        let address = if reachable {
+            self.addresses[name]
+        } else {
             // Nothing listens there.
-            false => Ipv4Addr::new(127, 99, 99, 99),
+            Ipv4Addr::new(127, 99, 99, 99)
         };
         self.dns.host_at(&format!("{}.", host(name)), address);
     }

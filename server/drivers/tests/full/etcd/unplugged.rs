@@ -122,9 +122,10 @@ fn ip_in(network: &str, rest: &str) -> Result<(), String> {
 fn ip(arguments: &[&str]) -> Result<(), String> {
     let response = Command::new("ip").args(arguments).output();
     let response = response.map_err(|error| format!("ip: {error}"))?;
-    match response.status.success() {
-        true => Ok(()),
-        false => Err(String::from_utf8_lossy(&response.stderr).trim().to_owned()),
+    if response.status.success() {
+        Ok(())
+    } else {
+        Err(String::from_utf8_lossy(&response.stderr).trim().to_owned())
     }
 }
 

@@ -94,9 +94,12 @@ fn hosts() -> Vec<String> {
     ]
     .map(str::to_owned)
     .into();
-    hosts.extend(METADATA.map(|host| match host.contains(':') {
-        true => format!("[{host}]"),
-        false => host.to_owned(),
+    hosts.extend(METADATA.map(|host| {
+        if host.contains(':') {
+            format!("[{host}]")
+        } else {
+            host.to_owned()
+        }
     }));
     hosts
 }
@@ -224,9 +227,10 @@ async fn rejects_hostile_responses_within_200_mb() {
                     connection.status_timeout
                 };
                 let driver = connect(connection).unwrap();
-                let observation = match is_slow {
-                    true => driver.observe(LATE).await,
-                    false => poll(&driver).await,
+                let observation = if is_slow {
+                    driver.observe(LATE).await
+                } else {
+                    poll(&driver).await
                 };
                 // The library for HTTP/2 refuses large headers itself, and reports no size.
                 let expected = match (kind, behavior) {

@@ -42,9 +42,10 @@ impl TestCluster for FaultyCluster {
     async fn repair(&mut self) {
         self.cluster.network.as_ref().unwrap().repair();
         for node in &mut self.cluster.nodes {
-            match node.runs() {
-                true => node.thaw(),
-                false => node.start(),
+            if node.runs() {
+                node.thaw()
+            } else {
+                node.start()
             }
         }
     }

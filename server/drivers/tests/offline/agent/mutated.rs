@@ -37,9 +37,10 @@ impl Agents {
         let member = |(id, agent): (&&str, &FakeAgent)| json!({ "id": id, "address": id, "agent_address": agent.address, "role": "voter" });
         let members: Vec<Value> = IDS.iter().zip(&self.0).map(member).collect();
         let heard = json!({ "matched_index": 9, "last_contact_ms": 5 });
-        let progress = match leads {
-            true => json!({ "n2": heard, "n3": heard }),
-            false => json!({}),
+        let progress = if leads {
+            json!({ "n2": heard, "n3": heard })
+        } else {
+            json!({})
         };
         match path {
             "identity" => json!({

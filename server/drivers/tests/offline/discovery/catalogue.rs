@@ -152,9 +152,10 @@ fn respond(state: &CatalogueState, service: &str, query: &str, headers: &HeaderM
         let all = instance["ServiceTags"].as_array().unwrap();
         tags.iter().all(|tag| all.iter().any(|has| has == tag))
     };
-    let found: Vec<Value> = match service == state.service {
-        true => state.instances.iter().filter(fits).cloned().collect(),
-        false => Vec::new(),
+    let found: Vec<Value> = if service == state.service {
+        state.instances.iter().filter(fits).cloned().collect()
+    } else {
+        Vec::new()
     };
     Json(found).into_response()
 }

@@ -253,9 +253,10 @@ async fn pulse_shows_progress_of_unsealing() {
         response["body"]["t"] = json!(3);
         response["body"]["progress"] = json!(entered);
         replay.set_response("n2", "GET /v1/sys/seal-status", response);
-        let expected = Some(match is_shown {
-            true => Unseal::Keys(UnsealProgress { entered, needed: 3 }),
-            false => Unseal::Automatic,
+        let expected = Some(if is_shown {
+            Unseal::Keys(UnsealProgress { entered, needed: 3 })
+        } else {
+            Unseal::Automatic
         });
         let observation = driver.poll(Depth::Pulse, DEADLINE).await;
         assert_eq!(progress(&observation), expected, "{seal}");

@@ -69,9 +69,10 @@ async fn raftadmin_is_not_ok_with_blank_messages() {
                 };
                 let mut configuration = Configuration::decode(&bytes[..]).unwrap();
                 let server = &mut configuration.servers[2];
-                match is_id_blank {
-                    true => server.id.clear(),
-                    false => server.address.clear(),
+                if is_id_blank {
+                    server.id.clear()
+                } else {
+                    server.address.clear()
                 }
                 Answer::Message(configuration.encode_to_vec())
             };

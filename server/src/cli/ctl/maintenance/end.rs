@@ -56,9 +56,10 @@ pub struct EndArgs {
 
 impl EndArgs {
     pub async fn execute(self, client: &Client) -> Result<Exit, Failure> {
-        let timeout = match self.wait {
-            true => self.timeout.duration(),
-            false => Duration::ZERO,
+        let timeout = if self.wait {
+            self.timeout.duration()
+        } else {
+            Duration::ZERO
         };
         let mut waiter = Waiter::new(client, timeout);
         let mut all = self.find(client, &mut waiter).await?;
@@ -202,13 +203,14 @@ pub async fn await_end(waiter: &mut Waiter<'_>, id: &str) -> Result<Value, Failu
 /// The failure of a wait that is over, with the way to go on.
 pub fn not_ended(maintenance: &Value) -> Failure {
     let (id, expected) = (text(maintenance, "/id"), text(maintenance, "/expect"));
-    let text = match lacks_proof(maintenance) {
-        true => format!(
+    let text = if lacks_proof(maintenance) {
+        format!(
             "Quorate has seen no {expected}, so the members still count as stopped. If no {expected} is pending, run:\n  quorate ctl maintenance end {id} --confirm"
-        ),
-        false => format!(
+        )
+    } else {
+        format!(
             "the members are not back yet; the maintenance ends by itself when they are. To wait for that, run:\n  quorate ctl maintenance end {id} --wait"
-        ),
+        )
     };
     Failure::Ended(Exit::Failed, text)
 }

@@ -59,9 +59,10 @@ impl RunArgs {
             }
         }
         let members = (members.as_slice(), "name");
-        let ran = match stop.is_cancelled() {
-            true => Err("interrupted before the command ran".to_owned()),
-            false => member_command::run(self.process(), members, start.read.json, &stop).await,
+        let ran = if stop.is_cancelled() {
+            Err("interrupted before the command ran".to_owned())
+        } else {
+            member_command::run(self.process(), members, start.read.json, &stop).await
         };
         let mut waiter = Waiter::new(client, timeout).or_until(&stop);
         let status = match ran {

@@ -62,9 +62,10 @@ pub async fn follow(
             confirmation.offer(waiter.client(), id, position + 1).await;
         }
         if let Some(exit) = exit_of(&plan) {
-            match is_json {
-                true => output::json(&plan),
-                false => print_state(&plan, "plan"),
+            if is_json {
+                output::json(&plan)
+            } else {
+                print_state(&plan, "plan")
             }
             print_way_on(&plan, exec.is_some());
             return Ok(exit);

@@ -35,9 +35,10 @@ pub fn print_sources(subject: &Value) {
         if source["id"] == subject["source"] {
             name.push_str(" (chosen)");
         }
-        let option = match source["kind"] == "snapshot" {
-            true => format!("--from-snapshot {id}"),
-            false => format!("--from {id}"),
+        let option = if source["kind"] == "snapshot" {
+            format!("--from-snapshot {id}")
+        } else {
+            format!("--from {id}")
         };
         vec![name, state, loss, option]
     };

@@ -146,9 +146,10 @@ async fn proxy_operator(
             refusals::record_identity(&console.control, &text, &source).await;
             // A refused user may still read on this page how to sign in.
             let reads = *request.method() == Method::GET && request.uri().path() == "/sign-in";
-            return match reads {
-                true => Ok(None),
-                false => Err(refused(reason)),
+            return if reads {
+                Ok(None)
+            } else {
+                Err(refused(reason))
             };
         }
     };

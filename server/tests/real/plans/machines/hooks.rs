@@ -107,9 +107,10 @@ impl<M: Machines> Hooks<M> {
         };
         let output = output.unwrap();
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        match output.status.success() {
-            true => Ok(text),
-            false => Err(format!("{}\n{text}", output.status)),
+        if output.status.success() {
+            Ok(text)
+        } else {
+            Err(format!("{}\n{text}", output.status))
         }
     }
 

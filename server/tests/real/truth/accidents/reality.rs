@@ -24,9 +24,10 @@ pub struct Reality {
 impl Reality {
     pub async fn measure<S: AccidentSubject>(subject: &S, probe: &Probe) -> Self {
         let keys = probe.newest_keys(RECENT);
-        let working = match probe.has_written_within(RECENT) {
-            true => members_with_any(subject, probe, &keys).await,
-            false => Vec::new(),
+        let working = if probe.has_written_within(RECENT) {
+            members_with_any(subject, probe, &keys).await
+        } else {
+            Vec::new()
         };
         Self { working, keys }
     }

@@ -185,9 +185,12 @@ impl Executor<'_> {
         if let Some(next) = self.held_back().or_else(|| self.without_failure()) {
             return next;
         }
-        let finish_if = |is_done: bool, otherwise| match is_done {
-            true => Next::Finish(None),
-            false => Next::Wait(otherwise),
+        let finish_if = |is_done: bool, otherwise| {
+            if is_done {
+                Next::Finish(None)
+            } else {
+                Next::Wait(otherwise)
+            }
         };
         match &step.task {
             Task::Snapshot => self.change(false, Action::Snapshot),
@@ -215,9 +218,10 @@ impl Executor<'_> {
                 } else {
                     view.kind.profile().in_sync_ms
                 };
-                match has_role && maintenance::is_back(&self.id(), view, None) {
-                    true => finish_if(self.has_held(needed_ms), WaitReason::Settling),
-                    false => Next::Wait(self.unseal().unwrap_or(WaitReason::NotInSync)),
+                if has_role && maintenance::is_back(&self.id(), view, None) {
+                    finish_if(self.has_held(needed_ms), WaitReason::Settling)
+                } else {
+                    Next::Wait(self.unseal().unwrap_or(WaitReason::NotInSync))
                 }
             }
             Task::Promote => self.promote(),
@@ -236,9 +240,10 @@ impl Executor<'_> {
             }
             Task::StopNode => {
                 let mut own = view.issues.iter().filter(|it| it.member == step.member_id);
-                match own.any(|it| it.code == IssueCode::RemovedStillRunning) {
-                    true => Next::Wait(WaitReason::Person),
-                    false => finish_if(self.has_held(STOPPED_MS), WaitReason::Settling),
+                if own.any(|it| it.code == IssueCode::RemovedStillRunning) {
+                    Next::Wait(WaitReason::Person)
+                } else {
+                    finish_if(self.has_held(STOPPED_MS), WaitReason::Settling)
                 }
             }
             Task::Reserve | Task::Restart => self.restart(),
@@ -292,9 +297,10 @@ impl Executor<'_> {
             }
             // It has had no effect, and the next leader may only have been too recently started.
             ChangeState::Failed if is_transfer && self.step.attempt < MAX_REJECTED_TRANSFERS => {
-                match self.has_held(REJECTED_TRANSFER_MS) {
-                    true => Next::Again,
-                    false => Next::Wait(WaitReason::Settling),
+                if self.has_held(REJECTED_TRANSFER_MS) {
+                    Next::Again
+                } else {
+                    Next::Wait(WaitReason::Settling)
                 }
             }
             ChangeState::Succeeded if is_transfer => Next::Stop(StopReason::ChangeFailed(outcome)),

@@ -295,11 +295,12 @@ impl Choice<'_> {
         let agreed_at = state.memory.leader_agreed_at;
         let lost_ms = agreed_at.map(|at| now.since(at));
         let is_recent = |ms: &u64| *ms < view.thresholds.lost_after_ms;
-        match view.groups.is_none() && view.quorum.answering >= view.quorum.majority.max(1) {
-            true => Some(text::majority_runs()),
-            false => lost_ms
+        if view.groups.is_none() && view.quorum.answering >= view.quorum.majority.max(1) {
+            Some(text::majority_runs())
+        } else {
+            lost_ms
                 .filter(|ms| is_recent(ms) && self.situation.has_server && view.groups.is_none())
-                .map(text::lost_recently),
+                .map(text::lost_recently)
         }
     }
 

@@ -88,9 +88,10 @@ impl StepUp {
         if !unproved {
             self.require(operator, &protected_action, proof).await?;
         }
-        let begins = match unproved && keys.is_empty() {
-            true => CREATE_FIRST_PREFIX,
-            false => CREATE_PREFIX,
+        let begins = if unproved && keys.is_empty() {
+            CREATE_FIRST_PREFIX
+        } else {
+            CREATE_PREFIX
         };
         let holder = holder(operator).ok_or(ControlError::NotSignedIn)?;
         let id = secrets::fresh(begins)?.reveal().to_owned();
@@ -166,9 +167,10 @@ impl StepUp {
         let mut draft = Draft::access(operator, "passkey_added", text);
         draft.sent = json!({ "passkey": stored.name, "credential": stored.credential });
         draft.received = json!({ "public_key": encoded(&stored.key) });
-        let max_keys = match id.starts_with(CREATE_FIRST_PREFIX) {
-            true => 1,
-            false => PASSKEYS.most_usize(),
+        let max_keys = if id.starts_with(CREATE_FIRST_PREFIX) {
+            1
+        } else {
+            PASSKEYS.most_usize()
         };
         let service = self.clone();
         self.core

@@ -82,9 +82,10 @@ impl GroupTable {
                 .as_ref()
                 .and_then(|it| Some(it.voters? + it.learners?));
             let is_own = |(host, _): (&Host, &Line)| *host.id == *id.as_str();
-            match members.is_some_and(|members| count(following().count()) >= members) {
-                true => following().any(is_own),
-                false => self.replicas(group).any(is_own),
+            if members.is_some_and(|members| count(following().count()) >= members) {
+                following().any(is_own)
+            } else {
+                self.replicas(group).any(is_own)
             }
         };
         let names = self.order.values();

@@ -72,9 +72,12 @@ impl Executor<'_> {
         }
         let probe = address.as_deref().and_then(|address| nodes.at(address));
         let state = probe.map(|it| it.state).unwrap_or_default();
-        let by_person = |is_done: bool| match is_done {
-            true => Next::Finish(None),
-            false => Next::Wait(WaitReason::Person),
+        let by_person = |is_done: bool| {
+            if is_done {
+                Next::Finish(None)
+            } else {
+                Next::Wait(WaitReason::Person)
+            }
         };
         match step {
             Step::Save => self.save(address.as_deref().unwrap_or_default()),

@@ -35,9 +35,10 @@ impl Executor<'_> {
         if self.step.task == Task::Demote && !member.votes() {
             return None;
         }
-        Some(match member.takes_part() {
-            true => Next::Stop(StopReason::MemberReturned),
-            false => Next::Wait(WaitReason::FailureUnconfirmed),
+        Some(if member.takes_part() {
+            Next::Stop(StopReason::MemberReturned)
+        } else {
+            Next::Wait(WaitReason::FailureUnconfirmed)
         })
     }
 

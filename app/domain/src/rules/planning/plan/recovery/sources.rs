@@ -50,9 +50,10 @@ pub fn options(situation: &Situation<'_>) -> RecoveryOptions {
     let remedies = outage.iter().flat_map(|it| &it.next_steps);
     let has_leader = has_leader(view);
     RecoveryOptions {
-        text: match is_supported {
-            true => text::recovery_situation(view, has_leader),
-            false => text::of_backend(view.kind).without_recovery_plan(view),
+        text: if is_supported {
+            text::recovery_situation(view, has_leader)
+        } else {
+            text::of_backend(view.kind).without_recovery_plan(view)
         },
         is_supported,
         has_leader,

@@ -298,13 +298,12 @@ impl Choice<'_> {
     fn worth_saving(&self, recovery: &Recovery) -> Vec<&Member> {
         let view = self.situation.view;
         let can_serve = view.kind.profile().serves_snapshot_alone && view.group.is_none();
-        let is_worth = |it: &&Survivor| match recovery.was_lost
-            || self.method == RecoveryMethod::Survivor
-        {
-            true => {
+        let is_worth = |it: &&Survivor| {
+            if recovery.was_lost || self.method == RecoveryMethod::Survivor {
                 it.is_responding && (recovery.was_lost || it.member.id.as_str() == recovery.source)
+            } else {
+                view.is_led_by(&it.member.id)
             }
-            false => view.is_led_by(&it.member.id),
         };
         let mut saved: Vec<&Survivor> = self.survivors.iter().filter(is_worth).collect();
         saved.retain(|it| can_serve && it.member.api_address.is_some());

@@ -131,9 +131,10 @@ fn of_member(situation: &Situation<'_>, member: &MemberView) -> Survivor {
         is_responding: member.answering,
         is_sealed: member.state == MemberState::Sealed,
         is_former: false,
-        index: match situation.view.kind.recovery_rules().rebuilds_all_voters {
-            true => applied.or(last),
-            false => last.or(applied),
+        index: if situation.view.kind.recovery_rules().rebuilds_all_voters {
+            applied.or(last)
+        } else {
+            last.or(applied)
         },
         applied_index: applied,
         revision: report.and_then(|it| it.data_revision),

@@ -18,9 +18,10 @@ const FEWEST_VOTERS: usize = 3;
 impl<'a> Needs<'a> {
     pub(super) fn replace(&self) -> Option<Need> {
         let changes = self.without_refused_groups(self.repairs(self.capped(IN_SYNC_MS)));
-        let (changes, delay) = match changes.is_empty() {
-            true => return self.without_repair(),
-            false => (changes.clone(), self.wait_for_others(&changes)),
+        let (changes, delay) = if changes.is_empty() {
+            return self.without_repair();
+        } else {
+            (changes.clone(), self.wait_for_others(&changes))
         };
         let purpose = Purpose::Replace;
         let shape = Reshape { purpose, changes };
@@ -95,9 +96,12 @@ impl<'a> Needs<'a> {
         failed.retain(|it| it.role == Role::Voter && self.is_due(it));
         // A backend that demotes by removing and adding cannot add a member that is down.
         let keeps_members = can_demote(view) && !view.kind.membership_rules().removes_before_adding;
-        let retire = |voters: &mut Voters<'a>, voter: &MemberView| match keeps_members {
-            true => voters.demote(voter),
-            false => voters.remove(voter),
+        let retire = |voters: &mut Voters<'a>, voter: &MemberView| {
+            if keeps_members {
+                voters.demote(voter)
+            } else {
+                voters.remove(voter)
+            }
         };
         for is_own_zone_only in [true, false] {
             failed.retain(|voter| {
