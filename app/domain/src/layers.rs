@@ -1,5 +1,5 @@
-//! `text` does not import `rules`. Only the places that
-//! describe a backend name its `Kind`. Tests may do anything.
+//! `text` does not import `rules`. Only the places that describe a backend name its `Kind`, so that a
+//! new backend cannot fall into the `else` of a comparison. Tests may do anything.
 #![allow(clippy::unwrap_used)]
 
 use std::{fs, path::Path};
@@ -7,9 +7,11 @@ use std::{fs, path::Path};
 use quorate_model::Kind;
 
 /// Beginnings of the paths that may name a kind.
-const MAY_NAME_KINDS: [&str; 5] = [
+const MAY_NAME_KINDS: [&str; 7] = [
     "app/domain/src/text/backends.rs",
     "server/drivers/",
+    "server/restore-test/",
+    "server/src/cli/connect/credential_guide.rs",
     "server/simulated/",
     "server/test-support/",
     // It registers its own cluster.
@@ -64,7 +66,7 @@ fn names_kind(line: &str) -> bool {
 fn find_named_kinds(root: &Path, path: &Path, found: &mut Vec<String>) {
     let name = path.strip_prefix(root).unwrap().to_str().unwrap();
     let is_allowed = MAY_NAME_KINDS.iter().any(|place| name.starts_with(place));
-    if is_allowed || NOT_PRODUCTION.iter().any(|it| path.ends_with(it)) {
+    if is_allowed || NOT_PRODUCTION.iter().any(|name| path.ends_with(name)) {
         return;
     }
     if path.is_dir() {
@@ -90,6 +92,6 @@ fn only_drivers_and_backend_texts_name_kinds() {
     }
     assert!(
         found.is_empty(),
-        "Use Kind::membership_rules, Kind::profile or text::of_backend: {found:#?}"
+        "Use a method of app/model/src/backend.rs, or text::of_backend: {found:#?}"
     );
 }

@@ -1,4 +1,4 @@
-//! Pure rules: the model of a cluster, its issues, the allowed actions and their predicted
+//! Pure rules: the state of a cluster, its issues, the allowed actions and their predicted
 //! effect.
 //!
 //! Nothing here does I/O, awaits, reads a clock (`now` is a parameter) or depends on Leptos. The

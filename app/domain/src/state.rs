@@ -42,9 +42,8 @@ pub struct Memory {
     /// Voters that lack entries which the leader has committed: the last index that they have stored,
     /// and since when it has not changed.
     pub lacks_entries_since: BTreeMap<MemberId, (u64, Timestamp)>,
-    /// The applied and the commit index of the leader when it was first observed not to have applied all
-    /// that is committed, and the time; `None` once it applies an entry.
-    pub unapplied_since: Option<(u64, u64, Timestamp)>,
+    /// `None` once the leader applies an entry.
+    pub unapplied: Option<UnappliedEntries>,
     pub leader: Option<MemberId>,
     /// When `leader` was observed to take over; `None` if it already led in the first poll.
     pub leader_since: Option<Timestamp>,
@@ -79,7 +78,7 @@ pub struct Memory {
     /// The newest metrics of each member, and when they were requested.
     pub traffic_reports: BTreeMap<MemberId, (Timestamp, TrafficReport)>,
     pub trends: Trends,
-    pub history: Lineage,
+    pub lineage: Lineage,
 }
 
 /// What only several polls show. It must survive a restart: otherwise an issue would seem to end.
@@ -150,7 +149,20 @@ impl Lineage {
     /// The API addresses of former voters, which are polled to notice their return.
     #[must_use]
     pub fn former_addresses(&self) -> Vec<&str> {
-        let former = self.recovery.iter().flat_map(|it| &it.former_voters);
-        former.filter_map(|it| it.api_address.as_deref()).collect()
+        let former = self
+            .recovery
+            .iter()
+            .flat_map(|recovery| &recovery.former_voters);
+        former
+            .filter_map(|voter| voter.api_address.as_deref())
+            .collect()
     }
+}
+
+/// The indexes of the leader when it was first observed not to have applied all that is committed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnappliedEntries {
+    pub applied: u64,
+    pub committed: u64,
+    pub since: Timestamp,
 }

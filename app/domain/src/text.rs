@@ -1,5 +1,8 @@
-//! The catalogue of all sentences that Quorate shows, by code. English now, other languages to
-//! follow: no other module may contain text for people. Depends on `types`, not on `rules`.
+//! The sentences and printed commands of the rules: issues, checks, changes and plans. Does not
+//! depend on `rules`.
+//!
+//! This is not all text in Quorate. Errors, the notes of drivers and the output of commands are next
+//! to the code that produces them, and pages have their own labels.
 
 mod activity;
 mod approvals;
@@ -14,13 +17,10 @@ mod maintenance;
 mod membership;
 mod plans;
 mod policy;
-mod progress;
 mod reasons;
 mod recovery;
 mod reported;
-mod round_trips;
-mod store;
-mod zones;
+mod states;
 
 pub use activity::*;
 pub use approvals::*;
@@ -35,11 +35,8 @@ pub use maintenance::*;
 pub use membership::*;
 pub use plans::*;
 pub use policy::*;
-pub use progress::*;
 pub use quorate_model::figures::*;
 pub use reasons::*;
 pub use recovery::*;
 pub use reported::*;
-pub use round_trips::*;
-pub use store::*;
-pub(crate) use zones::{survives_zone_loss, zones_become_critical};
+pub use states::*;

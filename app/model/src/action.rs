@@ -1,12 +1,14 @@
 //! All actions: their names, what they need, how dangerous they are.
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
-use crate::{MemberId, RecoveryOperation};
+use crate::{Member, MemberId};
 
 /// A change that an operator requests. On the wire: `{"action":"promote","member":"n4"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "action", rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Action {
     AddLearner {
         /// The new member's API address on OpenBao, its peer address on etcd, its Raft or agent
@@ -51,9 +53,32 @@ pub enum Action {
     },
 }
 
+/// What Quorate itself does in a recovery. Only a plan can request it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "operation", rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub enum RecoveryOperation {
+    /// Takes a snapshot of this member at its own address. Needs no leader.
+    Save { member: MemberId, address: String },
+    /// Replaces the data of the running cluster. Sent only to the leader's own address, never with force.
+    Restore { snapshot: String },
+    /// Polls the cluster at these API addresses from now on, whatever its ID and its history. Nothing is
+    /// sent to it.
+    Adopt {
+        addresses: Vec<String>,
+        retired: Vec<Member>,
+    },
+    /// Makes a write that leaves no data, and requires that all members have the same data.
+    Verify,
+}
+
 /// The action's name without its target.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, IntoStaticStr,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Verb {
     AddLearner,
     Promote,
@@ -98,21 +123,8 @@ impl Verb {
 
     /// The name in REST, audit entries and the command line's JSON.
     #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::AddLearner => "add_learner",
-            Self::Promote => "promote",
-            Self::Demote => "demote",
-            Self::Remove => "remove",
-            Self::Transfer => "transfer",
-            Self::Snapshot => "snapshot",
-            Self::Defragment => "defragment",
-            Self::CheckIntegrity => "check_integrity",
-            Self::Compact => "compact",
-            Self::Disarm => "disarm",
-            Self::AcceptCluster => "accept_cluster",
-            Self::Recover => "recover",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 

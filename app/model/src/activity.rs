@@ -1,12 +1,15 @@
 //! The activity of all clusters as readers get it: events in words, and the states in between.
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use crate::{ChangeId, ClusterName, Timestamp};
 
 /// What an item is about. Readers filter by it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum ActivityKind {
     /// Issues, and the loss and return of the quorum.
     Issue,
@@ -35,17 +38,8 @@ impl ActivityKind {
 
     /// The serialized name.
     #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Issue => "issue",
-            Self::Leader => "leader",
-            Self::Change => "change",
-            Self::Plan => "plan",
-            Self::Maintenance => "maintenance",
-            Self::Snapshot => "snapshot",
-            Self::Notification => "notification",
-            Self::Quorate => "quorate",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     #[must_use]
@@ -57,6 +51,7 @@ impl ActivityKind {
 /// The colour of an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum ActivityTone {
     Neutral,
     Ok,
@@ -68,6 +63,7 @@ pub enum ActivityTone {
 
 /// One event in words.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ActivityItem {
     /// Later events have higher IDs.
     pub id: u64,
@@ -109,8 +105,11 @@ pub struct ActivityQuery {
 }
 
 /// The state of a cluster on its lane, in rising order of severity.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum LaneState {
     /// Quorate did not run, or the cluster was not configured.
     NotWatched,
@@ -134,15 +133,8 @@ impl LaneState {
 
     /// The serialized name.
     #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::NotWatched => "not_watched",
-            Self::Healthy => "healthy",
-            Self::Maintenance => "maintenance",
-            Self::NoFailureTolerated => "no_failure_tolerated",
-            Self::Unreachable => "unreachable",
-            Self::NoQuorum => "no_quorum",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 

@@ -1,8 +1,10 @@
 //! Who makes a request, how they were authenticated, and where the request came from.
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Actor {
     /// `local` for Quorate's own accounts.
     pub issuer: String,
@@ -16,6 +18,7 @@ pub struct Actor {
 /// How somebody was authenticated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum AuthMethod {
     Password,
     SignInLink,
@@ -55,6 +58,7 @@ impl AuthMethod {
 /// What caused an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Origin {
     /// A user who signed in, or whom a proxy named.
     Person,
@@ -70,6 +74,7 @@ pub enum Origin {
 
 /// Where a request came from.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Source {
     /// The remote address of the connection: the last proxy, if there is one.
     pub peer: Option<String>,
@@ -97,8 +102,10 @@ impl Source {
 }
 
 /// How the party that vouched for a user was itself authenticated; strongest first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Assurance {
     /// By the issuer's signature.
     Signed,
@@ -115,13 +122,7 @@ pub enum Assurance {
 impl Assurance {
     /// The name in audit entries.
     #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Signed => "signed",
-            Self::Mtls => "mtls",
-            Self::Socket => "socket",
-            Self::Secret => "secret",
-            Self::Address => "address",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }

@@ -26,6 +26,7 @@ impl ApprovalRequirement {
 
 /// The approval requirement as a preview shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Needed {
     pub needed: u32,
     /// Accounts, groups and people who may approve, without the requester. The list is truncated.
@@ -35,6 +36,7 @@ pub struct Needed {
 
 /// The approval status of a change or a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Approvals {
     pub needed: u32,
     pub requested_at: Timestamp,
@@ -77,6 +79,7 @@ impl Approvals {
 
 /// One person's approval or denial of a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Approval {
     pub by: Actor,
     pub at: Timestamp,

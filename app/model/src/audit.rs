@@ -4,13 +4,15 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{
-    Actor, Approval, Assurance, AuthMethod, ChangeId, ClusterName, Grant, MemberId, Origin, Source,
-    Timestamp,
-};
+use crate::{Actor, Approval, ChangeId, ClusterName, Grant, MemberId, Origin, Source, Timestamp};
+
+mod action;
+
+pub use action::{AuditAction, RequestEnd};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum EntryKind {
     /// Written durably before anything is sent.
     Intent,
@@ -52,6 +54,7 @@ impl EntryKind {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Outcome {
     Succeeded,
     Failed,
@@ -74,17 +77,21 @@ impl Outcome {
 
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|it| it.as_str() == text)
+        Self::ALL
+            .into_iter()
+            .find(|outcome| outcome.as_str() == text)
     }
 }
 
 /// One entry. Its exact bytes are stored; `seq` is gapless from 1.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Entry {
     pub seq: u64,
     pub time: Timestamp,
     pub kind: EntryKind,
     /// As in REST: `promote`, …; also `sign_in`, `sign_out`, `account_created`, `token_created`, …
+    // A string, because other versions write actions that `AuditAction` does not have.
     pub action: String,
     pub actor: Actor,
     #[serde(default)]
@@ -170,28 +177,58 @@ pub const SCHEMA: u16 = 1;
 pub const ERASED: &str = "(erased)";
 
 impl Entry {
-    /// The severity of an entry.
+    /// `None` if another version wrote an action that this one does not know.
     #[must_use]
-    pub fn severity_of(outcome: Option<Outcome>, action: &str) -> &'static str {
-        match (outcome, action) {
-            (Some(Outcome::Failed | Outcome::Refused | Outcome::Unknown), _) => "warning",
-            (_, "clock_set" | "audit_copy_failed" | "audit_report_failed") => "warning",
-            (_, "audit_key_renewed" | "audit_person_erased" | "audit_entries_removed") => "warning",
-            _ => "info",
-        }
+    pub fn known_action(&self) -> Option<AuditAction> {
+        self.action.parse().ok()
     }
 
-    /// The category of an entry.
     #[must_use]
-    pub fn category_of(kind: EntryKind, action: &str) -> &'static str {
-        let about = |beginnings: &[&str]| beginnings.iter().any(|it| action.starts_with(it));
+    pub fn has_action(&self, action: AuditAction) -> bool {
+        self.action == action.as_str()
+    }
+}
+
+/// The values of [`Entry::severity`] that this version writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "snake_case")]
+pub enum EntrySeverity {
+    Info,
+    Warning,
+}
+
+impl EntrySeverity {
+    #[must_use]
+    pub fn of(outcome: Option<Outcome>, action: Option<AuditAction>) -> Self {
+        match outcome {
+            Some(Outcome::Failed | Outcome::Refused | Outcome::Unknown) => Self::Warning,
+            Some(Outcome::Succeeded) | None => {
+                action.map_or(Self::Info, |action| action.classification().1)
+            }
+        }
+    }
+}
+
+/// The values of [`Entry::category`] that this version writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "snake_case")]
+pub enum EntryCategory {
+    Change,
+    SignIn,
+    Accounts,
+    Log,
+    Console,
+    Access,
+}
+
+impl EntryCategory {
+    #[must_use]
+    pub fn of(kind: EntryKind, action: Option<AuditAction>) -> Self {
+        let of_action = action.and_then(|action| action.classification().0);
         match kind {
-            EntryKind::Intent | EntryKind::Outcome => "change",
-            _ if about(&["audit_", "read_audit"]) => "log",
-            _ if about(&["sign_", "session_", "identity_"]) => "sign_in",
-            _ if about(&["account_", "password_", "link_", "token_"]) => "accounts",
-            EntryKind::Console => "console",
-            EntryKind::Refusal | EntryKind::Access => "access",
+            EntryKind::Intent | EntryKind::Outcome => Self::Change,
+            EntryKind::Console => of_action.unwrap_or(Self::Console),
+            EntryKind::Refusal | EntryKind::Access => of_action.unwrap_or(Self::Access),
         }
     }
 }
@@ -222,6 +259,7 @@ pub struct Filter {
 
 /// The protection status of the log: how far it is signed and copied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct LogStatus {
     /// The sequence number of the newest entry.
     pub entries: u64,
@@ -253,6 +291,7 @@ pub struct LogStatus {
 
 /// The status of one scheduled report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ReportStatus {
     pub name: String,
     /// When the next report is due.
@@ -267,6 +306,7 @@ pub struct ReportStatus {
 
 /// The status of report deliveries to one destination.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct DeliveryStatus {
     /// The name of the destination.
     pub to: String,
@@ -283,6 +323,7 @@ pub struct DeliveryStatus {
 
 /// How far one external copy is up to date.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct CopyStatus {
     pub name: String,
     /// The number of entries that its newest checkpoint covers.
@@ -303,6 +344,8 @@ pub struct CopyStatus {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use strum::VariantArray as _;
+
     use super::*;
 
     #[test]
@@ -313,6 +356,21 @@ mod tests {
         assert_eq!(serde_json::to_string(&entry).unwrap(), stored);
     }
 
+    /// Signed entries and the filters of other systems have these names.
+    #[test]
+    fn actions_keep_their_stored_names() {
+        let actual: Vec<String> = AuditAction::VARIANTS
+            .iter()
+            .map(|&action| {
+                let category = EntryCategory::of(EntryKind::Console, Some(action));
+                let severity = EntrySeverity::of(None, Some(action));
+                format!("{action} {category} {severity}")
+            })
+            .collect();
+        let stored: Vec<&str> = include_str!("audit/actions.txt").lines().collect();
+        assert_eq!(actual, stored);
+    }
+
     #[test]
     fn entry_origin_survives_serialization() {
         let stored = r#"{"seq":7,"time":"2026-11-21T14:00:00.000Z","kind":"intent","action":"promote","actor":{"issuer":"local","subject":"0193","name":"ci","means":"token"},"text":"Promote node-4"}"#;
@@ -321,7 +379,7 @@ mod tests {
         entry.grants = vec![Grant::everywhere(crate::AccessRole::Operator)];
         entry.running_ms = Some(12);
         entry.schema = Some(SCHEMA);
-        entry.category = Some(Entry::category_of(entry.kind, &entry.action).to_owned());
+        entry.category = Some(EntryCategory::of(entry.kind, entry.known_action()).to_string());
         entry.sealed = vec!["key.box".to_owned()];
         let written = serde_json::to_string(&entry).unwrap();
         assert!(written.contains(r#""origin":"token""#), "{written}");

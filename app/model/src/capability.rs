@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Kind, Verb};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Capability {
     pub action: Verb,
     pub supported: bool,
@@ -28,6 +29,7 @@ pub fn of(capabilities: &[Capability], verb: Verb) -> Option<&Capability> {
 /// Whether snapshots stay in the cluster. Otherwise Quorate downloads them.
 #[must_use]
 pub fn keeps_snapshots(kind: Kind, capabilities: &[Capability]) -> bool {
-    let adds_download = of(capabilities, Verb::Snapshot).is_some_and(|it| it.adds_download);
-    kind.profile().keeps_snapshots && !adds_download
+    let adds_download =
+        of(capabilities, Verb::Snapshot).is_some_and(|capability| capability.adds_download);
+    kind.profile().snapshots.is_in_cluster() && !adds_download
 }

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Level {
     Allow,
     Warn,
@@ -12,6 +13,7 @@ pub enum Level {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Axis {
     Availability,
     Durability,
@@ -20,6 +22,7 @@ pub enum Axis {
 /// Every rule that a change is checked against. Codes are stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum ReasonCode {
     // Refusals.
     ReadOnly,
@@ -134,10 +137,14 @@ pub enum ReasonCode {
     NotChecked,
     /// The cluster would survive the loss of a zone that it does not survive now.
     SurvivesZoneLoss,
+    /// How a client reads a value that only a newer server has.
+    #[serde(other)]
+    Unrecognized,
 }
 
 /// The result of one rule, with its sentence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Check {
     pub code: ReasonCode,
     pub level: Level,

@@ -2,12 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use strum::IntoStaticStr;
 
 macro_rules! text_id {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
         #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(transparent)]
+        #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
         pub struct $name(pub String);
 
         impl $name {
@@ -54,6 +56,7 @@ text_id!(
 /// A Raft term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Term(pub u64);
 
 impl std::fmt::Display for Term {
@@ -63,8 +66,10 @@ impl std::fmt::Display for Term {
 }
 
 /// Which system a cluster runs on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Kind {
     Agent,
     Openbao,
@@ -89,16 +94,8 @@ impl Kind {
 
     /// The name in the configuration and in REST.
     #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Agent => "agent",
-            Self::Openbao => "openbao",
-            Self::Vault => "vault",
-            Self::Etcd => "etcd",
-            Self::Openziti => "openziti",
-            Self::Raftadmin => "raftadmin",
-            Self::Simulated => "simulated",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// The display name.
@@ -119,6 +116,7 @@ impl Kind {
 /// A member's role in elections. Leading is not a role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Role {
     Voter,
     Learner,
@@ -135,6 +133,7 @@ impl Role {
 
 /// One line of a membership list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = MemberConfiguration))]
 pub struct Member {
     pub id: MemberId,
     /// Display name; the ID where the backend has no name.
@@ -234,11 +233,12 @@ impl Membership {
     }
 }
 
-const DAY_MS: u64 = 24 * 3_600_000;
+pub const DAY_MS: u64 = 24 * 3_600_000;
 
 /// Limits above which a value becomes an issue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[serde(default)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Thresholds {
     /// Lag, in entries, from which a member counts as catching up.
     pub lag_warn: u64,
@@ -285,6 +285,12 @@ impl Default for Thresholds {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn member_without_name_is_shown_by_host() {
+        let id = MemberId::from("92eb067c17223c8f");
+        assert_eq!(id.label(id.as_str(), "http://10.0.0.4:2380"), "10.0.0.4");
+    }
 
     #[test]
     fn kind_names_match_serialized_kinds() {

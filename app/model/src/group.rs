@@ -3,12 +3,17 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use crate::{MemberId, Verdict};
 
 /// What is wrong with a group; the most urgent first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, IntoStaticStr,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Class {
     /// Some voters answer, but fewer than a majority.
     NoQuorum,
@@ -43,17 +48,8 @@ impl Class {
 
     /// The name in REST and in URLs.
     #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::NoQuorum => "no_quorum",
-            Self::LeaderDisputed => "leader_disputed",
-            Self::NoLeader => "no_leader",
-            Self::Unknown => "unknown",
-            Self::ReducedTolerance => "reduced_tolerance",
-            Self::Fault => "fault",
-            Self::Lagging => "lagging",
-            Self::Ok => "ok",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     #[must_use]
@@ -74,6 +70,7 @@ impl Class {
 
 /// A row of the list of groups.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Group))]
 pub struct GroupRow {
     pub group: String,
     pub class: Class,
@@ -94,6 +91,7 @@ pub struct GroupRow {
 /// How a host answered the newest poll.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum HostState {
     Answering,
     Unreachable,
@@ -103,6 +101,7 @@ pub enum HostState {
 
 /// A host of the program. Unknown values of a host that does not answer are `None`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Host))]
 pub struct HostView {
     pub id: MemberId,
     pub address: String,

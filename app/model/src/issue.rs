@@ -1,15 +1,18 @@
-//! Issues: what is wrong with a cluster, how severe it is, and the verdict on the whole cluster.
+//! Issues: what is wrong with a cluster, how severe it is, and what it means for changes.
+//! `rules/preflight/restrictions.rs` of `quorate-domain` has the resulting refusals and warnings.
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
-use crate::{Hazard, MemberId, NextStep, Restriction, Statement, Timestamp};
+use crate::{MemberId, NextStep, Statement, Timestamp};
 
 /// Answers "may it lose another node?"
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Verdict {
     Ok,
-    /// There is a problem, or the tolerance is reduced.
+    /// There is an issue, or the tolerance is reduced.
     AtRisk,
     /// At least one voter responds, but fewer than a majority take part.
     NoQuorum,
@@ -19,6 +22,7 @@ pub enum Verdict {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Severity {
     Info,
     Warning,
@@ -39,10 +43,14 @@ impl Severity {
     }
 }
 
-/// Problems of a cluster and (`audit-…`) of Quorate itself. Codes are stable: alerts depend on
+/// Issues of a cluster and (`audit-…`) of Quorate itself. Codes are stable: alerts depend on
 /// them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, IntoStaticStr,
+)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum IssueCode {
     ClusterSplit,
     FormerVoterRunning,
@@ -135,101 +143,16 @@ pub enum IssueCode {
     NotificationFails,
     ConfigurationRejected,
     RestartNeeded,
+    /// How a client reads a value that only a newer server has.
+    #[serde(other)]
+    Unrecognized,
 }
 
 impl IssueCode {
     /// The code in REST, metrics and alerts.
     #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::ClusterSplit => "cluster-split",
-            Self::FormerVoterRunning => "former-voter-running",
-            Self::NoQuorum => "no-quorum",
-            Self::NobodyAnswers => "nobody-answers",
-            Self::NoLeader => "no-leader",
-            Self::LeaderDisputed => "leader-disputed",
-            Self::LeaderUnknown => "leader-unknown",
-            Self::MajorityUnreachable => "majority-unreachable",
-            Self::MemberUnreachable => "member-unreachable",
-            Self::MemberSealed => "member-sealed",
-            Self::MemberNotStarted => "member-not-started",
-            Self::MemberCannotJoin => "member-cannot-join",
-            Self::MemberStarting => "member-starting",
-            Self::MemberMisread => "member-misread",
-            Self::MemberDenied => "member-denied",
-            Self::MemberFault => "member-fault",
-            Self::MemberLagging => "member-lagging",
-            Self::MemberNotReplicating => "member-not-replicating",
-            Self::MemberUnconfirmed => "member-unconfirmed",
-            Self::CannotRestart => "cannot-restart",
-            Self::ProductsDiffer => "products-differ",
-            Self::RaftAddressUnreachable => "raft-address-unreachable",
-            Self::LinkDown => "link-down",
-            Self::ToleranceNone => "tolerance-none",
-            Self::EvenVoters => "even-voters",
-            Self::JointConfiguration => "joint-configuration",
-            Self::RoleChangePending => "role-change-pending",
-            Self::RemovedStillRunning => "removed-still-running",
-            Self::LeftOutside => "left-outside",
-            Self::ViewsDiffer => "views-differ",
-            Self::BackendUnhealthy => "backend-unhealthy",
-            Self::BackendAlarm => "backend-alarm",
-            Self::BackendError => "backend-error",
-            Self::EvidenceMissing => "evidence-missing",
-            Self::PlainHttp => "plain-http",
-            Self::NoAuthentication => "no-authentication",
-            Self::MissingPermission => "missing-permission",
-            Self::CredentialExpires => "credential-expires",
-            Self::CertificateExpires => "certificate-expires",
-            Self::StoreNearlyFull => "store-nearly-full",
-            Self::ClockSkew => "clock-skew",
-            Self::DiskSlow => "disk-slow",
-            Self::DataDiffers => "data-differs",
-            Self::VersionsDiffer => "versions-differ",
-            Self::LeadershipUnstable => "leadership-unstable",
-            Self::DowngradeEnabled => "downgrade-enabled",
-            Self::RemovalScheduled => "removal-scheduled",
-            Self::RemovedAutomatically => "removed-automatically",
-            Self::LocalRaftAddress => "local-raft-address",
-            Self::CredentialEnded => "credential-ended",
-            Self::CredentialUnreadable => "credential-unreadable",
-            Self::LoginFailed => "login-failed",
-            Self::MemberNotServing => "member-not-serving",
-            Self::RateLimited => "rate-limited",
-            Self::ClusterReplaced => "cluster-replaced",
-            Self::DataWentBack => "data-went-back",
-            Self::TwoClusters => "two-clusters",
-            Self::RegisteredTwice => "registered-twice",
-            Self::SourceFailed => "source-failed",
-            Self::MembershipRemembered => "membership-remembered",
-            Self::InMaintenance => "in-maintenance",
-            Self::MaintenanceOverdue => "maintenance-overdue",
-            Self::PlanPaused => "plan-paused",
-            Self::ApprovalNeeded => "approval-needed",
-            Self::WorkUnreadable => "work-unreadable",
-            Self::PolicyActs => "policy-acts",
-            Self::PolicyWaits => "policy-waits",
-            Self::PolicyConflict => "policy-conflict",
-            Self::SnapshotLate => "snapshot-late",
-            Self::SnapshotFails => "snapshot-fails",
-            Self::SnapshotSmall => "snapshot-small",
-            Self::SnapshotLost => "snapshot-lost",
-            Self::RestoreTestFailed => "restore-test-failed",
-            Self::RestoreTestOverdue => "restore-test-overdue",
-            Self::AuditRefuses => "audit-refuses",
-            Self::AuditCopyBehind => "audit-copy-behind",
-            Self::AuditCopyFails => "audit-copy-fails",
-            Self::AuditReportFails => "audit-report-fails",
-            Self::BackupFails => "backup-fails",
-            Self::ClockUnconfirmed => "clock-unconfirmed",
-            Self::DiskFull => "disk-full",
-            Self::DataDamaged => "data-damaged",
-            Self::DataFileReplaced => "data-file-replaced",
-            Self::DatabaseDown => "database-down",
-            Self::NotificationFails => "notification-fails",
-            Self::ConfigurationRejected => "configuration-rejected",
-            Self::RestartNeeded => "restart-needed",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// Whether it says that the cluster does not serve. One outage often passes through several of these.
@@ -292,6 +215,7 @@ impl IssueCode {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Issue {
     pub code: IssueCode,
     pub member: Option<MemberId>,
@@ -300,7 +224,7 @@ pub struct Issue {
     /// A maintenance or a plan explains it: its severity is `info`, and nobody is notified.
     #[serde(default)]
     pub muted: bool,
-    /// One sentence that names the problem.
+    /// One sentence that names the issue.
     pub text: String,
     /// The texts of `next_steps`, joined.
     pub hint: Option<String>,
@@ -351,14 +275,198 @@ impl Issue {
     /// Whether the cluster cannot rely on this member because of this issue.
     #[must_use]
     pub fn makes_unsafe(&self, member: &MemberId) -> bool {
-        let mut restriction = self.restriction.iter();
-        restriction.any(|it| it.hazard.makes_unsafe() && it.members.contains(member))
+        self.restriction.as_ref().is_some_and(|restriction| {
+            restriction.hazard.makes_unsafe() && restriction.members.contains(member)
+        })
     }
 
     /// Whether it lasts until an administrator accepts the present state.
     #[must_use]
     pub fn awaits_acceptance(&self) -> bool {
-        let mut restriction = self.restriction.iter();
-        restriction.any(|it| matches!(it.hazard, Hazard::OtherHistory | Hazard::LostWrites))
+        self.restriction.as_ref().is_some_and(|restriction| {
+            matches!(
+                restriction.hazard,
+                Hazard::OtherHistory | Hazard::LostWrites
+            )
+        })
+    }
+}
+
+/// The field `restriction` of an issue.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Restriction {
+    pub hazard: Hazard,
+    /// The affected members; empty if it is the whole cluster, or unknown which.
+    pub members: Vec<MemberId>,
+}
+
+/// The way in which an issue endangers changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub enum Hazard {
+    /// No leader is confirmed that could make a change.
+    NoLeader,
+    /// The member cannot lead or take a vote now.
+    Unavailable,
+    /// The member has another membership than the leader.
+    OtherMembership,
+    /// The member's data differs from that of the others.
+    DamagedData,
+    /// The other members cannot use the member's Raft address.
+    UnusableAddress,
+    /// The member replicates, but a connection between it and another member fails.
+    BrokenLink,
+    /// The member works, but would not come back after a stop.
+    CannotRestart,
+    /// The member runs another product, whose entries can crash the others once it leads.
+    OtherProduct,
+    /// The member can lead, but would do so badly.
+    PoorLeader,
+    /// The backend reports itself as unhealthy, and may delay changes.
+    Unhealthy,
+    /// Something is wrong whose effect on a change is unknown.
+    Unexplained,
+    /// The checks of a change have less evidence than usual.
+    MissingEvidence,
+    /// The cluster lacks writes that it had before.
+    LostWrites,
+    /// A former or present member runs with data that the cluster must not take in.
+    OldVoter,
+    /// A former voter is sealed. With `retry_join`, an emptied node looks the same as one with data.
+    SealedOldVoter,
+    /// Another history has taken the place of the known one.
+    OtherHistory,
+    /// Several leaders take writes.
+    SeveralHistories,
+    /// A change under another name could run at the same time.
+    SeveralNames,
+    /// Any member may have been allowed to stop.
+    UnknownStops,
+    /// How a client reads a value that only a newer server has.
+    #[serde(other)]
+    Unrecognized,
+}
+
+impl Hazard {
+    /// It is about the data, which no planned stop explains.
+    pub const fn concerns_data(self) -> bool {
+        matches!(
+            self,
+            Self::DamagedData
+                | Self::LostWrites
+                | Self::OldVoter
+                | Self::SealedOldVoter
+                | Self::OtherHistory
+                | Self::SeveralHistories
+        )
+    }
+
+    /// The cluster cannot rely on the affected members, even while they replicate.
+    #[must_use]
+    pub const fn makes_unsafe(self) -> bool {
+        matches!(
+            self,
+            Self::DamagedData | Self::UnusableAddress | Self::OtherProduct
+        )
+    }
+}
+
+impl IssueCode {
+    /// Has no wildcard, so that each new code needs a decision.
+    #[must_use]
+    pub const fn hazard(self) -> Option<Hazard> {
+        Some(match self {
+            Self::NoQuorum
+            | Self::NobodyAnswers
+            | Self::NoLeader
+            | Self::LeaderDisputed
+            | Self::MajorityUnreachable
+            | Self::LeaderUnknown => Hazard::NoLeader,
+            Self::MemberUnreachable
+            | Self::MemberSealed
+            | Self::MemberNotStarted
+            | Self::MemberCannotJoin
+            | Self::MemberStarting
+            | Self::MemberMisread
+            | Self::MemberDenied
+            | Self::MemberFault
+            | Self::MemberLagging
+            | Self::MemberNotReplicating
+            | Self::MemberNotServing
+            | Self::InMaintenance
+| Self::MaintenanceOverdue
+| Self::MemberUnconfirmed => Hazard::Unavailable,
+            Self::ViewsDiffer => Hazard::OtherMembership,
+            Self::DataDiffers => Hazard::DamagedData,
+            Self::LocalRaftAddress => Hazard::UnusableAddress,
+            Self::RaftAddressUnreachable | Self::LinkDown => Hazard::BrokenLink,
+            Self::CannotRestart => Hazard::CannotRestart,
+            Self::ProductsDiffer => Hazard::OtherProduct,
+            Self::ClockSkew | Self::DiskSlow => Hazard::PoorLeader,
+            Self::BackendUnhealthy => Hazard::Unhealthy,
+            // Alarms that Quorate knows declare their own hazard.
+            Self::BackendAlarm
+            | Self::BackendError
+            | Self::LeadershipUnstable
+            | Self::RateLimited
+            | Self::TwoClusters
+            | Self::Unrecognized => Hazard::Unexplained,
+            Self::RegisteredTwice => Hazard::SeveralNames,
+            Self::WorkUnreadable => Hazard::UnknownStops,
+            Self::EvidenceMissing => Hazard::MissingEvidence,
+            Self::DataWentBack => Hazard::LostWrites,
+            Self::FormerVoterRunning => Hazard::OldVoter,
+            Self::ClusterReplaced => Hazard::OtherHistory,
+            Self::ClusterSplit => Hazard::SeveralHistories,
+            // The checks judge the same facts for the state after the change.
+            Self::ToleranceNone
+            | Self::EvenVoters
+            | Self::JointConfiguration
+            | Self::RoleChangePending
+            | Self::VersionsDiffer
+            | Self::DowngradeEnabled
+            | Self::StoreNearlyFull
+            | Self::MissingPermission
+            | Self::CredentialEnded
+            | Self::CredentialUnreadable
+            | Self::LoginFailed
+            | Self::MembershipRemembered
+            // No change becomes more dangerous because of these.
+            | Self::RemovedStillRunning
+            | Self::LeftOutside
+            | Self::RemovalScheduled
+            | Self::RemovedAutomatically
+            | Self::PlainHttp
+            | Self::NoAuthentication
+            | Self::CredentialExpires
+            | Self::CertificateExpires
+            | Self::SourceFailed
+            | Self::PlanPaused
+            | Self::ApprovalNeeded
+            | Self::PolicyActs
+            | Self::PolicyWaits
+            | Self::PolicyConflict
+            | Self::SnapshotLate
+            | Self::SnapshotFails
+            | Self::SnapshotSmall
+            | Self::SnapshotLost
+            | Self::RestoreTestFailed
+            | Self::RestoreTestOverdue
+            // About Quorate itself. It sends nothing that it cannot record.
+            | Self::AuditRefuses
+            | Self::AuditCopyBehind
+            | Self::AuditCopyFails
+            | Self::AuditReportFails
+            | Self::BackupFails
+            | Self::ClockUnconfirmed
+            | Self::DiskFull
+            | Self::DataDamaged
+            | Self::DataFileReplaced | Self::DatabaseDown
+            | Self::ConfigurationRejected
+            | Self::RestartNeeded
+            | Self::NotificationFails => return None,
+        })
     }
 }

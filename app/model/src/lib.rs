@@ -17,32 +17,25 @@ mod cluster;
 mod control_chars;
 mod event;
 pub mod figures;
+mod goal;
 mod group;
-mod history;
 mod host;
 mod issue;
-mod leadership;
+mod lineage;
 mod maintenance;
 mod member;
+pub mod newer;
 mod next_step;
 mod observation;
-mod operator;
-mod peer_address;
-mod picture;
 mod plan;
 mod policy;
-mod preview;
 mod problem;
 mod quorum;
 mod recovery;
 mod registration;
 mod release;
 pub mod remote;
-mod response;
-mod restore_test;
-mod restriction;
 mod secret;
-mod selector;
 mod snapshot;
 mod timestamp;
 mod traffic;
@@ -51,9 +44,8 @@ mod zone;
 
 pub use self::{
     access::*, action::*, activity::*, actor::*, approval::*, backend::*, capability::Capability,
-    change::*, check::*, cluster::*, control_chars::*, event::*, group::*, history::*, host::*,
-    issue::*, leadership::*, maintenance::*, member::*, next_step::*, observation::*, operator::*,
-    peer_address::*, picture::*, plan::*, policy::*, preview::*, problem::*, quorum::*,
-    recovery::*, registration::*, release::*, response::*, restore_test::*, restriction::*,
-    secret::*, selector::*, snapshot::*, timestamp::*, traffic::*, view::*, zone::*,
+    change::*, check::*, cluster::*, control_chars::*, event::*, goal::*, group::*, host::*,
+    issue::*, lineage::*, maintenance::*, member::*, next_step::*, observation::*, plan::*,
+    policy::*, problem::*, quorum::*, recovery::*, registration::*, release::*, secret::*,
+    snapshot::*, timestamp::*, traffic::*, view::*, zone::*,
 };

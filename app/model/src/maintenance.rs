@@ -10,6 +10,7 @@ pub const STABLE_MS: u64 = 10_000;
 /// What is to be stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum MaintenanceTarget {
     /// By name, ID, host or pod. In a program with many groups, these are its hosts.
     Members {
@@ -55,6 +56,7 @@ impl MaintenanceTarget {
 /// What the caller's work does to the members, and so which proof ends it. Weakest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Expect {
     Nothing,
     /// Needs a [`RestartProof`].
@@ -130,8 +132,10 @@ impl MaintenanceEnd {
     };
 }
 
+/// Stop the members only in the state `active`. They count as stopped until it is `ended`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum MaintenanceState {
     /// The members must not be stopped yet.
     Waiting,
@@ -204,6 +208,7 @@ pub struct MaintainedMember {
 /// What is known about the process of a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Presence {
     Stopped,
     Sealed,
@@ -213,6 +218,7 @@ pub enum Presence {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum RestartProof {
     /// The backend reports another start time.
     NewProcess,
@@ -223,6 +229,7 @@ pub enum RestartProof {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum RebootProof {
     /// The caller gave another boot ID at the end than at the start.
     BootId,
@@ -247,6 +254,7 @@ pub struct RebootProgress {
 
 /// The maintenance of one member, as the rules of its cluster need it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Reservation {
     /// The ID of the maintenance.
     pub id: String,
@@ -259,6 +267,7 @@ pub struct Reservation {
 
 /// The answer to "may I stop this now?".
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct StopPreview {
     /// "host db-14", "etcd-2 in k8s-prod"
     pub title: String,
@@ -275,6 +284,7 @@ pub struct StopPreview {
 
 /// The answer of one cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct StopVerdict {
     pub cluster: ClusterName,
     /// The members that would stop.
@@ -297,7 +307,7 @@ pub struct StopVerdict {
 
 impl StopVerdict {
     pub fn checks_of(&self, level: Level) -> impl Iterator<Item = &Check> {
-        self.checks.iter().filter(move |it| it.level == level)
+        self.checks.iter().filter(move |check| check.level == level)
     }
 }
 

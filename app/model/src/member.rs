@@ -2,9 +2,27 @@
 //! membership is [`crate::Member`].
 
 use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantArray};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+/// `not_replicating`: it runs, but does not count towards the majority. `starting`: it has returned, and
+/// counts once the leader replicates to it. `no_leader`: it runs and waits for an election.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    IntoStaticStr,
+    VariantArray,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum MemberState {
     InStep,
     CatchingUp,
@@ -23,25 +41,19 @@ pub enum MemberState {
 }
 
 impl MemberState {
-    /// All states with their names in REST and metrics.
-    pub const NAMES: [(Self, &'static str); 11] = [
-        (Self::InStep, "in_step"),
-        (Self::CatchingUp, "catching_up"),
-        (Self::Unreachable, "unreachable"),
-        (Self::NotReplicating, "not_replicating"),
-        (Self::Starting, "starting"),
-        (Self::NoLeader, "no_leader"),
-        (Self::NotStarted, "not_started"),
-        (Self::Sealed, "sealed"),
-        (Self::Unconfirmed, "unconfirmed"),
-        (Self::Removed, "removed"),
-        (Self::Unknown, "unknown"),
-    ];
+    pub const ALL: &[Self] = Self::VARIANTS;
+
+    /// The name in REST and metrics.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
 }
 
 /// The source of a lag value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum LagSource {
     /// The member's own index compared with the leader's, both from this poll.
     #[serde(rename = "self")]
@@ -52,6 +64,7 @@ pub enum LagSource {
 
 /// Whether a member counts, and why.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Participation {
     /// Counts towards the majority.
     pub counts: bool,
@@ -68,6 +81,7 @@ pub struct Participation {
 /// Why a running member does not count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Divergence {
     /// It has no leader.
     NoLeader,
@@ -89,6 +103,7 @@ pub enum Divergence {
 /// Evidence that a member takes part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Evidence {
     /// It is the agreed leader.
     Leads,
@@ -100,6 +115,7 @@ pub enum Evidence {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Readiness {
     Unknown,
     Starting,
@@ -111,6 +127,7 @@ pub enum Readiness {
 /// The strongest read that a node can serve now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Reads {
     None,
     Stale,

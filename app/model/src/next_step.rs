@@ -2,27 +2,35 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Action, Goal};
+use crate::{Action, Goal, newer::if_known};
 
 /// One step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NextStep {
     /// A full sentence.
     pub text: String,
     /// A shell command for the machine that the sentence names.
     pub command: Option<String>,
     /// A change that Quorate can make right away.
+    #[serde(default, deserialize_with = "if_known")]
     pub action: Option<Action>,
     /// A plan that Quorate can run. If its `with` is empty, the user fills it in.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "if_known",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub plan: Option<Goal>,
     /// The section of the recovery guide that has the details.
+    #[serde(default, deserialize_with = "if_known")]
     pub guide: Option<GuideSection>,
 }
 
 /// A section of `docs/recovery.md`, which Quorate also serves at [`GuideSection::PATH`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum GuideSection {
     QuorumIsLost,
     TheClusterHasSplit,

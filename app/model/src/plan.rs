@@ -1,63 +1,13 @@
-//! Plans: whole jobs, as a fixed list of changes, waits and manual tasks.
+//! Plans: whole procedures, as a fixed list of changes, waits and manual tasks.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Actor, Approvals, ChangeId, Check, ClusterName, Expect, MemberId, Mismatch, Needed, NextStep,
-    Picture, Recovery, RecoveryStep, Reshape, Role, Timestamp,
+    Actor, Approvals, ChangeId, Check, ClusterName, Goal, MemberId, Mismatch, Needed, NextStep,
+    Picture, Recovery, RecoveryStep, Role, Timestamp,
 };
-
-/// What a plan achieves. Each entry of `with` is the address of a new member, `NAME=ADDRESS`, or a
-/// member that has joined already.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "goal", rename_all = "snake_case")]
-pub enum Goal {
-    /// In a program with many groups and without a group, `member` is a host, and is replaced in all
-    /// its groups.
-    Replace {
-        member: String,
-        with: Vec<String>,
-    },
-    Resize {
-        voters: u32,
-        #[serde(default)]
-        with: Vec<String>,
-        /// The members that leave. The planner chooses more if there are still too many voters.
-        #[serde(default)]
-        remove: Vec<String>,
-    },
-    /// Removes all members of a zone. Without `with`, learners in other zones take their place.
-    Evacuate {
-        zone: String,
-        #[serde(default)]
-        with: Vec<String>,
-    },
-    /// With a version, it is an upgrade.
-    Restart {
-        #[serde(default)]
-        version: Option<String>,
-        #[serde(default = "Expect::restart")]
-        expect: Expect,
-    },
-    Defragment,
-    /// From a member, or from a snapshot by its ID or `latest`; with neither, from the best source.
-    /// `with` names new machines for a snapshot. Without it, those of the former members are used.
-    Recover {
-        #[serde(default)]
-        from: Option<String>,
-        #[serde(default)]
-        from_snapshot: Option<String>,
-        #[serde(default)]
-        with: Vec<String>,
-    },
-    /// Only a policy has this goal.
-    Reshape {
-        #[serde(flatten)]
-        shape: Reshape,
-    },
-}
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanRequest {
@@ -71,8 +21,11 @@ pub struct PlanRequest {
     pub ticket: Option<String>,
 }
 
+/// `proposed`: a preview or, with an ID, the plan of a policy that a person may start. `waiting`: a
+/// person must carry out the current step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum PlanState {
     /// A preview; or, with an ID, the plan of a policy that a person may start.
     Proposed,
@@ -158,6 +111,7 @@ pub struct Plan {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum PlanStepKind {
     Change,
     Wait,
@@ -166,6 +120,7 @@ pub enum PlanStepKind {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum PlanStepState {
     Pending,
     Current,
@@ -214,6 +169,7 @@ pub struct PlanStep {
 /// What a step does. Its member is that of the step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "task", rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Task {
     Snapshot,
     /// A person starts an empty node. Done when it accepts connections.
@@ -288,70 +244,20 @@ pub struct OpenPlan {
     pub has_started: bool,
 }
 
-/// The plan or the maintenance that a change belongs to. It has the approvals and the step-up.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "kind", content = "id", rename_all = "snake_case")]
-pub enum PartOf {
-    Plan(String),
-    Maintenance(String),
-}
-
-impl Goal {
-    /// The planner chooses the members that leave.
-    #[must_use]
-    pub const fn resize(voters: u32, with: Vec<String>) -> Self {
-        Self::Resize {
-            voters,
-            with,
-            remove: Vec::new(),
-        }
-    }
-
-    /// A restart of each member's process.
-    #[must_use]
-    pub const fn restart(version: Option<String>) -> Self {
-        Self::Restart {
-            version,
-            expect: Expect::Restart,
-        }
-    }
-
-    /// What its steps [`Task::Restart`] do.
-    #[must_use]
-    pub const fn expect(&self) -> Expect {
-        match self {
-            Self::Restart { expect, .. } => *expect,
-            _ => Expect::Restart,
-        }
-    }
-
-    /// The new members that it names.
-    #[must_use]
-    pub fn with(&self) -> &[String] {
-        match self {
-            Self::Replace { with, .. }
-            | Self::Resize { with, .. }
-            | Self::Evacuate { with, .. }
-            | Self::Recover { with, .. } => with,
-            Self::Restart { .. } | Self::Defragment | Self::Reshape { .. } => &[],
-        }
-    }
-}
-
 impl Plan {
     /// Quorate does not see when a person begins such a step, so it counts from when it is due.
     pub fn has_begun_to_rewrite(&self) -> bool {
-        let mut steps = self.steps.iter();
-        let first = steps.position(|it| {
+        let first = self.steps.iter().position(|step| {
             matches!(
-                it.task,
+                step.task,
                 Task::Recover {
                     step: RecoveryStep::Rewrite | RecoveryStep::Empty,
                     ..
                 }
             )
         });
-        let has_begun = |it: &PlanStep| it.started_at.is_some() || it.state == PlanStepState::Done;
+        let has_begun =
+            |step: &PlanStep| step.started_at.is_some() || step.state == PlanStepState::Done;
         first.is_some_and(|at| {
             self.steps.get(at).is_some_and(has_begun)
                 || self.current().is_some_and(|(current, _)| current == at)
@@ -423,6 +329,32 @@ impl PlanStep {
             attempt: 0,
             change: None,
             maintenance: None,
+        }
+    }
+}
+
+impl RecoveryStep {
+    #[must_use]
+    pub const fn kind(self) -> PlanStepKind {
+        match self {
+            Self::Save
+            | Self::Restore
+            | Self::Adopt
+            | Self::KeepRole
+            | Self::Disarm
+            | Self::Verify => PlanStepKind::Change,
+            Self::AwaitLeader => PlanStepKind::Wait,
+            Self::Fetch
+            | Self::Upload
+            | Self::Check
+            | Self::Empty
+            | Self::Reach
+            | Self::Retire
+            | Self::Stop
+            | Self::Rewrite
+            | Self::Load
+            | Self::Start
+            | Self::Unseal => PlanStepKind::Manual,
         }
     }
 }

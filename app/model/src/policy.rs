@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantArray};
 
-use crate::{MemberId, Timestamp};
+use crate::{ClusterName, MemberId, Timestamp};
 
 /// `[clusters.policy]`
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Policy {
     pub mode: PolicyMode,
     /// Without it, a failed voter is replaced, and the number stays as it is.
@@ -28,6 +30,7 @@ pub struct Policy {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum PolicyMode {
     /// A person starts each plan.
     Propose,
@@ -54,6 +57,7 @@ impl Policy {
 
 /// The field `policy` of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct PolicyStatus {
     pub state: PolicyState,
     /// What the policy wants, what it waits for, and until when.
@@ -66,8 +70,14 @@ pub struct PolicyStatus {
     pub can_resume: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// `waiting`: for a time, or for other work to end. `blocked`: it cannot reach the shape now.
+/// `proposed`: its plan waits for a person to start or to approve it.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr, VariantArray,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum PolicyState {
     /// The cluster has the wanted shape.
     Satisfied,
@@ -82,19 +92,18 @@ pub enum PolicyState {
 }
 
 impl PolicyState {
-    /// All states with their names in REST and metrics.
-    pub const NAMES: [(Self, &'static str); 6] = [
-        (Self::Satisfied, "satisfied"),
-        (Self::Waiting, "waiting"),
-        (Self::Blocked, "blocked"),
-        (Self::Proposed, "proposed"),
-        (Self::Acting, "acting"),
-        (Self::Paused, "paused"),
-    ];
+    pub const ALL: &[Self] = Self::VARIANTS;
+
+    /// The name in REST and metrics.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
 }
 
 /// The goal of a policy's plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Reshape {
     pub purpose: Purpose,
     /// By group; the key is empty without groups.
@@ -103,6 +112,7 @@ pub struct Reshape {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Purpose {
     /// Failed voters lose their votes, and missing votes go to learners.
     #[default]
@@ -127,6 +137,7 @@ impl Purpose {
 
 /// What changes in one cluster or group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ShapeChange {
     pub promote: Vec<MemberId>,
     pub demote: Vec<MemberId>,
@@ -234,6 +245,20 @@ impl Reshape {
     /// The members that lose their vote or leave.
     #[must_use]
     pub fn leaving(&self) -> Vec<&MemberId> {
-        [self.members(|it| &it.demote), self.members(|it| &it.remove)].concat()
+        [
+            self.members(|change| &change.demote),
+            self.members(|change| &change.remove),
+        ]
+        .concat()
     }
+}
+
+/// The policy of one cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ClusterPolicy {
+    pub cluster: ClusterName,
+    pub settings: Policy,
+    #[serde(flatten)]
+    pub status: PolicyStatus,
 }

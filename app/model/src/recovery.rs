@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Kind, Member, MemberId, NextStep, PlanStepKind, RestoreTest, SnapshotOrigin, Timestamp, Unseal,
-};
+use crate::{Kind, Member, MemberId, NextStep, RestoreTest, SnapshotOrigin, Timestamp, Unseal};
 
 /// What can be done for a cluster. The result of `GET /clusters/{name}/recovery`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RecoveryOptions {
     /// Full sentences: the state of the cluster, and what is possible on its backend.
     pub text: String,
@@ -27,6 +26,7 @@ pub struct RecoveryOptions {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum SourceKind {
     Voter,
     Learner,
@@ -34,6 +34,7 @@ pub enum SourceKind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RecoverySource {
     pub kind: SourceKind,
     /// For `from`, or for `from_snapshot`.
@@ -71,6 +72,7 @@ pub struct RestorableSnapshot {
 /// How a backend gets its data back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum RecoveryMethod {
     /// A surviving member becomes the only voter.
     Survivor,
@@ -109,6 +111,7 @@ pub struct Recovery {
 /// What only this recovery can produce. A cluster that runs again is no proof.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", content = "value", rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum RecoveryProof {
     /// Each member has this cluster ID, which follows from the plan's token.
     ClusterId(String),
@@ -137,6 +140,7 @@ pub struct RecoveryObservations {
 /// What a step of a recovery does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum RecoveryStep {
     /// Quorate takes a snapshot of a survivor. The plan goes on if that fails.
     Save,
@@ -175,24 +179,6 @@ pub enum RecoveryStep {
     Verify,
     /// Done when the member's Raft address accepts a connection: Quorate's, or that of a person who confirms.
     Reach,
-}
-
-/// What Quorate itself does in a recovery. Only a plan can request it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "operation", rename_all = "snake_case")]
-pub enum RecoveryOperation {
-    /// Takes a snapshot of this member at its own address. Needs no leader.
-    Save { member: MemberId, address: String },
-    /// Replaces the data of the running cluster. Sent only to the leader's own address, never with force.
-    Restore { snapshot: String },
-    /// Polls the cluster at these API addresses from now on, whatever its ID and its history. Nothing is
-    /// sent to it.
-    Adopt {
-        addresses: Vec<String>,
-        retired: Vec<Member>,
-    },
-    /// Makes a write that leaves no data, and requires that all members have the same data.
-    Verify,
 }
 
 /// What one node reports at its own address, regardless of the cluster that Quorate knows.
@@ -245,30 +231,6 @@ impl RecoveryStep {
             Self::Fetch | Self::Check | Self::Retire | Self::Load | Self::Reach
         )
     }
-
-    #[must_use]
-    pub const fn kind(self) -> PlanStepKind {
-        match self {
-            Self::Save
-            | Self::Restore
-            | Self::Adopt
-            | Self::KeepRole
-            | Self::Disarm
-            | Self::Verify => PlanStepKind::Change,
-            Self::AwaitLeader => PlanStepKind::Wait,
-            Self::Fetch
-            | Self::Upload
-            | Self::Check
-            | Self::Empty
-            | Self::Reach
-            | Self::Retire
-            | Self::Stop
-            | Self::Rewrite
-            | Self::Load
-            | Self::Start
-            | Self::Unseal => PlanStepKind::Manual,
-        }
-    }
 }
 
 impl NodeState {
@@ -277,7 +239,7 @@ impl NodeState {
     pub fn has_data(self, kind: Kind) -> bool {
         match self {
             Self::Stopped | Self::Empty => false,
-            Self::Listening => kind.recovery_rules().is_mute_without_quorum,
+            Self::Listening => kind.is_mute_without_quorum(),
             Self::Sealed | Self::Denied | Self::Running => true,
         }
     }

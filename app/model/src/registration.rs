@@ -22,6 +22,7 @@ pub struct OpenWork {
 
 /// Saved work that Quorate could not read. It holds things back until a person has checked.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct UnreadableWork {
     pub kind: UnreadableKind,
     /// Of a policy: the same as `cluster`.
@@ -32,6 +33,7 @@ pub struct UnreadableWork {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum UnreadableKind {
     Maintenance,
     Plan,

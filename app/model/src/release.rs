@@ -11,7 +11,7 @@ impl Release {
         let numbers = version
             .split(|c: char| !c.is_ascii_digit() && c != '.')
             .next()?;
-        let numbers = numbers.split('.').map_while(|it| it.parse().ok());
+        let numbers = numbers.split('.').map_while(|number| number.parse().ok());
         let numbers: Vec<u64> = numbers.take(3).collect();
         (numbers.len() >= 2).then_some(Self(numbers))
     }

@@ -1,13 +1,14 @@
-//! Snapshots: their schedules, how long they are kept, and what their issues depend on.
+//! Snapshots: their schedules, how long they are kept, their restore tests, and what their issues depend on.
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterName, Kind, Member, MemberId, Timestamp};
+use crate::{ChangeId, ClusterName, Kind, Member, MemberId, Timestamp};
 
 /// How many snapshots to keep: the last ones, and the newest of each of the last days, weeks and months
 /// (in UTC) that have one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(default)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct KeepRule {
     pub last: u64,
     pub daily: u64,
@@ -17,6 +18,7 @@ pub struct KeepRule {
 
 /// The cluster that a snapshot was taken of. A value is `None` if the backend does not report it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SnapshotOrigin {
     pub kind: Option<Kind>,
     pub cluster_id: Option<String>,
@@ -47,6 +49,7 @@ pub struct SnapshotOrigin {
 
 /// A schedule with what a user may see of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Schedule))]
 pub struct ScheduleStatus {
     pub name: String,
     pub cron: String,
@@ -66,6 +69,7 @@ pub struct ScheduleStatus {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ScheduledCluster {
     pub name: ClusterName,
     /// Why the newest run failed.
@@ -77,6 +81,7 @@ pub struct ScheduledCluster {
 /// What the issues about snapshots depend on. Empty for clusters without a schedule, except for the
 /// newest snapshot and the sizes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SnapshotStatus {
     /// Snapshots are late if there was no good one for this long.
     pub alert_after_ms: Option<u64>,
@@ -96,4 +101,119 @@ pub struct SnapshotStatus {
     pub stored_in: Vec<String>,
     /// The next planned time of all schedules.
     pub next: Option<Timestamp>,
+}
+
+/// What a restore test has proved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub enum RestoreLevel {
+    /// The program accepts the snapshot. That does not prove that anybody has its keys.
+    Loads,
+    /// The program has also decrypted the data with the given keys.
+    Decrypts,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub enum RestoreFailure {
+    /// It cannot be read from where it is stored.
+    NotFetched,
+    /// Its content, its manifest or its signature has changed.
+    Damaged,
+    /// The identity, the seal key or the unseal keys do not fit.
+    WrongKey,
+    /// It was taken of another cluster.
+    OtherCluster,
+    /// The program rejects it, or does not start with it.
+    NotLoaded,
+    /// Keys were given, but this machine cannot isolate the program.
+    NotIsolated,
+}
+
+/// What `quorate snapshot test --json` prints, and reports to the server.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RestoreTest {
+    pub cluster: ClusterName,
+    /// The ID of the snapshot, and when it was taken. `None` if none was found.
+    pub snapshot: Option<String>,
+    pub snapshot_at: Option<Timestamp>,
+    /// When the test ended. The server sets its own time.
+    pub at: Timestamp,
+    pub passed: bool,
+    /// The most that was proved, also by a test that then failed.
+    pub level: Option<RestoreLevel>,
+    pub failure: Option<RestoreFailure>,
+    /// Full sentences: what was proved and what was not, or why it failed and what to do.
+    pub text: String,
+    /// "etcd 3.6.14"
+    pub program: Option<String>,
+    /// The number of keys or entries.
+    pub keys: Option<u64>,
+    pub revision: Option<u64>,
+    /// The program had no access to the network and to the files of this machine.
+    pub is_isolated: bool,
+    /// Of the whole test. The command prints it as `seconds` too.
+    pub duration_ms: u64,
+}
+
+/// What the issues and metrics about restore tests depend on. It is not part of a view.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoreTestStatus {
+    pub newest: Option<RestoreTest>,
+    pub newest_passed: Option<RestoreTest>,
+    /// Tests are overdue if none has passed for this long.
+    pub within_ms: Option<u64>,
+    /// When the last test passed that counts; if there is none, when its schedule began to require tests. Like
+    /// `within_ms`, it is of the schedule that is overdue first.
+    pub good_at: Option<Timestamp>,
+}
+
+/// Only a copy that is `stored` is complete. `missing`, `damaged`: somebody else has deleted or changed it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub enum CopyState {
+    /// Not complete yet. Quorate tries again while it has the file.
+    Pending,
+    /// Complete: it was read back after the upload.
+    Stored,
+    /// No longer complete, but the storage may still have parts of it.
+    Deleting,
+    Deleted,
+    /// The storage no longer has it, although Quorate has not deleted it.
+    Missing,
+    /// The storage has something else under its name.
+    Damaged,
+}
+
+impl CopyState {
+    #[must_use]
+    pub const fn is_lost(self) -> bool {
+        matches!(self, Self::Missing | Self::Damaged)
+    }
+}
+
+/// The snapshots of an earlier history, which stay until an administrator releases them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct HeldSnapshots {
+    pub cluster: ClusterName,
+    pub history: String,
+    pub count: u64,
+    /// The ID and the time of the newest one.
+    pub newest: String,
+    pub newest_at: Timestamp,
+}
+
+/// A snapshot that a user started through a schedule.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct StartedRun {
+    pub cluster: ClusterName,
+    pub change: Option<ChangeId>,
+    /// Why it was not started.
+    pub error: Option<String>,
 }

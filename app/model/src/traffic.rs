@@ -43,6 +43,7 @@ pub struct TrafficReport {
 
 /// The median round-trip time between the members of two zones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ZoneRoundTrip {
     /// Sorted.
     pub zones: [String; 2],

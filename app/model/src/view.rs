@@ -12,6 +12,7 @@ use crate::{
 
 /// Whether an action on a member (or on the cluster) is allowed, and if not, why.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ActionVerdict {
     pub action: Verb,
     pub verdict: Level,
@@ -21,6 +22,7 @@ pub struct ActionVerdict {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Member))]
 pub struct MemberView {
     pub id: MemberId,
     pub name: String,
@@ -68,6 +70,7 @@ pub struct MemberView {
     /// The version of its program, if it reports one.
     pub version: Option<String>,
     pub issues: Vec<String>,
+    #[serde(deserialize_with = "crate::newer::all_known")]
     pub actions: Vec<ActionVerdict>,
     /// Lag over the last 15 minutes, oldest first.
     pub lag_history: Vec<u64>,
@@ -177,14 +180,14 @@ impl ClusterSummary {
 impl PictureMember {
     /// A member as the ring draws it.
     #[must_use]
-    pub fn of(member: &MemberView, changed: bool) -> Self {
+    pub fn of(member: &MemberView) -> Self {
         Self {
             id: member.id.clone(),
             name: member.label().to_owned(),
             role: member.role,
             state: member.state,
             zone: member.zone.clone(),
-            changed,
+            changed: false,
             in_maintenance: member.maintenance.is_some(),
         }
     }
@@ -234,7 +237,8 @@ impl MemberView {
     pub fn is_at(&self, address: &str) -> bool {
         let wanted = address.trim().trim_end_matches('/');
         let mut own = std::iter::once(&self.address).chain(&self.api_address);
-        !wanted.is_empty() && own.any(|it| it.trim_end_matches('/').eq_ignore_ascii_case(wanted))
+        !wanted.is_empty()
+            && own.any(|address| address.trim_end_matches('/').eq_ignore_ascii_case(wanted))
     }
 
     /// Has a vote in the configuration.

@@ -6,6 +6,7 @@ use crate::{PeerAddress, Registration};
 
 /// An entry of the field `zones` of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Zone {
     pub name: String,
     pub voters: u32,
@@ -24,7 +25,7 @@ impl Registration {
         if self.zones.is_empty() {
             return None;
         }
-        let addresses = addresses.iter().flat_map(|it| it.split(','));
+        let addresses = addresses.iter().flat_map(|list| list.split(','));
         let mut keys = names.to_vec();
         keys.extend(addresses.map(PeerAddress::host_of));
         let exact = keys.iter().find_map(|key| self.zones.get(*key));
@@ -47,9 +48,9 @@ fn matches_pattern(pattern: &str, text: &str) -> bool {
     let (middle, last) = rest.rsplit_once('*').unwrap_or(("", rest));
     let mut left = text
         .strip_prefix(first)
-        .and_then(|it| it.strip_suffix(last));
+        .and_then(|rest| rest.strip_suffix(last));
     for part in middle.split('*') {
-        left = left.and_then(|it| Some(it.split_once(part)?.1));
+        left = left.and_then(|rest| Some(rest.split_once(part)?.1));
     }
     left.is_some()
 }

@@ -95,7 +95,7 @@ impl Day {
     fn is_possible(&self, fault: Fault, at: usize) -> bool {
         match fault {
             Fault::Damaged | Fault::FullStore | Fault::AnonymousAlarm => self.kind == Kind::Etcd,
-            Fault::Sealed => self.kind.membership_rules().joins_sealed,
+            Fault::Sealed => self.kind.membership_rules().join.may_need_unseal(),
             Fault::CutOff | Fault::Lagging | Fault::OtherMembership => at > 0,
             Fault::LoopbackAddress => self.members() > 3 || (self.members() > 1 && at == 0),
             _ => true,
@@ -107,8 +107,9 @@ impl Day {
     }
 
     fn has_at(&self, faults: &[Fault], id: &MemberId) -> bool {
-        let mut staged = self.faults.iter();
-        staged.any(|(fault, at)| faults.contains(fault) && name(*at) == id.as_str())
+        self.faults
+            .iter()
+            .any(|(fault, at)| faults.contains(fault) && name(*at) == id.as_str())
     }
 
     /// After the faults have lasted for some polls.
@@ -118,7 +119,7 @@ impl Day {
             cluster = cluster.with(&name(self.voters), Role::Learner);
         }
         cluster.kind = self.kind;
-        cluster.choosable = !self.kind.membership_rules().has_autopilot;
+        cluster.choosable = !self.kind.membership_rules().learners.has_autopilot();
         for at in 0..self.members() {
             cluster = cluster
                 .indexes(&name(at), 9_000, 9_000)
@@ -180,12 +181,16 @@ fn stage(mut cluster: TestCluster, fault: Fault, id: &str) -> TestCluster {
             response.restriction = Some("its audit log fails".to_owned());
         }),
         Fault::Damaged => cluster.note(alarm(Some(id))),
-        Fault::LoopbackAddress => cluster.member(id, |it| it.address = format!("127.0.0.1:{id}")),
+        Fault::LoopbackAddress => {
+            cluster.member(id, |member| member.address = format!("127.0.0.1:{id}"))
+        }
         Fault::OldVersion => cluster.says(id, |says| says.version = Some("3.5.9".to_owned())),
         Fault::OtherMembership => cluster.note(Note::ViewsDiffer {
             members: vec![id.into()],
         }),
-        Fault::WrongClock => cluster.response(id, |it| it.clock_offset_ms = Some(60_000)),
+        Fault::WrongClock => {
+            cluster.response(id, |response| response.clock_offset_ms = Some(60_000))
+        }
         Fault::FullStore => cluster.says(id, |says| {
             says.store = Some(StoreSize {
                 bytes: 850,
@@ -199,7 +204,7 @@ fn stage(mut cluster: TestCluster, fault: Fault, id: &str) -> TestCluster {
             text: "the flux is low".to_owned(),
         }),
         Fault::WentBack => {
-            cluster.memory.history.highest = Some(LogPosition {
+            cluster.memory.lineage.highest = Some(LogPosition {
                 at: cluster.at,
                 term: None,
                 index: Some(50_000),
@@ -264,10 +269,12 @@ fn contradiction(day: &Day, view: &ClusterView, action: &Action) -> Option<&'sta
         Action::Disarm if is_damage_known && day.has(Fault::Damaged) => Some("the damage remains"),
         Action::Snapshot => {
             let address = prepare(view, action).step.address;
-            let mut members = view.members.iter();
-            let source = members.find(|it| Some(&it.address) == address.as_ref());
+            let source = view
+                .members
+                .iter()
+                .find(|member| Some(&member.address) == address.as_ref());
             let is_doubtful = day.has(Fault::AnonymousAlarm) && !day.has(Fault::Damaged);
-            let is_wrong = source.is_none_or(|it| day.has_at(&[Fault::Damaged], &it.id));
+            let is_wrong = source.is_none_or(|member| day.has_at(&[Fault::Damaged], &member.id));
             (is_doubtful || is_wrong).then_some("the snapshot may be damaged")
         }
         Action::Remove { member } | Action::Demote { member } => {
@@ -310,9 +317,9 @@ proptest! {
         for issue in &view.issues {
             for action in issue.next_steps.iter().flat_map(|step| &step.action) {
                 let checks = preflight::check(&view, action);
-                let mut refusals = checks.iter().filter(|it| it.level == Level::Refuse);
+                let mut refusals = checks.iter().filter(|check| check.level == Level::Refuse);
                 let passing = [ReasonCode::IsLeader, ReasonCode::StoreFull];
-                prop_assert!(refusals.all(|it| passing.contains(&it.code)), "{issue:?}");
+                prop_assert!(refusals.all(|check| passing.contains(&check.code)), "{issue:?}");
                 if action.verb() == Verb::Remove {
                     break;
                 }
@@ -336,9 +343,9 @@ proptest! {
     fn no_refusal_asks_to_start_responding_member(day in day()) {
         let view = day.view();
         let responds = |id: &&MemberId| !day.has_at(&[Fault::Down], id);
-        let responding: Vec<_> = view.members.iter().map(|it| &it.id).filter(responds).collect();
-        for check in day.actions().iter().flat_map(|it| preflight::check(&view, it)) {
-            for sentence in check.text.split(". ").filter(|it| it.starts_with("Start ")) {
+        let responding: Vec<_> = view.members.iter().map(|member| &member.id).filter(responds).collect();
+        for check in day.actions().iter().flat_map(|action| preflight::check(&view, action)) {
+            for sentence in check.text.split(". ").filter(|sentence| sentence.starts_with("Start ")) {
                 let is_named = responding.iter().any(|id| sentence.contains(id.as_str()));
                 prop_assert!(!is_named, "{}", check.text);
             }
@@ -357,8 +364,12 @@ proptest! {
 
 #[test]
 fn faults_cover_every_verb_and_most_hazards() {
-    let (mut verbs, mut hazards) = (BTreeSet::new(), Vec::new());
-    for (fault, at) in FAULTS.into_iter().flat_map(|it| [(it, 0), (it, 1)]) {
+    let mut verbs = BTreeSet::new();
+    let mut hazards = Vec::new();
+    for (fault, at) in FAULTS
+        .into_iter()
+        .flat_map(|fault| [(fault, 0), (fault, 1)])
+    {
         let day = Day {
             kind: Kind::Etcd,
             voters: 3,
@@ -366,16 +377,19 @@ fn faults_cover_every_verb_and_most_hazards() {
             faults: vec![(fault, at)],
         };
         let view = day.view();
-        let allowed = day.actions().into_iter().filter(|it| permitted(&view, it));
+        let allowed = day
+            .actions()
+            .into_iter()
+            .filter(|action| permitted(&view, action));
         verbs.extend(allowed.map(|action| action.verb()));
         hazards.extend(
             view.issues
                 .iter()
-                .filter_map(|it| Some(it.restriction.as_ref()?.hazard)),
+                .filter_map(|issue| Some(issue.restriction.as_ref()?.hazard)),
         );
     }
     // Only OpenZiti checks integrity, and only a plan recovers.
-    let missing = Verb::ALL.into_iter().filter(|it| !verbs.contains(it));
+    let missing = Verb::ALL.into_iter().filter(|verb| !verbs.contains(verb));
     assert!(
         missing.eq([Verb::CheckIntegrity, Verb::Recover]),
         "{verbs:?}"

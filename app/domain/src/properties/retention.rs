@@ -23,7 +23,7 @@ const START: Timestamp = Timestamp::from_unix_ms(1_798_416_000_000);
 const SCHEDULES: [&str; 3] = ["first", "second", "third"];
 
 #[derive(Clone, Debug)]
-enum Event {
+enum LifeEvent {
     Snapshot {
         schedule: Option<&'static str>,
         /// Entries since the previous event.
@@ -80,7 +80,7 @@ fn place() -> impl Strategy<Value = Place> {
 
 /// Events, each with the minutes that pass before it. Some lives have a correct clock or no small snapshots:
 /// there, the model knows exactly what stays.
-fn life() -> impl Strategy<Value = Vec<(i64, Event)>> {
+fn life() -> impl Strategy<Value = Vec<(i64, LifeEvent)>> {
     let pace = prop::sample::select(vec![60_i64, 1_500, 20_000]);
     (pace, any::<bool>(), any::<bool>()).prop_flat_map(|(pace, has_jumps, has_small)| {
         let schedule = prop_oneof![
@@ -92,7 +92,7 @@ fn life() -> impl Strategy<Value = Vec<(i64, Event)>> {
         let bytes = prop_oneof![8 => 100_u64..150, u32::from(has_small) => 10_u64..15];
         let lag = prop::option::weighted(0.9, prop_oneof![4 => Just(0), 1 => 0_u64..7 * 1_440]);
         let snapshot = (schedule, writes, bytes, lag).prop_map(
-            |(schedule, writes, bytes, permit_lag_minutes)| Event::Snapshot {
+            |(schedule, writes, bytes, permit_lag_minutes)| LifeEvent::Snapshot {
                 schedule,
                 writes,
                 bytes,
@@ -103,13 +103,13 @@ fn life() -> impl Strategy<Value = Vec<(i64, Event)>> {
             prop_oneof![3 => Just(0), 4 => -8 * pace..8 * pace, 1 => -1_000_000_i64..1_000_000];
         let event = prop_oneof![
             80 => snapshot,
-            8 * u32::from(has_jumps) => error.prop_map(Event::SetClock),
-            1 => Just(Event::Rebuild),
-            1 => (0_u64..100).prop_map(Event::RollBack),
-            1 => Just(Event::Restore),
-            3 * u32::from(has_small) => any::<bool>().prop_map(Event::SetEmpty),
-            4 => any::<prop::sample::Index>().prop_map(Event::LoseObject),
-            3 => any::<prop::sample::Index>().prop_map(Event::Release),
+            8 * u32::from(has_jumps) => error.prop_map(LifeEvent::SetClock),
+            1 => Just(LifeEvent::Rebuild),
+            1 => (0_u64..100).prop_map(LifeEvent::RollBack),
+            1 => Just(LifeEvent::Restore),
+            3 * u32::from(has_small) => any::<bool>().prop_map(LifeEvent::SetEmpty),
+            4 => any::<prop::sample::Index>().prop_map(LifeEvent::LoseObject),
+            3 => any::<prop::sample::Index>().prop_map(LifeEvent::Release),
         ];
         prop::collection::vec((1..pace, event), 1..75)
     })
@@ -117,7 +117,7 @@ fn life() -> impl Strategy<Value = Vec<(i64, Event)>> {
 
 /// A snapshot as Quorate lists it, and the truth about it.
 #[derive(Clone, Debug)]
-struct Row {
+struct SnapshotRow {
     /// Sorts by the clock.
     id: String,
     at: Timestamp,
@@ -131,7 +131,7 @@ struct Row {
     calendar: model::Calendar,
 }
 
-impl Row {
+impl SnapshotRow {
     fn past(&self) -> PastSnapshot<'_> {
         PastSnapshot {
             id: &self.id,
@@ -147,9 +147,9 @@ impl Row {
 }
 
 #[derive(Default)]
-struct World {
+struct ClusterLife {
     /// In the order in which they were really taken.
-    rows: Vec<Row>,
+    rows: Vec<SnapshotRow>,
     minutes: i64,
     clock_error_minutes: i64,
     true_history: u64,
@@ -163,7 +163,7 @@ struct World {
     reached: BTreeSet<&'static str>,
 }
 
-impl World {
+impl ClusterLife {
     fn clock(&self) -> Timestamp {
         let minutes = self.minutes + self.clock_error_minutes;
         // The milliseconds keep two readings apart when the clock repeats a minute.
@@ -171,9 +171,9 @@ impl World {
         Timestamp::from_unix_ms(START.unix_ms() + minutes * MINUTE_MS + apart)
     }
 
-    fn apply(&mut self, event: &Event, place: &Place) -> TestCaseResult {
+    fn apply(&mut self, event: &LifeEvent, place: &Place) -> TestCaseResult {
         match *event {
-            Event::Snapshot {
+            LifeEvent::Snapshot {
                 schedule,
                 writes,
                 bytes,
@@ -185,29 +185,29 @@ impl World {
                     self.delete(place, self.clock().minus_ms(minutes * 60_000))?;
                 }
             }
-            Event::SetClock(minutes) => self.clock_error_minutes = minutes,
-            Event::Rebuild => {
+            LifeEvent::SetClock(minutes) => self.clock_error_minutes = minutes,
+            LifeEvent::Rebuild => {
                 self.true_history += 1;
                 self.cluster_id += 1;
             }
-            Event::RollBack(percent) if self.index > 0 => {
+            LifeEvent::RollBack(percent) if self.index > 0 => {
                 self.true_history += 1;
                 self.rolled_back_to = Some(self.index * percent / 100);
             }
-            Event::RollBack(_) => {}
-            Event::Restore => {
+            LifeEvent::RollBack(_) => {}
+            LifeEvent::Restore => {
                 self.true_history += 1;
                 self.noticed_at = Some(self.clock());
             }
-            Event::SetEmpty(is_empty) => self.is_empty = is_empty,
-            Event::LoseObject(which) => {
-                let mut stored: Vec<_> = self.rows.iter_mut().filter(|it| it.is_stored).collect();
+            LifeEvent::SetEmpty(is_empty) => self.is_empty = is_empty,
+            LifeEvent::LoseObject(which) => {
+                let mut stored: Vec<_> = self.rows.iter_mut().filter(|row| row.is_stored).collect();
                 if !stored.is_empty() {
                     which.get_mut(&mut stored).is_stored = false;
                     self.reached.insert("lost object");
                 }
             }
-            Event::Release(which) => self.release(which),
+            LifeEvent::Release(which) => self.release(which),
         }
         Ok(())
     }
@@ -222,8 +222,12 @@ impl World {
             ..SnapshotOrigin::default()
         };
         if let Some(previous) = self.rows.last().cloned() {
-            let before = (&previous.origin, Some(previous.index));
-            let continued = continued_history(before, (&origin, Some(self.index)));
+            let continued = continued_history(
+                &previous.origin,
+                Some(previous.index),
+                &origin,
+                Some(self.index),
+            );
             let signs = [
                 ("new ID", previous.origin.cluster_id != origin.cluster_id),
                 ("lower index", previous.index > self.index),
@@ -232,7 +236,11 @@ impl World {
                     previous.origin.history_changed_at != self.noticed_at,
                 ),
             ];
-            let signs: Vec<_> = signs.iter().filter(|it| it.1).map(|it| it.0).collect();
+            let signs: Vec<_> = signs
+                .iter()
+                .filter(|sign| sign.1)
+                .map(|sign| sign.0)
+                .collect();
             if let [only_sign] = signs[..] {
                 self.reached.insert(only_sign);
             }
@@ -240,7 +248,7 @@ impl World {
             prop_assert_eq!(continued.is_some(), is_same, "history of {}", id);
             origin.history = continued.unwrap_or(&id).to_owned();
         }
-        self.rows.push(Row {
+        self.rows.push(SnapshotRow {
             id,
             at,
             bytes,
@@ -270,8 +278,13 @@ impl World {
     }
 
     fn delete(&mut self, place: &Place, now: Timestamp) -> TestCaseResult {
-        let expired_of = |is_listed: fn(&&Row) -> bool| -> BTreeSet<String> {
-            let past: Vec<_> = self.rows.iter().filter(is_listed).map(Row::past).collect();
+        let expired_of = |is_listed: fn(&&SnapshotRow) -> bool| -> BTreeSet<String> {
+            let past: Vec<_> = self
+                .rows
+                .iter()
+                .filter(is_listed)
+                .map(SnapshotRow::past)
+                .collect();
             let ids = expired(&past, &place.rules, place.max_bytes, now);
             ids.into_iter().map(str::to_owned).collect()
         };
@@ -313,7 +326,7 @@ fn retention_keeps_what_the_model_requires() {
         ..configuration()
     });
     let result = runner.run(&(place(), life()), |(place, life)| {
-        let mut world = World::default();
+        let mut world = ClusterLife::default();
         for (minutes, event) in &life {
             world.minutes += minutes;
             world.apply(event, &place)?;

@@ -11,18 +11,18 @@ use crate::rules::{
 
 /// All work is about the last node.
 #[derive(Clone, Debug)]
-struct Work {
+struct StagedWork {
     /// Its state, and whether it is a recovery.
     plan: Option<(PlanState, bool)>,
     has_change: bool,
     has_maintenance: bool,
 }
 
-fn work() -> impl Strategy<Value = Work> {
+fn work() -> impl Strategy<Value = StagedWork> {
     let state = prop_oneof![Just(PlanState::Running), Just(PlanState::Paused)];
     let plan = prop::option::weighted(0.4, (state, prop::bool::weighted(0.3)));
     let flag = || prop::bool::weighted(0.3);
-    (plan, flag(), flag()).prop_map(|(plan, has_change, has_maintenance)| Work {
+    (plan, flag(), flag()).prop_map(|(plan, has_change, has_maintenance)| StagedWork {
         plan,
         has_change,
         has_maintenance,
@@ -30,7 +30,7 @@ fn work() -> impl Strategy<Value = Work> {
 }
 
 /// The view, and the action of its running change.
-fn staged(world: &World, work: &Work) -> (ClusterView, Option<Action>) {
+fn staged(world: &World, work: &StagedWork) -> (ClusterView, Option<Action>) {
     let last = name(world.nodes.len() - 1);
     let mut cluster = world.test_cluster();
     cluster.work.plan = work.plan.map(|(state, is_recovery)| OpenPlan {
@@ -68,7 +68,7 @@ proptest! {
         let (view, running) = staged(&world, &work);
         let shown = notices(&view, running.as_ref(), work.has_maintenance);
         let has_work = work.plan.is_some() || work.has_change;
-        let worst = shown.issues.iter().map(|it| it.severity).max();
+        let worst = shown.issues.iter().map(|issue| issue.severity).max();
         match shown.banner {
             Some(Banner::Issue) => {
                 prop_assert_eq!(Some(shown.issues[0].severity), worst);
@@ -85,7 +85,7 @@ proptest! {
         }
         // Only a running recovery takes the banner from a critical issue, or hides one.
         if work.plan != Some((PlanState::Running, true)) {
-            for critical in view.issues.iter().filter(|it| it.severity == Severity::Critical) {
+            for critical in view.issues.iter().filter(|issue| issue.severity == Severity::Critical) {
                 prop_assert!(shown.issues.contains(critical));
                 prop_assert_eq!(shown.banner, Some(Banner::Issue));
             }
@@ -96,8 +96,8 @@ proptest! {
     fn no_warning_advises_the_running_change(world in world(), work in work()) {
         let (view, running) = staged(&world, &work);
         let shown = notices(&view, running.as_ref(), work.has_maintenance);
-        let warnings = shown.issues.iter().filter(|it| it.severity < Severity::Critical);
-        for step in warnings.flat_map(|it| &it.next_steps) {
+        let warnings = shown.issues.iter().filter(|issue| issue.severity < Severity::Critical);
+        for step in warnings.flat_map(|issue| &issue.next_steps) {
             prop_assert!(running.is_none() || step.action != running);
         }
     }

@@ -2,9 +2,8 @@
 //! leader, and when each issue began.
 
 use quorate_model::{
-    Answer, ForcedRecovery, Issue, IssueCode, Leader, LeaderStatus, MemberId, NodeReport,
-    Observation, OpenWork, Registration, RequestCounts, RequestReading, Severity, SnapshotStatus,
-    Thresholds, Timestamp, Traffic, TrafficReport, UnreadableKind, UnreadableWork, Verdict,
+    Answer, Leader, LeaderStatus, MemberId, NodeReport, Observation, OpenWork, Registration,
+    Thresholds, Timestamp,
 };
 
 pub use crate::state::{ClusterState, Lineage, Memory, Trends};
@@ -19,7 +18,7 @@ use crate::{
             status::{ANSWER_HOLDS_MS, ClusterStatus, STARTING_MS, TRANSFER_MS},
         },
     },
-    state::LAG_SAMPLES,
+    state::{LAG_SAMPLES, UnappliedEntries},
 };
 
 /// Time between two lag samples, in milliseconds.
@@ -64,7 +63,7 @@ pub fn remember(
         .as_ref()
         .is_some_and(|id| differing.contains_key(id))
     {
-        next.history
+        next.lineage
             .update(observation, &leader, is_recent && !lacked_leader);
     }
     next.skip_unobserved_time(now);
@@ -90,10 +89,10 @@ impl Memory {
     /// began in the future would hide a failure until that time comes.
     #[must_use]
     pub fn without_future(mut self, now: Timestamp) -> Self {
-        if let Some(suspected) = &mut self.history.suspected {
+        if let Some(suspected) = &mut self.lineage.suspected {
             suspected.at = suspected.at.min(now);
         }
-        if let Some(split) = &mut self.history.split {
+        if let Some(split) = &mut self.lineage.split {
             split.since = split.since.min(now);
         }
         let polled_at = self.polled_at;
@@ -105,7 +104,7 @@ impl Memory {
         trends.automatic_removals.retain(|_, at| *at <= now);
         trends.versions_differ_since = trends.versions_differ_since.map(|at| at.min(now));
         Self {
-            history: self.history,
+            lineage: self.lineage,
             trends: self.trends,
             last_snapshot_at: self.last_snapshot_at,
             snapshots: self.snapshots,
@@ -280,15 +279,17 @@ impl Memory {
             .iter()
             .filter(|_| leader.member == self.leader);
         let says = nodes
-            .find(|it| Some(&it.id) == leader.member.as_ref())
+            .find(|report| Some(&report.id) == leader.member.as_ref())
             .and_then(active_report);
-        let indexes = says.and_then(|it| it.applied_index.zip(it.commit_index));
+        let indexes = says.and_then(|report| report.applied_index.zip(report.commit_index));
         let waiting = indexes.filter(|(applied, committed)| applied < committed);
-        self.unapplied_since = waiting.map(|(applied, committed)| {
-            let unchanged = self
-                .unapplied_since
-                .filter(|(before, ..)| *before == applied);
-            unchanged.unwrap_or((applied, committed, observation.taken_at))
+        self.unapplied = waiting.map(|(applied, committed)| {
+            let unchanged = self.unapplied.filter(|before| before.applied == applied);
+            unchanged.unwrap_or(UnappliedEntries {
+                applied,
+                committed,
+                since: observation.taken_at,
+            })
         });
     }
 

@@ -20,13 +20,11 @@ mod absence;
 mod access;
 mod advice;
 mod complaint;
-mod history;
-mod joining;
 mod latent;
+mod lineage;
 mod member;
 mod note;
 pub(crate) mod policy;
-mod restore_test;
 mod snapshot;
 mod warning;
 pub(crate) mod work;
@@ -51,17 +49,21 @@ pub(crate) fn issues(status: &ClusterStatus<'_>) -> Vec<Issue> {
     warning::warnings(status, &mut found);
     latent::latent_issues(status, &mut found);
     snapshot::snapshot_issues(status, &mut found);
-    restore_test::restore_test_issues(status, &mut found);
+    snapshot::restore_test_issues(status, &mut found);
     remove_symptoms_of_lost_quorum(&mut found);
-    history::history_issues(status, &mut found);
+    lineage::lineage_issues(status, &mut found);
     work::work_issues(status, &mut found);
     policy::policy_issues(status, &mut found);
     let nodes = status.observation.nodes.iter();
-    let causes: Vec<IssueCode> = nodes.filter_map(|it| access::cause(status, it)).collect();
+    let causes: Vec<IssueCode> = nodes
+        .filter_map(|node| access::cause(status, node))
+        .collect();
     let is_symptom = |issue: &Issue| !causes.contains(&issue.code);
     let place = |issue: &Issue| {
-        let mut members = status.members.iter();
-        members.position(|it| Some(&it.member.id) == issue.member.as_ref())
+        status
+            .members
+            .iter()
+            .position(|member| Some(&member.member.id) == issue.member.as_ref())
     };
     found.sort_by(|a, b| {
         b.severity
@@ -76,10 +78,9 @@ pub(crate) fn issues(status: &ClusterStatus<'_>) -> Vec<Issue> {
 
 /// A poll that asked no member is no evidence about them.
 pub(crate) fn is_unpolled(status: &ClusterStatus<'_>) -> bool {
-    let mut notes = status.observation.notes.iter();
-    notes.any(|it| {
+    status.observation.notes.iter().any(|note| {
         matches!(
-            it,
+            note,
             Note::CredentialUnreadable {
                 has_earlier: false,
                 ..
@@ -104,9 +105,10 @@ pub(crate) fn start_times(found: Vec<Issue>) -> BTreeMap<String, Timestamp> {
 /// The issue `no-quorum` already names the sealed voters, and has the steps to unseal them. Without a
 /// leader, the membership can neither be read from it nor be changed.
 fn remove_symptoms_of_lost_quorum(found: &mut Vec<Issue>) {
-    let has = |code| found.iter().any(|it| it.code == code);
-    let (lacks_quorum, lacks_leader) = (has(IssueCode::NoQuorum), has(IssueCode::NoLeader));
-    found.retain(|it| match it.code {
+    let has = |code| found.iter().any(|issue| issue.code == code);
+    let lacks_quorum = has(IssueCode::NoQuorum);
+    let lacks_leader = has(IssueCode::NoLeader);
+    found.retain(|issue| match issue.code {
         IssueCode::MemberSealed => !lacks_quorum,
         IssueCode::MembershipRemembered | IssueCode::EvenVoters => !lacks_quorum && !lacks_leader,
         _ => true,
@@ -116,19 +118,26 @@ fn remove_symptoms_of_lost_quorum(found: &mut Vec<Issue>) {
 /// The quorum, with a tolerance that relies neither on members that issues declare unsafe nor on
 /// those in maintenance, and that also holds if the leader is among those that fail.
 pub(crate) fn safe_quorum(status: &ClusterStatus<'_>, found: &[Issue]) -> Quorum {
-    let is_unsafe = |id: &MemberId| found.iter().any(|it| it.makes_unsafe(id));
+    let is_unsafe = |id: &MemberId| found.iter().any(|issue| issue.makes_unsafe(id));
     let counts = |id: &MemberId| {
         status
             .member(id)
-            .is_some_and(|it| it.participation.counts && it.maintenance.is_none())
+            .is_some_and(|member| member.participation.counts && member.maintenance.is_none())
     };
     let mut quorum = status.quorum.clone();
     let mut broken = links::of_status(status);
-    broken.retain(|link| !status.leader.member.iter().any(|id| link.touches(id)));
+    broken.retain(|link| {
+        !status
+            .leader
+            .member
+            .as_ref()
+            .is_some_and(|id| link.touches(id))
+    });
     let safe = links::connected_quorum(&quorum.configs, &broken, |id| counts(id) && !is_unsafe(id));
-    // An unsafe leader spreads its problem, and a doubt about all members leaves none that is safe.
-    let mut restrictions = found.iter().flat_map(|it| &it.restriction);
-    let concerns_all = restrictions.any(|it| it.hazard.makes_unsafe() && it.members.is_empty())
+    // An unsafe leader spreads its issue, and a doubt about all members leaves none that is safe.
+    let mut restrictions = found.iter().flat_map(|issue| &issue.restriction);
+    let concerns_all = restrictions
+        .any(|restriction| restriction.hazard.makes_unsafe() && restriction.members.is_empty())
         || status.leader.member.as_ref().is_some_and(is_unsafe);
     let is_election_unsafe = found
         .iter()
@@ -136,7 +145,7 @@ pub(crate) fn safe_quorum(status: &ClusterStatus<'_>, found: &[Issue]) -> Quorum
     let most = if concerns_all || is_election_unsafe {
         Some(0)
     } else {
-        safe.tolerates.map(|it| it.max(0))
+        safe.tolerates.map(|failures| failures.max(0))
     };
     quorum.tolerates = quorum.tolerates.min(most);
     quorum
@@ -167,14 +176,15 @@ pub(crate) fn verdict(status: &ClusterStatus<'_>, issues: &[Issue]) -> Verdict {
         .filter(|m| m.member.role.votes())
         .all(|member| member.participation.counts && member.maintenance.is_none());
     // Muting stops the alarm, not the risk.
-    let is_planned_risk = |it: &Issue| {
-        it.muted
-            && (it.code == IssueCode::ToleranceNone || it.code.hazard() == Some(Hazard::NoLeader))
+    let is_planned_risk = |issue: &Issue| {
+        issue.muted
+            && (issue.code == IssueCode::ToleranceNone
+                || issue.code.hazard() == Some(Hazard::NoLeader))
     };
-    let has_problem = issues
+    let has_issue = issues
         .iter()
         .any(|f| f.code.affects_verdict() && f.severity >= Severity::Warning || is_planned_risk(f));
-    if all_take_part && !has_problem {
+    if all_take_part && !has_issue {
         Verdict::Ok
     } else {
         Verdict::AtRisk
@@ -333,11 +343,14 @@ fn wrong_seed<'a>(status: &ClusterStatus<'a>) -> Option<(&'a str, &'a str)> {
     if !status.members.is_empty() {
         return None;
     }
-    let mut nodes = status.observation.nodes.iter();
-    nodes.find_map(|node| match &node.answer {
-        Answer::InvalidResponse(why) => Some((node.asked.as_deref()?, why.as_str())),
-        _ => None,
-    })
+    status
+        .observation
+        .nodes
+        .iter()
+        .find_map(|node| match &node.answer {
+            Answer::InvalidResponse(why) => Some((node.asked.as_deref()?, why.as_str())),
+            _ => None,
+        })
 }
 
 /// Whether the agreed leader rejected the request for the membership, which has an issue of its
@@ -366,7 +379,7 @@ fn only_named_leader<'n>(status: &'n ClusterStatus<'_>) -> Option<text::Named<'n
         name: status.name(named),
         by: by.iter().map(|id| status.name(id).to_owned()).collect(),
         by_all: by.len() >= answering,
-        claim_problem: leader::claim_problem(status.observation, named, status.now),
+        claim_problem: leader::claim_doubt(status.observation, named, status.now),
     })
 }
 

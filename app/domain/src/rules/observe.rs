@@ -1,11 +1,11 @@
 //! What is true: who leads, who takes part, and what several polls show.
 
 pub mod groups;
-pub(crate) mod history;
 pub mod hosts;
 pub mod identity;
 pub mod lag;
 pub mod leader;
+pub(crate) mod lineage;
 pub(crate) mod links;
 pub mod outside_change;
 pub mod participation;

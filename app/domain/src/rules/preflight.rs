@@ -1,18 +1,19 @@
 //! (view, action) → allow, warn or refuse, each with reason codes on two axes.
+//!
+//! The preconditions of every action are permission to change, a recent poll, an agreed leader, a
+//! working majority, and no other running change.
 
 use quorate_model::{
-    Action, Axis, Check, ClusterView, Divergence, Level, MemberId, MemberState, MemberView,
-    ReasonCode, ResponseStatus, Role, Verb, capability,
+    Action, Check, ClusterView, Divergence, Hazard, Issue, IssueCode, LeaderStatus, Level,
+    MemberId, MemberState, MemberView, ReasonCode, RecoveryOperation, ResponseStatus, Role,
+    SnapshotAccess, Verb, capability,
 };
 
-use crate::text;
+use crate::{rules::observe::leader::CLAIM_HOLDS_MS, text};
 
-mod effect;
-mod gate;
 mod membership;
 pub(super) mod projected_quorum;
 mod restrictions;
-mod store;
 mod transfer;
 
 /// All checks for `action` on the cluster in `view`, worst first.
@@ -63,8 +64,9 @@ pub fn check(view: &ClusterView, action: &Action) -> Vec<Check> {
 #[must_use]
 pub fn refusal_while_running(view: &ClusterView, action: &Action) -> Option<Check> {
     let is_itself = |code| matches!(code, ReasonCode::ChangeRunning | ReasonCode::PlanRunning);
-    let mut checks = check(view, action).into_iter();
-    checks.find(|it| it.level == Level::Refuse && !is_itself(it.code))
+    check(view, action)
+        .into_iter()
+        .find(|check| check.level == Level::Refuse && !is_itself(check.code))
 }
 
 /// Why nothing can be decided on `view`: it is old, or shows no leader with one working majority.
@@ -98,18 +100,17 @@ pub fn transfer_away(view: &ClusterView) -> Action {
 
 /// The same, to none of the `excluded` members.
 pub(crate) fn transfer_away_from(view: &ClusterView, excluded: &[MemberId]) -> Action {
-    let followers = view
-        .members
-        .iter()
-        .filter(|it| it.votes() && !view.is_led_by(&it.id) && !excluded.contains(&it.id));
+    let followers = view.members.iter().filter(|member| {
+        member.votes() && !view.is_led_by(&member.id) && !excluded.contains(&member.id)
+    });
     let candidates = followers.filter(|_| can_choose_leader(view));
-    let transfers = candidates.map(|it| Action::Transfer {
-        member: Some(it.id.clone()),
+    let transfers = candidates.map(|candidate| Action::Transfer {
+        member: Some(candidate.id.clone()),
     });
     // A refusal that applies to every successor must not hide the differences between them.
     let best = transfers.min_by_key(|transfer| {
         let checks = check(view, transfer);
-        let count = |level| checks.iter().filter(|it| it.level == level).count();
+        let count = |level| checks.iter().filter(|check| check.level == level).count();
         (count(Level::Refuse), count(Level::Warn).min(1))
     });
     best.unwrap_or(Action::Transfer { member: None })
@@ -117,23 +118,25 @@ pub(crate) fn transfer_away_from(view: &ClusterView, excluded: &[MemberId]) -> A
 
 /// The member to read a snapshot from: a voter in sync whose data is not in doubt, else the leader.
 pub(crate) fn snapshot_source(view: &ClusterView) -> Option<&MemberView> {
-    let is_suitable = |it: &&MemberView| {
-        view.kind.profile().has_follower_snapshots
-            && it.votes()
-            && it.maintenance.is_none()
-            && it.state == MemberState::InStep
-            && it
+    let is_suitable = |member: &&MemberView| {
+        view.kind.profile().snapshots == SnapshotAccess::AnyMember
+            && member.votes()
+            && member.maintenance.is_none()
+            && member.state == MemberState::InStep
+            && member
                 .response
                 .is_none_or(|status| status == ResponseStatus::Ok)
-            && it.lag.is_some_and(|lag| lag <= view.thresholds.lag_promote)
-            && !view.is_led_by(&it.id)
-            && restrictions::permits(view, Verb::Snapshot, &it.id)
+            && member
+                .lag
+                .is_some_and(|lag| lag <= view.thresholds.lag_promote)
+            && !view.is_led_by(&member.id)
+            && restrictions::permits(view, Verb::Snapshot, &member.id)
     };
     let follower = view
         .members
         .iter()
         .filter(is_suitable)
-        .min_by_key(|it| it.lag);
+        .min_by_key(|member| member.lag);
     follower.or_else(|| view.member(view.leader.member.as_ref()?))
 }
 
@@ -164,8 +167,11 @@ impl<'a> Checks<'a> {
             return false;
         };
         // A member in maintenance is expected back.
-        let stopped = self.view.member(member).filter(|it| !it.takes_part());
-        let is_missing = stopped.is_some_and(|it| it.maintenance.is_none());
+        let stopped = self
+            .view
+            .member(member)
+            .filter(|member| !member.takes_part());
+        let is_missing = stopped.is_some_and(|member| member.maintenance.is_none());
         is_missing || self.view.is_unsafe(member)
     }
 
@@ -258,6 +264,198 @@ pub fn worst(checks: &[Check]) -> Level {
         .map(|check| check.level)
         .max()
         .unwrap_or(Level::Allow)
+}
+
+impl Checks<'_> {
+    /// Refusals that do not depend on the action. False if there is no data to judge by.
+    fn check_preconditions(&mut self) -> bool {
+        if self.view.read_only {
+            self.refuse(ReasonCode::ReadOnly, text::read_only());
+        }
+        if self.view.observed_at.is_none() {
+            self.refuse(ReasonCode::NotPolledYet, text::no_poll_yet());
+            return false;
+        }
+        // Some backends report their capabilities, and have not if no member responds.
+        let are_capabilities_known = !self.view.capabilities.is_empty();
+        if are_capabilities_known {
+            self.check_capability();
+        }
+        // A program with many groups has no leader; its snapshot fails if a group cannot be read.
+        if self.view.groups.is_none() || *self.action != Action::Snapshot {
+            self.check_leader();
+        }
+        if !are_capabilities_known {
+            let text = text::capabilities_unknown(self.view.backend());
+            self.refuse(ReasonCode::NotPolledYet, text);
+        }
+        if self.action.is_exclusive() {
+            self.check_other_changes();
+        }
+        true
+    }
+
+    /// Sends nothing, so it needs no leader, and a read-only cluster allows it.
+    fn accept_cluster(&mut self) {
+        let view = self.view;
+        // While several sides take writes, that issue gives the refusal.
+        let is_about_history = |issue: &Issue| {
+            let hazard = issue
+                .restriction
+                .as_ref()
+                .map(|restriction| restriction.hazard);
+            issue.awaits_acceptance() || hazard == Some(Hazard::SeveralHistories)
+        };
+        if !view.issues.iter().any(is_about_history) {
+            return self.refuse(ReasonCode::NotReplaced, text::not_replaced());
+        }
+        if let Some(age) = view.age_ms.filter(|age| *age > CLAIM_HOLDS_MS) {
+            self.refuse(ReasonCode::PollTooOld, text::poll_too_old(age));
+        }
+        if view.running_change.is_some() {
+            self.refuse(ReasonCode::ChangeRunning, text::change_running(view.kind));
+        }
+    }
+
+    /// Its plan has judged the nodes. Only what goes to the leader needs one.
+    fn recover(&mut self, operation: &RecoveryOperation) {
+        if self.view.read_only {
+            self.refuse(ReasonCode::ReadOnly, text::read_only());
+        }
+        if self.action.is_exclusive() && self.view.running_change.is_some() {
+            self.refuse(
+                ReasonCode::ChangeRunning,
+                text::change_running(self.view.kind),
+            );
+        }
+        if matches!(
+            operation,
+            RecoveryOperation::Restore { .. } | RecoveryOperation::Verify
+        ) {
+            self.check_leader();
+            self.check_issues();
+        }
+    }
+
+    fn check_capability(&mut self) {
+        let capability = capability::of(&self.view.capabilities, self.action.verb());
+        if !capability.is_some_and(|capability| capability.supported) {
+            let note = capability.and_then(|capability| capability.note.as_deref());
+            self.refuse(
+                ReasonCode::NotSupported,
+                text::not_supported(self.view.backend(), note),
+            );
+        }
+    }
+
+    fn check_leader(&mut self) {
+        let view = self.view;
+        if view.leader.status != LeaderStatus::Agreed {
+            match view.age_ms.filter(|age| *age > CLAIM_HOLDS_MS) {
+                Some(age) => self.refuse(ReasonCode::PollTooOld, text::poll_too_old(age)),
+                None if view.is_silent() => {
+                    self.refuse(ReasonCode::NoAgreedLeader, text::no_member_responds());
+                }
+                None => self.refuse(ReasonCode::NoAgreedLeader, text::no_agreed_leader()),
+            }
+        }
+        if !view.quorum.holds() {
+            self.refuse(
+                ReasonCode::NoQuorum,
+                text::change_without_quorum(&view.quorum),
+            );
+        }
+    }
+
+    fn check_other_changes(&mut self) {
+        let view = self.view;
+        if let Some(plan) = view.plan.as_ref().filter(|plan| plan.state.is_active()) {
+            self.refuse(ReasonCode::PlanRunning, text::plan_running(&plan.title));
+        } else if view.running_change.is_some() {
+            self.refuse(ReasonCode::ChangeRunning, text::change_running(view.kind));
+        }
+        if view.quorum.is_joint() {
+            self.refuse(ReasonCode::JointConfiguration, text::change_while_joint());
+        }
+    }
+
+    /// Lists the passed checks for the reader.
+    fn add_passed_checks(&mut self) {
+        let view = self.view;
+        if let Some(leader) = view
+            .leader
+            .member
+            .as_ref()
+            .filter(|_| view.leader.status == LeaderStatus::Agreed)
+        {
+            let naming = view.leader.votes.get(leader).map_or(0, Vec::len);
+            let age_ms = view.member(leader).and_then(|member| member.age_ms);
+            let text = text::leader_agreed(naming, view.quorum.voters, age_ms);
+            self.allow(ReasonCode::LeaderAgreed, text);
+        }
+        let alone = view.running_change.is_none() && !matches!(self.action, Action::Snapshot);
+        if alone {
+            self.allow(ReasonCode::NoOtherChange, text::no_other_change());
+        }
+    }
+}
+
+impl Checks<'_> {
+    /// The member does not answer meanwhile, so the majority must hold without it. Only if the cluster is
+    /// too small for that, a store that runs full is worse than a short interruption.
+    fn defragment(&mut self, id: &MemberId) {
+        let Some(member) = self.find_member(id) else {
+            return;
+        };
+        if !member.answering {
+            self.refuse(ReasonCode::MemberNotSeen, text::not_taking_part(member));
+            return;
+        }
+        if let Some(blocked) = self.view.issue(IssueCode::MemberNotServing) {
+            self.refuse(ReasonCode::OpenIssue, blocked.text.clone());
+        }
+        let meanwhile = projected_quorum::during_absence(self.view, id);
+        if !meanwhile.holds() {
+            let text = text::quorum_lost_meanwhile(&member.name, &meanwhile);
+            if self.view.quorum.voters < 3 && self.is_space_needed() {
+                self.warn(ReasonCode::QuorumWouldBeLost, text)
+            } else {
+                self.refuse(ReasonCode::QuorumWouldBeLost, text)
+            }
+            return;
+        }
+        self.allow(
+            ReasonCode::MajorityHolds,
+            text::majority_holds_meanwhile(&meanwhile),
+        );
+        if self.view.is_led_by(id) {
+            self.warn(ReasonCode::LeaderLast, text::leader_last(&member.name));
+        }
+    }
+
+    fn is_space_needed(&self) -> bool {
+        let is_about_space =
+            |code| matches!(code, IssueCode::StoreNearlyFull | IssueCode::BackendAlarm);
+        self.view
+            .issues
+            .iter()
+            .any(|issue| is_about_space(issue.code))
+    }
+
+    fn compact(&mut self) {
+        self.warn(ReasonCode::OldRevisionsLost, text::old_revisions_lost());
+    }
+
+    /// The alarm returns with the next write unless there is space.
+    fn disarm(&mut self) {
+        let view = self.view;
+        if view.issue(IssueCode::BackendAlarm).is_none() {
+            self.refuse(ReasonCode::NoAlarm, text::no_alarm());
+        }
+        if let Some(full) = view.members.iter().find(|member| member.store_full) {
+            self.refuse(ReasonCode::StoreFull, text::store_still_full(&full.name));
+        }
+    }
 }
 
 #[cfg(test)]

@@ -7,10 +7,7 @@ use crate::text;
 
 mod retention;
 
-use quorate_model::{
-    KeepRule, RestoreFailure, RestoreLevel, RestoreTest, RestoreTestStatus, ScheduleStatus,
-    ScheduledCluster, SnapshotOrigin,
-};
+use quorate_model::{RestoreTest, SnapshotOrigin};
 pub use retention::{PastSnapshot, expired};
 
 /// How many earlier snapshots show the usual size.
@@ -50,8 +47,10 @@ pub fn usual_size_if_small(newest: u64, earlier: &[u64]) -> Option<u64> {
 /// Both are given with their index. An unknown value proves no change.
 #[must_use]
 pub fn continued_history<'a>(
-    (previous, previous_index): (&'a SnapshotOrigin, Option<u64>),
-    (new, index): (&SnapshotOrigin, Option<u64>),
+    previous: &'a SnapshotOrigin,
+    previous_index: Option<u64>,
+    new: &SnapshotOrigin,
+    index: Option<u64>,
 ) -> Option<&'a str> {
     let ids = previous.cluster_id.as_ref().zip(new.cluster_id.as_ref());
     let has_other_id = ids.is_some_and(|(before, now)| before != now);
@@ -90,7 +89,7 @@ mod tests {
         let code = IssueCode::LeadershipUnstable;
         let issue = Issue::new(code, None, now, Severity::Warning, statement);
         unstable.issues.push(issue);
-        assert!(reason_to_wait(&unstable).is_some_and(|it| it.contains("9 times")));
+        assert!(reason_to_wait(&unstable).is_some_and(|reason| reason.contains("9 times")));
         let mut leaderless = healthy;
         leaderless.leader.status = LeaderStatus::Disputed;
         assert!(reason_to_wait(&leaderless).is_some());

@@ -27,8 +27,8 @@ pub fn cluster_severity(verdict: Verdict, quorum: &Quorum, issues: &[Issue]) -> 
         Verdict::Unknown => Severity::Info,
     };
     // If the state is unknown, the cause may be Quorate's own access.
-    let counts = |it: &&Issue| verdict == Verdict::Unknown || it.code.affects_verdict();
-    let severities = issues.iter().filter(counts).map(|it| it.severity);
+    let counts = |issue: &&Issue| verdict == Verdict::Unknown || issue.code.affects_verdict();
+    let severities = issues.iter().filter(counts).map(|issue| issue.severity);
     Some(severities.fold(least, Severity::max))
 }
 
@@ -55,9 +55,9 @@ pub struct Notices {
 #[must_use]
 pub fn notices(view: &ClusterView, running: Option<&Action>, has_maintenance: bool) -> Notices {
     let issues = view.issues.iter();
-    let issues = issues.filter(|it| !is_replaced(view, running, it));
+    let issues = issues.filter(|issue| !is_replaced(view, running, issue));
     let issues: Vec<Issue> = issues.cloned().collect();
-    let banner = match issues.first().map(|it| it.severity) {
+    let banner = match issues.first().map(|issue| issue.severity) {
         // A recovery stops members on purpose. Other advice would work against it.
         _ if is_recovering(view) => Some(Banner::Work),
         Some(Severity::Critical) => Some(Banner::Issue),
@@ -71,28 +71,33 @@ pub fn notices(view: &ClusterView, running: Option<&Action>, has_maintenance: bo
 
 fn is_recovering(view: &ClusterView) -> bool {
     let mut plan = view.plan.iter();
-    plan.any(|it| it.is_recovery && it.state.is_active())
+    plan.any(|plan| plan.is_recovery && plan.state.is_active())
 }
 
 /// Whether a plan, a change, a maintenance or a policy takes the place of this issue. A critical one
 /// stays, unless a running recovery repairs it.
 fn is_replaced(view: &ClusterView, running: Option<&Action>, issue: &Issue) -> bool {
     let steps = || issue.next_steps.iter();
-    let offers_recovery = steps().any(|it| matches!(it.plan, Some(Goal::Recover { .. })));
+    let offers_recovery = steps().any(|step| matches!(step.plan, Some(Goal::Recover { .. })));
     if is_recovering(view) && (issue.muted || offers_recovery) {
         return true;
     }
-    let plan = view.plan.as_ref().filter(|it| it.state.is_active());
+    let plan = view.plan.as_ref().filter(|plan| plan.state.is_active());
     let is_leaving = plan
         .zip(issue.member.as_ref())
         .is_some_and(|(plan, id)| plan.leaving.contains(id));
     // Advice leaves the new member and the next leader open.
     let is_running = |advised: &Action| {
-        running.is_some_and(|it| {
-            it.verb() == advised.verb() && advised.member().is_none_or(|id| it.member() == Some(id))
+        running.is_some_and(|action| {
+            action.verb() == advised.verb()
+                && advised
+                    .member()
+                    .is_none_or(|id| action.member() == Some(id))
         })
     };
-    let is_followed = steps().filter_map(|it| it.action.as_ref()).any(is_running);
+    let is_followed = steps()
+        .filter_map(|step| step.action.as_ref())
+        .any(is_running);
     let is_shown_elsewhere = matches!(
         issue.code,
         IssueCode::InMaintenance
@@ -139,8 +144,10 @@ mod tests {
         let is_listed = |running: &Action| {
             let notices = notices(&view, Some(running), false);
             assert_eq!(notices.banner, Some(Banner::Work));
-            let mut issues = notices.issues.iter();
-            issues.any(|it| it.code == IssueCode::ToleranceNone)
+            notices
+                .issues
+                .iter()
+                .any(|issue| issue.code == IssueCode::ToleranceNone)
         };
         assert!(is_listed(&Action::Compact));
         assert!(!is_listed(&Action::AddLearner {

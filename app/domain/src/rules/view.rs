@@ -1,11 +1,14 @@
 //! Renders the state of a cluster at a given moment. Pure: call it again when time has passed, so
 //! that an old poll never passes for a current one.
+//!
+//! It judges the actions that it offers and the changes that issues advise, so that no button leads
+//! to a refusal.
 
 use quorate_model::{
-    ActionVerdict, Answer, ClusterName, ClusterSummary, ClusterView, Issue, IssueCode, LagSource,
-    Leader, LeaderStatus, Member, MemberState, MemberView, Note, Observation, PictureMember,
-    PolicyState, PolicyStatus, Quorum, Registration, Timestamp, Unseal, Verdict, Zone,
-    ZoneRoundTrip,
+    Action, ActionVerdict, Answer, Check, ClusterName, ClusterSummary, ClusterView, Hazard, Issue,
+    IssueCode, Leader, LeaderStatus, Level, Member, MemberState, MemberView, NextStep, Note,
+    Observation, PictureMember, Quorum, ReasonCode, Registration, Statement, Timestamp, Unseal,
+    Verb, Verdict, capability,
 };
 
 use crate::{
@@ -15,20 +18,16 @@ use crate::{
             leader,
             leader::CLAIM_HOLDS_MS,
             links, readiness,
-            readiness::Evidence,
+            readiness::ReadinessEvidence,
             status::{ClusterStatus, MemberStatus},
             traffic::zone_round_trips,
             zones::zones,
         },
+        preflight,
     },
     state::{ClusterState, Memory},
     text,
 };
-
-mod actions;
-mod next_steps;
-
-pub(crate) use actions::verdict_of;
 
 /// Renders the state at `now`.
 #[must_use]
@@ -44,8 +43,8 @@ pub fn render(state: &ClusterState, now: Timestamp) -> ClusterView {
         );
         apply_status(&mut view, &status);
     }
-    actions::add_actions(&mut view);
-    next_steps::check_next_steps(&mut view);
+    add_actions(&mut view);
+    check_next_steps(&mut view);
     view
 }
 
@@ -58,7 +57,7 @@ pub fn summary(view: &ClusterView) -> ClusterSummary {
         title: view.title.clone(),
         version: view.version.clone(),
         tags: view.tags.clone(),
-        zones: view.zones.iter().map(|it| it.name.clone()).collect(),
+        zones: view.zones.iter().map(|zone| zone.name.clone()).collect(),
         sentence: view.sentence.clone(),
         verdict: view.verdict,
         leader: view.leader.clone(),
@@ -66,11 +65,7 @@ pub fn summary(view: &ClusterView) -> ClusterSummary {
         worst_lag: view.worst_lag,
         issues: view.issues.clone(),
         age_ms: view.age_ms,
-        members: view
-            .members
-            .iter()
-            .map(|member| PictureMember::of(member, false))
-            .collect(),
+        members: view.members.iter().map(PictureMember::of).collect(),
         lag_history: worst_lag_history(view),
         work: text::open_work(view),
     }
@@ -165,7 +160,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     view.quorum = issues::safe_quorum(status, &found);
     view.sentence = if status.is_stale() {
         text::poll_is_old(status.age_ms())
-    } else if let Some(sentence) = found.iter().find_map(history_sentence) {
+    } else if let Some(sentence) = found.iter().find_map(lineage_sentence) {
         sentence
     } else if status.lacks_leader() && status.quorum.holds() {
         text::sentence_without_leader(&status.quorum)
@@ -176,8 +171,11 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     } else if status.quorum.answering == 0 && status.has_sealed_voter() {
         text::sentence_all_sealed()
     } else {
-        let reserved = status.members.iter().filter(|it| it.maintenance.is_some());
-        let names: Vec<&str> = reserved.map(|it| it.member.label()).collect();
+        let reserved = status
+            .members
+            .iter()
+            .filter(|member| member.maintenance.is_some());
+        let names: Vec<&str> = reserved.map(|member| member.member.label()).collect();
         text::with_maintenance(text::cluster_sentence(&view.quorum), &names)
     };
     view.leader_sentence = leader_sentence(status, &found);
@@ -202,7 +200,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
 }
 
 /// A count of voters would mislead while they do not share the known history.
-fn history_sentence(issue: &Issue) -> Option<String> {
+fn lineage_sentence(issue: &Issue) -> Option<String> {
     match (issue.code, &issue.member) {
         (IssueCode::ClusterSplit, None) => Some(text::sentence_split()),
         (IssueCode::ClusterReplaced, _) => Some(text::sentence_replaced()),
@@ -220,19 +218,25 @@ fn title(observation: &Observation) -> String {
 }
 
 fn why_leader_is_unknown(status: &ClusterStatus<'_>, found: &[Issue]) -> text::WhyUnknown {
-    let is_split = |it: &Issue| it.code == IssueCode::ClusterSplit && it.member.is_none();
-    let is_silent = |it: &MemberStatus<'_>| {
+    let is_split = |issue: &Issue| issue.code == IssueCode::ClusterSplit && issue.member.is_none();
+    let is_silent = |member: &MemberStatus<'_>| {
         matches!(
-            it.report.map(|report| &report.answer),
+            member.report.map(|report| &report.answer),
             Some(Answer::Silent(_))
         )
     };
-    let voters = status.members.iter().filter(|it| it.member.role.votes());
-    let may_respond = voters.filter(|it| !is_silent(it)).count();
+    let voters = status
+        .members
+        .iter()
+        .filter(|member| member.member.role.votes());
+    let may_respond = voters.filter(|voter| !is_silent(voter)).count();
     let majority = status.quorum.majority;
     if found.iter().any(is_split) {
         text::WhyUnknown::Split
-    } else if found.iter().any(|it| it.code == IssueCode::ClusterReplaced) {
+    } else if found
+        .iter()
+        .any(|issue| issue.code == IssueCode::ClusterReplaced)
+    {
         text::WhyUnknown::Replaced
     } else if issues::is_unpolled(status) {
         text::WhyUnknown::NoCredential
@@ -276,7 +280,7 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Issue]) -
     let progress = status.observation.progress.get(&member.id);
     let traffic = memory.recent_traffic(&member.id, status.now);
     let traffic = traffic.filter(|_| row.answering);
-    let readiness = readiness::readiness(Evidence {
+    let readiness = readiness::readiness(ReadinessEvidence {
         answer: row
             .report
             .map(|report| &report.answer)
@@ -306,7 +310,7 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Issue]) -
         wanted_role: member.wanted_role.filter(|wanted| *wanted != member.role),
         state: row.state,
         state_text: state_text(status, row),
-        maintenance: row.maintenance.map(|it| it.id.clone()),
+        maintenance: row.maintenance.map(|reservation| reservation.id.clone()),
         term: says.and_then(|says| says.term),
         last_index: says
             .and_then(|says| says.last_index)
@@ -316,13 +320,13 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Issue]) -
             .or_else(|| memory.last_applied.get(&member.id).copied()),
         lag: row.lag.map(|(lag, _)| lag),
         lag_source: row.lag.map(|(_, source)| source),
-        last_contact_ms: progress.and_then(|it| it.last_contact_ms),
+        last_contact_ms: progress.and_then(|progress| progress.last_contact_ms),
         age_ms: row.age_ms,
         answering: row.answering,
         is_lost: status.leader.member.is_some()
             && !agreed
             && !row.participation.counts
-            && progress.is_some_and(|it| it.is_lost),
+            && progress.is_some_and(|progress| progress.is_lost),
         cannot_reach: links::unreached(status, row).map(|ids| ids.into_iter().cloned().collect()),
         store_full: says
             .and_then(|says| says.store)
@@ -346,8 +350,8 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Issue]) -
             .restarted_at
             .get(&member.id)
             .map(|at| status.now.since(*at)),
-        requests_per_second: traffic.map(|it| it.requests_per_second),
-        reads_per_second: traffic.map(|it| it.reads_per_second),
+        requests_per_second: traffic.map(|traffic| traffic.requests_per_second),
+        reads_per_second: traffic.map(|traffic| traffic.reads_per_second),
     }
 }
 
@@ -356,7 +360,7 @@ fn texts_about(member: &Member, found: &[Issue]) -> Vec<String> {
         .iter()
         .filter(|issue| issue.member.as_ref() == Some(&member.id))
         // They are already shown as `maintenance` and `policy`.
-        .filter(|it| !matches!(it.code, IssueCode::InMaintenance | IssueCode::PolicyActs))
+        .filter(|issue| !matches!(issue.code, IssueCode::InMaintenance | IssueCode::PolicyActs))
         .map(|issue| issue.text.clone())
         .collect()
 }
@@ -431,11 +435,192 @@ pub fn risk_order(cluster: &ClusterSummary) -> impl Ord + use<> {
     )
 }
 
-/// Whether a cluster counts as a problem: in the summary sentence, in the filter, and for the alarm
+/// Whether a cluster counts as an issue: in the summary sentence, in the filter, and for the alarm
 /// in the navigation.
 #[must_use]
 pub fn needs_attention(cluster: &ClusterSummary) -> bool {
     cluster.verdict != Verdict::Ok
+}
+
+/// Adds the allowed actions for each member and for the whole cluster.
+fn add_actions(view: &mut ClusterView) {
+    let rows: Vec<Vec<ActionVerdict>> = view
+        .members
+        .iter()
+        .map(|member| row_actions(view, member))
+        .collect();
+    view.actions = vec![
+        verdict_of(
+            view,
+            &Action::AddLearner {
+                address: String::new(),
+                member: None,
+            },
+        ),
+        verdict_of(view, &Action::Snapshot),
+        transfer_away(view),
+    ];
+    if capability::of(&view.capabilities, Verb::CheckIntegrity).is_some() {
+        let check = verdict_of(view, &Action::CheckIntegrity);
+        view.actions.push(check);
+    }
+    if capability::of(&view.capabilities, Verb::Compact).is_some() {
+        let compact = verdict_of(view, &Action::Compact);
+        view.actions.push(compact);
+    }
+    if view.issue(IssueCode::BackendAlarm).is_some() {
+        let disarm = verdict_of(view, &Action::Disarm);
+        view.actions.push(disarm);
+    }
+    if view.issues.iter().any(Issue::awaits_acceptance) {
+        let accept = verdict_of(view, &Action::AcceptCluster);
+        view.actions.push(accept);
+    }
+    for (member, actions) in view.members.iter_mut().zip(rows) {
+        member.actions = actions;
+    }
+}
+
+/// The verbs that apply to a row. A refused one stays, with its reason.
+fn row_actions(view: &ClusterView, member: &MemberView) -> Vec<ActionVerdict> {
+    let id = || member.id.clone();
+    let promote = || verdict_of(view, &Action::Promote { member: id() });
+    let demote = || verdict_of(view, &Action::Demote { member: id() });
+    let remove = || verdict_of(view, &Action::Remove { member: id() });
+    let mut row = Vec::new();
+    if view.is_led_by(&member.id) {
+        row.push(transfer_away(view));
+    } else if member.votes() && preflight::can_choose_leader(view) {
+        row.push(verdict_of(view, &Action::Transfer { member: Some(id()) }));
+    }
+    // The opposite action cancels a pending role change.
+    if !member.votes() || member.wanted_role.is_some() {
+        row.push(promote());
+    }
+    if member.votes() || member.wanted_role.is_some() {
+        row.push(demote());
+    }
+    row.push(remove());
+    if capability::of(&view.capabilities, Verb::Defragment).is_some() {
+        row.push(verdict_of(view, &Action::Defragment { member: id() }));
+    }
+    row
+}
+
+/// Whether leadership can be moved at all.
+fn transfer_away(view: &ClusterView) -> ActionVerdict {
+    verdict_of(view, &preflight::transfer_away(view))
+}
+
+pub(crate) fn verdict_of(view: &ClusterView, action: &Action) -> ActionVerdict {
+    let checks = preflight::check(view, action);
+    let against = || checks.iter().filter(|check| check.level > Level::Allow);
+    ActionVerdict {
+        action: action.verb(),
+        verdict: preflight::worst(&checks),
+        reasons: against().map(|check| check.code).collect(),
+        text: against().next().map(|check| check.text.clone()),
+    }
+}
+
+fn check_next_steps(view: &mut ClusterView) {
+    let checked: Vec<Vec<NextStep>> = view
+        .issues
+        .iter()
+        .map(|issue| checked_next_steps(view, issue))
+        .collect();
+    for (issue, next_steps) in view.issues.iter_mut().zip(checked) {
+        if issue.next_steps != next_steps {
+            let statement = Statement::new("", next_steps);
+            issue.hint = statement.hint();
+            issue.next_steps = statement.next_steps;
+        }
+    }
+}
+
+/// Names the successor in transfers. If a change lacks voters, the steps that bring them back come
+/// first. If a change would still be refused, its step says why, and neither it nor the later ones are
+/// offered.
+fn checked_next_steps(view: &ClusterView, issue: &Issue) -> Vec<NextStep> {
+    let mut steps = issue.next_steps.clone();
+    for step in &mut steps {
+        if step.action == Some(Action::Transfer { member: None }) {
+            step.action = Some(preflight::transfer_away(view));
+        }
+    }
+    // A preview polls again, so an old poll says nothing about it.
+    if view.age_ms.is_some_and(|age| age > CLAIM_HOLDS_MS) {
+        return steps;
+    }
+    let mut refused = first_refused(view, &steps);
+    let lacks_voters =
+        matches!(&refused, Some((_, refusal)) if refusal.code == ReasonCode::QuorumWouldBeLost);
+    if lacks_voters && !is_about_missing_voter(view, issue) {
+        steps = [bring_back_or_remove_voters(view), steps].concat();
+        refused = first_refused(view, &steps);
+    }
+    if let Some((refused_at, refusal)) = refused {
+        for (at, step) in steps.iter_mut().enumerate().skip(refused_at) {
+            if at == refused_at {
+                step.text = text::step_refused(&step.text, &refusal.text);
+            }
+            (step.action, step.plan) = (None, None);
+        }
+    }
+    steps
+}
+
+/// The position of the first change with a refusal that the changes before it do not lift.
+fn first_refused(view: &ClusterView, steps: &[NextStep]) -> Option<(usize, Check)> {
+    let mut earlier = Vec::new();
+    for (at, step) in steps.iter().enumerate() {
+        let Some(action) = &step.action else { continue };
+        let refusal = preflight::check(view, action)
+            .into_iter()
+            .find(|check| check.level == Level::Refuse && !is_lifted(view, check.code, &earlier));
+        if let Some(refusal) = refusal {
+            return Some((at, refusal));
+        }
+        earlier.push(action);
+    }
+    None
+}
+
+/// Whether a refusal ends with the `earlier` changes.
+fn is_lifted(view: &ClusterView, code: ReasonCode, earlier: &[&Action]) -> bool {
+    let mut changes = earlier.iter();
+    match code {
+        // The running change is usually one of these steps.
+        ReasonCode::ChangeRunning | ReasonCode::PlanRunning => true,
+        ReasonCode::IsLeader => changes.any(|action| matches!(action, Action::Transfer { .. })),
+        // These depend on who is a member. The poll after the removal judges them again.
+        ReasonCode::QuorumWouldBeLost | ReasonCode::DataDiffers | ReasonCode::ViewsDiffer => {
+            changes.any(|action| matches!(action, Action::Remove { .. }))
+        }
+        ReasonCode::StoreFull => view.members.iter().filter(|full| full.store_full).all(|full| {
+            earlier.iter().any(|action| matches!(action, Action::Defragment { member } | Action::Remove { member } if *member == full.id))
+        }),
+        _ => false,
+    }
+}
+
+fn is_about_missing_voter(view: &ClusterView, issue: &Issue) -> bool {
+    let member = issue.member.as_ref().and_then(|id| view.member(id));
+    issue.code.hazard() == Some(Hazard::Unavailable)
+        && member.is_some_and(|member| member.votes() && !member.takes_part())
+}
+
+/// The advice for each missing voter, up to its removal. Its replacement can wait.
+fn bring_back_or_remove_voters(view: &ClusterView) -> Vec<NextStep> {
+    let issues = view.issues.iter();
+    let missing = issues.filter(|issue| is_about_missing_voter(view, issue));
+    let parts = missing.filter_map(|issue| {
+        let mut parts = issue
+            .next_steps
+            .split_inclusive(|step| step.action.is_some());
+        parts.next()
+    });
+    parts.flatten().cloned().collect()
 }
 
 #[cfg(test)]

@@ -20,12 +20,12 @@ pub fn activity_item(event: &Event) -> ActivityItem {
         tone = Tone::Planned;
         details.insert(0, "Planned".to_owned());
     }
-    let details = details.iter().map(|it| clause(it));
-    let details: Vec<&str> = details.filter(|it| !it.is_empty()).collect();
+    let details = details.iter().map(|detail| clause(detail));
+    let details: Vec<&str> = details.filter(|detail| !detail.is_empty()).collect();
     ActivityItem {
         id: event.id,
         at: event.at,
-        cluster: Some(event.cluster.clone()).filter(|it| !it.as_str().is_empty()),
+        cluster: Some(event.cluster.clone()).filter(|cluster| !cluster.as_str().is_empty()),
         kind: event.what.activity_kind(),
         tone,
         title,
@@ -96,7 +96,7 @@ fn words(event: &Event) -> Words {
             text,
             lasted_ms,
             ..
-        } => issue_ended(cluster, (*code, member_name), text, *lasted_ms),
+        } => issue_ended(cluster, *code, member_name, text, *lasted_ms),
         EventKind::MembershipChanged { text } | EventKind::Policy { text } => {
             statement(Tone::Neutral, cluster, text)
         }
@@ -139,7 +139,8 @@ fn words(event: &Event) -> Words {
             lasted_ms,
             outcome,
         } => {
-            let (members, lasted) = (listed(members), duration(*lasted_ms));
+            let members = listed(members);
+            let lasted = duration(*lasted_ms);
             (
                 Tone::Planned,
                 format!("Maintenance of {members} in {cluster} ended after {lasted}"),
@@ -199,12 +200,13 @@ fn cause_parts(cause: &EventCause) -> Vec<String> {
 /// Other issues may end because a worse one replaces them, so their end claims nothing.
 fn issue_ended(
     cluster: &str,
-    issue: (IssueCode, Option<&str>),
+    code: IssueCode,
+    member_name: Option<&str>,
     text: &str,
     lasted_ms: u64,
 ) -> Words {
     let lasted = duration(lasted_ms);
-    let (title, detail) = match issue {
+    let (title, detail) = match (code, member_name) {
         (IssueCode::MemberUnreachable, Some(name)) => (
             format!("{name} in {cluster} responds again"),
             format!("Unreachable for {lasted}"),
@@ -244,7 +246,7 @@ fn change(state: ChangeState, title: &str, outcome: Option<&str>, cause: &EventC
     let mut details = cause_parts(cause);
     let title = match in_past_tense(title).filter(|_| state == ChangeState::Succeeded) {
         Some(done) => {
-            details.retain(|it| *it != cause.actor);
+            details.retain(|detail| *detail != cause.actor);
             format!("{} {done}", cause.actor)
         }
         None => format!("“{title}” {what}"),
@@ -294,7 +296,10 @@ fn plan_state(state: PlanState, was_paused: bool, lasted_ms: u64) -> (Tone, Stri
 }
 
 fn notified(started: &[String], more: u64, ended: u64) -> Vec<String> {
-    let mut parts: Vec<String> = started.iter().map(|it| split(it).0.to_owned()).collect();
+    let mut parts: Vec<String> = started
+        .iter()
+        .map(|text| split(text).0.to_owned())
+        .collect();
     if more > 0 {
         parts.push(format!("{more} more"));
     }
@@ -309,8 +314,11 @@ fn notified(started: &[String], more: u64, ended: u64) -> Vec<String> {
 /// Why a cluster has no quorum, as far as one line can say.
 #[must_use]
 pub fn quorum_loss(view: &ClusterView) -> String {
-    let silent = view.members.iter().filter(|it| it.votes() && !it.answering);
-    let names: Vec<&str> = silent.map(|it| it.name.as_str()).collect();
+    let silent = view
+        .members
+        .iter()
+        .filter(|member| member.votes() && !member.answering);
+    let names: Vec<&str> = silent.map(|member| member.name.as_str()).collect();
     match names.as_slice() {
         [] => view.sentence.clone(),
         [only] => format!("{only} is unavailable"),
@@ -353,7 +361,9 @@ pub(crate) fn activity_period(last_ms: Option<u64>) -> String {
 /// The sentence about a period, in two parts. `count` clusters were in the `worst` state, one of them
 /// for `longest_ms`; no cluster was watched for `gap_ms`.
 pub(crate) fn period_sentence(
-    (worst, count, longest_ms): (LaneState, usize, u64),
+    worst: LaneState,
+    count: usize,
+    longest_ms: u64,
     gap_ms: u64,
     period: &str,
 ) -> (String, String) {

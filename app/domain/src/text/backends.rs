@@ -16,14 +16,14 @@ pub use etcd::is_command;
 
 /// The API of a member, for a printed command.
 #[derive(Clone, Copy, Debug)]
-pub struct Endpoint<'a> {
+pub struct CommandEndpoint<'a> {
     pub address: &'a str,
     /// The private certificate authority, if there is one.
     pub ca_file: Option<&'a str>,
     pub tls_server_name: Option<&'a str>,
 }
 
-impl<'a> Endpoint<'a> {
+impl<'a> CommandEndpoint<'a> {
     pub(crate) fn new(address: &'a str, registration: &'a Registration) -> Self {
         Self {
             address,
@@ -73,7 +73,7 @@ pub trait BackendTexts {
     }
 
     /// The command prompts for the key.
-    fn unseal_command(&self, _node: Endpoint<'_>, _migrates: bool) -> Option<String> {
+    fn unseal_command(&self, _node: CommandEndpoint<'_>, _migrates: bool) -> Option<String> {
         None
     }
 
@@ -89,21 +89,25 @@ pub trait BackendTexts {
     }
 
     /// Makes a node join the cluster: the one at this API address, or that of the machine.
-    fn join_command(&self, _leader: Endpoint<'_>, _node: Option<&str>) -> Option<String> {
+    fn join_command(&self, _leader: CommandEndpoint<'_>, _node: Option<&str>) -> Option<String> {
         None
     }
 
     /// Changes the Raft address of a member to `NEW_PEER_URL`, which the user fills in.
-    fn raft_address_command(&self, _leader: Endpoint<'_>, _member: &MemberId) -> Option<String> {
+    fn raft_address_command(
+        &self,
+        _leader: CommandEndpoint<'_>,
+        _member: &MemberId,
+    ) -> Option<String> {
         None
     }
 
     /// Allows enough requests for the paths that Quorate reads.
-    fn rate_limit_command(&self, _node: Endpoint<'_>) -> Option<String> {
+    fn rate_limit_command(&self, _node: CommandEndpoint<'_>) -> Option<String> {
         None
     }
 
-    fn trailing_logs_command(&self, _leader: Endpoint<'_>) -> Option<String> {
+    fn trailing_logs_command(&self, _leader: CommandEndpoint<'_>) -> Option<String> {
         None
     }
 

@@ -1,6 +1,7 @@
-//! A cluster in a sentence: whether it may lose another node, and who leads.
+//! A cluster in a sentence: whether it may lose another node or a zone, who leads, and the
+//! round-trip times between its zones.
 
-use quorate_model::{ClusterView, Leader, LeaderStatus, Quorum};
+use quorate_model::{ClusterView, Leader, LeaderStatus, Quorum, ZoneRoundTrip};
 
 use super::{duration, listed};
 
@@ -98,11 +99,13 @@ pub fn sentence_replaced() -> String {
 /// The running plan or else the maintenance, like the cluster's banner.
 #[must_use]
 pub fn open_work(view: &ClusterView) -> Option<String> {
-    if let Some(plan) = view.plan.as_ref().filter(|it| it.state.is_active()) {
+    if let Some(plan) = view.plan.as_ref().filter(|plan| plan.state.is_active()) {
         return Some(format!("The plan \"{}\" is running.", plan.title));
     }
     let reserved = view.maintenance.iter();
-    let names: Vec<&str> = reserved.map(|it| view.label_of(&it.member)).collect();
+    let names: Vec<&str> = reserved
+        .map(|reservation| view.label_of(&reservation.member))
+        .collect();
     (!names.is_empty()).then(|| format!("In maintenance: {}.", listed(&names)))
 }
 
@@ -255,6 +258,33 @@ pub fn who_names_whom(names: &[(String, Vec<String>)]) -> String {
         return "Members disagree on the leader: more than one claims leadership.".to_owned();
     }
     format!("Members disagree on the leader: {}.", words.join("; "))
+}
+
+/// `eu1–eu2 1.2 ms, eu1–us1 84 ms`; `None` without any.
+#[must_use]
+pub fn round_trips(pairs: &[ZoneRoundTrip]) -> Option<String> {
+    let texts = pairs.iter().map(|pair| {
+        let [from, to] = &pair.zones;
+        let tenths = (pair.round_trip_us.saturating_add(50) / 100).max(1);
+        if tenths < 100 {
+            format!("{from}–{to} {}.{} ms", tenths / 10, tenths % 10)
+        } else {
+            format!("{from}–{to} {} ms", (tenths + 5) / 10)
+        }
+    });
+    (!pairs.is_empty()).then(|| texts.collect::<Vec<_>>().join(", "))
+}
+
+/// `zones` is not empty.
+pub(crate) fn zones_become_critical(zones: &[&str]) -> String {
+    let zones = zones.join(" or ");
+    format!("The cluster would no longer survive the loss of zone {zones}.")
+}
+
+/// `zones` is not empty.
+pub(crate) fn survives_zone_loss(zones: &[&str]) -> String {
+    let zones = zones.join(" or ");
+    format!("The cluster would then survive the loss of zone {zones}.")
 }
 
 #[cfg(test)]

@@ -67,7 +67,8 @@ pub(crate) fn with_placeholder(words: &[&str]) -> String {
 /// unchanged.
 #[must_use]
 pub fn with_reason(command: &str, reason: &str, ticket: &str) -> String {
-    let (reason, ticket) = (reason.trim(), ticket.trim());
+    let reason = reason.trim();
+    let ticket = ticket.trim();
     let mut line = match command.strip_suffix(NO_REASON_YET) {
         Some(without_reason) if !reason.is_empty() => {
             format!("{without_reason} --reason {}", quoted(reason))

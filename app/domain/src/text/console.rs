@@ -1,4 +1,4 @@
-//! Problems of Quorate itself, in addition to those of the clusters it monitors. External
+//! Issues of Quorate itself, in addition to those of the clusters it monitors. External
 //! destinations appear by their configured names, because every signed-in user can read this.
 
 use quorate_model::Timestamp;
@@ -18,7 +18,7 @@ pub const CLOCK_UNCONFIRMED: &str = "The clock of Quorate's machine has jumped, 
 #[must_use]
 pub fn clock_differs(expected: Timestamp, now: Timestamp) -> String {
     let direction = if now > expected { "later" } else { "earlier" };
-    let difference = super::figures::duration(now.unix_ms().abs_diff(expected.unix_ms()));
+    let difference = super::duration(now.unix_ms().abs_diff(expected.unix_ms()));
     let day = now.day();
     format!("The clock shows {day}, which is {difference} {direction} than Quorate expects.")
 }
@@ -107,12 +107,12 @@ pub fn audit_reports_aside(place: &str, count: u64) -> String {
 /// What to do about damaged reports.
 #[must_use]
 pub fn audit_aside_hint(count: u64) -> String {
-    let (its, it) = match count {
+    let (its, pronoun) = match count {
         1 => ("Its", "it"),
         _ => ("Their", "them"),
     };
     format!(
-        "{its} files in audit-outbox (in the data directory) are incomplete or were changed. Export {it} again."
+        "{its} files in audit-outbox (in the data directory) are incomplete or were changed. Export {pronoun} again."
     )
 }
 
@@ -141,13 +141,13 @@ pub const USE_PG_DUMP: &str =
 pub const CONFIGURATION_REJECTED: &str =
     "Quorate could not reload its configuration. It continues with the previous one.";
 
-/// `why` has one problem on each line.
+/// `why` has one error on each line.
 #[must_use]
 pub fn configuration_fix(why: &str) -> String {
-    let problems: Vec<&str> = why.lines().map(|it| it.trim_end_matches('.')).collect();
+    let errors: Vec<&str> = why.lines().map(|line| line.trim_end_matches('.')).collect();
     format!(
         "Fix this, then run `sudo quorate reload`: {}.",
-        problems.join(". ")
+        errors.join(". ")
     )
 }
 

@@ -3,7 +3,7 @@
 use quorate_model::Class;
 
 /// "200 groups on 3 hosts. All groups have a leader and all their voters.", or the number of groups per
-/// problem. `wrong` lists the classes that occur, the most urgent first.
+/// issue. `wrong` lists the classes that occur, the most urgent first.
 #[must_use]
 pub fn groups_sentence(total: u32, hosts: u32, answering: u32, wrong: &[(Class, u32)]) -> String {
     if answering == 0 {
@@ -103,11 +103,11 @@ pub const fn host_hint() -> &'static str {
 /// "4 voters. Before: 3 voters and 1 learner.": for a group whose members are not known by
 /// name. Each pair is (voters, learners).
 #[must_use]
-pub fn group_members(now: (u32, u32), before: (u32, u32)) -> String {
-    format!("{}. Before: {}.", members(now), members(before))
+pub fn group_members(now: &str, before: &str) -> String {
+    format!("{now}. Before: {before}.")
 }
 
-fn members((voters, learners): (u32, u32)) -> String {
+pub(crate) fn member_counts(voters: u32, learners: u32) -> String {
     let voters = counted(voters, "voter");
     if learners == 0 {
         return voters;

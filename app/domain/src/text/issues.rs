@@ -1,30 +1,27 @@
 //! What is wrong and what to do about it, one sentence each. This file: issues about the whole
 //! cluster.
 
-use quorate_model::{NextStep, Observation, Quorum, Statement};
+use quorate_model::{ClaimDoubt, NextStep, Observation, Quorum, Statement};
 
 use super::listed;
+use crate::text::who_names_whom;
 
 mod advice;
 mod connectivity;
-mod history;
 mod latent;
-mod leadership;
+mod lineage;
 mod members;
 mod restore_tests;
 mod snapshots;
-mod states;
 mod warnings;
 
 pub use advice::*;
 pub use connectivity::*;
-pub use history::*;
 pub(crate) use latent::*;
-pub use leadership::*;
+pub use lineage::*;
 pub use members::*;
 pub use restore_tests::*;
 pub use snapshots::*;
-pub use states::*;
 pub use warnings::*;
 
 fn say(text: impl Into<String>, step: &str) -> Statement {
@@ -35,7 +32,7 @@ fn say(text: impl Into<String>, step: &str) -> Statement {
 #[must_use]
 pub fn backend(observation: &Observation) -> String {
     match &observation.program {
-        Some(program) if observation.kind.profile().is_named_by_program => program.clone(),
+        Some(program) if observation.kind.is_named_by_program() => program.clone(),
         _ => observation.kind.title().to_owned(),
     }
 }
@@ -194,4 +191,86 @@ pub fn backend_error(backend: &str, names: &[&str], words: &str) -> Statement {
 #[must_use]
 pub fn evidence_missing(what: &str, why: &str) -> Statement {
     Statement::new(format!("Quorate cannot read {what}: {why}."), Vec::new())
+}
+
+#[must_use]
+pub fn no_leader(next_steps: Vec<NextStep>) -> Statement {
+    Statement::new(
+        "No leader. Writes fail until the members elect one.",
+        next_steps,
+    )
+}
+
+/// Nodes answer, but only a leader would report the membership.
+#[must_use]
+pub fn membership_unreported() -> Statement {
+    say(
+        "No leader responds, and no other node reports the membership.",
+        &wait_for_election(),
+    )
+}
+
+/// A member that is named as the leader but not confirmed.
+#[derive(Clone, Debug)]
+pub(crate) struct Named<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) by: Vec<String>,
+    /// All voters that answer name it.
+    pub(crate) by_all: bool,
+    pub(crate) claim_problem: ClaimDoubt,
+}
+
+/// Only one member is named as leader, and that does not confirm it. The text says that writes fail
+/// only if that member can no longer lead. `find_leader` is the advice for a cluster without a leader.
+#[must_use]
+pub(crate) fn leader_unconfirmed(named: &Named<'_>, find_leader: Vec<NextStep>) -> Statement {
+    let name = named.name;
+    let by = if named.by_all {
+        "All responding voters".to_owned()
+    } else {
+        listed(&named.by)
+    };
+    let verb = if named.by.len() == 1 && !named.by_all {
+        "reports"
+    } else {
+        "report"
+    };
+    let why = match named.claim_problem {
+        ClaimDoubt::Silent => format!(
+            "{by} still {verb} {name}, which does not respond. Writes fail until a leader is elected."
+        ),
+        ClaimDoubt::Superseded => format!(
+            "{by} still {verb} {name}, but there is a newer term. Writes fail until a leader is elected."
+        ),
+        ClaimDoubt::NoClaim => {
+            format!("{by} {verb} {name}, which does not claim to be the leader.")
+        }
+        ClaimDoubt::Unproven => format!(
+            "{by} {verb} {name}, which has not confirmed its majority within an election timeout."
+        ),
+        ClaimDoubt::TooFew => format!(
+            "{name} claims to be the leader, but only {} {verb} it.",
+            listed(&named.by)
+        ),
+    };
+    let text = format!("No confirmed leader. {why}");
+    match named.claim_problem {
+        // The others have reached it. It may have been elected, and failed to take over.
+        ClaimDoubt::NoClaim => Statement::new(text, find_leader),
+        _ => say(text, &wait_for_election()),
+    }
+}
+
+/// `names`: each member named as leader, with the members that name it.
+#[must_use]
+pub fn leader_disputed(names: &[(String, Vec<String>)]) -> Statement {
+    say(who_names_whom(names), &wait_for_election())
+}
+
+#[must_use]
+pub fn leader_unknown() -> Statement {
+    say(
+        "Leader unknown. Too few voters responded within two seconds.",
+        "Reduce the load on the members, or the latency between them and Quorate.",
+    )
 }

@@ -44,7 +44,7 @@ pub fn maintenance_command(target: &MaintenanceTarget, expect: Expect) -> String
 /// `blocked`: the number of clusters that are not ready.
 #[must_use]
 pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize) -> String {
-    let (what, it) = match target {
+    let (what, pronoun) = match target {
         MaintenanceTarget::Members { members, .. } if members.len() > 1 => {
             (listed(members), "them")
         }
@@ -57,18 +57,18 @@ pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize) -> String {
         0 => format!(
             "It is safe to stop {what}. Start the maintenance first, to reserve this answer."
         ),
-        1 => format!("Do not stop {what} yet. One cluster still needs {it}."),
-        count => format!("Do not stop {what} yet. {count} clusters still need {it}."),
+        1 => format!("Do not stop {what} yet. One cluster still needs {pronoun}."),
+        count => format!("Do not stop {what} yet. {count} clusters still need {pronoun}."),
     }
 }
 
 /// "etcd-3 · leader"; only the names of several members.
 pub(crate) fn stop_label(view: &ClusterView, members: &[MemberId]) -> String {
     let label = |id: &MemberId| match view.member(id) {
-        Some(it) if members.len() > 1 => it.label().to_owned(),
-        Some(it) if view.is_led_by(id) => format!("{} · leader", it.label()),
-        Some(it) if it.votes() => format!("{} · voter", it.label()),
-        Some(it) => format!("{} · learner", it.label()),
+        Some(member) if members.len() > 1 => member.label().to_owned(),
+        Some(member) if view.is_led_by(id) => format!("{} · leader", member.label()),
+        Some(member) if member.votes() => format!("{} · voter", member.label()),
+        Some(member) => format!("{} · learner", member.label()),
         None => id.to_string(),
     };
     members.iter().map(label).collect::<Vec<_>>().join(", ")
@@ -120,12 +120,14 @@ fn some_groups(groups: &[String]) -> String {
 }
 
 pub(crate) fn groups_too_small(names: &[&str], groups: &[String]) -> String {
-    let (names, groups) = (listed(names), some_groups(groups));
+    let names = listed(names);
+    let groups = some_groups(groups);
     format!("Without {names}, there are too few voters for a quorum in {groups}. {FORCE}")
 }
 
 pub(crate) fn groups_lose_quorum(names: &[&str], groups: &[String]) -> String {
-    let (names, groups) = (listed(names), some_groups(groups));
+    let names = listed(names);
+    let groups = some_groups(groups);
     format!("Stopping {names} would leave no leader with a replicating majority in {groups}.")
 }
 
@@ -138,20 +140,24 @@ pub(crate) fn stop_loses_quorum(
     missing: &[&MemberView],
     names: &[&str],
 ) -> String {
-    let cause = |it: &&MemberView| match (it.state, it.lag) {
-        _ if it.maintenance.is_some() => format!("{} is in maintenance.", it.label()),
+    let cause = |member: &&MemberView| match (member.state, member.lag) {
+        _ if member.maintenance.is_some() => format!("{} is in maintenance.", member.label()),
         (MemberState::CatchingUp, Some(lag)) => {
             format!(
                 "{} is still catching up (lag {}).",
-                it.label(),
+                member.label(),
                 grouped(lag)
             )
         }
-        (MemberState::Sealed, _) => format!("{} is sealed.", it.label()),
-        (MemberState::Unreachable, _) => format!("{} is unreachable.", it.label()),
-        _ => match view.issues.iter().find(|issue| issue.makes_unsafe(&it.id)) {
+        (MemberState::Sealed, _) => format!("{} is sealed.", member.label()),
+        (MemberState::Unreachable, _) => format!("{} is unreachable.", member.label()),
+        _ => match view
+            .issues
+            .iter()
+            .find(|issue| issue.makes_unsafe(&member.id))
+        {
             Some(issue) => issue.text.clone(),
-            None => format!("There is no proof that {} replicates.", it.label()),
+            None => format!("There is no proof that {} replicates.", member.label()),
         },
     };
     let mut causes: Vec<String> = missing.iter().map(cause).collect();
@@ -240,7 +246,9 @@ pub(crate) fn removed_after(backend: &str, after_ms: u64) -> String {
 }
 
 pub(crate) fn in_maintenance(name: &str, of: &Reservation, until: Timestamp) -> Statement {
-    let (until, by, reason) = (until.in_words(), &of.by, &of.reason);
+    let until = until.in_words();
+    let by = &of.by;
+    let reason = &of.reason;
     Statement::new(
         format!("{name} is in maintenance until {until} ({by}: {reason})."),
         Vec::new(),
@@ -249,7 +257,8 @@ pub(crate) fn in_maintenance(name: &str, of: &Reservation, until: Timestamp) -> 
 
 #[must_use]
 pub fn work_unreadable(work: &UnreadableWork) -> Statement {
-    let (id, cluster) = (&work.id, quoted(work.cluster.as_str()));
+    let id = &work.id;
+    let cluster = quoted(work.cluster.as_str());
     let what = match work.kind {
         UnreadableKind::Maintenance => format!("Quorate cannot read the open maintenance {id}"),
         UnreadableKind::Plan => {
@@ -281,7 +290,9 @@ pub fn work_unreadable(work: &UnreadableWork) -> Statement {
 }
 
 pub(crate) fn maintenance_overdue(name: &str, of: &Reservation, until: Timestamp) -> Statement {
-    let (until, by, reason) = (until.in_words(), &of.by, &of.reason);
+    let until = until.in_words();
+    let by = &of.by;
+    let reason = &of.reason;
     let text = format!(
         "The maintenance of {name} was due to end at {until} ({by}: {reason}). It still counts as stopped."
     );

@@ -88,12 +88,12 @@ pub fn already_member(what: &str) -> String {
 }
 
 #[must_use]
-pub fn already_in_role(name: &str, voter: bool) -> String {
-    format!("{name} is already a {}.", role_word(voter))
+pub fn already_in_role(name: &str, role: Role) -> String {
+    format!("{name} is already a {}.", role_word(role))
 }
 
-const fn role_word(voter: bool) -> &'static str {
-    if voter { "voter" } else { "learner" }
+fn role_word(role: Role) -> &'static str {
+    if role.votes() { "voter" } else { "learner" }
 }
 
 #[must_use]
@@ -188,7 +188,7 @@ pub fn level(lag: u64, limit: u64) -> String {
 pub fn role_change_is_pending(name: &str, wanted: Role, backend: &str) -> String {
     format!(
         "{name} is already changing to {}. {backend} has not applied the change yet.",
-        role_word(wanted.votes())
+        role_word(wanted)
     )
 }
 
@@ -196,7 +196,7 @@ pub fn role_change_is_pending(name: &str, wanted: Role, backend: &str) -> String
 pub fn other_role_change_is_pending(name: &str, wanted: Role) -> String {
     format!(
         "{name} is still changing to {}. Wait until this is complete: only one change of voters at a time is safe.",
-        role_word(wanted.votes())
+        role_word(wanted)
     )
 }
 
@@ -204,7 +204,7 @@ pub fn other_role_change_is_pending(name: &str, wanted: Role) -> String {
 pub fn cancels_role_change(name: &str, wanted: Role) -> String {
     format!(
         "This cancels the pending change of {name} to {}.",
-        role_word(wanted.votes())
+        role_word(wanted)
     )
 }
 
@@ -397,7 +397,8 @@ pub fn may_displace_voter(backend: &str, ends_majority: bool) -> String {
 
 #[must_use]
 pub fn displacement_ends_majority(away: &MemberView) -> String {
-    let (name, step) = (&away.name, bring_back(away));
+    let name = &away.name;
+    let step = bring_back(away);
     format!("Without {name}, a new node with a voter's ID would end the majority. {step}")
 }
 

@@ -17,7 +17,9 @@ pub(crate) fn plan_title(goal: &Goal, view: &ClusterView) -> String {
             let named = view.members_matching(member);
             format!(
                 "Replace {}",
-                named.first().map_or(member.as_str(), |it| it.label())
+                named
+                    .first()
+                    .map_or(member.as_str(), |member| member.label())
             )
         }
         Goal::Resize { voters: 1, .. } => "Resize to 1 voter".to_owned(),
@@ -74,7 +76,7 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
             let from = from
                 .iter()
                 .flat_map(|value| ["--from", command::argument(value)]);
-            let snapshot = from_snapshot.iter().flat_map(|it| ["--from-snapshot", it]);
+            let snapshot = from_snapshot.iter().flat_map(|id| ["--from-snapshot", id]);
             ["recover", cluster]
                 .into_iter()
                 .chain(from)
@@ -127,8 +129,8 @@ pub(crate) fn plan_notes(goal: &Goal, view: &ClusterView, steps: &[PlanStep]) ->
     }
     let removals = steps
         .iter()
-        .filter(|it| it.task == Task::Remove && it.group.is_none());
-    notes.extend(removals.filter_map(|it| it.member_id.as_ref()).map(|id| {
+        .filter(|step| step.task == Task::Remove && step.group.is_none());
+    notes.extend(removals.filter_map(|step| step.member_id.as_ref()).map(|id| {
         let name = view.label_of(id);
         format!("After its removal, make sure that nothing starts {name} again with its old data.")
     }));
@@ -300,7 +302,8 @@ pub(crate) fn wait_reason(reason: &WaitReason, step: &PlanStep) -> Option<String
 }
 
 pub(crate) fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
-    let (what, name) = (&step.text, step.member.as_deref().unwrap_or_default());
+    let what = &step.text;
+    let name = step.member.as_deref().unwrap_or_default();
     match reason {
         StopReason::UnknownResult(outcome) => format!(
             "The result of \"{what}\" is unknown. {outcome} Resuming requests it again, unless the cluster shows it by then."

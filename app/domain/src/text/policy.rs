@@ -18,10 +18,8 @@ fn names(members: &[&MemberId], view: &ClusterView) -> String {
 
 /// What follows "wants to".
 pub(crate) fn policy_aim(shape: &Reshape, view: &ClusterView) -> String {
-    let (old, new) = (
-        names(&shape.leaving(), view),
-        names(&shape.members(|it| &it.promote), view),
-    );
+    let old = names(&shape.leaving(), view);
+    let new = names(&shape.members(|change| &change.promote), view);
     let first = shape.changes.values().next().cloned().unwrap_or_default();
     let aim = match (shape.purpose, old.is_empty(), new.is_empty()) {
         (Purpose::Join, ..) => format!("add {} as a learner", listed(&first.join)),
@@ -69,7 +67,7 @@ pub(crate) fn policy_reason(shape: &Reshape, policy: &Policy, view: &ClusterView
         }
         Purpose::Replace => lost(policy.replace_after_ms),
         Purpose::CleanUp => lost(policy.remove_after_ms.unwrap_or_default()),
-        Purpose::Balance if shape.members(|it| &it.promote).is_empty() => {
+        Purpose::Balance if shape.members(|change| &change.promote).is_empty() => {
             "There are more voters than the policy wants".to_owned()
         }
         Purpose::Balance => "The voters can be spread more evenly over the zones".to_owned(),
@@ -92,8 +90,8 @@ pub(crate) fn policy_satisfied(policy: &Policy, view: &ClusterView) -> String {
                 .spread
                 .then(|| "the best spread over zones that its working members permit".to_owned()),
         );
-        let zones = Some(&policy.leader_zones).filter(|it| !it.is_empty());
-        wants.extend(zones.map(|it| format!("the leader in {}", alternatives(it))));
+        let zones = Some(&policy.leader_zones).filter(|zones| !zones.is_empty());
+        wants.extend(zones.map(|zones| format!("the leader in {}", alternatives(zones))));
     }
     format!(
         "The policy wants {}, and has nothing to do.",
@@ -112,7 +110,7 @@ pub(crate) fn policy_hold(hold: &Hold) -> String {
             let reason = pause
                 .reason
                 .as_ref()
-                .map(|it| format!(": {it}"))
+                .map(|reason| format!(": {reason}"))
                 .unwrap_or_default();
             return format!("{who} until somebody resumes it ({}{reason}).", pause.by);
         }
@@ -250,14 +248,14 @@ pub(crate) fn failure_unconfirmed(name: &str) -> String {
     format!("The leader does not report {name} as failed.")
 }
 
-pub(crate) fn policy_conflict(problems: &[String]) -> Statement {
+pub(crate) fn policy_conflict(conflicts: &[String]) -> Statement {
     let step = NextStep::manual(
         "Change [clusters.policy] in the configuration, or that setting of the cluster.",
     );
     Statement::new(
         format!(
             "The policy conflicts with its cluster. {}",
-            problems.join(" ")
+            conflicts.join(" ")
         ),
         vec![step],
     )

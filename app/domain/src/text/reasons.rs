@@ -1,6 +1,6 @@
 //! Why any action is allowed, causes a warning or is refused, and why a user lacks permission.
 
-use quorate_model::{Hazard, Kind, Quorum, ReasonCode, Verb};
+use quorate_model::{Hazard, JoinMethod, Kind, Quorum, ReasonCode, Verb};
 
 use super::{alternatives, duration, listed, of_backend};
 
@@ -69,6 +69,7 @@ pub const fn reason(code: ReasonCode) -> &'static str {
         ReasonCode::DataWentBack => "the data went back",
         ReasonCode::EvidenceMissing => "evidence is missing",
         ReasonCode::OpenIssue => "an issue is open",
+        ReasonCode::Unrecognized => "a check of a newer version",
         ReasonCode::MayDisplaceVoter => "the new node may displace a voter",
         ReasonCode::IdNotGiven => "the ID of the new member is missing",
         ReasonCode::ToleranceFalls => "fewer failures tolerated",
@@ -154,7 +155,7 @@ pub fn change_without_quorum(quorum: &Quorum) -> String {
 #[must_use]
 pub fn change_running(kind: Kind) -> String {
     let rules = kind.membership_rules();
-    let advice = if rules.joins_sealed && !rules.joins_as_voter {
+    let advice = if rules.join == JoinMethod::AddThenUnseal {
         "If it waits for a new member, you can stop waiting on its page."
     } else {
         "Only one change at a time is possible."

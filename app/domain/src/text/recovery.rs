@@ -11,8 +11,7 @@ use super::{duration, entries, grouped, listed, plan_command};
 mod script;
 mod steps;
 
-pub use script::Script;
-pub use steps::RecoveryFacts;
+pub use script::{RecoveryFacts, Script};
 pub(crate) use steps::{recovery_notes, recovery_step, snapshot_of_present, snapshot_of_result};
 
 #[must_use]
@@ -323,7 +322,7 @@ pub(crate) fn mismatch(mismatch: &Mismatch) -> String {
         Mismatch::NoLeader => "There is no leader yet. If that lasts, the data was not rewritten: check the data directory, and run the command that rewrites it again.".to_owned(),
         Mismatch::Denied => needs_new_credential(),
         Mismatch::OtherMembers(members) => {
-            let members: Vec<String> = members.iter().map(|it| format!("{} at {}", it.name, it.address)).collect();
+            let members: Vec<String> = members.iter().map(|member| format!("{} at {}", member.name, member.address)).collect();
             format!("The leader has other members or addresses than planned: {}. {again}", listed(&members))
         }
         Mismatch::OtherClusterId(name) => format!("{name} has the data of another cluster. {again}"),
@@ -337,8 +336,11 @@ pub(crate) fn mismatch(mismatch: &Mismatch) -> String {
 }
 
 pub(crate) fn recovered(recovery: &Recovery) -> String {
-    let source = recovery.sources.iter().find(|it| it.id == recovery.source);
-    let source = source.map_or(&recovery.source, |it| &it.name);
+    let source = recovery
+        .sources
+        .iter()
+        .find(|source| source.id == recovery.source);
+    let source = source.map_or(&recovery.source, |source| &source.name);
     format!("The cluster accepts writes again. Source: {source}.")
 }
 
@@ -354,7 +356,10 @@ pub(crate) fn back_to_full_size(
     cluster: &ClusterName,
     group: Option<&str>,
 ) -> NextStep {
-    let subject = group.map_or_else(|| "The cluster".to_owned(), |it| format!("Group {it}"));
+    let subject = group.map_or_else(
+        || "The cluster".to_owned(),
+        |group| format!("Group {group}"),
+    );
     let text = format!(
         "{subject} has fewer voters than before. Add the others again, with empty data directories. Their addresses must match join_allowed in Quorate's configuration."
     );

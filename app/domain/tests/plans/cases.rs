@@ -84,6 +84,13 @@ pub struct Case {
     voters_after: i64,
 }
 
+/// Who takes the votes of an evacuated zone.
+#[derive(Clone, Copy)]
+enum Successors {
+    NewMachines,
+    Learners,
+}
+
 impl Case {
     /// A goal that leaves the members as they are.
     pub fn rolling(cluster: &Cluster, goal: Goal) -> Self {
@@ -113,15 +120,18 @@ impl Case {
         }
     }
 
-    fn evacuate(cluster: &Cluster, leaving: &[usize], has_machines: bool) -> Self {
+    fn evacuate(cluster: &Cluster, leaving: &[usize], successors: Successors) -> Self {
         let mut cluster = cluster.clone();
         for node in leaving {
             cluster.nodes[*node].zone = EVACUATED_ZONE;
         }
-        let lost = cluster.count(|it| it.is_voter() && it.zone == EVACUATED_ZONE);
-        let spares = cluster.count(|it| is_spare(it) && it.zone != EVACUATED_ZONE);
-        let gained = if has_machines { lost } else { lost.min(spares) };
-        let (cluster, with) = with_machines(&cluster, if has_machines { lost } else { 0 });
+        let lost = cluster.count(|node| node.is_voter() && node.zone == EVACUATED_ZONE);
+        let spares = cluster.count(|node| is_spare(node) && node.zone != EVACUATED_ZONE);
+        let (gained, machines) = match successors {
+            Successors::NewMachines => (lost, lost),
+            Successors::Learners => (lost.min(spares), 0),
+        };
+        let (cluster, with) = with_machines(&cluster, machines);
         let zone = EVACUATED_ZONE.to_owned();
         Self {
             goal: Goal::Evacuate { zone, with },
@@ -146,7 +156,7 @@ impl Case {
         let voters = cluster.count(Node::is_voter);
         let is_dead = |node: &Node| node.is_voter() && !node.runs();
         let is_named = |node: &Node| self.leaving.contains(&(node.number - 1));
-        let dead_staying = cluster.count(|it| is_dead(it) && !is_named(it));
+        let dead_staying = cluster.count(|node| is_dead(node) && !is_named(node));
         // etcd has one place for a learner.
         let keeps_learner = |node: &Node| {
             node.is_member
@@ -154,7 +164,7 @@ impl Case {
                 && !is_named(node)
                 && !self.goal.with().contains(&node.id().0)
         };
-        let adds = self.goal.with().iter().any(|it| it.contains(':'));
+        let adds = self.goal.with().iter().any(|entry| entry.contains(':'));
         let lacks_place = cluster.kind == Kind::Etcd && adds && cluster.count(keeps_learner) > 0;
         cluster.tolerance() >= 0
             && !lacks_place
@@ -168,18 +178,21 @@ impl Case {
 
     pub fn is_reached_in(&self, cluster: &Cluster) -> bool {
         let has_all =
-            |holds: fn(&Node) -> bool| cluster.count(|it| it.is_member && !holds(it)) == 0;
+            |holds: fn(&Node) -> bool| cluster.count(|node| node.is_member && !holds(node)) == 0;
         let is_done = match &self.goal {
             Goal::Restart {
                 version: Some(_), ..
-            } => has_all(|it| it.version == NEW_VERSION),
-            Goal::Restart { version: None, .. } => has_all(|it| it.starts > 0),
-            Goal::Defragment => has_all(|it| !it.votes || it.defragmentations == 1),
-            _ => cluster.count(|it| !it.is_member && !it.is_removed) == 0,
+            } => has_all(|node| node.version == NEW_VERSION),
+            Goal::Restart { version: None, .. } => has_all(|node| node.starts > 0),
+            Goal::Defragment => has_all(|node| !node.votes || node.defragmentations == 1),
+            _ => cluster.count(|node| !node.is_member && !node.is_removed) == 0,
         };
         is_done
             && cluster.count(Node::is_voter) == self.voters_after
-            && self.leaving.iter().all(|it| cluster.nodes[*it].is_removed)
+            && self
+                .leaving
+                .iter()
+                .all(|index| cluster.nodes[*index].is_removed)
     }
 }
 
@@ -189,7 +202,8 @@ fn is_spare(node: &Node) -> bool {
 
 /// Adds empty machines, and returns how a goal names them.
 fn with_machines(cluster: &Cluster, count: i64) -> (Cluster, Vec<String>) {
-    let (mut cluster, mut with) = (cluster.clone(), Vec::new());
+    let mut cluster = cluster.clone();
+    let mut with = Vec::new();
     for _ in 0..count {
         let node = Node::empty(cluster.nodes.len() + 1);
         with.push(match cluster.kind {
@@ -230,7 +244,8 @@ pub fn named_voters(cluster: &Cluster) -> Vec<Case> {
     if voters < 3 || cluster.count(Node::can_acknowledge) < voters {
         return Vec::new();
     }
-    let (member, with) = (cluster.nodes[0].id().0, vec![cluster.nodes[1].id().0]);
+    let member = cluster.nodes[0].id().0;
+    let with = vec![cluster.nodes[1].id().0];
     let mut goals = vec![Goal::Resize {
         voters: u32::try_from(voters - 1).unwrap(),
         with: with.clone(),
@@ -266,7 +281,8 @@ pub fn cases(cluster: &Cluster) -> Vec<Case> {
     let upgrade = Goal::restart(Some(NEW_VERSION.to_owned()));
     let rolling = [Goal::restart(None), upgrade, Goal::Defragment];
     let mut cases = Vec::from(rolling.map(|goal| Case::rolling(cluster, goal)));
-    let (voters, spares) = (cluster.count(Node::is_voter), cluster.count(is_spare));
+    let voters = cluster.count(Node::is_voter);
+    let spares = cluster.count(is_spare);
     for difference in [1, 2] {
         cases.push(Case::resize(cluster, voters + difference, difference));
         if spares >= difference {
@@ -277,15 +293,15 @@ pub fn cases(cluster: &Cluster) -> Vec<Case> {
         }
     }
     for zone in zones(cluster) {
-        let has_voter = zone.iter().any(|it| cluster.nodes[*it].votes);
-        cases.push(Case::evacuate(cluster, &zone, false));
+        let has_voter = zone.iter().any(|index| cluster.nodes[*index].votes);
+        cases.push(Case::evacuate(cluster, &zone, Successors::Learners));
         if let [node] = zone[..] {
             cases.push(Case::replace(cluster, node, 1));
             if has_voter && spares > 0 {
                 cases.push(Case::replace(cluster, node, 0));
             }
         } else if has_voter {
-            cases.push(Case::evacuate(cluster, &zone, true));
+            cases.push(Case::evacuate(cluster, &zone, Successors::NewMachines));
         }
     }
     let ways: &[Joins] = match cluster.kind {

@@ -103,16 +103,18 @@ pub struct Cluster {
 
 impl Cluster {
     pub fn find(&self, id: &MemberId) -> usize {
-        self.nodes.iter().position(|it| it.id() == *id).unwrap()
+        self.nodes.iter().position(|node| node.id() == *id).unwrap()
     }
 
     pub fn at(&self, address: &str) -> usize {
-        let mut nodes = self.nodes.iter();
-        nodes.position(|it| it.address() == address).unwrap()
+        self.nodes
+            .iter()
+            .position(|node| node.address() == address)
+            .unwrap()
     }
 
     pub fn count(&self, matches: impl Fn(&Node) -> bool) -> i64 {
-        i64::try_from(self.nodes.iter().filter(|it| matches(it)).count()).unwrap()
+        i64::try_from(self.nodes.iter().filter(|node| matches(node)).count()).unwrap()
     }
 
     /// How many more voters may fail; negative without a majority.
@@ -141,9 +143,9 @@ impl Cluster {
 
     /// The voters that can take over.
     pub fn successors(&self) -> Vec<usize> {
-        let others = (0..self.nodes.len()).filter(|it| self.leader != Some(*it));
+        let others = (0..self.nodes.len()).filter(|index| self.leader != Some(*index));
         others
-            .filter(|it| self.nodes[*it].can_acknowledge())
+            .filter(|index| self.nodes[*index].can_acknowledge())
             .collect()
     }
 
@@ -155,7 +157,7 @@ impl Cluster {
     /// The worst choice for an upgrade: the oldest version.
     fn any_successor(&self) -> Option<usize> {
         let successors = self.successors().into_iter();
-        successors.min_by_key(|it| self.nodes[*it].version)
+        successors.min_by_key(|index| self.nodes[*index].version)
     }
 
     /// Replaces a leader that has stopped or left. Without a majority, nobody leads.
@@ -163,7 +165,7 @@ impl Cluster {
         let has_majority = self.tolerance() >= 0;
         self.leader = self
             .leader
-            .filter(|it| has_majority && self.nodes[*it].can_acknowledge());
+            .filter(|leader| has_majority && self.nodes[*leader].can_acknowledge());
         if let Some(next) = self
             .any_successor()
             .filter(|_| has_majority && self.leader.is_none())
@@ -221,8 +223,8 @@ impl Cluster {
     /// What the cluster does by itself between two polls: autopilot promotes stable members.
     pub fn replicate(&mut self) {
         let has_leader = self.leader.is_some();
-        let members = self.nodes.iter_mut().filter(|it| it.is_member);
-        for node in members.filter(|it| has_leader && it.runs()) {
+        let members = self.nodes.iter_mut().filter(|node| node.is_member);
+        for node in members.filter(|node| has_leader && node.runs()) {
             node.votes |=
                 (self.kind == Kind::Vault || node.asks_for_vote()) && !node.is_catching_up;
             node.is_catching_up = false;
@@ -236,7 +238,7 @@ impl Cluster {
         match action {
             Action::AddLearner { address, member } => {
                 let node = self.at(address);
-                self.check_add(node, member.is_some())?;
+                self.check_add(node, member.as_ref())?;
                 self.add(node);
             }
             Action::Promote { member } => {
@@ -269,7 +271,7 @@ impl Cluster {
                 )?;
                 let next = member.as_ref().map(|id| self.find(id));
                 let next = next.or_else(|| self.any_successor());
-                let next = next.filter(|it| self.successors().contains(it));
+                let next = next.filter(|index| self.successors().contains(index));
                 self.elect(next.ok_or("no successor")?);
             }
             Action::Defragment { member } => {
@@ -283,26 +285,28 @@ impl Cluster {
     }
 
     fn member(&mut self, id: &MemberId) -> Result<&mut Node, &'static str> {
-        let mut members = self.nodes.iter_mut().filter(|it| it.is_member);
-        members.find(|it| it.id() == *id).ok_or("unknown member")
+        let mut members = self.nodes.iter_mut().filter(|node| node.is_member);
+        members
+            .find(|node| node.id() == *id)
+            .ok_or("unknown member")
     }
 
-    pub fn check_add(&self, node: usize, has_id: bool) -> Result<(), &'static str> {
+    pub fn check_add(&self, node: usize, id: Option<&MemberId>) -> Result<(), &'static str> {
         let node = &self.nodes[node];
         require(!node.is_member, "already a member")?;
         match self.kind {
             Kind::Vault => Err("nodes join by themselves"),
             Kind::Etcd => {
                 require(
-                    self.count(|it| it.is_voter() && !it.runs()) == 0,
+                    self.count(|node| node.is_voter() && !node.runs()) == 0,
                     "unhealthy cluster",
                 )?;
                 require(
-                    self.count(|it| it.is_member && !it.votes) == 0,
+                    self.count(|node| node.is_member && !node.votes) == 0,
                     "too many learners",
                 )
             }
-            Kind::Raftadmin => require(has_id, "no ID"),
+            Kind::Raftadmin => require(id.is_some(), "no ID"),
             _ => require(
                 node.process != Process::Stopped,
                 "the node does not respond",

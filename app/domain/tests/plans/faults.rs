@@ -115,10 +115,15 @@ pub fn possible(cluster: &Cluster, plan: &Plan) -> Vec<Fault> {
     let Some((position, step)) = plan.current() else {
         return Vec::new();
     };
-    let (mut faults, mut known) = (vec![Fault::OutsideAdd], BTreeSet::new());
+    let mut faults = vec![Fault::OutsideAdd];
+    let mut known = BTreeSet::new();
     for (at, node) in cluster.nodes.iter().enumerate() {
         let names = [node.id().0, node.address()];
-        let is_about = |step: &PlanStep| step.member.as_ref().is_some_and(|it| names.contains(it));
+        let is_about = |step: &PlanStep| {
+            step.member
+                .as_ref()
+                .is_some_and(|name| names.contains(name))
+        };
         let part = (is_about(step), plan.steps[position..].iter().any(is_about));
         let is_new = plan
             .goal
@@ -140,7 +145,7 @@ pub fn possible(cluster: &Cluster, plan: &Plan) -> Vec<Fault> {
         }
         let is_follower = node.is_member && !leads;
         let can_join =
-            !node.is_member && (cluster.kind != Kind::Etcd || cluster.check_add(at, false).is_ok());
+            !node.is_member && (cluster.kind != Kind::Etcd || cluster.check_add(at, None).is_ok());
         let has_random_id = is_new && matches!(cluster.kind, Kind::Openbao | Kind::Vault);
         let changes_members = !matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment);
         let candidates = [

@@ -34,7 +34,7 @@ macro_rules! check_backends {
             $(
                 #[test]
                 fn $quick() {
-                    check(Kind::$kind, Faults::One, |it| it.voters == 3 && it.learners == 0);
+                    check(Kind::$kind, Faults::One, |shape| shape.voters == 3 && shape.learners == 0);
                 }
             )?
 
@@ -48,7 +48,7 @@ macro_rules! check_backends {
 
                 #[test]
                 fn up_to_three_members_with_any_fault() {
-                    check(Kind::$kind, Faults::One, |it| it.members() <= 3);
+                    check(Kind::$kind, Faults::One, |shape| shape.members() <= 3);
                 }
             }
 

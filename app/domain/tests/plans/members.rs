@@ -2,7 +2,7 @@
 
 use quorate_domain::{
     plan,
-    plan::{Evidence, Next, StepChange},
+    plan::{Next, StepChange, StepEvidence},
 };
 use quorate_model::{
     Action, ChangeState, Deviation, Goal, IssueCode, Kind, PlanState, StopReason, Task, WaitReason,
@@ -172,7 +172,8 @@ fn name_does_not_stand_for_the_approved_address() {
         let mut run = start(&cluster, replace("n3", &format!("n5={address}")));
         run.take_step().unwrap();
         run.inject(Fault::OutsideAdd);
-        let (view, member) = (run.view(), run.plan.steps[1].member_id.clone());
+        let view = run.view();
+        let member = run.plan.steps[1].member_id.clone();
         for state in [ChangeState::Failed, ChangeState::Unknown] {
             let change = StepChange {
                 action: Action::AddLearner {
@@ -186,7 +187,7 @@ fn name_does_not_stand_for_the_approved_address() {
                 text: None,
                 new_member: member.clone(),
             };
-            let evidence = Evidence {
+            let evidence = StepEvidence {
                 change: Some(&change),
                 ..run.evidence(&view)
             };
@@ -249,7 +250,8 @@ fn sealed_former_vault_voter_needs_a_confirmation() {
         Next::Finish(None)
     );
     view.issues[0].code = IssueCode::FormerVoterRunning;
-    let (mut plan, evidence) = (run.plan.clone(), run.evidence(&view));
+    let mut plan = run.plan.clone();
+    let evidence = run.evidence(&view);
     for _ in 0..2 {
         let next = plan::next(&plan, &evidence, run.now);
         plan::advance(&mut plan, &next, &evidence, run.now);
@@ -295,7 +297,7 @@ fn plan_with_an_address_that_is_not_allowed_is_not_offered() {
     let mut run = Run::start(&Case::replace(&voters(Kind::Etcd, 3), 2, 1)).unwrap();
     let view = run.view();
     for not_allowed in [Vec::new(), vec![run.cluster.nodes[3].address()]] {
-        let evidence = Evidence {
+        let evidence = StepEvidence {
             not_allowed: &not_allowed,
             ..run.evidence(&view)
         };

@@ -15,16 +15,16 @@ pub fn observe(cluster: &Cluster, now: Timestamp) -> Observation {
     // OpenZiti lists every connected node as a learner.
     let is_listed =
         |node: &Node| node.is_member || cluster.kind == Kind::Openziti && still_runs(node);
-    let members = || cluster.nodes.iter().filter(|it| is_listed(it));
+    let members = || cluster.nodes.iter().filter(|node| is_listed(node));
     let removed = cluster
         .nodes
         .iter()
-        .filter(|it| still_runs(it) && !is_listed(it));
-    let notes = removed.map(|it| Note::RemovedStillRunning {
-        member: it.id(),
-        address: it.address(),
+        .filter(|node| still_runs(node) && !is_listed(node));
+    let notes = removed.map(|node| Note::RemovedStillRunning {
+        member: node.id(),
+        address: node.address(),
     });
-    let followers = members().filter(|it| cluster.leader.is_some() && it.runs());
+    let followers = members().filter(|node| cluster.leader.is_some() && node.runs());
     let progress = followers.map(|node| {
         let progress = Progress {
             last_index: Some(last_index(node)),
@@ -38,7 +38,7 @@ pub fn observe(cluster: &Cluster, now: Timestamp) -> Observation {
         program: None,
         version: cluster
             .leader
-            .map(|it| cluster.nodes[it].version.to_owned()),
+            .map(|leader| cluster.nodes[leader].version.to_owned()),
         taken_at: now,
         membership: Some(Membership::simple(members().map(member).collect())),
         membership_remembered: !members().any(Node::runs),
@@ -101,7 +101,7 @@ fn report(cluster: &Cluster, node: &Node, now: Timestamp) -> NodeReport {
 }
 
 fn self_report(cluster: &Cluster, node: &Node) -> SelfReport {
-    let leader = cluster.leader.map(|it| cluster.nodes[it].id());
+    let leader = cluster.leader.map(|leader| cluster.nodes[leader].id());
     let index = Some(last_index(node));
     let store = StoreSize {
         bytes: if node.defragmentations == 0 {

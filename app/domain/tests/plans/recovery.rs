@@ -1,7 +1,7 @@
 //! Recoveries of the model cluster: what is planned, which commands are printed, and which results the
 //! executor accepts.
 
-use quorate_domain::{health, health::ClusterState, recovery, recovery::Situation, view};
+use quorate_domain::{health, health::ClusterState, recovery, recovery::RecoverySituation, view};
 use quorate_model::{
     Check, ClusterView, Goal, HostCommands, Kind, Plan, PlanStep, RecoveryStep as Step,
     RestorableSnapshot, SnapshotOrigin, Task, Timestamp,
@@ -59,7 +59,10 @@ impl Scene {
             term: 1,
         };
         let mut healthy = cluster.clone();
-        healthy.nodes.iter_mut().for_each(|it| it.process = Running);
+        healthy
+            .nodes
+            .iter_mut()
+            .for_each(|node| node.process = Running);
         healthy.hold_election();
         cluster.term = healthy.term;
         cluster.hold_election();
@@ -73,7 +76,7 @@ impl Scene {
         };
         observe(&mut state, &healthy, NOW.minus_ms(60_000));
         observe(&mut state, &cluster, NOW);
-        state.memory.history.cluster_id = Some(CLUSTER_ID.to_owned());
+        state.memory.lineage.cluster_id = Some(CLUSTER_ID.to_owned());
         let mut snapshots = vec![snapshot(kind, "foreign", 1)];
         snapshots[0].origin.cluster_id = Some("another".to_owned());
         snapshots.extend(SNAPSHOTS.map(|(id, lacks)| snapshot(kind, id, lacks)));
@@ -91,11 +94,11 @@ impl Scene {
         self
     }
 
-    fn situation(&self) -> Situation<'_> {
-        Situation {
+    fn situation(&self) -> RecoverySituation<'_> {
+        RecoverySituation {
             view: &self.view,
             state: &self.state,
-            fleet: None,
+            group_table: None,
             snapshots: &self.snapshots,
             credential_created_at: None,
             ended_plans: &[],
@@ -127,7 +130,7 @@ fn observe(state: &mut ClusterState, cluster: &Cluster, now: Timestamp) {
     observation
         .capabilities
         .iter_mut()
-        .for_each(|it| it.supported = true);
+        .for_each(|capability| capability.supported = true);
     for (report, node) in observation.nodes.iter_mut().zip(&cluster.nodes) {
         if let Some(own) = &mut report.says {
             let index = Some(COMMIT_INDEX - lag(cluster, node));
@@ -154,7 +157,7 @@ fn snapshot(kind: Kind, id: &str, lacks: u64) -> RestorableSnapshot {
         origin: SnapshotOrigin {
             kind: Some(kind),
             cluster_id: Some(CLUSTER_ID.to_owned()),
-            recovery_command: published_command(kind).map(|it| ("n1".into(), it)),
+            recovery_command: published_command(kind).map(|command| ("n1".into(), command)),
             revision: (kind == Kind::Etcd).then_some(REVISION - lacks),
             ..SnapshotOrigin::default()
         },
@@ -192,8 +195,8 @@ fn positions(plan: &Plan, wanted: &[Step]) -> Vec<usize> {
 
 /// The names of the members that have such a step.
 fn members_at<'a>(plan: &'a Plan, wanted: &[Step]) -> Vec<&'a str> {
-    let steps = plan.steps.iter().filter(|it| is_one_of(it, wanted));
-    let mut names: Vec<&str> = steps.filter_map(|it| it.member.as_deref()).collect();
+    let steps = plan.steps.iter().filter(|step| is_one_of(step, wanted));
+    let mut names: Vec<&str> = steps.filter_map(|step| step.member.as_deref()).collect();
     names.sort_unstable();
     names
 }

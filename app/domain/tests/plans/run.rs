@@ -5,11 +5,11 @@ use quorate_domain::{
     health,
     health::{ClusterState, Memory},
     plan,
-    plan::{Evidence, Next, StepChange, Subject, Work},
+    plan::{Next, StepChange, StepEvidence, Subject, Work},
     view,
 };
 use quorate_model::{
-    Action, ChangeState, Check, ClusterView, HostCommands, Kind, MemberId, OpenWork, Plan,
+    Action, ChangeState, Check, ClusterView, Goal, HostCommands, Kind, MemberId, OpenWork, Plan,
     PlanState, Registration, Task, Thresholds, Timestamp, Verb, WaitReason,
 };
 
@@ -30,7 +30,7 @@ const MAX_POLLS_OF_STEP: u32 = 40;
 
 /// The error is a violated invariant.
 pub type Checked<T = ()> = Result<T, String>;
-pub type Executor = fn(&Plan, &Evidence<'_>, Timestamp) -> Next;
+pub type Executor = fn(&Plan, &StepEvidence<'_>, Timestamp) -> Next;
 
 #[derive(Clone)]
 pub struct Run {
@@ -59,7 +59,7 @@ impl Run {
         healthy
             .nodes
             .iter_mut()
-            .for_each(|it| it.process = Process::Running);
+            .for_each(|node| node.process = Process::Running);
         healthy.leader = Some(0);
         let first_poll = Timestamp::from_unix_ms(1_800_000_000_000);
         remember(&mut state, &healthy, first_poll);
@@ -68,7 +68,7 @@ impl Run {
         let subject = Subject {
             view: &view::render(&state, now),
             registration: &state.registration,
-            fleet: None,
+            group_table: None,
             groups: &[],
         };
         let mut plan = plan::plan(&case.goal, &subject)?;
@@ -113,11 +113,11 @@ impl Run {
         view::render(&self.state, self.now)
     }
 
-    pub fn evidence<'a>(&'a self, view: &'a ClusterView) -> Evidence<'a> {
-        Evidence {
+    pub fn evidence<'a>(&'a self, view: &'a ClusterView) -> StepEvidence<'a> {
+        StepEvidence {
             view,
             registration: &self.state.registration,
-            fleet: None,
+            group_table: None,
             change: None,
             maintenance: None,
             is_listening: true,
@@ -133,7 +133,8 @@ impl Run {
 
     /// Runs until the current step is done, or the plan has paused or ended.
     pub fn take_step(&mut self) -> Checked {
-        let (position, mut idle_polls) = (self.position(), 0);
+        let position = self.position();
+        let mut idle_polls = 0;
         for _ in 0..MAX_POLLS_OF_STEP {
             self.now = self.now.plus_ms(BUSY_POLL_MS);
             let before = self.cluster.clone();
@@ -169,7 +170,11 @@ impl Run {
 
     fn exceed_time_limit(&mut self) {
         self.now = self.now.plus_ms(self.plan.current().unwrap().1.timeout_ms);
-        if let Some(change) = self.change.as_mut().filter(|it| !it.state.is_final()) {
+        if let Some(change) = self
+            .change
+            .as_mut()
+            .filter(|change| !change.state.is_final())
+        {
             change.state = ChangeState::Unknown;
         }
     }
@@ -195,15 +200,15 @@ impl Run {
             }
             _ => false,
         };
-        let evidence = Evidence {
+        let evidence = StepEvidence {
             probes: &[],
             has_upload: false,
             not_allowed: &[],
             view: &view,
             registration: &self.state.registration,
-            fleet: None,
+            group_table: None,
             change: self.change.as_ref(),
-            maintenance: self.reserved.as_ref().map(|it| &it.maintenance),
+            maintenance: self.reserved.as_ref().map(|reserved| &reserved.maintenance),
             is_listening,
         };
         let next = (self.executor)(&self.plan, &evidence, self.now);
@@ -249,7 +254,7 @@ impl Run {
         };
         let is_sealed = joining
             .as_ref()
-            .is_some_and(|it| it.process == Process::Sealed);
+            .is_some_and(|node| node.process == Process::Sealed);
         let (state, text) = match delivery {
             _ if has_found_data => (ChangeState::Failed, "it has data"),
             Some(Delivery::NotSent | Delivery::Rejected) => (ChangeState::Failed, "rejected"),
@@ -269,7 +274,7 @@ impl Run {
             is_unsent,
             text: Some(text.to_owned()),
             new_member: joining
-                .map(|it| it.id())
+                .map(|node| node.id())
                 .filter(|_| state == ChangeState::Succeeded),
         })
     }
@@ -283,7 +288,7 @@ impl Run {
             _ => self.cluster.tolerance(),
         };
         self.judge(&before, during)
-            .map_err(|it| format!("{action:?} {it}"))?;
+            .map_err(|error| format!("{action:?} {error}"))?;
         Ok(response)
     }
 
@@ -291,13 +296,14 @@ impl Run {
         let before = self.cluster.clone();
         self.cluster.stop(node);
         let judged = self.judge(&before, before.tolerance_without(node));
-        judged.map_err(|it| format!("stopping {} {it}", before.nodes[node].id()))
+        judged.map_err(|error| format!("stopping {} {error}", before.nodes[node].id()))
     }
 
     /// The invariants of every effect that the plan causes.
     fn judge(&mut self, before: &Cluster, tolerance: i64) -> Checked {
         self.cluster.hold_election();
-        let version = |cluster: &Cluster| cluster.leader.map(|it| cluster.nodes[it].version);
+        let version =
+            |cluster: &Cluster| cluster.leader.map(|leader| cluster.nodes[leader].version);
         let versions = version(before).zip(version(&self.cluster));
         let violation = if tolerance < 0 && before.tolerance() >= 0 {
             "loses the majority"
@@ -346,7 +352,7 @@ impl Run {
         self.restarted.push(node);
         if matches!(
             self.plan.goal,
-            plan::Goal::Restart {
+            Goal::Restart {
                 version: Some(_),
                 ..
             }
@@ -364,7 +370,11 @@ impl Run {
     fn unseal(&mut self, address: &str) {
         let node = self.cluster.at(address);
         self.cluster.unseal(node);
-        if let Some(change) = self.change.as_mut().filter(|it| !it.state.is_final()) {
+        if let Some(change) = self
+            .change
+            .as_mut()
+            .filter(|change| !change.state.is_final())
+        {
             self.cluster.add(node);
             change.state = ChangeState::Succeeded;
         }

@@ -38,7 +38,7 @@ fn catches_restart_that_ignores_a_new_failure() {
         run.executor = |plan, evidence, now| {
             let restarts = plan
                 .current()
-                .is_some_and(|(_, it)| it.task == Task::Restart);
+                .is_some_and(|(_, step)| step.task == Task::Restart);
             match plan::next(plan, evidence, now) {
                 Next::Wait(_) if restarts => Next::Wait(WaitReason::Person),
                 other => other,
@@ -50,7 +50,7 @@ fn catches_restart_that_ignores_a_new_failure() {
 #[test]
 fn catches_removal_before_the_new_voter_joins() {
     assert_caught(&replacement(), Faults::None, "less tolerance", |run| {
-        run.plan.steps.sort_by_key(|it| it.task != Task::Remove);
+        run.plan.steps.sort_by_key(|step| step.task != Task::Remove);
         run.executor = |plan, evidence, now| match plan::next(plan, evidence, now) {
             Next::Wait(WaitReason::LowTolerance) => Next::Start(Work::Change(Action::Remove {
                 member: "n2".into(),
@@ -79,7 +79,7 @@ fn catches_plan_that_lacks_a_step() {
         |run| {
             run.plan
                 .steps
-                .retain(|it| !matches!(it.task, Task::Remove | Task::StopNode));
+                .retain(|step| !matches!(step.task, Task::Remove | Task::StopNode));
         },
     );
 }
@@ -108,7 +108,7 @@ fn catches_success_with_a_stranger() {
                 view.members.retain(|member| member.name != "n5");
                 plan::next(
                     plan,
-                    &plan::Evidence {
+                    &plan::StepEvidence {
                         view: &view,
                         ..*evidence
                     },

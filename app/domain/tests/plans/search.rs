@@ -39,7 +39,7 @@ pub fn check(kind: Kind, faults: Faults, is_selected: fn(Shape) -> bool) {
     let mut counts = Counts::default();
     // The smallest example of each violation.
     let mut violations = BTreeMap::new();
-    for shape in shapes(kind).into_iter().filter(|it| is_selected(*it)) {
+    for shape in shapes(kind).into_iter().filter(|shape| is_selected(*shape)) {
         counts.clusters += 1;
         for case in cases(&shape.cluster(kind)) {
             let result = match Run::start(&case) {
@@ -169,7 +169,7 @@ fn judge_end(case: &Case, run: &Run, end: &Cluster, counts: &mut Counts) -> Chec
 
 fn describe(violation: &str, run: &Run) -> String {
     let plan = &run.plan;
-    let steps: Vec<_> = plan.steps.iter().map(|it| &it.text).collect();
+    let steps: Vec<_> = plan.steps.iter().map(|step| &step.text).collect();
     let reason = plan.outcome.as_ref().or(plan.waiting_for.as_ref());
     format!(
         "{violation}\n{:?} at step {:?} of {steps:?}: {reason:?}",

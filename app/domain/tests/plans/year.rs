@@ -52,10 +52,8 @@ fn faults(random: &mut StdRng, days: u64) -> Queue {
     while at.since(START) < days * DAY {
         let longest_gap = [20 * MINUTE, 2 * DAY][usize::from(random.random_bool(0.6))];
         at = at.plus_ms(random.random_range(0..longest_gap));
-        let (cluster, node) = (
-            random.random_range(0..CLUSTERS.len()),
-            random.random_range(0..MACHINES),
-        );
+        let cluster = random.random_range(0..CLUSTERS.len());
+        let node = random.random_range(0..MACHINES);
         let longest = [2 * MINUTE, 30 * MINUTE, 8 * HOUR][random.random_range(0..3)];
         let until = at.plus_ms(random.random_range(20 * SECOND..longest));
         let mut add = |cluster, from, until, (begin, end)| {
@@ -93,18 +91,18 @@ fn faults(random: &mut StdRng, days: u64) -> Queue {
                 until,
                 (Event::IsHidden(node), Event::IsVisible(node)),
             ),
-            8 => (0..MACHINES).for_each(|it| {
+            8 => (0..MACHINES).for_each(|machine| {
                 add(
                     cluster,
                     at,
                     until,
-                    (Event::IsHidden(it), Event::IsVisible(it)),
+                    (Event::IsHidden(machine), Event::IsVisible(machine)),
                 )
             }),
             9 => {
-                let zone = (0..MACHINES).filter(|it| it % 3 == node % 3);
-                zone.for_each(|it| {
-                    (0..CLUSTERS.len()).for_each(|cluster| add(cluster, at, until, outage(it)))
+                let zone = (0..MACHINES).filter(|machine| machine % 3 == node % 3);
+                zone.for_each(|machine| {
+                    (0..CLUSTERS.len()).for_each(|cluster| add(cluster, at, until, outage(machine)))
                 });
             }
             10 => {
@@ -130,10 +128,11 @@ fn simulate(seed: u64, days: u64, tally: &mut Tally) {
     loop {
         let (next_poll, polled) = (0..)
             .zip(&consoles)
-            .map(|(at, it)| (it.next_poll, at))
+            .map(|(at, console)| (console.next_poll, at))
             .min()
             .unwrap();
-        if let Some(&Reverse((now, cluster, event))) = queue.peek().filter(|it| it.0.0 <= next_poll)
+        if let Some(&Reverse((now, cluster, event))) =
+            queue.peek().filter(|entry| entry.0.0 <= next_poll)
         {
             queue.pop();
             tally.events += 1;
@@ -142,10 +141,16 @@ fn simulate(seed: u64, days: u64, tally: &mut Tally) {
         } else if next_poll.since(START) > (days + 3) * DAY {
             return;
         } else {
-            let repairing = consoles.iter().filter(|it| it.is_repairing()).count();
+            let repairing = consoles
+                .iter()
+                .filter(|console| console.is_repairing())
+                .count();
             let others = repairing - usize::from(consoles[polled].is_repairing());
             let checked = consoles[polled].poll(others, &mut random, tally);
-            let repairing = consoles.iter().filter(|it| it.changes_voters()).count();
+            let repairing = consoles
+                .iter()
+                .filter(|console| console.changes_voters())
+                .count();
             tally.most_repairs = tally.most_repairs.max(repairing);
             assert!(repairing <= 3, "seed {seed}: {repairing} repairs at once");
             if let Err(violation) = checked {

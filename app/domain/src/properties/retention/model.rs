@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use quorate_model::Timestamp;
 
-use super::{Place, Row, START};
+use super::{Place, START, SnapshotRow};
 
 const FUTURE: &str = "from the future";
 const NEWEST: &str = "the newest";
@@ -39,78 +39,98 @@ impl Calendar {
 }
 
 /// Whether one snapshot is newer than another.
-type IsNewer = fn(&Row, &Row) -> bool;
+type IsNewer = fn(&SnapshotRow, &SnapshotRow) -> bool;
 
 /// Within a history. Snapshots without a write between them have the same content.
-fn has_newer_content(one: &Row, other: &Row) -> bool {
+fn has_newer_content(one: &SnapshotRow, other: &SnapshotRow) -> bool {
     (one.index, &one.id) > (other.index, &other.id)
 }
 
-fn has_later_date(one: &Row, other: &Row) -> bool {
+fn has_later_date(one: &SnapshotRow, other: &SnapshotRow) -> bool {
     one.id > other.id
 }
 
-fn is_small(row: &Row) -> bool {
+fn is_small(row: &SnapshotRow) -> bool {
     row.bytes < 50
 }
 
-fn is_same_kind(one: &Row, other: &Row) -> bool {
+fn is_same_kind(one: &SnapshotRow, other: &SnapshotRow) -> bool {
     one.schedule.is_some() == other.schedule.is_some()
 }
 
 /// A small snapshot is good only if most are small that Quorate lists with it.
-fn is_good(row: &Row, past: &[&Row]) -> bool {
-    let is_peer = |it: &&&Row| it.origin.history == row.origin.history && is_same_kind(it, row);
+fn is_good(row: &SnapshotRow, past: &[&SnapshotRow]) -> bool {
+    let is_peer = |other: &&&SnapshotRow| {
+        other.origin.history == row.origin.history && is_same_kind(other, row)
+    };
     let peers = || past.iter().filter(is_peer);
-    !is_small(row) || 2 * peers().filter(|it| is_small(it)).count() > peers().count()
+    !is_small(row) || 2 * peers().filter(|peer| is_small(peer)).count() > peers().count()
 }
 
-fn is_newest(row: &Row, rivals: &[&Row], is_newer: IsNewer) -> bool {
-    !rivals.iter().any(|it| is_newer(it, row))
+fn is_newest(row: &SnapshotRow, rivals: &[&SnapshotRow], is_newer: IsNewer) -> bool {
+    !rivals.iter().any(|rival| is_newer(rival, row))
 }
 
-fn is_among_last(row: &Row, rivals: &[&Row], place: &Place, is_newer: IsNewer) -> bool {
+fn is_among_last(
+    row: &SnapshotRow,
+    rivals: &[&SnapshotRow],
+    place: &Place,
+    is_newer: IsNewer,
+) -> bool {
     place.rules.iter().any(|(name, rule)| {
-        let has_rule = |it: &Row| place.rules.iter().any(|rule| it.schedule == Some(rule.0));
-        let counts = |it: &Row| it.schedule == Some(name) || !has_rule(it);
-        let newer = rivals.iter().filter(|it| counts(it) && is_newer(it, row));
-        let (count, bytes) = newer.fold((1, row.bytes), |sum, it| (sum.0 + 1, sum.1 + it.bytes));
+        let has_rule =
+            |row: &SnapshotRow| place.rules.iter().any(|rule| row.schedule == Some(rule.0));
+        let counts = |other: &SnapshotRow| other.schedule == Some(name) || !has_rule(other);
+        let newer = rivals
+            .iter()
+            .filter(|rival| counts(rival) && is_newer(rival, row));
+        let (count, bytes) = newer.fold((1, row.bytes), |sum, rival| {
+            (sum.0 + 1, sum.1 + rival.bytes)
+        });
         counts(row) && count <= rule.last && bytes <= place.max_bytes
     })
 }
 
 /// The periods for which a rule keeps the snapshot.
-fn periods(row: &Row, rivals: &[&Row], place: &Place) -> Vec<&'static str> {
+fn periods(row: &SnapshotRow, rivals: &[&SnapshotRow], place: &Place) -> Vec<&'static str> {
     let is_covered = |unit: &usize| {
-        let later = rivals.iter().filter(|it| has_later_date(it, row));
-        let later: BTreeSet<_> = later.map(|it| &it.calendar.0[*unit]).collect();
+        let later = rivals.iter().filter(|rival| has_later_date(rival, row));
+        let later: BTreeSet<_> = later.map(|rival| &rival.calendar.0[*unit]).collect();
         let count = u64::try_from(later.len()).expect("few");
-        let mut rules = place.rules.iter();
         !later.contains(&row.calendar.0[*unit])
-            && rules.any(|(_, rule)| count < [rule.daily, rule.weekly, rule.monthly][*unit])
+            && place
+                .rules
+                .iter()
+                .any(|(_, rule)| count < [rule.daily, rule.weekly, rule.monthly][*unit])
     };
-    (0..3).filter(is_covered).map(|it| PERIODS[it]).collect()
+    (0..3)
+        .filter(is_covered)
+        .map(|unit| PERIODS[unit])
+        .collect()
 }
 
 /// The stored snapshots that must not be deleted, once for each reason.
 pub(super) fn must_stay<'a>(
-    rows: &'a [Row],
+    rows: &'a [SnapshotRow],
     place: &Place,
     now: Timestamp,
-) -> Vec<(&'a Row, &'static str)> {
-    let (past, future): (Vec<&Row>, Vec<&Row>) = rows.iter().partition(|row| row.at <= now);
+) -> Vec<(&'a SnapshotRow, &'static str)> {
+    let (past, future): (Vec<&SnapshotRow>, Vec<&SnapshotRow>) =
+        rows.iter().partition(|row| row.at <= now);
     let future = future.into_iter().filter(|row| row.is_stored);
     let mut staying: Vec<_> = future.map(|row| (row, FUTURE)).collect();
     let mut held = past.clone();
     held.retain(|row| row.is_stored && !row.is_released);
     for row in held.iter().copied() {
         let mut rivals = held.clone();
-        rivals.retain(|it| it.true_history == row.true_history && is_same_kind(it, row));
+        rivals.retain(|rival| rival.true_history == row.true_history && is_same_kind(rival, row));
         let mut good = rivals.clone();
-        good.retain(|it| is_good(it, &past));
+        good.retain(|rival| is_good(rival, &past));
         let mut reasons = Vec::new();
         if is_newest(row, &rivals, has_newer_content) {
-            let has_ended = rows.iter().any(|it| it.true_history > row.true_history);
+            let has_ended = rows
+                .iter()
+                .any(|other| other.true_history > row.true_history);
             reasons.push(if has_ended { NEWEST_ENDED } else { NEWEST });
         } else if is_good(row, &past) && is_newest(row, &good, has_newer_content) {
             reasons.push(NEWEST_GOOD);
@@ -129,7 +149,7 @@ pub(super) fn must_stay<'a>(
 
 /// The IDs of all that stay, if the clock never went back and no snapshot was small.
 pub(super) fn exactly_staying(
-    rows: &[Row],
+    rows: &[SnapshotRow],
     place: &Place,
     now: Timestamp,
 ) -> Option<BTreeSet<String>> {
@@ -139,34 +159,39 @@ pub(super) fn exactly_staying(
     let past = || rows.iter().filter(|row| row.at <= now);
     // A released snapshot competes with the other released ones and with the present history. For a scheduled
     // one, only a scheduled snapshot shows which that is.
-    let is_covered = |row: &&Row| {
-        let present = past().rfind(|it| it.schedule.is_some() || row.schedule.is_none());
-        let present = present.map(|it| it.true_history);
-        let competes = |it: &&Row| it.is_released || Some(it.true_history) == present;
-        let rivals = past().filter(|it| it.is_stored && is_same_kind(it, row));
-        let rivals: Vec<&Row> = rivals.filter(competes).collect();
+    let is_covered = |row: &&SnapshotRow| {
+        let present = past().rfind(|other| other.schedule.is_some() || row.schedule.is_none());
+        let present = present.map(|other| other.true_history);
+        let competes =
+            |other: &&SnapshotRow| other.is_released || Some(other.true_history) == present;
+        let rivals = past().filter(|other| other.is_stored && is_same_kind(other, row));
+        let rivals: Vec<&SnapshotRow> = rivals.filter(competes).collect();
         is_newest(row, &rivals, has_later_date)
             || is_among_last(row, &rivals, place, has_later_date)
             || !periods(row, &rivals, place).is_empty()
     };
     let released = past().filter(|row| row.is_stored && row.is_released);
-    let required = must_stay(rows, place, now).into_iter().map(|it| it.0);
+    let required = must_stay(rows, place, now).into_iter().map(|kept| kept.0);
     let staying = required.chain(released.filter(is_covered));
     Some(staying.map(|row| row.id.clone()).collect())
 }
 
 /// A history of which more snapshots stay than any clock and any sizes explain.
-pub(super) fn excess<'a>(rows: &'a [Row], place: &Place, now: Timestamp) -> Option<&'a str> {
+pub(super) fn excess<'a>(
+    rows: &'a [SnapshotRow],
+    place: &Place,
+    now: Timestamp,
+) -> Option<&'a str> {
     let rules = place.rules.iter().map(|(_, rule)| rule);
     let by_rules: u64 = rules
-        .map(|it| it.last + it.daily + it.weekly + it.monthly)
+        .map(|retention| retention.last + retention.daily + retention.weekly + retention.monthly)
         .sum();
     // Each rule may apply twice, by two orders or two measures of size. So may "the newest" and its good ones.
     let most = usize::try_from(2 * (by_rules + 3)).expect("few");
     let stored = || rows.iter().filter(|row| row.is_stored && row.at <= now);
     let crowded = stored().find(|row| {
-        let peers = stored().filter(|it| it.origin.history == row.origin.history);
-        peers.filter(|it| is_same_kind(it, row)).count() > most
+        let peers = stored().filter(|other| other.origin.history == row.origin.history);
+        peers.filter(|peer| is_same_kind(peer, row)).count() > most
     });
     crowded.map(|row| row.origin.history.as_str())
 }

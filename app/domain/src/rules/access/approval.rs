@@ -5,8 +5,9 @@
 //! that is the same for the same person and different for everybody else.
 
 use quorate_model::{
-    Action, Approval, ApprovalRequirement, Approvals, ChangeState, ClusterName, ClusterSelector,
-    Needed, Plan, PlanState, Timestamp, Verb,
+    Action, ApprovalRequirement, Approvals, ChangeState, ClusterName, ClusterSelector, Plan,
+    PlanState, Timestamp, Verb,
+    audit::{AuditAction, RequestEnd},
 };
 use serde::Serialize;
 
@@ -249,14 +250,13 @@ impl ApprovalContext<'_> {
 
 /// How an audit entry with this action ends a request; `None` if it does not.
 #[must_use]
-pub fn ended_by(action: &str) -> Option<Stage> {
-    match action {
-        "denied" | "plan_denied" => Some(Stage::Denied),
-        "approval_expired" => Some(Stage::Expired),
-        "approval_void" => Some(Stage::Void),
-        "change_cancelled" | "plan_cancelled" => Some(Stage::Withdrawn),
-        _ => None,
-    }
+pub fn ended_by(action: AuditAction) -> Option<Stage> {
+    Some(match action.request_end()? {
+        RequestEnd::Denied => Stage::Denied,
+        RequestEnd::Expired => Stage::Expired,
+        RequestEnd::Void => Stage::Void,
+        RequestEnd::Withdrawn => Stage::Withdrawn,
+    })
 }
 
 #[cfg(test)]

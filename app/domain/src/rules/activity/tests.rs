@@ -30,7 +30,8 @@ fn day_of(clusters: Vec<(String, Vec<(u64, LaneState)>)>) -> ActivityOverview {
             .map(|(at, state)| sample(at, state, None));
         (ClusterName(name), samples.collect::<Vec<_>>())
     });
-    overview(&clusters.collect(), (minute(0), minute(DAY)), true)
+    let ends_now = true;
+    overview(&clusters.collect(), minute(0), minute(DAY), ends_now)
 }
 
 fn cluster(name: &str, states: &[(u64, LaneState)]) -> (String, Vec<(u64, LaneState)>) {
@@ -44,7 +45,7 @@ fn sentence(of: &ActivityOverview) -> String {
 fn states(lane: &Lane) -> Vec<(u64, LaneState)> {
     assert!(lane.spans.is_sorted_by(|a, b| a.to == b.from));
     assert_eq!(lane.spans.last().unwrap().to, minute(DAY));
-    let start = |it: &StateSpan| (it.from.since(minute(0)) / 60_000, it.state);
+    let start = |span: &StateSpan| (span.from.since(minute(0)) / 60_000, span.state);
     lane.spans.iter().map(start).collect()
 }
 
@@ -66,7 +67,7 @@ fn lanes_are_worst_first_and_calm_ones_merge() {
         sentence(&day),
         "One cluster lost its quorum in the last 24 hours, for 24 min."
     );
-    let labels: Vec<&str> = day.lanes.iter().map(|it| it.label.as_str()).collect();
+    let labels: Vec<&str> = day.lanes.iter().map(|lane| lane.label.as_str()).collect();
     assert_eq!(labels, ["c", "b", "2 other clusters"]);
     assert_eq!(states(&day.lanes[0]), night);
     assert_eq!(
@@ -116,7 +117,7 @@ fn bounded_lanes_hide_no_trouble() {
     let flapping: Vec<_> = (0..DAY).map(|at| (at, state(at))).collect();
     let day = day_of(vec![cluster("a", &flapping)]);
     let shown = states(&day.lanes[0]);
-    assert!(shown.len() <= 500 && shown.iter().any(|it| it.1 == NoQuorum));
+    assert!(shown.len() <= 500 && shown.iter().any(|span| span.1 == NoQuorum));
 }
 
 #[test]
@@ -147,7 +148,7 @@ fn tolerance_history_covers_one_day_with_gaps() {
         StateSample::gap(minute(300)),
         sample(DAY + 120, Healthy, Some(1)),
     ];
-    let are_new = samples.map(|it| add_sample(&mut day, it));
+    let are_new = samples.map(|sample| add_sample(&mut day, sample));
     assert_eq!(are_new, [true, true, false, true, true, true]);
     assert_eq!(
         tolerance_history(&day),
@@ -244,7 +245,7 @@ fn plan_is_one_row_and_trouble_stays_outside() {
     ]);
     let mut items: Vec<ActivityItem> = all.iter().map(text::activity_item).collect();
     let grouped = rows(items.clone());
-    let titles: Vec<&str> = grouped.iter().map(|it| it.item.title.as_str()).collect();
+    let titles: Vec<&str> = grouped.iter().map(|row| row.item.title.as_str()).collect();
     assert_eq!(
         titles,
         [
@@ -252,11 +253,11 @@ fn plan_is_one_row_and_trouble_stays_outside() {
             "Plan “Restart all members” of demo finished in 54 min"
         ]
     );
-    let parts: Vec<u64> = grouped[1].parts.iter().map(|it| it.id).collect();
+    let parts: Vec<u64> = grouped[1].parts.iter().map(|part| part.id).collect();
     assert_eq!(parts, [6, 5, 2, 1]);
     assert_eq!(grouped[1].item.at, minute(0).plus_ms(4_000));
 
-    items.retain(|it| it.kind == ActivityKind::Leader);
+    items.retain(|item| item.kind == ActivityKind::Leader);
     assert_eq!(rows(items)[0].item.title, "etcd-2 became leader of demo");
 }
 
@@ -312,7 +313,7 @@ fn digest_ids(happened: Vec<(u64, EventKind)>) -> Vec<u64> {
     let happened = happened.into_iter().map(|(at, what)| (at, false, what));
     digest(&events(happened.collect()))
         .iter()
-        .map(|it| it.id)
+        .map(|item| item.id)
         .collect()
 }
 
@@ -332,7 +333,8 @@ fn digest_lists_a_change_once() {
 
 #[test]
 fn digest_omits_issue_of_a_moment() {
-    let (code, text) = (IssueCode::MemberLagging, "etcd-2 lags.");
+    let code = IssueCode::MemberLagging;
+    let text = "etcd-2 lags.";
     let raised = || EventKind::IssueRaised {
         code,
         member: Some(MemberId::from("fefd5b352dc7e517")),

@@ -6,7 +6,7 @@ mod history;
 mod maintenance;
 mod member_issues;
 
-use quorate_model::{ClusterView, MemberState, Note, Role, Term};
+use quorate_model::{ClusterView, IssueCode, MemberState, Note, Role, Severity, Term, Verdict};
 
 use super::*;
 use crate::{

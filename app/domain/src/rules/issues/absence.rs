@@ -14,14 +14,15 @@ use crate::{
 fn missing<'s, 'a>(status: &'s ClusterStatus<'a>) -> impl Iterator<Item = &'s MemberStatus<'a>> {
     let has_leader = status.leader.member.is_some();
     let away = status.away_voters();
-    away.filter(move |it| has_leader || !it.answering)
+    away.filter(move |member| has_leader || !member.answering)
 }
 
 /// The names of the missing voters for each cause.
 pub(super) fn causes<'a>(status: &'a ClusterStatus<'_>) -> Vec<(Absent, Vec<&'a str>)> {
     let mut causes: Vec<(Absent, Vec<&str>)> = Vec::new();
     for member in missing(status) {
-        let (cause, name) = (cause(member), member.member.label());
+        let cause = cause(member);
+        let name = member.member.label();
         match causes.iter_mut().find(|(other, _)| *other == cause) {
             Some((_, names)) => names.push(name),
             None => causes.push((cause, vec![name])),
@@ -34,26 +35,40 @@ pub(super) fn causes<'a>(status: &'a ClusterStatus<'_>) -> Vec<(Absent, Vec<&'a 
 /// run already. Recovery comes last, because it can lose writes.
 pub(super) fn repair(status: &ClusterStatus<'_>) -> Vec<NextStep> {
     let with = |is_meant: fn(Absent) -> bool| -> Vec<&MemberStatus<'_>> {
-        missing(status).filter(|it| is_meant(cause(it))).collect()
+        missing(status)
+            .filter(|member| is_meant(cause(member)))
+            .collect()
     };
     let sealed = with(|cause| cause == Absent::Sealed);
     let cut_off = with(|cause| cause == Absent::NotReplicating);
     let down = with(|cause| !matches!(cause, Absent::Sealed | Absent::NotReplicating));
     let members = status.members.iter();
-    let running: Vec<&MemberStatus<'_>> = members.filter(|it| it.answering).collect();
-    let running_voters = running.iter().filter(|it| it.member.role.votes()).count();
+    let running: Vec<&MemberStatus<'_>> = members.filter(|member| member.answering).collect();
+    let running_voters = running
+        .iter()
+        .filter(|member| member.member.role.votes())
+        .count();
     let majority = usize::try_from(status.quorum.majority).unwrap_or(usize::MAX);
     let to_start = majority.saturating_sub(running_voters + sealed.len());
 
-    let reports = sealed.iter().filter_map(|it| it.report);
-    let mut steps: Vec<NextStep> = reports.map(|it| advice::unseal(status, it)).collect();
-    steps.extend(cut_off.iter().flat_map(|it| advice::reconnect(status, it)));
+    let reports = sealed.iter().filter_map(|member| member.report);
+    let mut steps: Vec<NextStep> = reports
+        .map(|report| advice::unseal(status, report))
+        .collect();
+    steps.extend(
+        cut_off
+            .iter()
+            .flat_map(|member| advice::reconnect(status, member)),
+    );
     if to_start > 0 && !down.is_empty() {
         steps.push(NextStep::manual(text::bring_back_voters(
             to_start,
             &names(&down),
         )));
-        let timed_out: Vec<_> = down.into_iter().filter(|it| it.has_timed_out()).collect();
+        let timed_out: Vec<_> = down
+            .into_iter()
+            .filter(|member| member.has_timed_out())
+            .collect();
         if !timed_out.is_empty() {
             steps.push(NextStep::manual(text::check_timeouts(&names(&timed_out))));
         }
@@ -68,7 +83,7 @@ pub(super) fn repair(status: &ClusterStatus<'_>) -> Vec<NextStep> {
 }
 
 fn names<'a>(members: &[&MemberStatus<'a>]) -> Vec<&'a str> {
-    members.iter().map(|it| it.member.label()).collect()
+    members.iter().map(|member| member.member.label()).collect()
 }
 
 fn cause(member: &MemberStatus<'_>) -> Absent {

@@ -1,4 +1,4 @@
-//! Problems of the access to members: an expired certificate, a credential that they do not accept, a
+//! Issues of the access to members: an expired certificate, a credential that they do not accept, a
 //! rate limit, or responses that Quorate cannot read.
 //!
 //! Each cause is one issue, however many members it concerns. What else fails because of it is not
@@ -11,7 +11,7 @@ use quorate_model::{
     Statement, Timestamp,
 };
 
-use super::{advice::endpoint, issue, warning::expiry_severity};
+use super::{advice::endpoint, issue};
 use crate::{rules::observe::status::ClusterStatus, text};
 
 /// Why Quorate gets no status from a node, if the reason has an issue of its own.
@@ -56,12 +56,13 @@ pub(super) fn is_certificate_ending(status: &ClusterStatus<'_>, at: Timestamp) -
 }
 
 pub(super) fn access_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
-    let api = |it: &ResponseDetails| it.certificate_expires;
+    let api = |response: &ResponseDetails| response.certificate_expires;
     found.extend(certificates(status, api, text::certificate_expires));
     // One certificate on both ports is one cause.
-    let peer = |it: &ResponseDetails| {
-        it.peer_certificate_expires
-            .filter(|at| Some(*at) != api(it))
+    let peer = |response: &ResponseDetails| {
+        response
+            .peer_certificate_expires
+            .filter(|at| Some(*at) != api(response))
     };
     found.extend(certificates(status, peer, text::peer_certificate_expires));
     // Open connections outlive a certificate, but whichever member restarts needs new ones.
@@ -102,8 +103,11 @@ fn certificates(
 
 /// The issue names no member, so that it stays the same while the limit hits one after the other.
 fn rate_limit(status: &ClusterStatus<'_>) -> Option<Issue> {
-    let mut nodes = status.observation.nodes.iter();
-    let limited = nodes.find(|node| node.response.was_rate_limited || node.is_rate_limited())?;
+    let limited = status
+        .observation
+        .nodes
+        .iter()
+        .find(|node| node.response.was_rate_limited || node.is_rate_limited())?;
     let texts = text::of_backend(status.observation.kind);
     let command = endpoint(status, limited).and_then(|node| texts.rate_limit_command(node));
     Some(issue(
@@ -205,4 +209,14 @@ pub(super) fn issue_about(
     found.member = only.cloned();
     let members = nodes.iter().map(|node| node.id.clone()).collect();
     found.with_hazard(code.hazard(), members)
+}
+
+/// The severity of something that expires at `at`.
+pub(super) fn expiry_severity(at: Timestamp, now: Timestamp) -> Severity {
+    const DAY_MS: u64 = 24 * 3_600_000;
+    match at.since(now) {
+        left if left <= DAY_MS => Severity::Critical,
+        left if left <= 7 * DAY_MS => Severity::Warning,
+        _ => Severity::Info,
+    }
 }

@@ -1,7 +1,7 @@
 //! Next steps that depend on the state of the whole cluster.
 
 use quorate_model::{
-    Action, Answer, Divergence, Goal, MemberState, NextStep, NodeReport, Role, StoreSize,
+    Action, Answer, Divergence, Goal, MemberIds, MemberState, NextStep, NodeReport, Role, StoreSize,
 };
 
 use crate::{
@@ -53,7 +53,8 @@ pub(super) fn replace(status: &ClusterStatus<'_>, missing: &MemberStatus<'_>) ->
         member: missing.member.id.clone(),
     };
     // More voters than a usual size are listed, so its replacement has probably joined.
-    let (voters, working) = (status.quorum.voters, status.quorum.participating);
+    let voters = status.quorum.voters;
+    let working = status.quorum.participating;
     let is_surplus = matches!((working, voters), (3, 4) | (5, 6..) | (7, 8..));
     if is_surplus && missing.member.role.votes() {
         let shrink = NextStep {
@@ -82,7 +83,13 @@ pub(super) fn replace(status: &ClusterStatus<'_>, missing: &MemberStatus<'_>) ->
 
 /// The step after a removal. `as_learner` is its text if the backend has learners.
 fn then_add(status: &ClusterStatus<'_>, as_learner: String) -> NextStep {
-    if status.observation.kind.membership_rules().joins_as_voter {
+    if status
+        .observation
+        .kind
+        .membership_rules()
+        .join
+        .skips_learner()
+    {
         join(status, text::then_join())
     } else {
         NextStep::manual(as_learner)
@@ -91,12 +98,7 @@ fn then_add(status: &ClusterStatus<'_>, as_learner: String) -> NextStep {
 
 /// The step after the removal of a member whose machine stays.
 fn then_add_again(status: &ClusterStatus<'_>) -> NextStep {
-    if status
-        .observation
-        .kind
-        .membership_rules()
-        .refuses_former_ids
-    {
+    if status.observation.kind.membership_rules().ids == MemberIds::SingleUse {
         then_add(status, text::then_add_with_unused_id())
     } else {
         then_add(status, text::then_add_again())
@@ -115,14 +117,14 @@ fn join(status: &ClusterStatus<'_>, text: String) -> NextStep {
 pub(super) fn endpoint<'a>(
     status: &ClusterStatus<'a>,
     node: &'a NodeReport,
-) -> Option<text::Endpoint<'a>> {
-    Some(text::Endpoint::new(
+) -> Option<text::CommandEndpoint<'a>> {
+    Some(text::CommandEndpoint::new(
         node.asked.as_deref()?,
         status.registration,
     ))
 }
 
-pub(super) fn leader_endpoint<'a>(status: &ClusterStatus<'a>) -> Option<text::Endpoint<'a>> {
+pub(super) fn leader_endpoint<'a>(status: &ClusterStatus<'a>) -> Option<text::CommandEndpoint<'a>> {
     let leader = status.member(status.leader.member.as_ref()?)?;
     endpoint(status, leader.report?)
 }
@@ -160,11 +162,7 @@ pub(super) fn reconnect(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -
         let remove = Action::Remove {
             member: member.member.id.clone(),
         };
-        let needs_new_id = status
-            .observation
-            .kind
-            .membership_rules()
-            .refuses_former_ids;
+        let needs_new_id = status.observation.kind.membership_rules().ids == MemberIds::SingleUse;
         return vec![
             NextStep::change(text::remove_moved(name), remove),
             NextStep::manual(text::join_again(name, needs_new_id)),
@@ -187,7 +185,7 @@ pub(super) fn reconnect(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -
 
 /// How to start a member that was added and has never run.
 pub(super) fn start(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Vec<NextStep> {
-    let members: Vec<_> = status.members.iter().map(|it| it.member).collect();
+    let members: Vec<_> = status.members.iter().map(|member| member.member).collect();
     let address = &member.member.address;
     let start = text::of_backend(status.observation.kind).start_step(&members, address);
     let remove = status
@@ -291,7 +289,10 @@ pub(super) fn raise_trailing_logs(status: &ClusterStatus<'_>) -> NextStep {
 pub(super) fn free_space(status: &ClusterStatus<'_>) -> Vec<NextStep> {
     let limit = status.registration.thresholds.store_warn_percent;
     // Learners do not defragment.
-    let voters = status.members.iter().filter(|it| it.member.role.votes());
+    let voters = status
+        .members
+        .iter()
+        .filter(|member| member.member.role.votes());
     let mut large: Vec<(&MemberStatus<'_>, Option<StoreSize>)> = voters
         .filter_map(|member| Some((member, member.says()?.store)))
         .filter(|(_, store)| {
@@ -300,14 +301,18 @@ pub(super) fn free_space(status: &ClusterStatus<'_>) -> Vec<NextStep> {
             percent.is_none_or(|percent| percent + percent / 8 >= limit)
         })
         .collect();
-    let stores = status.members.iter().filter_map(|it| it.says()?.store);
-    let quota = stores.map(|it| it.quota_bytes).max().unwrap_or(0);
+    let stores = status
+        .members
+        .iter()
+        .filter_map(|member| member.says()?.store);
+    let quota = stores.map(|store| store.quota_bytes).max().unwrap_or(0);
     // Compacting deletes revisions for good, and would not help for long.
     let only_lacks_quota = |(_, store): &(_, Option<StoreSize>)| {
-        store.is_some_and(|it| it.quota_bytes < quota && it.bytes < quota / 100 * limit)
+        store.is_some_and(|store| store.quota_bytes < quota && store.bytes < quota / 100 * limit)
     };
     if large.iter().all(only_lacks_quota) {
-        let raise = |(it, _): &(&MemberStatus<'_>, _)| text::raise_quota(&it.member.name, quota);
+        let raise =
+            |(member, _): &(&MemberStatus<'_>, _)| text::raise_quota(&member.member.name, quota);
         return large.iter().map(raise).map(NextStep::manual).collect();
     }
     let leads =
@@ -343,14 +348,14 @@ pub(super) fn free_space(status: &ClusterStatus<'_>) -> Vec<NextStep> {
 
 /// A full learner would raise the alarm again.
 pub(super) fn remove_full_learners(status: &ClusterStatus<'_>) -> Vec<NextStep> {
-    let is_full_learner = |it: &&MemberStatus<'_>| {
-        let store = it.says().and_then(|says| says.store);
-        !it.member.role.votes() && store.is_some_and(|store| store.is_full())
+    let is_full_learner = |member: &&MemberStatus<'_>| {
+        let store = member.says().and_then(|says| says.store);
+        !member.member.role.votes() && store.is_some_and(|store| store.is_full())
     };
-    let remove = |it: &MemberStatus<'_>| {
-        let member = it.member.id.clone();
+    let remove = |learner: &MemberStatus<'_>| {
+        let member = learner.member.id.clone();
         NextStep::change(
-            text::remove_full_learner(&it.member.name),
+            text::remove_full_learner(&learner.member.name),
             Action::Remove { member },
         )
     };
@@ -383,7 +388,7 @@ pub(super) fn replace_damaged(
         ];
     }
     let mut steps = Vec::new();
-    for member in damaged.iter().map(|it| it.member) {
+    for member in damaged.iter().map(|member| member.member) {
         if status.leader.member.as_ref() == Some(&member.id) {
             steps.extend(move_leadership(status, text::move_leadership()));
         }
@@ -405,8 +410,10 @@ fn move_leadership(status: &ClusterStatus<'_>, text: String) -> Option<NextStep>
 /// How to raise the tolerance of a cluster from 0 to 1 failure.
 pub(super) fn restore_tolerance(status: &ClusterStatus<'_>) -> Vec<NextStep> {
     let members = &status.members;
-    let mut learners = members.iter().filter(|it| it.member.role == Role::Learner);
-    let ready = |it: &&MemberStatus<'_>| it.state == MemberState::InStep;
+    let mut learners = members
+        .iter()
+        .filter(|member| member.member.role == Role::Learner);
+    let ready = |member: &&MemberStatus<'_>| member.state == MemberState::InStep;
     if let Some(ready) = learners.clone().find(ready) {
         let promote = Action::Promote {
             member: ready.member.id.clone(),
@@ -421,7 +428,13 @@ pub(super) fn restore_tolerance(status: &ClusterStatus<'_>) -> Vec<NextStep> {
 }
 
 fn add_learner(status: &ClusterStatus<'_>) -> NextStep {
-    if status.observation.kind.membership_rules().joins_as_voter {
+    if status
+        .observation
+        .kind
+        .membership_rules()
+        .join
+        .skips_learner()
+    {
         return join(status, text::join_voter());
     }
     NextStep::change(text::add_learner(), add(""))

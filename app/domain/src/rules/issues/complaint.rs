@@ -3,9 +3,10 @@
 
 use quorate_model::{Hazard, Issue, IssueCode, MemberId, Note, Severity, Statement};
 
-use super::{advice, issue, warning::differing_members};
+use super::{advice, issue};
 use crate::{
     rules::observe::status::{ClusterStatus, MemberStatus},
+    state::DIFFERING_COMPARISONS,
     text,
 };
 
@@ -55,7 +56,7 @@ pub(super) fn complaint_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue
             }
             "CORRUPT" => {
                 let mut named = differing_members(status);
-                named.retain(|it| !ids.contains(&&it.member.id));
+                named.retain(|member| !ids.contains(&&member.member.id));
                 named.extend(&subjects);
                 if named.is_empty() && !ids.is_empty() {
                     // The damaged members have been removed.
@@ -83,7 +84,10 @@ pub(super) fn minority<'s, 'a>(
     status: &ClusterStatus<'_>,
     differing: &'s [&'s MemberStatus<'a>],
 ) -> &'s [&'s MemberStatus<'a>] {
-    let voters = differing.iter().filter(|it| it.member.role.votes()).count();
+    let voters = differing
+        .iter()
+        .filter(|member| member.member.role.votes())
+        .count();
     let spare = status.quorum.voters.saturating_sub(status.quorum.majority);
     if u32::try_from(voters).is_ok_and(|voters| voters <= spare) {
         differing
@@ -93,6 +97,19 @@ pub(super) fn minority<'s, 'a>(
 }
 
 pub(super) fn with_damaged(issue: Issue, damaged: &[&MemberStatus<'_>]) -> Issue {
-    let ids = damaged.iter().map(|it| it.member.id.clone()).collect();
+    let ids = damaged
+        .iter()
+        .map(|member| member.member.id.clone())
+        .collect();
     issue.with_hazard(Some(Hazard::DamagedData), ids)
+}
+
+pub(super) fn differing_members<'s, 'a>(
+    status: &'s ClusterStatus<'a>,
+) -> Vec<&'s MemberStatus<'a>> {
+    let differs = |member: &&MemberStatus<'_>| {
+        let comparisons = status.memory.trends.differing_data.get(&member.member.id);
+        comparisons.is_some_and(|count| *count >= DIFFERING_COMPARISONS)
+    };
+    status.members.iter().filter(differs).collect()
 }

@@ -86,7 +86,9 @@ fn unreachable_address(status: &ClusterStatus<'_>, subject: &MemberStatus<'_>) -
         ..NextStep::manual(text::update_raft_address(&member.name))
     };
     let mut statement = text::raft_address_unreachable(&member.name, &member.address, update);
-    if let Some(JoinObstacle::WrongCertificate(names)) = super::joining::noted(status, subject) {
+    if let Some(JoinObstacle::WrongCertificate(names)) =
+        crate::rules::issues::member::noted_join_obstacle(status, subject)
+    {
         let cause = text::wrong_peer_certificate(&member.name, &member.address, names);
         statement.text = format!("{} {}", statement.text, cause.text);
         statement.next_steps.splice(..0, cause.next_steps);

@@ -1,19 +1,20 @@
 //! Issues about one member: why it does not answer, its lag, its pending role change.
 
 use quorate_model::{
-    Action, Answer, Issue, IssueCode, MemberState, NextStep, NodeReport, Note, ResponseStatus,
-    Role, Severity, Statement,
+    Action, Answer, Issue, IssueCode, JoinObstacle, MemberState, NextStep, NodeReport, Note,
+    ResponseStatus, Role, Severity, Statement,
 };
 
 use super::{
     access::{cause, issue_about},
-    advice, issue, joining, votes_and_answers,
+    advice, issue, votes_and_answers,
 };
 use crate::{
     rules::observe::{
         participation::has_leader_contact,
         status::{ClusterStatus, MemberStatus},
     },
+    state::UnappliedEntries,
     text,
 };
 
@@ -34,7 +35,7 @@ pub(super) fn member_issues(
     let name = member.member.label();
     let role = member.member.role;
     let absent = absence_severity(status, role);
-    if let Some((code, statement)) = joining::obstacle(status, member) {
+    if let Some((code, statement)) = join_obstacle(status, member) {
         return add(code, absent, statement);
     }
     let cause = member.report.and_then(|report| cause(status, report));
@@ -47,7 +48,10 @@ pub(super) fn member_issues(
                 let since = status.memory.silent_since.get(&member.member.id);
                 let has_leader_contact = since.is_some_and(|since| {
                     // A new leader counts the time since the last contact from its election.
-                    let since = status.leader.since.map_or(*since, |it| it.max(*since));
+                    let since = status
+                        .leader
+                        .since
+                        .map_or(*since, |elected_at| elected_at.max(*since));
                     let silent_ms = status.now.since(since);
                     has_leader_contact(status.observation, &member.member.id, silent_ms)
                 });
@@ -67,10 +71,12 @@ pub(super) fn member_issues(
                     has_leader_contact,
                     zone: zone.as_ref(),
                 };
-                let next_steps = match role.votes() {
-                    _ if has_leader_contact => advice::reach(member),
-                    true => advice::replace(status, member),
-                    false => vec![NextStep::manual(text::check_learner(name))],
+                let next_steps = if has_leader_contact {
+                    advice::reach(member)
+                } else if role.votes() {
+                    advice::replace(status, member)
+                } else {
+                    vec![NextStep::manual(text::check_learner(name))]
                 };
                 let statement = text::member_unreachable(&absence, next_steps);
                 add(IssueCode::MemberUnreachable, severity, statement);
@@ -84,14 +90,12 @@ pub(super) fn member_issues(
         Some(Answer::NotStarted) => {
             // A learner may have no log yet, but a voter had one when it was promoted.
             let has_reported = member.report.is_some_and(|report| report.says.is_some());
-            let statement = match !member.has_never_run() {
-                true if has_reported && role.votes() => {
-                    text::member_lost_data(name, advice::restore_data(status, member))
-                }
-                true => text::member_not_started(name, advice::restore_data(status, member)),
-                false => {
-                    text::member_never_ran(member.member.label(), advice::start(status, member))
-                }
+            let statement = if member.has_never_run() {
+                text::member_never_ran(member.member.label(), advice::start(status, member))
+            } else if has_reported && role.votes() {
+                text::member_lost_data(name, advice::restore_data(status, member))
+            } else {
+                text::member_not_started(name, advice::restore_data(status, member))
             };
             add(IssueCode::MemberNotStarted, absent, statement);
         }
@@ -179,9 +183,12 @@ pub(super) fn member_issues(
 /// While no node reports the membership, only the answers of the polled nodes are available.
 pub(super) fn unlisted_node_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let nodes = status.observation.nodes.iter();
-    let sealed: Vec<&NodeReport> = nodes.filter(|it| it.answer == Answer::Sealed).collect();
+    let sealed: Vec<&NodeReport> = nodes.filter(|node| node.answer == Answer::Sealed).collect();
     if !sealed.is_empty() {
-        let steps = sealed.iter().map(|it| advice::unseal(status, it)).collect();
+        let steps = sealed
+            .iter()
+            .map(|node| advice::unseal(status, node))
+            .collect();
         let describe = |names: &[&str]| text::member_sealed(names, steps);
         let code = IssueCode::MemberSealed;
         found.push(issue_about(
@@ -230,7 +237,11 @@ pub(super) fn unlisted_node_issues(status: &ClusterStatus<'_>, found: &mut Vec<I
 /// How many entries wait for a leader whose state machine hangs. Lag does not show that, because it is
 /// measured against the leader. Some entries are never applied, so the number must grow.
 fn unapplied_entries(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Option<u64> {
-    let (applied, committed_then, since) = status.memory.unapplied_since?;
+    let UnappliedEntries {
+        applied,
+        committed: committed_then,
+        since,
+    } = status.memory.unapplied?;
     let leads = status.leader.member.as_ref() == Some(&member.member.id);
     let committed = member.says()?.commit_index.filter(|_| leads)?;
     let is_late = status.observation.taken_at.since(since) > APPLIES_WITHIN_MS;
@@ -245,8 +256,11 @@ pub(super) fn rejects_all(report: &NodeReport) -> Option<&str> {
 }
 
 fn may_be_no_member(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> bool {
-    let mut notes = status.observation.notes.iter();
-    notes.any(|note| matches!(note, Note::MaybeNoMember { member: id } if *id == member.member.id))
+    status
+        .observation
+        .notes
+        .iter()
+        .any(|note| matches!(note, Note::MaybeNoMember { member: id } if *id == member.member.id))
 }
 
 fn pending_role_issue(
@@ -312,4 +326,84 @@ fn last_of_zone<'a>(
         .filter(|other| votes_and_answers(other) && status.zone(other.member) == Some(zone))
         .count();
     Some((zone, u64::try_from(left).unwrap_or(u64::MAX)))
+}
+
+/// What the driver has found at the member's peer address.
+pub(super) fn noted_join_obstacle<'a>(
+    status: &'a ClusterStatus<'_>,
+    member: &MemberStatus<'_>,
+) -> Option<&'a JoinObstacle> {
+    status.observation.notes.iter().find_map(|note| match note {
+        Note::NotJoined { member: id, cause } if *id == member.member.id => Some(cause),
+        _ => None,
+    })
+}
+
+/// Replaces the issue about the member's response, which is only a symptom.
+pub(super) fn join_obstacle(
+    status: &ClusterStatus<'_>,
+    member: &MemberStatus<'_>,
+) -> Option<(IssueCode, Statement)> {
+    // Of a member that responds, the issue about its links has the cause.
+    let Some(cause) = noted_join_obstacle(status, member).filter(|_| member.says().is_none())
+    else {
+        return unreached_new_member(status, member);
+    };
+    let name = member.member.label();
+    let address = &member.member.address;
+    let statement = match cause {
+        JoinObstacle::OtherCluster => {
+            text::runs_as_other_cluster(name, advice::dissolve(status, member))
+        }
+        JoinObstacle::WrongCertificate(names) => text::wrong_peer_certificate(name, address, names),
+        JoinObstacle::WrongScheme => text::wrong_peer_scheme(name, address),
+        JoinObstacle::Unknown => {
+            return member.has_never_run().then(|| {
+                (
+                    IssueCode::MemberNotStarted,
+                    text::runs_without_joining(name),
+                )
+            });
+        }
+    };
+    Some((IssueCode::MemberCannotJoin, statement))
+}
+
+/// A node that joins sealed stays so, and reports no API address, until the leader has sent it the data.
+fn unreached_new_member(
+    status: &ClusterStatus<'_>,
+    member: &MemberStatus<'_>,
+) -> Option<(IssueCode, Statement)> {
+    let report = member.report?;
+    let id = &member.member.id;
+    let progress = status.observation.progress.get(id)?;
+    let is_new = !member.member.role.votes()
+        && progress.last_index.is_none()
+        && !status.memory.last_index.contains_key(id);
+    if !is_new
+        || !status
+            .observation
+            .kind
+            .membership_rules()
+            .join
+            .may_need_unseal()
+    {
+        return None;
+    }
+    let code = match report.answer {
+        Answer::NotAsked | Answer::Sealed | Answer::NotStarted if progress.is_lost => {
+            IssueCode::MemberCannotJoin
+        }
+        Answer::NotAsked => IssueCode::MemberUnconfirmed,
+        _ => return None,
+    };
+    let name = &member.member.name;
+    let address = &member.member.address;
+    let mut steps = vec![
+        NextStep::manual(text::check_connection(name, address)),
+        NextStep::manual(text::remove_if_misplaced(address)),
+    ];
+    // An older learner looks the same if it was sealed before Quorate and the leader first saw it.
+    steps.extend((report.answer == Answer::Sealed).then(|| advice::unseal(status, report)));
+    Some((code, text::never_reached(name, address, steps)))
 }

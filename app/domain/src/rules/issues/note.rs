@@ -3,9 +3,8 @@
 use quorate_model::{Hazard, Issue, IssueCode, MemberId, NextStep, Note, Severity, Statement};
 
 use super::{
-    access::{causes_of_silence, is_certificate_ending},
+    access::{causes_of_silence, expiry_severity, is_certificate_ending},
     advice, issue, issue_key,
-    warning::expiry_severity,
 };
 use crate::{rules::observe::status::ClusterStatus, text};
 
@@ -104,7 +103,7 @@ pub(super) fn note_issues(status: &ClusterStatus<'_>, note: &Note, found: &mut V
         ),
         Note::CredentialUnreadable { why, has_earlier } => cluster_issue(
             IssueCode::CredentialUnreadable,
-            if has_earlier {
+            if *has_earlier {
                 Severity::Warning
             } else {
                 Severity::Critical
@@ -254,11 +253,15 @@ fn unhealthy_members(
     found: &[Issue],
 ) -> Option<Statement> {
     let is_explained = |id: &MemberId| {
-        let mut about = found.iter().filter(|it| it.member.as_ref() == Some(id));
-        about.any(|it| it.code.hazard() == Some(Hazard::Unavailable))
+        let mut about = found
+            .iter()
+            .filter(|issue| issue.member.as_ref() == Some(id));
+        about.any(|issue| issue.code.hazard() == Some(Hazard::Unavailable))
     };
     let unexplained = members.iter().filter(|id| !is_explained(id));
-    let (mut names, mut steps, mut is_trailing) = (Vec::new(), Vec::new(), false);
+    let mut names = Vec::new();
+    let mut steps = Vec::new();
+    let mut is_trailing = false;
     for member in unexplained.filter_map(|id| Some(status.member(id)?.member)) {
         names.push(member.name.as_str());
         if trailing.contains(&member.id) {

@@ -15,15 +15,19 @@ pub(super) fn policy_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) 
     let (Some(policy), work) = (&status.registration.policy, status.work) else {
         return;
     };
-    if work.policy.as_ref().is_some_and(|it| it.plan.is_some()) {
-        found.iter_mut().for_each(|it| defer_to_policy(status, it));
+    if work
+        .policy
+        .as_ref()
+        .is_some_and(|policy| policy.plan.is_some())
+    {
+        found
+            .iter_mut()
+            .for_each(|issue| defer_to_policy(status, issue));
     }
     for action in &work.policy_actions {
         if status.now.since(action.at) < ACTION_SHOWN_MS {
-            let (member, statement) = (
-                action.member.clone(),
-                Statement::new(&action.text, Vec::new()),
-            );
+            let member = action.member.clone();
+            let statement = Statement::new(&action.text, Vec::new());
             found.push(Issue::new(
                 IssueCode::PolicyActs,
                 member,
@@ -37,15 +41,15 @@ pub(super) fn policy_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) 
         |code, statement| found.push(issue(status, code, None, Severity::Warning, statement));
     let own = work.policy.as_ref();
     if let Some(own) =
-        own.filter(|it| matches!(it.state, PolicyState::Blocked | PolicyState::Proposed))
+        own.filter(|own| matches!(own.state, PolicyState::Blocked | PolicyState::Proposed))
     {
         let is_proposal = work.plan.as_ref().map(|plan| &plan.id) != own.plan.as_ref();
         let statement = text::policy_waits(own, &status.registration.name, is_proposal);
         warn(IssueCode::PolicyWaits, statement);
     }
-    let problems = conflicts(policy, status);
-    if !problems.is_empty() && !status.members.is_empty() {
-        warn(IssueCode::PolicyConflict, text::policy_conflict(&problems));
+    let conflicts = conflicts(policy, status);
+    if !conflicts.is_empty() && !status.members.is_empty() {
+        warn(IssueCode::PolicyConflict, text::policy_conflict(&conflicts));
     }
 }
 
@@ -54,10 +58,10 @@ fn defer_to_policy(status: &ClusterStatus<'_>, issue: &mut Issue) {
     let member = issue.member.as_ref().and_then(|id| status.member(id));
     let mut progress = member
         .iter()
-        .filter_map(|it| status.observation.progress.get(&it.member.id));
-    let is_lost_voter =
-        progress.any(|it| it.is_lost) && member.is_some_and(|it| it.member.role.votes());
-    let is_change = |it: &NextStep| it.action.is_some() || it.plan.is_some();
+        .filter_map(|member| status.observation.progress.get(&member.member.id));
+    let is_lost_voter = progress.any(|progress| progress.is_lost)
+        && member.is_some_and(|member| member.member.role.votes());
+    let is_change = |step: &NextStep| step.action.is_some() || step.plan.is_some();
     if let Some(first) = issue
         .next_steps
         .iter()
@@ -71,19 +75,22 @@ fn defer_to_policy(status: &ClusterStatus<'_>, issue: &mut Issue) {
 
 fn conflicts(policy: &Policy, status: &ClusterStatus<'_>) -> Vec<String> {
     let observation = status.observation;
-    let (kind, backend) = (observation.kind, text::backend(observation));
-    let lacks =
-        |verb| capability::of(&observation.capabilities, verb).is_some_and(|it| !it.supported);
+    let kind = observation.kind;
+    let backend = text::backend(observation);
+    let lacks = |verb| {
+        capability::of(&observation.capabilities, verb)
+            .is_some_and(|capability| !capability.supported)
+    };
     let rules = kind.membership_rules();
     let zones: Vec<&str> = status
         .members
         .iter()
-        .filter_map(|it| status.zone(it.member))
+        .filter_map(|member| status.zone(member.member))
         .collect();
     let has_leader_zone = policy
         .leader_zones
         .iter()
-        .any(|it| zones.contains(&it.as_str()));
+        .any(|zone| zones.contains(&zone.as_str()));
     let removes_after_ms = observation.removes_after_ms();
     let ignored = [
         (
@@ -92,7 +99,7 @@ fn conflicts(policy: &Policy, status: &ClusterStatus<'_>) -> Vec<String> {
             text::CANNOT_DEMOTE,
         ),
         (
-            policy.join_discovered && !rules.adds_running_nodes(),
+            policy.join_discovered && !rules.join.adds_running_nodes(),
             "join_discovered",
             text::CANNOT_JOIN,
         ),
@@ -109,14 +116,19 @@ fn conflicts(policy: &Policy, status: &ClusterStatus<'_>) -> Vec<String> {
         ),
     ];
     let ignored = ignored.into_iter().filter(|(applies, ..)| *applies);
-    let mut problems: Vec<String> = ignored
+    let mut conflicts: Vec<String> = ignored
         .map(|(_, key, why)| text::keys_without_effect(&[key], why))
         .collect();
-    let earlier = removes_after_ms.filter(|it| *it <= policy.replace_after_ms);
-    problems.extend(earlier.map(text::autopilot_removes_first));
-    problems.extend(rules.joins_as_voter.then(|| text::no_learners(&backend)));
-    problems.extend((!kind.profile().reports_failures).then(|| text::no_failure_reports(&backend)));
-    problems
+    let earlier = removes_after_ms.filter(|after_ms| *after_ms <= policy.replace_after_ms);
+    conflicts.extend(earlier.map(text::autopilot_removes_first));
+    conflicts.extend(
+        rules
+            .join
+            .skips_learner()
+            .then(|| text::no_learners(&backend)),
+    );
+    conflicts.extend((!kind.reports_failures()).then(|| text::no_failure_reports(&backend)));
+    conflicts
 }
 
 /// Adds the issue about keys that a program with many groups ignores.
@@ -135,9 +147,11 @@ pub fn add_conflict_of_program(view: &mut ClusterView, policy: &Policy) {
     if let Some(since) = view.observed_at.filter(|_| !keys.is_empty()) {
         let statement =
             text::policy_conflict(&[text::keys_without_effect(&keys, text::MANY_GROUPS)]);
-        let (code, severity) = (IssueCode::PolicyConflict, Severity::Warning);
+        let code = IssueCode::PolicyConflict;
+        let severity = Severity::Warning;
         view.issues
             .push(Issue::new(code, None, since, severity, statement));
-        view.issues.sort_by_key(|it| std::cmp::Reverse(it.severity));
+        view.issues
+            .sort_by_key(|issue| std::cmp::Reverse(issue.severity));
     }
 }

@@ -8,7 +8,7 @@ use quorate_model::{Issue, IssueCode, NodeReport, Note, PeerAddress, Severity, T
 use super::{
     access::{issue_about, nodes},
     advice,
-    complaint::{minority, with_damaged},
+    complaint::{differing_members, minority, with_damaged},
     issue,
 };
 use crate::{
@@ -16,12 +16,9 @@ use crate::{
         status::{ClusterStatus, MemberStatus},
         trends::UNSTABLE_WITHIN_MS,
     },
-    state::DIFFERING_COMPARISONS,
     text,
     text::listed,
 };
-
-const DAY_MS: u64 = 24 * 3_600_000;
 
 /// A store this full, in percent of its quota, may reject writes within minutes.
 const STORE_CRITICAL_PERCENT: u64 = 95;
@@ -45,15 +42,6 @@ pub(super) fn warnings(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
         removed.member = Some(id.clone());
         removed.since = *at;
         found.push(removed);
-    }
-}
-
-/// The severity of something that expires at `at`.
-pub(super) fn expiry_severity(at: Timestamp, now: Timestamp) -> Severity {
-    match at.since(now) {
-        left if left <= DAY_MS => Severity::Critical,
-        left if left <= 7 * DAY_MS => Severity::Warning,
-        _ => Severity::Info,
     }
 }
 
@@ -85,8 +73,11 @@ fn store_size(status: &ClusterStatus<'_>) -> Option<Issue> {
 
 /// Whether an alarm already reports the same cause.
 fn has_alarm(status: &ClusterStatus<'_>, name: &str) -> bool {
-    let mut notes = status.observation.notes.iter();
-    notes.any(|note| matches!(note, Note::Alarm { alarm, .. } if alarm == name))
+    status
+        .observation
+        .notes
+        .iter()
+        .any(|note| matches!(note, Note::Alarm { alarm, .. } if alarm == name))
 }
 
 /// Compares each clock with the median. If the median itself is off, Quorate's clock is wrong.
@@ -124,16 +115,6 @@ fn clocks(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
             ));
         }
     }
-}
-
-pub(super) fn differing_members<'s, 'a>(
-    status: &'s ClusterStatus<'a>,
-) -> Vec<&'s MemberStatus<'a>> {
-    let differs = |member: &&MemberStatus<'_>| {
-        let comparisons = status.memory.trends.differing_data.get(&member.member.id);
-        comparisons.is_some_and(|count| *count >= DIFFERING_COMPARISONS)
-    };
-    status.members.iter().filter(differs).collect()
 }
 
 fn differing_data(status: &ClusterStatus<'_>) -> Option<Issue> {
@@ -198,7 +179,12 @@ fn local_addresses(status: &ClusterStatus<'_>) -> Vec<Issue> {
             .split(',')
             .all(|url| PeerAddress::of(url).is_local())
     };
-    let addresses = || status.members.iter().map(|it| it.member.address.as_str());
+    let addresses = || {
+        status
+            .members
+            .iter()
+            .map(|member| member.member.address.as_str())
+    };
     if addresses().all(is_local) {
         return Vec::new();
     }

@@ -12,14 +12,20 @@ use crate::{rules::observe::status::ClusterStatus, text};
 const HANDOVER_MS: u64 = 5_000;
 
 pub(super) fn work_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
-    let is_absent_voter = |id: &MemberId| status.away_voters().any(|it| it.member.id == *id);
-    let mut members = status.members.iter();
-    if members.any(|it| it.maintenance.is_some() && it.member.role.votes()) {
+    let is_absent_voter = |id: &MemberId| status.away_voters().any(|voter| voter.member.id == *id);
+    if status
+        .members
+        .iter()
+        .any(|member| member.maintenance.is_some() && member.member.role.votes())
+    {
         for other in found.iter_mut() {
             let is_failure = other.code.hazard() == Some(Hazard::Unavailable)
                 && other.member.as_ref().is_some_and(is_absent_voter);
-            let mut reserved = status.work.maintenance.iter();
-            let is_other = !reserved.any(|it| Some(&it.member) == other.member.as_ref());
+            let is_other = !status
+                .work
+                .maintenance
+                .iter()
+                .any(|reservation| Some(&reservation.member) == other.member.as_ref());
             if is_failure && is_other && other.severity == Severity::Warning {
                 other.severity = Severity::Critical;
             }
@@ -28,7 +34,9 @@ pub(super) fn work_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     for member in &status.members {
         let name = member.member.label();
         let own = member.maintenance;
-        if let Some((code, severity, statement)) = own.and_then(|it| of(it, name, status.now)) {
+        if let Some((code, severity, statement)) =
+            own.and_then(|reservation| of(reservation, name, status.now))
+        {
             found.push(issue(status, code, Some(member), severity, statement));
         }
     }
@@ -47,8 +55,9 @@ pub(super) fn work_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
         ));
     }
     let plan = status.work.plan.as_ref();
-    if let Some(plan) = plan.filter(|it| it.state == PlanState::Paused) {
-        let (code, statement) = (IssueCode::PlanPaused, text::plan_paused(plan));
+    if let Some(plan) = plan.filter(|plan| plan.state == PlanState::Paused) {
+        let code = IssueCode::PlanPaused;
+        let statement = text::plan_paused(plan);
         found.push(issue(status, code, None, Severity::Warning, statement));
     }
     if status
@@ -57,11 +66,11 @@ pub(super) fn work_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
         .as_ref()
         .is_some_and(|id| hands_over(status.work, id))
     {
-        let is_election = |it: &&mut Issue| {
+        let is_election = |issue: &&mut Issue| {
             matches!(
-                it.code,
+                issue.code,
                 IssueCode::NoLeader | IssueCode::LeaderDisputed | IssueCode::LeaderUnknown
-            ) && status.now.since(it.since) < HANDOVER_MS
+            ) && status.now.since(issue.since) < HANDOVER_MS
         };
         found
             .iter_mut()
@@ -73,10 +82,12 @@ pub(super) fn work_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
 
 /// Whether Quorate moves leadership away from this member.
 pub(crate) fn hands_over(work: &OpenWork, leader: &MemberId) -> bool {
-    let mut plan = work.plan.iter().filter(|it| it.state.is_active());
-    work.maintenance.iter().any(|it| it.member == *leader)
-        || plan.any(|it| {
-            it.moves_leadership || it.leaving.contains(leader) || it.affected.contains(leader)
+    let mut plan = work.plan.iter().filter(|plan| plan.state.is_active());
+    work.maintenance
+        .iter()
+        .any(|reservation| reservation.member == *leader)
+        || plan.any(|plan| {
+            plan.moves_leadership || plan.leaving.contains(leader) || plan.affected.contains(leader)
         })
 }
 
@@ -93,13 +104,20 @@ pub(crate) fn add_to_program(
         plan: view.plan.clone(),
         ..OpenWork::default()
     };
-    let in_time = work.maintenance.iter().filter(|it| it.until > Some(now));
-    let mut hosts: Vec<&MemberId> = in_time.map(|it| &it.member).collect();
-    let plan = work.plan.iter().filter(|it| it.state.is_active());
-    hosts.extend(plan.flat_map(|it| &it.affected));
+    let in_time = work
+        .maintenance
+        .iter()
+        .filter(|reservation| reservation.until > Some(now));
+    let mut hosts: Vec<&MemberId> = in_time.map(|reservation| &reservation.member).collect();
+    let plan = work.plan.iter().filter(|plan| plan.state.is_active());
+    hosts.extend(plan.flat_map(|plan| &plan.affected));
     let is_explained = !hosts.is_empty() && misses_only(&hosts);
     for issue in found.iter_mut() {
-        let is_other_host = |id: &MemberId| work.maintenance.iter().all(|it| it.member != *id);
+        let is_other_host = |id: &MemberId| {
+            work.maintenance
+                .iter()
+                .all(|reservation| reservation.member != *id)
+        };
         match (&issue.member, issue.code) {
             (None, IssueCode::MemberUnconfirmed | IssueCode::MemberLagging) if is_explained => {
                 issue.silence()
@@ -113,7 +131,10 @@ pub(crate) fn add_to_program(
     for reservation in &work.maintenance {
         let id = &reservation.member;
         if let Some((code, severity, statement)) = of(reservation, id.as_str(), now) {
-            let since = reservation.until.filter(|it| *it <= now).unwrap_or(now);
+            let since = reservation
+                .until
+                .filter(|until| *until <= now)
+                .unwrap_or(now);
             found.push(Issue::new(
                 code,
                 Some(id.clone()),
@@ -150,12 +171,18 @@ fn of(
 
 /// Mutes the issues that a maintenance or a running plan explains. They stay visible.
 fn mute(work: &OpenWork, found: &mut [Issue], now: Timestamp) {
-    let plan = work.plan.as_ref().filter(|it| it.state.is_active());
+    let plan = work.plan.as_ref().filter(|plan| plan.state.is_active());
     let is_reserved = |id: &MemberId| {
-        let mut own = work.maintenance.iter().filter(|it| it.member == *id);
-        own.any(|it| it.until.is_some_and(|until| until > now))
+        let mut own = work
+            .maintenance
+            .iter()
+            .filter(|reservation| reservation.member == *id);
+        own.any(|reservation| reservation.until.is_some_and(|until| until > now))
     };
-    let is_any_reserved = work.maintenance.iter().any(|it| is_reserved(&it.member));
+    let is_any_reserved = work
+        .maintenance
+        .iter()
+        .any(|reservation| is_reserved(&reservation.member));
     let is_affected = |id: &MemberId| {
         plan.is_some_and(|plan| {
             let before = plan.adds_to.as_ref();
@@ -164,7 +191,9 @@ fn mute(work: &OpenWork, found: &mut [Issue], now: Timestamp) {
     };
     for issue in found {
         let is_explained = match (&issue.member, issue.code) {
-            (_, code) if plan.is_some_and(|it| it.is_recovery) && comes_with_recovery(code) => true,
+            (_, code) if plan.is_some_and(|plan| plan.is_recovery) && comes_with_recovery(code) => {
+                true
+            }
             // It takes a person to prevent these, or they are no result of a stop.
             (
                 _,
@@ -215,6 +244,9 @@ const fn comes_with_recovery(code: IssueCode) -> bool {
 }
 
 fn concerns_data(issue: &Issue) -> bool {
-    let hazard = issue.restriction.as_ref().map(|it| it.hazard);
+    let hazard = issue
+        .restriction
+        .as_ref()
+        .map(|restriction| restriction.hazard);
     hazard.is_some_and(Hazard::concerns_data)
 }

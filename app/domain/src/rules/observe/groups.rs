@@ -6,16 +6,16 @@
 //! leaders they name. A claim to lead counts by the same rule as everywhere: a majority of the
 //! voters names it in its term.
 
-use quorate_model::{Class, GroupRow, GroupsView, HostState, HostView, MemberId};
+use quorate_model::{Class, GroupRow, MemberId};
 
 use crate::rules::observe::quorum::majority;
 
-mod fleet;
 mod order;
 mod summary;
+mod table;
 
-pub use fleet::{GroupEvent, GroupTable, Host, News};
 pub use summary::with_groups;
+pub use table::{GroupEvent, GroupTable, Host, News, PollCoverage};
 
 /// The current role of a replica in its group, as its host reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ pub struct HostReport<'a> {
 }
 
 /// The class and the leader of a group, by the reports about it. `lag` is the result of earlier
-/// readings; from `lag_warn` entries on it is a problem.
+/// readings; from `lag_warn` entries on it is an issue.
 #[must_use]
 pub fn assess_group(
     group: &str,
@@ -75,7 +75,9 @@ pub fn assess_group(
         .iter()
         .filter(|report| report.answers && report.line.part.votes() && !report.line.faulty)
         .collect();
-    let voters = membership.map(|line| line.voters).filter(|it| *it > 0);
+    let voters = membership
+        .map(|line| line.voters)
+        .filter(|voters| *voters > 0);
     let answering = count(alive.len()).min(voters.unwrap_or(u32::MAX));
     let (leading, leader) = find_leader(&alive, voters.unwrap_or(0));
     let class = match voters {
@@ -85,7 +87,13 @@ pub fn assess_group(
         }
         Some(_) if leading != Class::Ok => leading,
         Some(voters) if answering < voters => Class::ReducedTolerance,
-        Some(_) if reports.iter().any(|it| it.answers && it.line.faulty) => Class::Fault,
+        Some(_)
+            if reports
+                .iter()
+                .any(|report| report.answers && report.line.faulty) =>
+        {
+            Class::Fault
+        }
         Some(_) if lag.is_some_and(|lag| lag >= lag_warn) => Class::Lagging,
         Some(_) => Class::Ok,
     };
@@ -117,7 +125,7 @@ fn class_without_majority(reports: &[HostReport<'_>], voters: u32, answering: u3
     let polled = count(
         reports
             .iter()
-            .filter(|it| it.line.part != Part::Learner)
+            .filter(|report| report.line.part != Part::Learner)
             .count(),
     );
     let never_polled = voters.saturating_sub(polled);
@@ -128,15 +136,16 @@ fn class_without_majority(reports: &[HostReport<'_>], voters: u32, answering: u3
     }
 }
 
-/// `Ok` with the leader, or the class that describes the problem.
+/// `Ok` with the leader, or the class that describes the issue.
 fn find_leader<'a>(alive: &[&HostReport<'a>], voters: u32) -> (Class, Option<&'a str>) {
     let highest_term = alive.iter().map(|report| report.line.term).max();
     let newest: Vec<_> = alive
         .iter()
-        .filter(|it| Some(it.line.term) == highest_term)
+        .filter(|report| Some(report.line.term) == highest_term)
         .collect();
     let mut claims = newest.iter().filter(|report| report.line.claims);
-    let (first, second) = (claims.next(), claims.next());
+    let first = claims.next();
+    let second = claims.next();
     let names = |host: &str| {
         let naming_hosts = newest.iter().filter(|report| {
             let named = report.line.leader.as_deref();

@@ -8,8 +8,8 @@ use std::{
 };
 
 use quorate_model::{
-    ClusterName, HostAliases, HostSummary, HostView, HostedMember, Member, MemberId, PeerAddress,
-    PortState, Registration, is_at_host, is_same_host, normalize_host, short_name,
+    ClusterName, HostAliases, HostView, Member, MemberId, PeerAddress, Registration, is_same_host,
+    normalize_host, short_name,
 };
 
 /// The last addresses that DNS has returned for each normalized name.

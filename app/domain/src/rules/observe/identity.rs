@@ -35,11 +35,13 @@ impl ClusterIdentity {
         state: &ClusterState,
         observation: &Observation,
         cluster_id: Option<String>,
-        (began, ended): (Timestamp, Timestamp),
+        began: Timestamp,
+        ended: Timestamp,
     ) -> Option<Self> {
-        let (registration, memory) = (&state.registration, &state.memory);
+        let registration = &state.registration;
+        let memory = &state.memory;
         if registration.read_only
-            || registration.kind.profile().is_simulated
+            || registration.kind.is_simulated()
             || observation.membership_remembered
         {
             return None;
@@ -52,10 +54,14 @@ impl ClusterIdentity {
             && memory
                 .leader_since
                 .is_none_or(|since| began.since(since) > INDEX_SETTLES_MS);
-        let mut nodes = observation.nodes.iter();
-        let node = nodes.find(|node| is_settled && Some(&node.id) == leader.member.as_ref());
+        let node = observation
+            .nodes
+            .iter()
+            .find(|node| is_settled && Some(&node.id) == leader.member.as_ref());
         Some(Self {
-            index: node.and_then(active_report).and_then(|it| it.commit_index),
+            index: node
+                .and_then(active_report)
+                .and_then(|report| report.commit_index),
             began,
             ended,
             ..Self::of_membership(cluster_id, membership)
@@ -69,7 +75,7 @@ impl ClusterIdentity {
         Self {
             cluster_id,
             members: members
-                .map(|it| (it.id.clone(), it.address.clone()))
+                .map(|member| (member.id.clone(), member.address.clone()))
                 .collect(),
             index: None,
             began: Timestamp::from_unix_ms(0),
@@ -81,7 +87,10 @@ impl ClusterIdentity {
     #[must_use]
     pub fn resembles(&self, other: &Self) -> bool {
         self.cluster_id == other.cluster_id
-            && self.members.iter().any(|it| other.members.contains(it))
+            && self
+                .members
+                .iter()
+                .any(|member| other.members.contains(member))
     }
 
     /// Whether this poll is the later one, and has found fewer entries.
@@ -103,7 +112,10 @@ impl KnownIdentities {
     pub fn record(&mut self, name: &ClusterName, mut identity: ClusterIdentity) {
         let previous = self.newest.remove(name);
         // After a restore, the polls from before it prove no difference.
-        if previous.as_ref().is_some_and(|it| identity.is_behind(it)) {
+        if previous
+            .as_ref()
+            .is_some_and(|previous| identity.is_behind(previous))
+        {
             self.different
                 .retain(|(one, other)| one != name && other != name);
         }
@@ -113,7 +125,9 @@ impl KnownIdentities {
                 self.different.insert((other.clone(), name.clone()));
             }
         }
-        identity.index = identity.index.or(previous.and_then(|it| it.index));
+        identity.index = identity
+            .index
+            .or(previous.and_then(|previous| previous.index));
         self.newest.insert(name.clone(), identity);
     }
 
@@ -150,8 +164,14 @@ mod tests {
     use crate::test_cluster::TestCluster;
 
     fn identity(cluster: &TestCluster, id: &str) -> Option<ClusterIdentity> {
-        let (id, times) = (Some(id.to_owned()), (cluster.at, cluster.at));
-        ClusterIdentity::of(&cluster.state(), &cluster.observation(), id, times)
+        let id = Some(id.to_owned());
+        ClusterIdentity::of(
+            &cluster.state(),
+            &cluster.observation(),
+            id,
+            cluster.at,
+            cluster.at,
+        )
     }
 
     /// A poll in this second that finds this index.
@@ -182,7 +202,8 @@ mod tests {
     fn id_or_members_alone_prove_nothing() {
         let other_id = identity(&TestCluster::voters(3), "c2").unwrap();
         assert!(!is_one(vec![("a", polled(0, 100)), ("b", other_id)]));
-        let clone = TestCluster::voters(1).member("n1", |it| it.address = "10.9.0.1:1".to_owned());
+        let clone =
+            TestCluster::voters(1).member("n1", |member| member.address = "10.9.0.1:1".to_owned());
         let clone = identity(&clone, "c1").unwrap();
         assert!(!is_one(vec![("a", polled(0, 100)), ("b", clone)]));
     }

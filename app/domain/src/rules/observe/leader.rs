@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_model::{
-    ClaimProblem, Leader, LeaderStatus, MemberId, Membership, NodeReport, Observation, SelfReport,
+    ClaimDoubt, Leader, LeaderStatus, MemberId, Membership, NodeReport, Observation, SelfReport,
     Term, Timestamp,
 };
 
@@ -139,14 +139,14 @@ fn is_followed(says: &SelfReport) -> bool {
 }
 
 /// Why `named_leader` is not accepted as the leader.
-pub(crate) fn claim_problem(
+pub(crate) fn claim_doubt(
     observation: &Observation,
     named: &MemberId,
     now: Timestamp,
-) -> ClaimProblem {
+) -> ClaimDoubt {
     let mut nodes = observation.nodes.iter().filter(|node| node.id == *named);
     let Some(says) = nodes.find_map(|node| recent_report(node, now)) else {
-        return ClaimProblem::Silent;
+        return ClaimDoubt::Silent;
     };
     let highest = observation
         .membership
@@ -156,12 +156,12 @@ pub(crate) fn claim_problem(
         .term
         .is_some_and(|term| highest.is_some_and(|highest| term < highest))
     {
-        return ClaimProblem::Superseded;
+        return ClaimDoubt::Superseded;
     }
     match (says.claims_leadership, is_followed(says)) {
-        (false, _) => ClaimProblem::NoClaim,
-        (true, false) => ClaimProblem::Unproven,
-        (true, true) => ClaimProblem::TooFew,
+        (false, _) => ClaimDoubt::NoClaim,
+        (true, false) => ClaimDoubt::Unproven,
+        (true, true) => ClaimDoubt::TooFew,
     }
 }
 

@@ -11,21 +11,26 @@ pub const SETTLE_MS: u64 = 5_000;
 #[must_use]
 pub fn has_occurred(
     kind: Kind,
-    (before, after): (&Membership, &Membership),
+    before: &Membership,
+    after: &Membership,
     requested: &[Action],
 ) -> bool {
     let rules = kind.membership_rules();
-    let votes = |member: Option<&Member>| member.is_some_and(|it| it.role.votes());
+    let votes = |member: Option<&Member>| member.is_some_and(|member| member.role.votes());
     let is_unexplained = |id: &MemberId| {
-        let (was, is) = (before.member(id), after.member(id));
-        let is_same = was.map(|it| (it.role, &it.address)) == is.map(|it| (it.role, &it.address));
-        let is_connection = rules.lists_connected_nodes && !votes(was) && !votes(is);
-        let is_learner = is.is_some_and(|it| it.role == Role::Learner);
-        let is_half_done = rules.removes_before_adding && !votes(is);
+        let was = before.member(id);
+        let is = after.member(id);
+        let is_same = was.map(|member| (member.role, &member.address))
+            == is.map(|member| (member.role, &member.address));
+        let is_connection = rules.learners.lists_connected_nodes() && !votes(was) && !votes(is);
+        let is_learner = is.is_some_and(|member| member.role == Role::Learner);
+        let is_half_done = kind.removes_before_adding() && !votes(is);
         let explains = |action: &Action| match action {
             // Most backends choose the ID.
             Action::AddLearner { member, .. } => {
-                was.is_none() && is_learner && member.as_ref().is_none_or(|it| it == id)
+                was.is_none()
+                    && is_learner
+                    && member.as_ref().is_none_or(|requested| requested == id)
             }
             Action::Promote { member } => member == id && (votes(is) || is_half_done),
             Action::Demote { member } => member == id && (is_learner || is_half_done),
@@ -66,7 +71,7 @@ mod tests {
     fn is_outside(kind: Kind, after: &TestCluster, requested: &[Action]) -> bool {
         let before = Membership::simple(TestCluster::voters(3).members);
         let after = Membership::simple(after.members.clone());
-        has_occurred(kind, (&before, &after), requested)
+        has_occurred(kind, &before, &after, requested)
     }
 
     fn remove(id: &str) -> Action {
@@ -83,7 +88,7 @@ mod tests {
             member: "n3".into(),
         };
         let voters = TestCluster::voters;
-        let moved = voters(3).member("n3", |it| it.address = "10.0.0.9:7000".to_owned());
+        let moved = voters(3).member("n3", |member| member.address = "10.0.0.9:7000".to_owned());
         let cases = [
             (voters(3), vec![], false),
             (voters(2), vec![], true),

@@ -5,7 +5,7 @@
 //! majority only with the evidence defined here.
 
 use quorate_model::{
-    BackendProfile, Divergence, Evidence, Leader, Member, MemberId, Note, Observation,
+    ContactReport, Divergence, Evidence, Kind, Leader, Member, MemberId, Note, Observation,
     Participation, Progress, SelfReport, Term, Timestamp,
 };
 
@@ -17,7 +17,7 @@ use crate::{
 /// What a member and the leader report about their connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Connection<'a> {
-    pub profile: BackendProfile,
+    pub kind: Kind,
     pub member: &'a Member,
     /// What the member reports about itself.
     pub status: &'a SelfReport,
@@ -35,7 +35,7 @@ impl<'a> Connection<'a> {
         status: &'a SelfReport,
     ) -> Self {
         Self {
-            profile: observation.kind.profile(),
+            kind: observation.kind,
             member,
             status,
             progress: observation.progress.get(&member.id),
@@ -97,23 +97,23 @@ impl<'a> Connection<'a> {
 
     /// Age of the leader's last contact with the member, if that is evidence.
     pub(crate) fn contact_ms(&self) -> Option<u64> {
-        let age = self.progress?.last_contact_ms;
-        age.filter(|_| self.profile.is_contact_evidence)
+        match self.kind.profile().contact {
+            ContactReport::FromLeader { .. } => self.progress?.last_contact_ms,
+            ContactReport::FromMember { .. } | ContactReport::Unreported => None,
+        }
     }
 
     /// The last index that the member has stored; `None` if the poll does not show it.
     pub(crate) fn stored_index(&self) -> Option<u64> {
-        if self.profile.needs_index_from_leader && self.has_leader_progress {
+        if self.kind.needs_index_from_leader() && self.has_leader_progress {
             return self.progress?.last_index;
         }
-        self.status
-            .last_index
-            .filter(|_| !self.profile.is_simulated)
+        self.status.last_index.filter(|_| !self.kind.is_simulated())
     }
 
     fn has_lost_contact(&self) -> bool {
         let age = self.progress.and_then(|progress| progress.last_contact_ms);
-        age.zip(self.profile.contact_lost_ms)
+        age.zip(self.kind.profile().contact.lost_ms())
             .is_some_and(|(age, limit)| age > limit)
     }
 
@@ -121,7 +121,7 @@ impl<'a> Connection<'a> {
     /// this check detects it.
     fn is_unaware_of_vote(&self) -> bool {
         let votes = self.status.voter_by_own_account;
-        self.profile.ignores_lost_leader_as_learner
+        self.kind.ignores_lost_leader_as_learner()
             && self.member.role.votes()
             && votes == Some(false)
     }
@@ -193,7 +193,8 @@ pub(crate) fn has_leader_contact(
     let limit = observation
         .kind
         .profile()
-        .contact_lost_ms
+        .contact
+        .lost_ms()
         .unwrap_or(SAMPLED_CONTACT_MS);
     age.is_some_and(|age| age <= limit && silent_ms > 2 * limit + 1_000)
 }

@@ -37,7 +37,8 @@ pub fn count(
         .iter()
         .filter(|voters| !voters.is_empty())
         .map(|voters| {
-            let (total, participating) = (to_u32(voters.len()), number(voters, &participates));
+            let total = to_u32(voters.len());
+            let participating = number(voters, &participates);
             let tolerates = i64::from(participating) - i64::from(majority(total));
             (tolerates, total, number(voters, &answers), participating)
         })

@@ -5,7 +5,7 @@ use quorate_model::{Answer, Readiness, Reads};
 /// What determines a node's readiness. The difference between its own commit and applied index is
 /// not used: it is 0 on an empty node.
 #[derive(Clone, Copy, Debug)]
-pub struct Evidence<'a> {
+pub struct ReadinessEvidence<'a> {
     /// Its answer in the newest poll, if recent enough.
     pub answer: Option<&'a Answer>,
     /// Its Raft is running.
@@ -19,7 +19,7 @@ pub struct Evidence<'a> {
 
 /// The readiness of a node.
 #[must_use]
-pub fn readiness(evidence: Evidence<'_>) -> Readiness {
+pub fn readiness(evidence: ReadinessEvidence<'_>) -> Readiness {
     match evidence.answer {
         Some(Answer::Sealed | Answer::NotStarted) => Readiness::Starting,
         Some(Answer::Answered) if !evidence.alive => Readiness::Unknown,
@@ -50,7 +50,7 @@ mod tests {
 
     #[test]
     fn node_passes_from_starting_to_ready() {
-        let level = Evidence {
+        let level = ReadinessEvidence {
             answer: Some(&Answer::Answered),
             alive: true,
             leads: false,
@@ -60,7 +60,7 @@ mod tests {
         };
         let table = [
             (
-                Evidence {
+                ReadinessEvidence {
                     answer: Some(&Answer::Sealed),
                     ..level
                 },
@@ -68,7 +68,7 @@ mod tests {
                 Reads::None,
             ),
             (
-                Evidence {
+                ReadinessEvidence {
                     answer: Some(&Answer::NotStarted),
                     ..level
                 },
@@ -76,7 +76,7 @@ mod tests {
                 Reads::None,
             ),
             (
-                Evidence {
+                ReadinessEvidence {
                     names_a_leader: false,
                     ..level
                 },
@@ -84,7 +84,7 @@ mod tests {
                 Reads::Stale,
             ),
             (
-                Evidence {
+                ReadinessEvidence {
                     lagging: true,
                     ..level
                 },
@@ -93,12 +93,12 @@ mod tests {
             ),
             (level, Readiness::Ready, Reads::BoundedStaleness),
             (
-                Evidence { lag: None, ..level },
+                ReadinessEvidence { lag: None, ..level },
                 Readiness::Unknown,
                 Reads::None,
             ),
             (
-                Evidence {
+                ReadinessEvidence {
                     alive: false,
                     ..level
                 },
@@ -106,7 +106,7 @@ mod tests {
                 Reads::None,
             ),
             (
-                Evidence {
+                ReadinessEvidence {
                     answer: None,
                     ..level
                 },

@@ -118,15 +118,18 @@ impl<'a> ClusterStatus<'a> {
 
     /// The voters that do not take part.
     pub(crate) fn away_voters(&self) -> impl Iterator<Item = &MemberStatus<'a>> {
-        let voters = self.members.iter().filter(|it| it.member.role.votes());
-        voters.filter(|it| !it.participation.counts)
+        let voters = self
+            .members
+            .iter()
+            .filter(|member| member.member.role.votes());
+        voters.filter(|voter| !voter.participation.counts)
     }
 
     /// The voters whose state is unknown, because they respond without reporting it or cannot be
     /// polled, could complete the majority.
     pub(crate) fn may_hold_quorum(&self) -> bool {
-        let is_undetermined = |it: &&MemberStatus<'_>| {
-            let answer = it.report.map(|report| &report.answer);
+        let is_undetermined = |member: &&MemberStatus<'_>| {
+            let answer = member.report.map(|report| &report.answer);
             matches!(
                 answer,
                 Some(Answer::Denied(_) | Answer::InvalidResponse(_) | Answer::NotAsked)
@@ -143,13 +146,17 @@ impl<'a> ClusterStatus<'a> {
 
     /// A majority works, although Quorate does not reach it.
     pub(crate) fn is_quorum_confirmed(&self) -> bool {
-        let mut notes = self.observation.notes.iter();
-        !self.is_stale() && notes.any(|note| matches!(note, Note::QuorumConfirmed { .. }))
+        !self.is_stale()
+            && self
+                .observation
+                .notes
+                .iter()
+                .any(|note| matches!(note, Note::QuorumConfirmed { .. }))
     }
 
     /// No leader is agreed, but a rate limit hides voters that may lead a majority.
     pub(crate) fn is_hidden_by_rate_limit(&self) -> bool {
-        let reports = self.away_voters().filter_map(|it| it.report);
+        let reports = self.away_voters().filter_map(|voter| voter.report);
         let limited = reports.filter(|report| report.is_rate_limited()).count();
         let limited = u32::try_from(limited).unwrap_or(u32::MAX);
         self.leader.member.is_none()
@@ -159,7 +166,8 @@ impl<'a> ClusterStatus<'a> {
 
     /// A voter responds that it is sealed. Unlike silence, that proves that it takes no part.
     pub(crate) fn has_sealed_voter(&self) -> bool {
-        self.away_voters().any(|it| it.state == MemberState::Sealed)
+        self.away_voters()
+            .any(|voter| voter.state == MemberState::Sealed)
     }
 
     /// The display name of a member.
@@ -270,10 +278,8 @@ impl<'a> ClusterStatus<'a> {
 
     /// While no leader is agreed, the result under the last one still applies.
     fn has_persisted(&self, id: &MemberId, since: Timestamp) -> bool {
-        let (agreed, leader_since) = (
-            self.memory.leader_agreed_at,
-            self.memory.leader_observed_since,
-        );
+        let agreed = self.memory.leader_agreed_at;
+        let leader_since = self.memory.leader_observed_since;
         let until = agreed.unwrap_or(since);
         let is_new =
             leader_since.is_none_or(|leader_since| until.since(leader_since) < NEW_LEADER_MS);
@@ -314,7 +320,7 @@ impl<'a> ClusterStatus<'a> {
                 .work
                 .maintenance
                 .iter()
-                .find(|it| it.member == member.id),
+                .find(|reservation| reservation.member == member.id),
         };
         status.state = self.state_of(&status);
         status
@@ -344,8 +350,10 @@ impl<'a> ClusterStatus<'a> {
     }
 
     fn maybe_no_member(&self, id: &MemberId) -> bool {
-        let mut notes = self.observation.notes.iter();
-        notes.any(|note| matches!(note, Note::MaybeNoMember { member } if member == id))
+        self.observation
+            .notes
+            .iter()
+            .any(|note| matches!(note, Note::MaybeNoMember { member } if member == id))
     }
 
     fn state_of(&self, status: &MemberStatus<'_>) -> MemberState {
@@ -392,13 +400,13 @@ impl MemberStatus<'_> {
     /// Unlike a refused connection, a timeout does not show that the process has stopped.
     pub(crate) fn has_timed_out(&self) -> bool {
         self.report
-            .is_some_and(|it| it.response.status == Some(ResponseStatus::Timeout))
+            .is_some_and(|report| report.response.status == Some(ResponseStatus::Timeout))
     }
 
     /// It was added, and its process has never joined.
     pub(crate) fn has_never_run(&self) -> bool {
         self.report
-            .is_some_and(|it| it.answer == Answer::NotStarted && it.asked.is_none())
+            .is_some_and(|report| report.answer == Answer::NotStarted && report.asked.is_none())
     }
 
     pub(crate) fn fault(&self) -> Option<&str> {

@@ -20,7 +20,7 @@ impl Memory {
     pub fn record_traffic(&mut self, reports: Vec<(MemberId, TrafficReport)>, at: Timestamp) {
         for (id, report) in reports {
             let previous = self.traffic_reports.get(&id);
-            let previous = previous.and_then(|(at, it)| Some((*at, it.requests.as_ref()?)));
+            let previous = previous.and_then(|(at, report)| Some((*at, report.requests.as_ref()?)));
             let reading = report.requests.as_ref();
             match reading.and_then(|reading| rate(previous, reading, at)) {
                 Some(traffic) => self.traffic.insert(id.clone(), traffic),
@@ -28,13 +28,15 @@ impl Memory {
             };
             self.traffic_reports.insert(id, (at, report));
         }
-        self.traffic.retain(|_, it| is_valid(it.at, at));
+        self.traffic.retain(|_, traffic| is_valid(traffic.at, at));
         self.traffic_reports
             .retain(|_, (reported, _)| is_valid(*reported, at));
     }
 
     pub(crate) fn recent_traffic(&self, id: &MemberId, now: Timestamp) -> Option<&Traffic> {
-        self.traffic.get(id).filter(|it| is_valid(it.at, now))
+        self.traffic
+            .get(id)
+            .filter(|traffic| is_valid(traffic.at, now))
     }
 }
 
@@ -82,7 +84,13 @@ pub(crate) fn zone_round_trips(
     memory: &Memory,
     now: Timestamp,
 ) -> Vec<ZoneRoundTrip> {
-    let zone_of = |id: &MemberId| members.iter().find(|it| it.id == *id)?.zone.as_deref();
+    let zone_of = |id: &MemberId| {
+        members
+            .iter()
+            .find(|member| member.id == *id)?
+            .zone
+            .as_deref()
+    };
     let mut by_pair: BTreeMap<[&str; 2], Vec<u64>> = BTreeMap::new();
     let reports = memory.traffic_reports.iter();
     for (from, (_, report)) in reports.filter(|(_, (at, _))| is_valid(*at, now)) {
@@ -137,7 +145,8 @@ mod tests {
             (90, counter(1_503, 900, "a"), None),
         ] {
             let found = rate(Some((at(100), &before)), &reading, at(seconds));
-            let found = found.map(|it| (it.requests_per_second, it.reads_per_second));
+            let found =
+                found.map(|traffic| (traffic.requests_per_second, traffic.reads_per_second));
             assert_eq!(found, expected, "{seconds} {reading:?}");
         }
         assert_eq!(rate(None, &before, at(100)), None);
@@ -153,7 +162,8 @@ mod tests {
             requests: Some(RequestReading::Interval { counts, ms: 10_000 }),
             round_trips_us: BTreeMap::new(),
         };
-        let (mut memory, id) = (Memory::default(), MemberId::from("n1"));
+        let mut memory = Memory::default();
+        let id = MemberId::from("n1");
         memory.record_traffic(vec![(id.clone(), report)], at(100));
         let reads = |now| Some(memory.recent_traffic(&id, now)?.reads_per_second);
         assert_eq!((reads(at(175)), reads(at(176))), (Some(20), None));

@@ -29,7 +29,9 @@ impl Trends {
 
     fn update_versions(&mut self, observation: &Observation) {
         let reports = observation.nodes.iter().filter_map(active_report);
-        let versions: BTreeSet<&String> = reports.filter_map(|it| it.version.as_ref()).collect();
+        let versions: BTreeSet<&String> = reports
+            .filter_map(|report| report.version.as_ref())
+            .collect();
         match versions.len() {
             // While no member answers, nothing is known.
             0 => {}
@@ -49,8 +51,13 @@ impl Trends {
             by_index.entry(applied).or_default().push((id, revision));
         }
         for same_index in by_index.values().filter(|members| members.len() > 1) {
-            let count = |revision: u64| same_index.iter().filter(|it| it.1 == revision).count();
-            let most = same_index.iter().map(|it| count(it.1)).max();
+            let count = |revision: u64| {
+                same_index
+                    .iter()
+                    .filter(|reading| reading.1 == revision)
+                    .count()
+            };
+            let most = same_index.iter().map(|reading| count(reading.1)).max();
             let is_agreed = most.is_some_and(|most| most * 2 > same_index.len());
             for (id, revision) in same_index {
                 if is_agreed && Some(count(*revision)) == most {

@@ -10,7 +10,7 @@ pub(crate) fn zones(view: &ClusterView) -> Vec<Zone> {
     let zone = |name: &str| {
         let count = |votes: bool| {
             let members = view.members.iter();
-            let members = members.filter(|it| is_in(it, name) && it.votes() == votes);
+            let members = members.filter(|member| is_in(member, name) && member.votes() == votes);
             u32::try_from(members.count()).unwrap_or(u32::MAX)
         };
         let survives_loss = survives(view, &view.quorum.configs, name);
@@ -34,7 +34,9 @@ pub(crate) fn survived<'a>(view: &'a ClusterView, configs: &[Vec<MemberId>]) -> 
 
 fn names(view: &ClusterView) -> Vec<&str> {
     let members = view.members.iter();
-    let mut names: Vec<&str> = members.filter_map(|it| it.zone.as_deref()).collect();
+    let mut names: Vec<&str> = members
+        .filter_map(|member| member.zone.as_deref())
+        .collect();
     names.sort_unstable();
     names.dedup();
     names
@@ -48,18 +50,21 @@ fn is_in(member: &MemberView, zone: &str) -> bool {
 fn survives(view: &ClusterView, configs: &[Vec<MemberId>], zone: &str) -> bool {
     let stays = |id: &MemberId| {
         let member = view.member(id);
-        member.is_some_and(|it| it.participation.counts && !is_in(it, zone))
+        member.is_some_and(|member| member.participation.counts && !is_in(member, zone))
     };
     links::connected_quorum(configs, &links::between_followers(view), stays).holds()
 }
 
 fn survives_after_promotions(view: &ClusterView, zone: &str) -> bool {
-    let is_ready = |it: &&MemberView| {
-        it.state == MemberState::InStep && it.is_available() && !view.is_unsafe(&it.id)
+    let is_ready = |member: &&MemberView| {
+        member.state == MemberState::InStep && member.is_available() && !view.is_unsafe(&member.id)
     };
-    let learners = view.members.iter().filter(|it| !it.votes());
+    let learners = view.members.iter().filter(|member| !member.votes());
     let mut configs = view.quorum.configs.clone();
-    for learner in learners.filter(is_ready).filter(|it| !is_in(it, zone)) {
+    for learner in learners
+        .filter(is_ready)
+        .filter(|learner| !is_in(learner, zone))
+    {
         for voters in &mut configs {
             voters.push(learner.id.clone());
         }
@@ -74,7 +79,7 @@ mod tests {
 
     use crate::{rules::preflight::check, test_cluster::TestCluster};
 
-    fn zoned([first, second, third]: [&str; 3]) -> TestCluster {
+    fn zoned(first: &str, second: &str, third: &str) -> TestCluster {
         let cluster = TestCluster::voters(3).zone("n1", first);
         cluster.zone("n2", second).zone("n3", third)
     }
@@ -83,16 +88,16 @@ mod tests {
     fn survival(cluster: TestCluster) -> Vec<(bool, bool)> {
         let zones = cluster.view().zones.into_iter();
         zones
-            .map(|it| (it.survives_loss, it.survives_loss_after_promotions))
+            .map(|zone| (zone.survives_loss, zone.survives_loss_after_promotions))
             .collect()
     }
 
     #[test]
     fn zone_is_critical_if_others_are_no_majority() {
-        assert_eq!(survival(zoned(["a", "b", "c"])), [(true, true); 3]);
-        let uneven = zoned(["a", "b", "a"]);
+        assert_eq!(survival(zoned("a", "b", "c")), [(true, true); 3]);
+        let uneven = zoned("a", "b", "a");
         assert_eq!(survival(uneven), [(false, false), (true, true)]);
-        let degraded = zoned(["a", "b", "c"]).silent("n3");
+        let degraded = zoned("a", "b", "c").silent("n3");
         let expected = [(false, false), (false, false), (true, true)];
         assert_eq!(survival(degraded), expected);
     }
@@ -100,7 +105,7 @@ mod tests {
     #[test]
     fn only_working_learners_of_other_zones_help() {
         let with_learners = |zone: &str| {
-            let cluster = zoned(["a", "b", "a"]).learner("n4").learner("n5");
+            let cluster = zoned("a", "b", "a").learner("n4").learner("n5");
             cluster.zone("n4", "b").zone("n5", zone)
         };
         let first = |cluster: TestCluster| survival(cluster).first().copied();
@@ -108,7 +113,7 @@ mod tests {
         assert_eq!(first(with_learners("a")), Some((false, false)));
         assert_eq!(first(with_learners("c").silent("n5")), Some((false, false)));
         let zones = with_learners("c").view().zones.into_iter();
-        let counts: Vec<_> = zones.map(|it| (it.voters, it.learners)).collect();
+        let counts: Vec<_> = zones.map(|zone| (zone.voters, zone.learners)).collect();
         assert_eq!(counts, [(2, 0), (1, 1), (0, 1)]);
     }
 
@@ -119,9 +124,12 @@ mod tests {
                 member: "n4".into(),
             };
             let checks = check(&cluster.view(), &action);
-            checks.iter().find(|it| it.code == code).map(|it| it.level)
+            checks
+                .iter()
+                .find(|check| check.code == code)
+                .map(|check| check.level)
         };
-        let with_learner = |zone: &str| zoned(["a", "b", "c"]).learner("n4").zone("n4", zone);
+        let with_learner = |zone: &str| zoned("a", "b", "c").learner("n4").zone("n4", zone);
         let critical = ReasonCode::ZoneBecomesCritical;
         assert_eq!(level(with_learner("a"), critical), Some(Level::Warn));
         assert_eq!(level(with_learner("d"), critical), None);

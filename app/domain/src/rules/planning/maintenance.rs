@@ -1,31 +1,35 @@
 //! "May I stop this now?": the checks of a stop, the order of waiting requests, and the evidence that
 //! a member has restarted and is back.
+//!
+//! The oldest request goes first, and a blocked one holds up nobody. That alone would starve a host
+//! whose clusters are never free at the same moment. So a request that waits only for younger ones
+//! keeps its clusters free.
+
+use std::collections::BTreeSet;
 
 use quorate_model::{
-    Action, Check, ClusterView, Expect, Hazard, HostCommands, Level, MaintainedMember, Maintenance,
-    MaintenanceEnd, MaintenanceRequest, MaintenanceState, MaintenanceTarget, MemberId, MemberState,
-    MemberView, Picture, PictureMember, Presence, ReasonCode, RebootProof, Reservation,
-    RestartProof, STABLE_MS, StopPreview, StopVerdict,
+    Action, Check, Class, ClusterName, ClusterView, Hazard, HostState, HostView, IssueCode,
+    LeaderStatus, Level, Maintenance, MaintenanceRequest, MaintenanceState, MemberId, MemberState,
+    MemberView, Picture, PictureMember, ReasonCode, Reservation, Role, StopPreview, StopVerdict,
+    Timestamp,
 };
 
 use crate::{
     rules::{
-        observe::{groups::GroupTable, links, quorum::of_configs},
+        observe::{
+            groups::GroupTable, leader::CLAIM_HOLDS_MS, links, quorum::of_configs,
+            status::ANSWER_HOLDS_MS,
+        },
         preflight,
         preflight::projected_quorum,
     },
     text,
 };
 
-mod hosts;
-mod progress;
 mod proof;
-mod queue;
 mod target;
 
-pub use progress::{Stability, is_back, is_removed, state_at};
 pub use proof::{Sighting, begin_proof, observe, presence, release};
-pub use queue::{Queued, is_overtaken, is_queueing, must_yield};
 pub use target::{Coverage, Uncounted, coverage, host_of, member_zones};
 
 /// A stop of members of one cluster.
@@ -45,9 +49,9 @@ pub struct Stop<'a> {
     pub duration_ms: u64,
 }
 
-/// Judges a stop. `fleet` has the groups, if `view` is a program with many.
+/// Judges a stop. `group_table` has the groups, if `view` is a program with many.
 #[must_use]
-pub fn check(view: &ClusterView, fleet: Option<&GroupTable>, stop: &Stop<'_>) -> StopVerdict {
+pub fn check(view: &ClusterView, group_table: Option<&GroupTable>, stop: &Stop<'_>) -> StopVerdict {
     let view = &without_own(view, stop);
     let mut judgement = Judgement {
         view,
@@ -56,8 +60,8 @@ pub fn check(view: &ClusterView, fleet: Option<&GroupTable>, stop: &Stop<'_>) ->
         blocking: Vec::new(),
         moves_leadership: false,
     };
-    let during = match fleet {
-        Some(fleet) => judgement.check_hosts(fleet),
+    let during = match group_table {
+        Some(group_table) => judgement.check_hosts(group_table),
         None => judgement.check_members(),
     };
     judgement.check_other_work();
@@ -73,7 +77,7 @@ pub fn preview(
     age_ms: u64,
 ) -> StopPreview {
     let target = &request.target;
-    let blocked = clusters.iter().filter(|it| !it.ready).count();
+    let blocked = clusters.iter().filter(|verdict| !verdict.ready).count();
     StopPreview {
         title: text::maintenance_title(target),
         ready: blocked == 0,
@@ -90,10 +94,13 @@ pub fn required_voters(view: &ClusterView, members: &[MemberId]) -> Vec<MemberId
     let stops_voter = members
         .iter()
         .any(|id| view.member(id).is_some_and(MemberView::votes));
-    let others = view.members.iter().filter(|it| {
-        stops_voter && !members.contains(&it.id) && is_reliable(view, it) && !view.is_led_by(&it.id)
+    let others = view.members.iter().filter(|member| {
+        stops_voter
+            && !members.contains(&member.id)
+            && is_reliable(view, member)
+            && !view.is_led_by(&member.id)
     });
-    others.map(|it| it.id.clone()).collect()
+    others.map(|member| member.id.clone()).collect()
 }
 
 /// The change that moves leadership away from `members`; `None` if none of them leads, or if the
@@ -103,7 +110,7 @@ pub fn transfer(view: &ClusterView, members: &[MemberId]) -> Option<Action> {
     let action =
         stops_leader(view, members).then(|| preflight::transfer_away_from(view, members))?;
     let is_impossible =
-        |it: &Check| matches!(it.code, ReasonCode::NotSupported | ReasonCode::ReadOnly);
+        |check: &Check| matches!(check.code, ReasonCode::NotSupported | ReasonCode::ReadOnly);
     let checks = preflight::check(view, &action);
     (!checks.iter().any(is_impossible)).then_some(action)
 }
@@ -122,11 +129,12 @@ fn is_reliable(view: &ClusterView, member: &MemberView) -> bool {
 fn without_own(view: &ClusterView, stop: &Stop<'_>) -> ClusterView {
     let mut view = view.clone();
     let is_own = |id: &str| stop.maintenance == Some(id);
-    view.maintenance.retain(|it| !is_own(&it.id));
+    view.maintenance
+        .retain(|reservation| !is_own(&reservation.id));
     for member in &mut view.members {
         member.maintenance.take_if(|id| is_own(id));
     }
-    view.plan.take_if(|it| stop.plan == Some(&it.id));
+    view.plan.take_if(|plan| stop.plan == Some(&plan.id));
     view
 }
 
@@ -152,19 +160,26 @@ impl Judgement<'_> {
     }
 
     fn check_members(&mut self) -> Picture {
-        let (view, stop) = (self.view, self.stop);
+        let view = self.view;
+        let stop = self.stop;
         let stopping: Vec<&MemberView> = view
             .members
             .iter()
-            .filter(|it| self.stops(&it.id))
+            .filter(|member| self.stops(&member.id))
             .collect();
-        let names: Vec<&str> = stopping.iter().map(|it| it.label()).collect();
-        let voters: Vec<&MemberView> = stopping.iter().copied().filter(|it| it.votes()).collect();
+        let names: Vec<&str> = stopping.iter().map(|member| member.label()).collect();
+        let voters: Vec<&MemberView> = stopping
+            .iter()
+            .copied()
+            .filter(|member| member.votes())
+            .collect();
         let remains = |id: &MemberId| {
-            let is_proven = view.is_led_by(id) || stop.proven.is_none_or(|it| it.contains(id));
+            let is_proven =
+                view.is_led_by(id) || stop.proven.is_none_or(|proven| proven.contains(id));
             let member = view.member(id).filter(|_| !stop.members.contains(id));
             // A learner's stop takes nothing from the majority.
-            member.is_some_and(|it| voters.is_empty() || (is_proven && is_reliable(view, it)))
+            member
+                .is_some_and(|member| voters.is_empty() || (is_proven && is_reliable(view, member)))
         };
         let during = projected_quorum::with_only(view, remains);
         let at_best = of_configs(&view.quorum.configs, |id| !stop.members.contains(id));
@@ -177,16 +192,17 @@ impl Judgement<'_> {
         } else if stopping.len() < stop.members.len() || stopping.is_empty() {
             self.refuse(ReasonCode::MemberUnknown, text::no_member_to_stop());
         } else {
-            let running = voters.iter().filter(|it| it.takes_part()).count();
+            let running = voters.iter().filter(|voter| voter.takes_part()).count();
             let is_voter = |id: &MemberId| view.member(id).is_some_and(MemberView::votes);
             self.check_voters_at_once(running, is_voter);
             if !during.holds() && !voters.is_empty() && self.checks.is_empty() {
-                let others = view.members.iter().filter(|it| it.votes());
+                let others = view.members.iter().filter(|member| member.votes());
                 let missing: Vec<&MemberView> = others
-                    .filter(|it| !self.stops(&it.id) && !remains(&it.id))
+                    .filter(|member| !self.stops(&member.id) && !remains(&member.id))
                     .collect();
                 let text = text::stop_loses_quorum(view, &missing, &names);
-                self.blocking.extend(missing.iter().map(|it| it.id.clone()));
+                self.blocking
+                    .extend(missing.iter().map(|member| member.id.clone()));
                 self.refuse(ReasonCode::QuorumWouldBeLost, text);
             }
             if !voters.is_empty() {
@@ -204,7 +220,7 @@ impl Judgement<'_> {
         }
         let members = view.members.iter().map(|member| PictureMember {
             in_maintenance: member.maintenance.is_some() || self.stops(&member.id),
-            ..PictureMember::of(member, false)
+            ..PictureMember::of(member)
         });
         Picture {
             quorum: during,
@@ -225,9 +241,15 @@ impl Judgement<'_> {
         if own > limit {
             return self.refuse(ReasonCode::TooFewVoters, text::too_many_at_once(own, limit));
         }
-        let others = view.maintenance.iter().filter(|it| is_voter(&it.member));
+        let others = view
+            .maintenance
+            .iter()
+            .filter(|reservation| is_voter(&reservation.member));
         let others: Vec<&Reservation> = others.collect();
-        let same = view.maintenance.iter().find(|it| self.stops(&it.member));
+        let same = view
+            .maintenance
+            .iter()
+            .find(|reservation| self.stops(&reservation.member));
         let is_over_limit = own > 0 && own + others.len() > limit;
         if let Some(other) = same.or(others.first().copied().filter(|_| is_over_limit)) {
             let text = text::other_maintenance(view.label_of(&other.member), other);
@@ -244,7 +266,7 @@ impl Judgement<'_> {
         let connected = links::connected_quorum(&view.quorum.configs, &broken, &remains);
         if let Some(link) = broken.first().filter(|_| !connected.holds()) {
             self.blocking.extend([link.from.clone(), link.to.clone()]);
-            let text = text::no_election([view.label_of(link.from), view.label_of(link.to)]);
+            let text = text::no_election(view.label_of(link.from), view.label_of(link.to));
             self.refuse(ReasonCode::LinkDown, text);
         }
     }
@@ -292,15 +314,17 @@ impl Judgement<'_> {
             view,
             &preflight::transfer_away_from(view, self.stop.members),
         );
-        let mut refusals = checks.into_iter().filter(|it| it.level == Level::Refuse);
+        let mut refusals = checks
+            .into_iter()
+            .filter(|check| check.level == Level::Refuse);
         // Without a transfer, an election follows, which must not choose an older version either.
-        let refusal = refusals.find(|it| match it.code {
+        let refusal = refusals.find(|check| match check.code {
             ReasonCode::ChangeRunning | ReasonCode::PlanRunning => false,
             code => action.is_some() || code == ReasonCode::TargetOlder,
         });
         match refusal {
             Some(_) if !self.checks.is_empty() => {}
-            Some(it) => self.refuse(it.code, text::leadership_cannot_move(&it.text)),
+            Some(refusal) => self.refuse(refusal.code, text::leadership_cannot_move(&refusal.text)),
             None if action.is_none() => {
                 let text = text::leader_stays(view.label_of(leader));
                 self.add(Level::Warn, ReasonCode::LeaderStays, text);
@@ -320,14 +344,20 @@ impl Judgement<'_> {
 
     fn check_other_work(&mut self) {
         let view = self.view;
-        if let Some(plan) = view.plan.as_ref().filter(|it| it.state.is_active()) {
+        if let Some(plan) = view.plan.as_ref().filter(|plan| plan.state.is_active()) {
             self.refuse(ReasonCode::PlanRunning, text::plan_running(&plan.title));
         } else if view.running_change.is_some() {
             self.refuse(ReasonCode::ChangeRunning, text::stop_during_change());
         }
         for issue in &view.issues {
-            let hazard = issue.restriction.as_ref().map(|it| it.hazard);
-            let affected = issue.restriction.as_ref().map_or(&[][..], |it| &it.members);
+            let hazard = issue
+                .restriction
+                .as_ref()
+                .map(|restriction| restriction.hazard);
+            let affected = issue
+                .restriction
+                .as_ref()
+                .map_or(&[][..], |restriction| &restriction.members);
             let level = match hazard {
                 Some(Hazard::CannotRestart) if self.stops_any_of(affected) => {
                     self.refuse(ReasonCode::CannotRestart, issue.text.clone());
@@ -347,9 +377,12 @@ impl Judgement<'_> {
                 Some(Hazard::OtherHistory | Hazard::SeveralHistories | Hazard::SeveralNames) => {
                     Level::Refuse
                 }
-                Some(Hazard::Unexplained | Hazard::LostWrites | Hazard::MissingEvidence) => {
-                    Level::Warn
-                }
+                Some(
+                    Hazard::Unexplained
+                    | Hazard::Unrecognized
+                    | Hazard::LostWrites
+                    | Hazard::MissingEvidence,
+                ) => Level::Warn,
                 // The count of reliable voters covers these.
                 Some(
                     Hazard::NoLeader
@@ -372,24 +405,219 @@ impl Judgement<'_> {
     }
 
     fn verdict(mut self, during: Picture) -> StopVerdict {
-        self.checks.sort_by_key(|it| std::cmp::Reverse(it.level));
-        let refusal = self.checks.first().filter(|it| it.level == Level::Refuse);
+        self.checks
+            .sort_by_key(|check| std::cmp::Reverse(check.level));
+        let refusal = self
+            .checks
+            .first()
+            .filter(|check| check.level == Level::Refuse);
         let quorum = &during.quorum;
         StopVerdict {
             cluster: self.view.name.clone(),
             members: self.stop.members.to_vec(),
             label: text::stop_label(self.view, self.stop.members),
             ready: refusal.is_none(),
-            is_final: refusal.is_some_and(|it| it.code == ReasonCode::TooFewVoters),
+            is_final: refusal.is_some_and(|refusal| refusal.code == ReasonCode::TooFewVoters),
             text: refusal.map_or_else(
                 || text::during_stop(quorum, self.moves_leadership),
-                |it| it.text.clone(),
+                |refusal| refusal.text.clone(),
             ),
             blocking: self.blocking,
             checks: self.checks,
             during,
         }
     }
+}
+
+impl Judgement<'_> {
+    fn check_hosts(&mut self, group_table: &GroupTable) -> Picture {
+        let view = self.view;
+        let stop = self.stop;
+        let hosts = view.groups.as_ref().map_or(&[][..], |groups| &groups.hosts);
+        let reserved: Vec<MemberId> = view
+            .maintenance
+            .iter()
+            .map(|reservation| reservation.member.clone())
+            .collect();
+        let impact = group_table.without(stop.members, &reserved);
+        let stopping: Vec<&HostView> = hosts.iter().filter(|host| self.stops(&host.id)).collect();
+        let names: Vec<&str> = stop.members.iter().map(MemberId::as_str).collect();
+        if !impact.too_small.is_empty() {
+            let text = text::groups_too_small(&names, &impact.too_small);
+            self.refuse(ReasonCode::TooFewVoters, text);
+        } else if let Some(age) = view.age_ms.filter(|age| *age > CLAIM_HOLDS_MS) {
+            self.refuse(ReasonCode::PollTooOld, text::poll_too_old(age));
+        } else if stopping.len() < stop.members.len() || stopping.is_empty() {
+            self.refuse(ReasonCode::MemberUnknown, text::no_member_to_stop());
+        } else {
+            let running = stopping.iter().filter(|host| host.votes > Some(0)).count();
+            self.check_voters_at_once(running, |_| true);
+            if !impact.without_quorum.is_empty() && self.checks.is_empty() {
+                let away = hosts
+                    .iter()
+                    .filter(|host| host.state != HostState::Answering);
+                let away = away.filter(|host| !stop.members.contains(&host.id));
+                self.blocking.extend(away.map(|host| host.id.clone()));
+                let text = text::groups_lose_quorum(&names, &impact.without_quorum);
+                self.refuse(ReasonCode::QuorumWouldBeLost, text);
+            }
+        }
+        self.moves_leadership = !impact.led.is_empty() && stop.may_transfer && !view.read_only;
+        if !impact.led.is_empty() && !self.moves_leadership {
+            let text = text::leader_stays(&text::listed(&names));
+            self.add(Level::Warn, ReasonCode::LeaderStays, text);
+        }
+        let member = |host: &HostView| PictureMember {
+            id: host.id.clone(),
+            name: host.id.to_string(),
+            role: Role::Voter,
+            state: match host.state {
+                HostState::Answering => MemberState::InStep,
+                _ => MemberState::Unreachable,
+            },
+            zone: None,
+            changed: false,
+            in_maintenance: self.stops(&host.id) || reserved.contains(&host.id),
+        };
+        Picture {
+            quorum: impact.weakest,
+            members: hosts.iter().map(member).collect(),
+            leader: None,
+        }
+    }
+}
+
+#[must_use]
+pub fn state_at(maintenance: &Maintenance, now: Timestamp) -> MaintenanceState {
+    match maintenance.until {
+        _ if maintenance.ended_at.is_some() => MaintenanceState::Ended,
+        None => MaintenanceState::Waiting,
+        Some(until) if until <= now => MaintenanceState::Overdue,
+        Some(_) if maintenance.released_at.is_some() => MaintenanceState::Ending,
+        Some(_) => MaintenanceState::Active,
+    }
+}
+
+/// Only a cluster that works can show that it no longer has the member.
+#[must_use]
+pub fn is_removed(id: &MemberId, view: &ClusterView, group_table: Option<&GroupTable>) -> bool {
+    if view.age_ms.is_none_or(|age| age > CLAIM_HOLDS_MS) {
+        return false;
+    }
+    match group_table {
+        Some(group_table) => {
+            let is_complete =
+                group_table.total() > 0 && group_table.count(Class::Ok) == group_table.total();
+            is_complete && group_table.groups_of(id).is_empty()
+        }
+        None => view.leader.status == LeaderStatus::Agreed && view.member(id).is_none(),
+    }
+}
+
+/// Whether the leader replicates to the member now, it has caught up, and the others can connect to it.
+#[must_use]
+pub fn is_back(id: &MemberId, view: &ClusterView, group_table: Option<&GroupTable>) -> bool {
+    let is_recent = view.age_ms.is_some_and(|age| age <= CLAIM_HOLDS_MS);
+    is_recent
+        && match group_table {
+            Some(group_table) => group_table.is_replicating(id),
+            None => {
+                let is_in_sync = |member: &MemberView| {
+                    member.takes_part()
+                        && member.state == MemberState::InStep
+                        && view.issue_about(IssueCode::MemberNotServing, id).is_none()
+                };
+                view.leader.status == LeaderStatus::Agreed
+                    && view.member(id).is_some_and(is_in_sync)
+                    && view
+                        .issue_about(IssueCode::RaftAddressUnreachable, id)
+                        .is_none()
+            }
+        }
+}
+
+/// Measures whether a condition has held without a break for long enough.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Stability(Option<(Timestamp, Timestamp)>);
+
+impl Stability {
+    /// Time without an observation is a break, and so is a jump of the clock.
+    pub fn update(&mut self, holds: bool, needed_ms: u64, now: Timestamp) -> bool {
+        let unbroken = self
+            .0
+            .filter(|(_, last)| *last <= now && now.since(*last) <= ANSWER_HOLDS_MS);
+        let since = unbroken.map_or(now, |(since, _)| since);
+        self.0 = holds.then_some((since, now));
+        holds && now.since(since) >= needed_ms
+    }
+}
+
+/// A maintenance that lasts longer is not worth keeping other clusters free, in milliseconds.
+const SHORT_MS: u64 = 3_600_000;
+
+/// A waiting request.
+#[derive(Clone, Debug)]
+pub struct Queued {
+    pub clusters: Vec<ClusterName>,
+    /// It is ready, or was overtaken.
+    pub is_next: bool,
+}
+
+/// Whether a request for `clusters` must let one of the `older` ones go first, which are in the order
+/// of their arrival.
+#[must_use]
+pub fn must_yield(older: &[Queued], clusters: &[ClusterName]) -> bool {
+    let mut taken = BTreeSet::new();
+    for request in older.iter().filter(|request| request.is_next) {
+        if !request
+            .clusters
+            .iter()
+            .any(|cluster| taken.contains(cluster))
+        {
+            taken.extend(&request.clusters);
+        }
+    }
+    clusters.iter().any(|cluster| taken.contains(cluster))
+}
+
+/// Whether only other requests for maintenance block the stop.
+#[must_use]
+pub fn is_queueing(verdict: &StopVerdict) -> bool {
+    let mut refusals = verdict.checks_of(Level::Refuse).map(|check| check.code);
+    // The running change moves leadership for the other maintenance.
+    matches!(
+        refusals.next(),
+        Some(ReasonCode::InMaintenance | ReasonCode::EarlierRequest)
+    ) && refusals.all(|code| code == ReasonCode::ChangeRunning)
+}
+
+/// Whether nothing blocks `request` but short maintenance that began after it had arrived. `open`
+/// has all maintenance that has not ended.
+#[must_use]
+pub fn is_overtaken(
+    request: &Maintenance,
+    verdicts: &[StopVerdict],
+    open: &[Maintenance],
+    now: Timestamp,
+) -> bool {
+    verdicts
+        .iter()
+        .filter(|verdict| !verdict.ready)
+        .all(|verdict| {
+            let mut granted = open.iter().filter(|other| {
+                other.is_granted()
+                    && other
+                        .members
+                        .iter()
+                        .any(|member| member.cluster == verdict.cluster)
+            });
+            is_queueing(verdict)
+                && granted.all(|other| {
+                    let ends_soon = |until: Timestamp| until > now && until.since(now) <= SHORT_MS;
+                    other.granted_at > Some(request.created_at)
+                        && other.until.is_some_and(ends_soon)
+                })
+        })
 }
 
 #[cfg(test)]

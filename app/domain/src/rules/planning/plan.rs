@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use quorate_model::{
-    Check, ClusterView, Deviation, Goal, HostView, Level, MemberId, MemberState, OpenPlan, PartOf,
-    Picture, PictureMember, Plan, PlanRequest, PlanState, PlanStep, PlanStepKind, PlanStepState,
-    Quorum, ReasonCode, Recovery, RecoveryStep, Registration, StopReason, Task, Verb, WaitReason,
+    Check, ClusterView, Goal, HostView, Level, MemberId, MemberState, Picture, PictureMember, Plan,
+    PlanState, PlanStep, PlanStepState, Quorum, ReasonCode, Recovery, RecoveryStep, Registration,
+    Task, Verb,
 };
 use sha2::{Digest, Sha256};
 
@@ -20,6 +20,7 @@ use crate::{
 
 mod comparison;
 mod draft;
+mod evidence;
 mod executor;
 mod membership;
 mod progress;
@@ -30,7 +31,8 @@ mod way_out;
 
 pub use comparison::has_other_members;
 use draft::Draft;
-pub use executor::{Evidence, Next, StepChange, Work, next, within_time};
+pub use evidence::{StepChange, StepEvidence};
+pub use executor::{Next, Work, next, within_time};
 pub use progress::{advance, end, resume, stop_outcome, summary};
 
 /// What a plan is made for.
@@ -40,7 +42,7 @@ pub struct Subject<'a> {
     pub view: &'a ClusterView,
     pub registration: &'a Registration,
     /// Of a program: all its groups, and the views of those on its [`leaving_hosts`].
-    pub fleet: Option<&'a GroupTable>,
+    pub group_table: Option<&'a GroupTable>,
     pub groups: &'a [ClusterView],
 }
 
@@ -51,7 +53,7 @@ pub fn leaving_hosts(
     view: &ClusterView,
     registration: &Registration,
 ) -> Vec<MemberId> {
-    let hosts = view.groups.iter().flat_map(|it| &it.hosts);
+    let hosts = view.groups.iter().flat_map(|groups| &groups.hosts);
     let leaves = |host: &&HostView| match goal {
         Goal::Replace { member, .. } => host.id.as_str() == member,
         Goal::Evacuate { zone, .. } => {
@@ -64,7 +66,7 @@ pub fn leaving_hosts(
         | Goal::Recover { .. }
         | Goal::Reshape { .. } => false,
     };
-    hosts.filter(leaves).map(|it| it.id.clone()).collect()
+    hosts.filter(leaves).map(|host| host.id.clone()).collect()
 }
 
 /// The steps that reach `goal`, as a preview. A recovery has a planner of its own: [`recovery::plan`].
@@ -79,8 +81,8 @@ pub fn plan(goal: &Goal, subject: &Subject<'_>) -> Result<Plan, Vec<Check>> {
             text::plan_is_open(&open.title),
         ));
     }
-    let drafts = match subject.fleet {
-        Some(fleet) => plan_program(goal, subject, fleet)?,
+    let drafts = match subject.group_table {
+        Some(group_table) => plan_program(goal, subject, group_table)?,
         None => {
             let state = preflight::check_state(view);
             if !state.is_empty() {
@@ -102,13 +104,13 @@ pub fn plan(goal: &Goal, subject: &Subject<'_>) -> Result<Plan, Vec<Check>> {
 fn plan_program<'a>(
     goal: &Goal,
     subject: &Subject<'a>,
-    fleet: &GroupTable,
+    group_table: &GroupTable,
 ) -> Result<Vec<Draft<'a>>, Vec<Check>> {
     let leaving = leaving_hosts(goal, subject.view, subject.registration);
     match goal {
         Goal::Restart { version: None, .. } => {
             let mut draft = Draft::new(subject.view, subject.registration);
-            draft.restart_hosts(fleet, goal.expect())?;
+            draft.restart_hosts(group_table, goal.expect())?;
             Ok(vec![draft])
         }
         Goal::Restart { .. } => Err(invalid(text::versions_unknown())),
@@ -122,9 +124,12 @@ fn plan_program<'a>(
             let plan_group = |view: &'a ClusterView| {
                 let mut draft = Draft::new(view, subject.registration);
                 let in_group = |checks: Vec<Check>| {
-                    let name = |it: Check| Check {
-                        text: text::in_group(view.group.as_deref().unwrap_or_default(), &it.text),
-                        ..it
+                    let name = |check: Check| Check {
+                        text: text::in_group(
+                            view.group.as_deref().unwrap_or_default(),
+                            &check.text,
+                        ),
+                        ..check
                     };
                     checks.into_iter().map(name).collect::<Vec<_>>()
                 };
@@ -140,10 +145,10 @@ fn plan_program<'a>(
                 .iter()
                 .map(plan_group)
                 .collect::<Result<Vec<_>, Vec<Check>>>()?;
-            drafts.retain(|it| !it.steps.is_empty());
+            drafts.retain(|draft| !draft.steps.is_empty());
             if matches!(goal, Goal::Reshape { .. }) {
                 // The digest must not depend on the order in which the groups were read.
-                drafts.sort_by_key(|it| &it.origin.group);
+                drafts.sort_by_key(|draft| &draft.origin.group);
             }
             Ok(drafts)
         }
@@ -152,16 +157,16 @@ fn plan_program<'a>(
 
 fn assemble(goal: &Goal, view: &ClusterView, drafts: Vec<Draft<'_>>) -> Result<Plan, Vec<Check>> {
     // The pictures show the group that has the least to spare.
-    let weakest = drafts.iter().min_by_key(|it| it.lowest);
-    let Some(weakest) = weakest.filter(|it| !it.steps.is_empty()) else {
+    let weakest = drafts.iter().min_by_key(|draft| draft.lowest);
+    let Some(weakest) = weakest.filter(|draft| !draft.steps.is_empty()) else {
         return Err(refusal(ReasonCode::NothingToDo, text::nothing_to_do()));
     };
-    let (lowest_tolerance, before, after) = (
-        weakest.lowest,
-        picture(weakest.origin, weakest.origin),
-        picture(&weakest.view, weakest.origin),
-    );
-    let (mut steps, mut checks, mut membership) = (Vec::new(), Vec::new(), BTreeMap::new());
+    let lowest_tolerance = weakest.lowest;
+    let before = picture(weakest.origin, weakest.origin);
+    let after = picture(&weakest.view, weakest.origin);
+    let mut steps = Vec::new();
+    let mut checks = Vec::new();
+    let mut membership = BTreeMap::new();
     for draft in drafts {
         let key = draft.origin.group.clone().unwrap_or_default();
         membership.insert(key, comparison::roles(draft.origin));
@@ -172,7 +177,7 @@ fn assemble(goal: &Goal, view: &ClusterView, drafts: Vec<Draft<'_>>) -> Result<P
         }
         for step in draft.steps {
             // A new host starts once for all its groups.
-            let is_same = |it: &PlanStep| it.task == step.task;
+            let is_same = |other: &PlanStep| other.task == step.task;
             if !matches!(step.task, Task::StartNode { .. }) || !steps.iter().any(is_same) {
                 steps.push(step);
             }
@@ -199,15 +204,15 @@ fn assemble_recovery(
     steps: Vec<PlanStep>,
     recovery: Recovery,
 ) -> Plan {
-    let voters = recovery.members.iter().filter(|it| it.role.votes());
-    let voters: Vec<MemberId> = voters.map(|it| it.id.clone()).collect();
+    let voters = recovery.members.iter().filter(|member| member.role.votes());
+    let voters: Vec<MemberId> = voters.map(|member| member.id.clone()).collect();
     let count = u32::try_from(voters.len()).unwrap_or(u32::MAX);
-    let members = recovery.members.iter().map(|it| PictureMember {
-        id: it.id.clone(),
-        name: it.name.clone(),
-        role: it.role,
+    let members = recovery.members.iter().map(|member| PictureMember {
+        id: member.id.clone(),
+        name: member.name.clone(),
+        role: member.role,
         state: MemberState::InStep,
-        zone: it.zone.clone(),
+        zone: member.zone.clone(),
         changed: true,
         in_maintenance: false,
     });
@@ -243,9 +248,11 @@ fn digest(
     result: &impl serde::Serialize,
 ) -> String {
     // Who leads now decides only whether a step is listed: leadership is moved whenever it has to be.
-    let steps = steps.iter().filter(|it| it.task != Task::MoveLeadership);
+    let steps = steps
+        .iter()
+        .filter(|step| step.task != Task::MoveLeadership);
     let tasks: Vec<_> = steps
-        .map(|it| (&it.task, &it.group, &it.member, &it.member_id))
+        .map(|step| (&step.task, &step.group, &step.member, &step.member_id))
         .collect();
     let bound = serde_json::to_vec(&(&view.name, goal, tasks, result)).unwrap_or_default();
     let digest = Sha256::digest(bound);
@@ -340,7 +347,10 @@ fn verbs_of<'a>(steps: impl Iterator<Item = &'a PlanStep>) -> Vec<Verb> {
 fn picture(view: &ClusterView, origin: &ClusterView) -> Picture {
     let members = view.members.iter().map(|member| {
         let before = origin.member(&member.id);
-        PictureMember::of(member, before.is_none_or(|it| it.role != member.role))
+        PictureMember {
+            changed: before.is_none_or(|before| before.role != member.role),
+            ..PictureMember::of(member)
+        }
     });
     Picture {
         quorum: view.quorum.clone(),

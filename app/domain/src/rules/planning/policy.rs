@@ -2,9 +2,8 @@
 //! earlier plans, to one goal for the planner or the reason why there is none.
 
 use quorate_model::{
-    ClusterView, Delay, DiscoveredNode, Goal, GroupRow, Hazard, Hold, IssueCode, Plan, PlanState,
-    Policy, PolicyAction, PolicyMode, PolicyPause, PolicyState, PolicyStatus, Purpose,
-    Registration, Reshape, ShapeChange, Timestamp,
+    ClusterView, Delay, Goal, GroupRow, Hazard, Hold, IssueCode, Plan, PlanState, Policy,
+    PolicyMode, PolicyState, PolicyStatus, Purpose, Registration, Reshape, Timestamp,
 };
 
 use crate::{
@@ -32,12 +31,12 @@ pub const MAX_REPAIRS: usize = 3;
 
 /// All that a decision is based on.
 #[derive(Clone, Copy, Debug)]
-pub struct Situation<'a> {
+pub struct PolicySituation<'a> {
     pub policy: &'a Policy,
     pub registration: &'a Registration,
     /// The cluster, or the program with many groups.
     pub cluster: &'a ClusterView,
-    pub fleet: Option<&'a GroupTable>,
+    pub group_table: Option<&'a GroupTable>,
     /// The cluster again, or some of its [`groups_to_examine`].
     pub views: &'a [ClusterView],
     pub watch: &'a Watch,
@@ -56,7 +55,7 @@ pub struct NewNode {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Decision {
+pub struct PolicyDecision {
     pub status: PolicyStatus,
     pub order: Option<Order>,
     /// It comes and goes all the time, so it is not worth an event.
@@ -72,11 +71,14 @@ pub enum Order {
 }
 
 #[must_use]
-pub fn decide(situation: &Situation<'_>, now: Timestamp) -> Decision {
-    let Some((plan, shape)) = situation.own_plan.and_then(|it| Some((it, shape_of(it)?))) else {
+pub fn decide(situation: &PolicySituation<'_>, now: Timestamp) -> PolicyDecision {
+    let Some((plan, shape)) = situation
+        .own_plan
+        .and_then(|plan| Some((plan, shape_of(plan)?)))
+    else {
         return match hold(situation) {
             Some(Hold::Maintenance) => held_by_maintenance(situation, now),
-            Some(hold) => Decision {
+            Some(hold) => PolicyDecision {
                 order: displaced_chore(situation, now),
                 ..held(&hold)
             },
@@ -85,7 +87,7 @@ pub fn decide(situation: &Situation<'_>, now: Timestamp) -> Decision {
     };
     // Its own plan is no reason to hold back.
     let without_work = |view: &ClusterView| ClusterView {
-        plan: view.plan.clone().filter(|it| it.id != plan.id),
+        plan: view.plan.clone().filter(|other| other.id != plan.id),
         running_change: view
             .running_change
             .clone()
@@ -93,7 +95,7 @@ pub fn decide(situation: &Situation<'_>, now: Timestamp) -> Decision {
         ..view.clone()
     };
     let views: Vec<ClusterView> = situation.views.iter().map(without_work).collect();
-    let situation = Situation {
+    let situation = PolicySituation {
         cluster: &without_work(situation.cluster),
         views: &views,
         ..*situation
@@ -106,7 +108,7 @@ pub fn decide(situation: &Situation<'_>, now: Timestamp) -> Decision {
     let aim = text::policy_aim(shape, situation.cluster);
     let mut decision = match hold(&situation) {
         Some(paused @ Hold::Paused(_)) => held(&paused),
-        _ => Decision::new(state, text::policy_plan(&aim, plan.state)),
+        _ => PolicyDecision::new(state, text::policy_plan(&aim, plan.state)),
     };
     decision.status.plan = Some(plan.id.clone());
     decision.order =
@@ -121,13 +123,13 @@ pub const fn is_chore(plan: &Plan) -> bool {
 }
 
 /// Cancels a chore if nothing else keeps the policy from replacing a failed voter.
-fn displaced_chore(situation: &Situation<'_>, now: Timestamp) -> Option<Order> {
+fn displaced_chore(situation: &PolicySituation<'_>, now: Timestamp) -> Option<Order> {
     let chore = situation.own_plan.filter(|plan| is_chore(plan))?;
     let cluster = ClusterView {
         plan: None,
         ..situation.cluster.clone()
     };
-    let without = Situation {
+    let without = PolicySituation {
         cluster: &cluster,
         views: std::slice::from_ref(&cluster),
         ..*situation
@@ -141,17 +143,17 @@ fn displaced_chore(situation: &Situation<'_>, now: Timestamp) -> Option<Order> {
 
 /// The groups of a program that may need a repair, and have the members for one.
 #[must_use]
-pub fn groups_to_examine(policy: &Policy, fleet: &GroupTable, limit: usize) -> Vec<String> {
+pub fn groups_to_examine(policy: &Policy, group_table: &GroupTable, limit: usize) -> Vec<String> {
     let needs_repair = |row: &&GroupRow| {
         let voters = row.voters.unwrap_or(0);
         let wanted = policy.voters.unwrap_or(voters);
-        let has_learner = row.learners.is_some_and(|it| it > 0);
+        let has_learner = row.learners.is_some_and(|learners| learners > 0);
         row.leader.is_some()
             && row.answering < voters.max(wanted)
             && (has_learner || voters > wanted)
     };
-    let rows = fleet.rows().filter(needs_repair).take(limit);
-    rows.map(|it| it.group.clone()).collect()
+    let rows = group_table.rows().filter(needs_repair).take(limit);
+    rows.map(|row| row.group.clone()).collect()
 }
 
 /// Whether the plan counts towards [`MAX_REPAIRS`]. One that is paused or waits for approval does: it
@@ -159,7 +161,7 @@ pub fn groups_to_examine(policy: &Policy, fleet: &GroupTable, limit: usize) -> V
 #[must_use]
 pub fn is_repairing(plan: &Plan) -> bool {
     let is_started = !plan.state.is_final() && plan.state != PlanState::Proposed;
-    is_started && shape_of(plan).is_some_and(|it| it.purpose.is_repair())
+    is_started && shape_of(plan).is_some_and(|shape| shape.purpose.is_repair())
 }
 
 #[must_use]
@@ -170,7 +172,7 @@ pub const fn shape_of(plan: &Plan) -> Option<&Reshape> {
     }
 }
 
-impl Decision {
+impl PolicyDecision {
     /// The decision after the request for `plan` was refused for this reason.
     #[must_use]
     pub fn refused(plan: &Plan, why: &str) -> Self {
@@ -192,20 +194,28 @@ impl Decision {
     }
 }
 
-fn hold(situation: &Situation<'_>) -> Option<Hold> {
-    let (cluster, views) = (situation.cluster, situation.views);
+fn hold(situation: &PolicySituation<'_>) -> Option<Hold> {
+    let cluster = situation.cluster;
+    let views = situation.views;
     let all = || std::iter::once(cluster).chain(views);
-    let is_in_doubt = all().flat_map(|it| &it.issues).any(|issue| {
-        let mut hazard = issue.restriction.iter().map(|it| it.hazard);
+    let is_in_doubt = all().flat_map(|view| &view.issues).any(|issue| {
+        let mut hazard = issue
+            .restriction
+            .iter()
+            .map(|restriction| restriction.hazard);
         issue.code == IssueCode::TwoClusters
-            || hazard.any(|it| it.concerns_data() || it == Hazard::SeveralNames)
+            || hazard.any(|hazard| hazard.concerns_data() || hazard == Hazard::SeveralNames)
     });
-    let is_unknown = match situation.fleet {
-        Some(fleet) => !fleet.rows().any(|it| it.leader.is_some()),
+    let is_unknown = match situation.group_table {
+        Some(group_table) => !group_table.rows().any(|row| row.leader.is_some()),
         None => !preflight::check_state(cluster).is_empty(),
     };
     let is_changing = |view: &ClusterView| {
-        view.running_change.is_some() || view.members.iter().any(|it| it.wanted_role.is_some())
+        view.running_change.is_some()
+            || view
+                .members
+                .iter()
+                .any(|member| member.wanted_role.is_some())
     };
     if let Some(pause) = &situation.restraint.pause {
         Some(Hold::Paused(pause.clone()))
@@ -226,26 +236,26 @@ fn hold(situation: &Situation<'_>) -> Option<Hold> {
     }
 }
 
-fn held(hold: &Hold) -> Decision {
+fn held(hold: &Hold) -> PolicyDecision {
     let state = match hold {
         Hold::Paused(_) => PolicyState::Paused,
         _ => PolicyState::Waiting,
     };
-    let mut decision = Decision::new(state, text::policy_hold(hold));
-    decision.status.can_resume = matches!(hold, Hold::Paused(it) if !it.is_for_all);
+    let mut decision = PolicyDecision::new(state, text::policy_hold(hold));
+    decision.status.can_resume = matches!(hold, Hold::Paused(pause) if !pause.is_for_all);
     decision.is_routine = matches!(hold, Hold::UnknownState | Hold::ChangeRunning);
     decision
 }
 
 /// Nobody may be there to end an overdue maintenance, so people must learn that it keeps the policy off.
-fn held_by_maintenance(situation: &Situation<'_>, now: Timestamp) -> Decision {
+fn held_by_maintenance(situation: &PolicySituation<'_>, now: Timestamp) -> PolicyDecision {
     let mut ends = situation
         .cluster
         .maintenance
         .iter()
         .filter_map(|reservation| reservation.until);
     if ends.any(|until| until <= now) {
-        Decision::new(
+        PolicyDecision::new(
             PolicyState::Blocked,
             text::policy_held_by_overdue_maintenance(),
         )
@@ -255,10 +265,13 @@ fn held_by_maintenance(situation: &Situation<'_>, now: Timestamp) -> Decision {
 }
 
 /// The first need that can be met now; otherwise, why the most urgent one cannot.
-fn choose(situation: &Situation<'_>, now: Timestamp) -> Decision {
+fn choose(situation: &PolicySituation<'_>, now: Timestamp) -> PolicyDecision {
     let mut waiting = None;
     for need in Needs::new(situation, None, now).all() {
-        let aim = match (&need.delay, need.shape.members(|it| &it.demote).first()) {
+        let aim = match (
+            &need.delay,
+            need.shape.members(|change| &change.demote).first(),
+        ) {
             (Some(Delay::MayReturn(_) | Delay::NoLearner), Some(failed)) => {
                 text::policy_replacement(failed, situation.cluster)
             }
@@ -267,13 +280,13 @@ fn choose(situation: &Situation<'_>, now: Timestamp) -> Decision {
         match prepare(situation, &need, now) {
             Ok(plan) => {
                 let sentence = text::policy_plan(&aim, PlanState::Running);
-                return Decision {
+                return PolicyDecision {
                     order: Some(Order::Submit(Box::new(plan))),
-                    ..Decision::new(PolicyState::Acting, sentence)
+                    ..PolicyDecision::new(PolicyState::Acting, sentence)
                 };
             }
             Err(delay) => {
-                let decision = Decision {
+                let decision = PolicyDecision {
                     // Load comes and goes.
                     is_routine: need.shape.purpose == Purpose::Unload && need.delay.is_some(),
                     ..delayed(&aim, &delay)
@@ -284,12 +297,13 @@ fn choose(situation: &Situation<'_>, now: Timestamp) -> Decision {
     }
     waiting.unwrap_or_else(|| {
         let sentence = text::policy_satisfied(situation.policy, situation.cluster);
-        Decision::new(PolicyState::Satisfied, sentence)
+        PolicyDecision::new(PolicyState::Satisfied, sentence)
     })
 }
 
-fn prepare(situation: &Situation<'_>, need: &Need, now: Timestamp) -> Result<Plan, Delay> {
-    let (policy, shape) = (situation.policy, &need.shape);
+fn prepare(situation: &PolicySituation<'_>, need: &Need, now: Timestamp) -> Result<Plan, Delay> {
+    let policy = situation.policy;
+    let shape = &need.shape;
     let is_limited = shape.purpose.is_repair()
         && policy.mode == PolicyMode::Automatic
         && situation.other_repairs >= MAX_REPAIRS;
@@ -301,7 +315,7 @@ fn prepare(situation: &Situation<'_>, need: &Need, now: Timestamp) -> Result<Pla
     let subject = Subject {
         view: situation.cluster,
         registration: situation.registration,
-        fleet: situation.fleet,
+        group_table: situation.group_table,
         groups: situation.views,
     };
     let goal = Goal::Reshape {
@@ -313,13 +327,13 @@ fn prepare(situation: &Situation<'_>, need: &Need, now: Timestamp) -> Result<Pla
             ..plan
         }),
         Err(checks) => {
-            let first = checks.into_iter().next().map(|it| it.text);
+            let first = checks.into_iter().next().map(|check| check.text);
             Err(Delay::Refused(first.unwrap_or_default()))
         }
     }
 }
 
-fn delayed(aim: &str, delay: &Delay) -> Decision {
+fn delayed(aim: &str, delay: &Delay) -> PolicyDecision {
     let state = match delay {
         Delay::Unconfirmed(_) | Delay::MayReturn(_) | Delay::Settling(_) | Delay::Moved(_) => {
             PolicyState::Waiting
@@ -332,7 +346,7 @@ fn delayed(aim: &str, delay: &Delay) -> Decision {
         | Delay::AfterRepair(_)
         | Delay::AfterStop(_) => PolicyState::Blocked,
     };
-    let mut decision = Decision::new(state, text::policy_delay(aim, delay));
+    let mut decision = PolicyDecision::new(state, text::policy_delay(aim, delay));
     decision.status.until = delay.until();
     decision.status.can_resume = matches!(delay, Delay::AfterRepair(_) | Delay::AfterStop(_));
     decision
@@ -340,7 +354,12 @@ fn delayed(aim: &str, delay: &Delay) -> Decision {
 
 /// A plan that has not begun lasts while the policy would make it again. One that is no repair and
 /// waits for a person gives way to a repair.
-fn is_obsolete(situation: &Situation<'_>, plan: &Plan, shape: &Reshape, now: Timestamp) -> bool {
+fn is_obsolete(
+    situation: &PolicySituation<'_>,
+    plan: &Plan,
+    shape: &Reshape,
+    now: Timestamp,
+) -> bool {
     let has_begun = !matches!(
         plan.state,
         PlanState::Proposed | PlanState::AwaitingApproval
@@ -364,7 +383,7 @@ fn is_obsolete(situation: &Situation<'_>, plan: &Plan, shape: &Reshape, now: Tim
     let is_same = |need: &Need| {
         let mut changes = need.shape.changes.iter();
         let lasts = match need.delay {
-            None => changes.all(|(group, it)| shape.changes.get(group) == Some(it)),
+            None => changes.all(|(group, change)| shape.changes.get(group) == Some(change)),
             // A new leader needs some seconds to report the failure again.
             Some(Delay::Unconfirmed(_)) => true,
             Some(_) => false,
@@ -372,10 +391,13 @@ fn is_obsolete(situation: &Situation<'_>, plan: &Plan, shape: &Reshape, now: Tim
         need.shape.purpose == shape.purpose && lasts
     };
     let needs = Needs::new(situation, Some(shape), now).all();
-    let mut views = situation.views.iter();
     needs.iter().any(is_repair_due)
         || !has_begun
-            && (!needs.iter().any(is_same) || views.any(|it| plan::has_other_members(plan, it)))
+            && (!needs.iter().any(is_same)
+                || situation
+                    .views
+                    .iter()
+                    .any(|view| plan::has_other_members(plan, view)))
 }
 
 #[cfg(test)]

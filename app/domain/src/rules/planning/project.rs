@@ -45,11 +45,11 @@ pub(super) fn project(view: &mut ClusterView, edit: &Edit<'_>) {
             set_in_sync(&mut member);
             view.members.push(member);
         }
-        Edit::Promote(id) => member_of(view, id).for_each(|it| it.role = Role::Voter),
-        Edit::Demote(id) => member_of(view, id).for_each(|it| it.role = Role::Learner),
+        Edit::Promote(id) => member_of(view, id).for_each(|member| member.role = Role::Voter),
+        Edit::Demote(id) => member_of(view, id).for_each(|member| member.role = Role::Learner),
         Edit::Remove(id) => {
-            view.members.retain(|it| it.id != *id);
-            view.issues.retain(|it| !is_only_about(it, id));
+            view.members.retain(|member| member.id != *id);
+            view.issues.retain(|issue| !is_only_about(issue, id));
         }
         Edit::Lead(id) => view.leader.member = Some(id.clone()),
         Edit::Return(id, version) => {
@@ -58,13 +58,13 @@ pub(super) fn project(view: &mut ClusterView, edit: &Edit<'_>) {
                 member.version = version.map(str::to_owned).or(member.version.take());
             }
             // A restart repairs no data, and ends nobody else's maintenance.
-            let ends = |it: &Issue| it.code.hazard() == Some(Hazard::Unavailable);
+            let ends = |issue: &Issue| issue.code.hazard() == Some(Hazard::Unavailable);
             view.issues
-                .retain(|it| !(is_only_about(it, id) && ends(it)));
+                .retain(|issue| !(is_only_about(issue, id) && ends(issue)));
         }
     }
-    let voters = view.members.iter().filter(|it| it.votes());
-    view.quorum.configs = vec![voters.map(|it| it.id.clone()).collect()];
+    let voters = view.members.iter().filter(|member| member.votes());
+    view.quorum.configs = vec![voters.map(|voter| voter.id.clone()).collect()];
     view.quorum = projected_quorum::with_only(view, |_| true);
 }
 
@@ -72,7 +72,9 @@ fn member_of<'a>(
     view: &'a mut ClusterView,
     id: &'a MemberId,
 ) -> impl Iterator<Item = &'a mut MemberView> {
-    view.members.iter_mut().filter(move |it| it.id == *id)
+    view.members
+        .iter_mut()
+        .filter(move |member| member.id == *id)
 }
 
 fn is_only_about(issue: &Issue, id: &MemberId) -> bool {

@@ -1,12 +1,15 @@
 //! Rules for adding, promoting, demoting and removing members.
 
 use quorate_model::{
-    Action, IssueCode, LeaderStatus, MemberId, MemberState, MemberView, PeerAddress, ReasonCode,
-    Role,
+    Action, IssueCode, LeaderStatus, Learners, Level, MemberId, MemberIds, MemberState, MemberView,
+    PeerAddress, ReasonCode, Role,
 };
 
-use super::{Checks, projected_quorum, why_not_replicating};
-use crate::{rules::observe::lag::is_growing, text};
+use super::{Checks, pending_demotion, projected_quorum, required_voters, why_not_replicating};
+use crate::{
+    rules::observe::{lag::is_growing, zones},
+    text,
+};
 
 /// A learner without contact to the leader for this long is not promoted, in milliseconds. Some
 /// backends hear from a healthy follower only every five seconds.
@@ -28,10 +31,11 @@ impl Checks<'_> {
             };
             self.refuse(ReasonCode::AlreadyMember, text::already_member(what));
         }
-        let (rules, backend) = (self.view.kind.membership_rules(), self.view.kind.title());
+        let rules = self.view.kind.membership_rules();
+        let backend = self.view.kind.title();
         // Callers that only ask whether adding is available pass no address; then no ID is missing
         // yet.
-        if rules.needs_id_to_add && id.is_none() && !address.is_empty() {
+        if rules.ids == MemberIds::Required && id.is_none() && !address.is_empty() {
             let text = text::id_not_given(self.view.backend());
             self.refuse(ReasonCode::IdNotGiven, text);
         }
@@ -47,7 +51,7 @@ impl Checks<'_> {
             .iter()
             .find(is_away)
             .filter(|_| is_working);
-        if let Some(away) = away.filter(|_| rules.needs_all_voters_to_add) {
+        if let Some(away) = away.filter(|_| rules.learners == Learners::OneAtATime) {
             let text = text::needs_all_voters(backend, away);
             self.refuse(ReasonCode::ClusterUnhealthy, text);
         }
@@ -56,11 +60,14 @@ impl Checks<'_> {
             self.check_peer_port(address, client_port);
         }
         let mut learners = self.view.members.iter().filter(|member| !member.votes());
-        if let Some(learner) = learners.next().filter(|_| rules.has_one_learner_slot) {
+        if let Some(learner) = learners
+            .next()
+            .filter(|_| rules.learners == Learners::OneAtATime)
+        {
             let text = text::learner_limit(backend, &learner.name);
             self.warn(ReasonCode::LearnerLimit, text);
         }
-        if rules.displaces_same_id {
+        if rules.ids == MemberIds::ChosenByNode {
             return self.check_displacement(away);
         }
         self.allow(
@@ -74,7 +81,8 @@ impl Checks<'_> {
     fn check_displacement(&mut self, away: Option<&MemberView>) {
         let view = self.view;
         let mut voters = view.members.iter().filter(|member| member.votes());
-        let is_fatal = voters.any(|it| !projected_quorum::during_absence(view, &it.id).holds());
+        let is_fatal =
+            voters.any(|voter| !projected_quorum::during_absence(view, &voter.id).holds());
         match away.filter(|_| is_fatal) {
             Some(away) => {
                 let text = text::displacement_ends_majority(away);
@@ -90,8 +98,13 @@ impl Checks<'_> {
     /// OpenZiti lists connected controllers as learners. Adding one shows whether it is a member;
     /// adding a member again changes nothing there.
     fn may_be_no_member(&self, member: &MemberView) -> bool {
-        let only_connected =
-            self.view.kind.membership_rules().lists_connected_nodes && !member.votes();
+        let only_connected = self
+            .view
+            .kind
+            .membership_rules()
+            .learners
+            .lists_connected_nodes()
+            && !member.votes();
         member.state == MemberState::Unconfirmed && (member.answering || only_connected)
     }
 
@@ -112,8 +125,8 @@ impl Checks<'_> {
             .find(|member| member.votes() && is_local(&member.address))
             && let Some(repair) = text::of_backend(view.kind).local_address_repair(voter)
         {
-            let problem = text::local_raft_address(&voter.name, &voter.address, Vec::new()).text;
-            self.refuse(ReasonCode::LocalRaftAddress, format!("{problem} {repair}"));
+            let issue = text::local_raft_address(&voter.name, &voter.address, Vec::new()).text;
+            self.refuse(ReasonCode::LocalRaftAddress, format!("{issue} {repair}"));
         }
     }
 
@@ -149,7 +162,7 @@ impl Checks<'_> {
         };
         if member.votes() {
             if !self.cancels_pending_role(member, Role::Voter) {
-                let text = text::already_in_role(&member.name, true);
+                let text = text::already_in_role(&member.name, Role::Voter);
                 self.refuse(ReasonCode::AlreadyVoter, text);
             }
             return;
@@ -166,7 +179,7 @@ impl Checks<'_> {
         };
         if !member.votes() {
             if !self.cancels_pending_role(member, Role::Learner) {
-                let text = text::already_in_role(&member.name, false);
+                let text = text::already_in_role(&member.name, Role::Learner);
                 self.refuse(ReasonCode::AlreadyLearner, text);
             }
             return;
@@ -270,7 +283,7 @@ impl Checks<'_> {
     /// voter, the configuration in between is the one that must hold afterwards too. The remaining
     /// risk is that the second half fails, which is certain if the member cannot be reached.
     fn check_removal_before_add(&mut self, member: &MemberView) {
-        if !self.view.kind.membership_rules().removes_before_adding {
+        if !self.view.kind.removes_before_adding() {
             return;
         }
         let backend = self.view.backend();
@@ -285,21 +298,21 @@ impl Checks<'_> {
     fn check_vote_loss(&mut self, member: &MemberView) {
         let view = self.view;
         // Leadership cannot be transferred away from a member with an unusable address.
-        let mut issues = view.issues.iter();
         let must_leave = matches!(self.action, Action::Remove { .. })
-            && issues
-                .any(|it| it.code == IssueCode::LocalRaftAddress && it.makes_unsafe(&member.id));
-        match view.is_led_by(&member.id) {
-            true if must_leave => {
-                self.warn(ReasonCode::IsLeader, text::removes_leader(&member.name))
+            && view.issues.iter().any(|issue| {
+                issue.code == IssueCode::LocalRaftAddress && issue.makes_unsafe(&member.id)
+            });
+        if view.is_led_by(&member.id) {
+            if must_leave {
+                self.warn(ReasonCode::IsLeader, text::removes_leader(&member.name));
+            } else {
+                self.refuse(ReasonCode::IsLeader, text::transfer_first(&member.name));
             }
-            true => self.refuse(ReasonCode::IsLeader, text::transfer_first(&member.name)),
-            false => {}
         }
         // Removing a dead or an unsafe voter is the way out of such a state.
         let is_relied_on = member.is_available() && !view.is_unsafe(&member.id);
-        let mut voters = view.members.iter().filter(|it| it.votes());
-        if let Some(other) = voters.find(|it| view.is_unsafe(&it.id))
+        let mut voters = view.members.iter().filter(|member| member.votes());
+        if let Some(other) = voters.find(|voter| view.is_unsafe(&voter.id))
             && is_relied_on
             && !projected_quorum::keeps_safe_majority(view, self.action)
         {
@@ -324,6 +337,115 @@ impl Checks<'_> {
         if zones_matter && others_in_zone.next().is_none() && !self.is_repair() {
             let text = text::last_of_zone(&member.name, zone);
             self.warn(ReasonCode::LastVoterOfZone, text);
+        }
+    }
+}
+
+impl Checks<'_> {
+    /// Refuses what loses the majority, and warns of what reduces tolerance.
+    pub(super) fn check_voter_change(&mut self) {
+        let before = &self.view.quorum;
+        let after = projected_quorum::after(self.view, self.action);
+        if after.voters == 0 {
+            // The last voter would go; another check refuses that.
+            return;
+        }
+        if !after.holds() {
+            self.refuse(
+                ReasonCode::QuorumWouldBeLost,
+                text::quorum_would_be_lost(&after),
+            );
+            self.list_non_replicating(Level::Refuse);
+            return;
+        }
+        self.allow(ReasonCode::MajorityHolds, text::majority_holds(&after));
+        let was = before.tolerates.unwrap_or(0);
+        let is = after.tolerates.unwrap_or(0);
+        if is < was {
+            self.warn(ReasonCode::ToleranceFalls, text::tolerance_falls(was, is));
+        }
+        if is == 0 {
+            let text = if self.is_repair() && was == 0 {
+                text::no_failure_tolerated_until_replaced()
+            } else {
+                text::no_failure_tolerated()
+            };
+            self.warn(ReasonCode::NoTolerance, text);
+        }
+        if after.voters.is_multiple_of(2) && !self.is_repair() {
+            self.warn(ReasonCode::EvenVoters, text::even_number());
+        }
+        self.check_zones(&after.configs);
+        self.list_non_replicating(Level::Warn);
+    }
+
+    fn check_zones(&mut self, after: &[Vec<MemberId>]) {
+        let view = self.view;
+        let was = zones::survived(view, &view.quorum.configs);
+        let is = zones::survived(view, after);
+        let lost: Vec<&str> = was
+            .iter()
+            .copied()
+            .filter(|zone| !is.contains(zone))
+            .collect();
+        if !lost.is_empty() {
+            let text = text::zones_become_critical(&lost);
+            self.warn(ReasonCode::ZoneBecomesCritical, text);
+        }
+        let gained: Vec<&str> = is
+            .iter()
+            .copied()
+            .filter(|zone| !was.contains(zone))
+            .collect();
+        if !gained.is_empty() {
+            let text = text::survives_zone_loss(&gained);
+            self.allow(ReasonCode::SurvivesZoneLoss, text);
+        }
+    }
+
+    /// Refuses if too few voters are proven to take part, or if the next leader is not.
+    pub(super) fn check_proven_voters(&mut self, proven: &[MemberId]) {
+        let mut counted = proven.to_vec();
+        counted.extend(self.view.leader.member.clone());
+        let after = match pending_demotion(self.view, self.action) {
+            Some(leader) => projected_quorum::without_vote_with(self.view, leader, proven),
+            None => projected_quorum::after_with(self.view, self.action, &counted),
+        };
+        let unproven = required_voters(self.view, self.action);
+        let unproven = unproven.iter().filter(|id| !proven.contains(id));
+        let names: Vec<&str> = unproven.map(|id| self.view.name_of(id)).collect();
+        let is_refused = match self.action {
+            // A transfer does not change the voters, so only the target had to be proven.
+            Action::Transfer {
+                member: Some(target),
+            } => !proven.contains(target),
+            Action::Promote { member } => !counted.contains(member) || !after.holds(),
+            _ => !after.holds(),
+        };
+        if is_refused {
+            self.refuse(ReasonCode::QuorumWouldBeLost, text::not_proven(&names));
+        }
+    }
+
+    /// Names the voters that run but do not count.
+    fn list_non_replicating(&mut self, level: Level) {
+        let view = self.view;
+        let gone = self.action.member();
+        let reserved = view
+            .members
+            .iter()
+            .filter(|member| member.votes() && member.maintenance.is_some());
+        for member in reserved.filter(|member| gone != Some(&member.id)) {
+            self.push(
+                level,
+                ReasonCode::InMaintenance,
+                text::counts_as_stopped(&member.name),
+            );
+        }
+        let others = projected_quorum::non_replicating_voters(view);
+        for member in others.filter(|member| gone != Some(&member.id)) {
+            let text = text::not_replicating(&member.name, &why_not_replicating(view, member));
+            self.push(level, ReasonCode::MemberNotReplicating, text);
         }
     }
 }

@@ -61,7 +61,9 @@ fn count(
     let broken = links::between_followers(view);
     let safe =
         links::connected_quorum(configs, &broken, |id| takes_part(id) && !view.is_unsafe(id));
-    quorum.tolerates = quorum.tolerates.min(safe.tolerates.map(|it| it.max(0)));
+    quorum.tolerates = quorum
+        .tolerates
+        .min(safe.tolerates.map(|failures| failures.max(0)));
     quorum
 }
 

@@ -54,6 +54,7 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             | Hazard::SealedOldVoter
             | Hazard::Unhealthy
             | Hazard::Unexplained
+            | Hazard::Unrecognized
             | Hazard::MissingEvidence
             | Hazard::LostWrites,
             Recover,
@@ -77,6 +78,7 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             | Hazard::PoorLeader
             | Hazard::Unhealthy
             | Hazard::Unexplained
+            | Hazard::Unrecognized
             | Hazard::MissingEvidence,
             AcceptCluster,
         ) => ALWAYS,
@@ -165,11 +167,15 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             Promote | Demote | Remove | Transfer | Defragment | CheckIntegrity | Compact | Disarm,
         )
         | (
-            Hazard::Unhealthy | Hazard::Unexplained | Hazard::MissingEvidence | Hazard::LostWrites,
+            Hazard::Unhealthy
+            | Hazard::Unexplained
+            | Hazard::Unrecognized
+            | Hazard::MissingEvidence
+            | Hazard::LostWrites,
             AddLearner | Promote | Demote | Remove | Transfer | Defragment | CheckIntegrity
             | Compact | Disarm,
         )
-        | (Hazard::Unexplained | Hazard::LostWrites, Snapshot) => WARNED,
+        | (Hazard::Unexplained | Hazard::Unrecognized | Hazard::LostWrites, Snapshot) => WARNED,
         (
             Hazard::OldVoter | Hazard::SealedOldVoter | Hazard::Unhealthy | Hazard::MissingEvidence,
             Snapshot,
@@ -194,7 +200,9 @@ const fn reason(hazard: Hazard) -> ReasonCode {
         Hazard::CannotRestart => ReasonCode::CannotRestart,
         Hazard::OtherProduct => ReasonCode::ProductsDiffer,
         Hazard::Unhealthy => ReasonCode::BackendUnhealthy,
-        Hazard::PoorLeader | Hazard::Unexplained | Hazard::SeveralNames => ReasonCode::OpenIssue,
+        Hazard::PoorLeader | Hazard::Unexplained | Hazard::Unrecognized | Hazard::SeveralNames => {
+            ReasonCode::OpenIssue
+        }
         Hazard::UnknownStops => ReasonCode::OpenIssue,
         Hazard::MissingEvidence => ReasonCode::EvidenceMissing,
         Hazard::LostWrites => ReasonCode::DataWentBack,
@@ -232,14 +240,15 @@ fn level_for(
 
 /// Whether the open issues permit `verb` with this member.
 pub(super) fn permits(view: &ClusterView, verb: Verb, member: &MemberId) -> bool {
-    let mut restrictions = view.issues.iter().flat_map(|it| &it.restriction);
-    restrictions.all(|it| level_for(view, it, verb, Some(member)) < Refuse)
+    let mut restrictions = view.issues.iter().flat_map(|issue| &issue.restriction);
+    restrictions.all(|restriction| level_for(view, restriction, verb, Some(member)) < Refuse)
 }
 
 impl Checks<'_> {
     /// Adds a check for each issue that refuses the action or warns of it.
     pub(super) fn check_issues(&mut self) {
-        let (view, verb) = (self.view, self.action.verb());
+        let view = self.view;
+        let verb = self.action.verb();
         let subject = match self.action {
             Action::Snapshot => snapshot_source(view).map(|source| &source.id),
             Action::AddLearner { .. } => view.leader.member.as_ref(),

@@ -67,14 +67,17 @@ impl Checks<'_> {
     fn check_target_links(&mut self, id: &MemberId) {
         let view = self.view;
         let votes = |id| view.member(id).is_some_and(MemberView::votes);
-        let mut broken = links::between_followers(view).into_iter();
-        if let Some(link) =
-            broken.find(|link| link.touches(id) && votes(link.from) && votes(link.to))
+        if let Some(link) = links::between_followers(view)
+            .into_iter()
+            .find(|link| link.touches(id) && votes(link.from) && votes(link.to))
         {
-            let link = [view.name_of(link.from), view.name_of(link.to)];
             self.refuse(
                 ReasonCode::LinkDown,
-                text::target_not_connected(link, view.name_of(id)),
+                text::target_not_connected(
+                    view.name_of(link.from),
+                    view.name_of(link.to),
+                    view.name_of(id),
+                ),
             );
         }
     }
@@ -135,23 +138,25 @@ impl Checks<'_> {
     fn check_versions(&mut self, target: Option<&MemberId>) {
         let view = self.view;
         let leader = view.leader.member.as_ref().and_then(|id| view.member(id));
-        let Some((leader, newest)) = leader.and_then(|it| Some((it, it.version.as_ref()?))) else {
+        let Some((leader, newest)) =
+            leader.and_then(|leader| Some((leader, leader.version.as_ref()?)))
+        else {
             return;
         };
         let candidates = view
             .members
             .iter()
-            .filter(|it| target.map_or(it.votes(), |id| it.id == *id));
+            .filter(|member| target.map_or(member.votes(), |id| member.id == *id));
         let downgrade = view.downgrade_to.as_deref().and_then(Release::parse);
         let mut versions = candidates
-            .filter_map(|it| Some((it, it.version.as_ref()?)))
+            .filter_map(|member| Some((member, member.version.as_ref()?)))
             .filter(|(_, version)| {
                 !downgrade
                     .as_ref()
                     .is_some_and(|older| older.includes(version))
             });
         if let Some((older, version)) =
-            versions.find(|(_, it)| Release::parse(it) < Release::parse(newest))
+            versions.find(|(_, version)| Release::parse(version) < Release::parse(newest))
         {
             let text = text::target_is_older(&older.name, version, newest);
             // A leader with damaged data is the greater danger.

@@ -46,14 +46,17 @@ pub fn expired<'a>(
     if rules.is_empty() {
         return Vec::new();
     }
-    let mut all: Vec<&PastSnapshot<'a>> = snapshots.iter().filter(|it| it.at <= now).collect();
+    let mut all: Vec<&PastSnapshot<'a>> = snapshots
+        .iter()
+        .filter(|snapshot| snapshot.at <= now)
+        .collect();
     all.sort_by_key(|snapshot| Reverse((snapshot.at, snapshot.id)));
     let newest_scheduled = all.iter().find(|snapshot| snapshot.schedule.is_some());
     let mut series: BTreeMap<_, Vec<&PastSnapshot<'a>>> = BTreeMap::new();
     for snapshot in &all {
         // A request must not change the series of the scheduled snapshots.
         let newest = snapshot.schedule.map_or(all.first(), |_| newest_scheduled);
-        let is_newest = newest.is_some_and(|it| it.history == snapshot.history);
+        let is_newest = newest.is_some_and(|newest| newest.history == snapshot.history);
         let own = (is_newest || !snapshot.is_released).then_some(Some(snapshot.history));
         // Released snapshots form one more series, together with those of the newest history.
         let shared = (is_newest || snapshot.is_released).then_some(None);
@@ -62,7 +65,9 @@ pub fn expired<'a>(
             series.entry(key).or_default().push(snapshot);
         }
     }
-    let keep = series.values().flat_map(|it| kept(it, rules, max_bytes));
+    let keep = series
+        .values()
+        .flat_map(|series| kept(series, rules, max_bytes));
     let keep: BTreeSet<&str> = keep.collect();
     let stored = all.iter().rev().filter(|snapshot| snapshot.is_stored);
     let stored = stored.map(|snapshot| snapshot.id);
@@ -76,14 +81,18 @@ fn kept<'a>(
     max_bytes: u64,
 ) -> BTreeSet<&'a str> {
     let shrunk = shrunk(series);
-    let mut sizes: Vec<u64> = series.iter().filter_map(|it| it.bytes).collect();
+    let mut sizes: Vec<u64> = series
+        .iter()
+        .filter_map(|snapshot| snapshot.bytes)
+        .collect();
     sizes.sort_unstable();
     let median = sizes.get(sizes.len() / 2).copied();
     let mut stored = series.to_vec();
     stored.retain(|snapshot| snapshot.is_stored);
     // Small snapshots must not displace the others. A single one is far from its predecessors. After a loss of
     // data, all new ones are small, until they are the majority.
-    let (mut steady, mut usual) = (stored.clone(), stored.clone());
+    let mut steady = stored.clone();
+    let mut usual = stored.clone();
     steady.retain(|snapshot| !shrunk.contains(snapshot.id));
     usual.retain(|snapshot| !is_small(snapshot, median.as_slice()));
     let mut keep: BTreeSet<&str> = newest(&stored).collect();
@@ -97,7 +106,7 @@ fn kept<'a>(
     }
     for (name, rule) in rules {
         // A frequent schedule must not displace the snapshots of a rare one.
-        let is_other = |schedule| schedule != *name && rules.iter().any(|it| it.0 == schedule);
+        let is_other = |schedule| schedule != *name && rules.iter().any(|rule| rule.0 == schedule);
         for mut own in both_orders(&stored) {
             own.retain(|snapshot| !snapshot.schedule.is_some_and(is_other));
             let mut bytes = 0_u64;
@@ -121,7 +130,7 @@ fn both_orders<'a, 'b>(newest_first: &[&'b PastSnapshot<'a>]) -> [Vec<&'b PastSn
 }
 
 fn newest<'a>(newest_first: &[&PastSnapshot<'a>]) -> impl Iterator<Item = &'a str> + use<'a> {
-    let both = both_orders(newest_first).map(|order| order.first().map(|it| it.id));
+    let both = both_orders(newest_first).map(|order| order.first().map(|snapshot| snapshot.id));
     both.into_iter().flatten()
 }
 
@@ -132,14 +141,16 @@ fn shrunk<'a>(newest_first: &[&PastSnapshot<'a>]) -> BTreeSet<&'a str> {
         let earlier = newest_first
             .iter()
             .skip(place + 1)
-            .filter_map(|it| it.bytes);
+            .filter_map(|snapshot| snapshot.bytes);
         is_small(snapshot, &earlier.take(COMPARED_SIZES).collect::<Vec<_>>())
     });
     small.map(|(_, snapshot)| snapshot.id).collect()
 }
 
 fn is_small(snapshot: &PastSnapshot<'_>, sizes: &[u64]) -> bool {
-    let usual = snapshot.bytes.and_then(|it| usual_size_if_small(it, sizes));
+    let usual = snapshot
+        .bytes
+        .and_then(|bytes| usual_size_if_small(bytes, sizes));
     usual.is_some()
 }
 

@@ -393,7 +393,7 @@ fn invalid_response_is_one_issue() {
 #[test]
 fn members_are_listed_by_name() {
     let view = TestCluster::voters(3)
-        .member("n2", |it| it.name = "z".to_owned())
+        .member("n2", |member| member.name = "z".to_owned())
         .silent("n2")
         .silent("n3")
         .view();
@@ -405,9 +405,9 @@ fn member_without_name_is_shown_by_host() {
     const ID: &str = "92eb067c17223c8f";
     let view = TestCluster::voters(3)
         .learner(ID)
-        .member(ID, |it| {
-            it.name = ID.to_owned();
-            it.address = "http://10.0.0.4:2380,http://10.1.0.4:2380".to_owned();
+        .member(ID, |member| {
+            member.name = ID.to_owned();
+            member.address = "http://10.0.0.4:2380,http://10.1.0.4:2380".to_owned();
         })
         .view();
     assert_eq!(view.name_of(&ID.into()), ID);

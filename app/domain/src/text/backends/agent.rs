@@ -21,7 +21,8 @@ impl super::BackendTexts for Agent {
     }
 
     fn rewrite(&self, script: &mut Script<'_>) -> (String, String) {
-        let (facts, name) = (script.facts, script.name());
+        let facts = script.facts;
+        let name = script.name();
         let mut words = vec![
             script.recover_command(),
             format!("--recovery-id {}", facts.token),

@@ -1,14 +1,16 @@
 //! Texts and commands for etcd: start a new member's process, and delete the data of a removed one.
+//!
+//! A recovery builds a member from a snapshot or from its own database. It never uses
+//! `--force-new-cluster`: that keeps the IDs, so former members are not kept out, and it fails on a learner.
 
 use quorate_model::{
     Action, ClusterView, ETCD_CLIENT_PORT, Member, MemberId, MemberView, NextStep, PeerAddress,
+    Release, Role,
 };
 
 use crate::text::{
     HostTemplates, PLACEHOLDER, RecoveryFacts, Reported, Script, StartOptions, command::quoted,
 };
-
-mod recovery;
 
 pub(super) struct Etcd;
 
@@ -39,7 +41,8 @@ impl super::BackendTexts for Etcd {
         data_dir: Option<&str>,
     ) -> Option<super::NewMemberStart> {
         let peers: Vec<Peer<'_>> = view.members.iter().map(Peer::from).collect();
-        let (others, host) = (others(&peers, address), first_url(address));
+        let others = others(&peers, address);
+        let host = first_url(address);
         let name = name.map_or_else(|| new_name(&others, host), str::to_owned);
         let options = start_options(&name, &others, address);
         let command = format!("etcd {}", options.join(" "));
@@ -64,22 +67,20 @@ impl super::BackendTexts for Etcd {
         with: &'a [String],
         former: &[Member],
     ) -> Result<Vec<Member>, &'a str> {
-        recovery::new_machines(with, former)
+        new_machines(with, former)
     }
 
     fn raft_address_command(
         &self,
-        leader: super::Endpoint<'_>,
+        leader: super::CommandEndpoint<'_>,
         member: &MemberId,
     ) -> Option<String> {
         let id = u64::from_str_radix(member.as_str(), 16).ok()?;
         let authority = leader
             .ca_file
             .map(|path| format!(" --cacert={}", quoted(path)));
-        let (endpoint, authority) = (
-            Reported::address(leader.address),
-            authority.unwrap_or_default(),
-        );
+        let endpoint = Reported::address(leader.address);
+        let authority = authority.unwrap_or_default();
         Some(format!(
             "etcdctl --endpoints={endpoint}{authority} member update {id:x} --peer-urls=NEW_PEER_URL"
         ))
@@ -90,7 +91,7 @@ impl super::BackendTexts for Etcd {
     }
 
     fn recovery_tool(&self, facts: &RecoveryFacts<'_>) -> Option<&'static str> {
-        Some(recovery::tool(facts))
+        Some(restore_tool(facts))
     }
 
     fn downgrade_command(&self, version: Option<&str>) -> Option<String> {
@@ -116,15 +117,15 @@ impl super::BackendTexts for Etcd {
     }
 
     fn can_bump_revision(&self, version: Option<&str>) -> bool {
-        recovery::can_bump_revision(version)
+        can_bump_revision(version)
     }
 
     fn rewrite(&self, script: &mut Script<'_>) -> (String, String) {
-        recovery::restore(script)
+        restore(script)
     }
 
     fn recovery_notes(&self, facts: &RecoveryFacts<'_>) -> Vec<String> {
-        vec![recovery::clients_note(facts)]
+        vec![clients_note(facts)]
     }
 
     fn start_step(&self, members: &[&Member], address: &str) -> Option<NextStep> {
@@ -215,7 +216,8 @@ fn first_url(address: &str) -> PeerAddress<'_> {
 
 fn client_url(others: &[Peer<'_>], address: &str) -> String {
     let PeerAddress { host, port } = first_url(address);
-    let (scheme, port) = (client_scheme(others), client_port(others, port));
+    let scheme = client_scheme(others);
+    let port = client_port(others, port);
     format!("{scheme}://{host}:{port}")
 }
 
@@ -312,6 +314,141 @@ fn client_port(others: &[Peer<'_>], peer_port: Option<u16>) -> u16 {
         .ok()
         .filter(|port| *port > 0)
         .unwrap_or(ETCD_CLIENT_PORT)
+}
+
+/// Each entry is a peer URL, or `NAME=URL`. A former member's URL keeps its name and its client URL.
+fn new_machines<'a>(with: &'a [String], former: &[Member]) -> Result<Vec<Member>, &'a str> {
+    let mut members: Vec<Member> = Vec::new();
+    for entry in with {
+        let (name, address) = entry
+            .split_once('=')
+            .map_or((None, entry.as_str()), |(name, url)| (Some(name), url));
+        let url = first_url(address);
+        let peers: Vec<Peer<'_>> = former.iter().chain(&members).map(Peer::from).collect();
+        let same = former.iter().find(|member| member.address == address);
+        let name = name
+            .map(str::to_owned)
+            .or(same.map(|member| member.name.clone()));
+        let name = name.unwrap_or_else(|| new_name(&peers, url));
+        let is_repeated = members
+            .iter()
+            .any(|member| member.address == address || member.name == name);
+        if !address.starts_with("http") || url.port.is_none() || name.is_empty() || is_repeated {
+            return Err(entry);
+        }
+        let api_address = same.and_then(|member| member.api_address.clone());
+        members.push(Member {
+            id: same.map_or_else(|| name.as_str().into(), |member| member.id.clone()),
+            api_address: api_address.or_else(|| Some(client_url(&peers, address))),
+            name,
+            address: address.to_owned(),
+            zone: None,
+            role: Role::Voter,
+            wanted_role: None,
+        });
+    }
+    Ok(members)
+}
+
+/// The option exists since 3.4.27 and 3.5.10.
+fn can_bump_revision(version: Option<&str>) -> bool {
+    version
+        .and_then(Release::parse)
+        .is_none_or(|release| match release.series() {
+            (3, 4) => release.patch() >= 27,
+            (3, 5) => release.patch() >= 10,
+            series => series > (3, 5),
+        })
+}
+
+fn restore_tool(facts: &RecoveryFacts<'_>) -> &'static str {
+    let release = facts.version.and_then(Release::parse);
+    if release.is_some_and(|release| release.series() < (3, 5)) {
+        "etcdctl"
+    } else {
+        "etcdutl"
+    }
+}
+
+fn restore(script: &mut Script<'_>) -> (String, String) {
+    let facts = script.facts;
+    let name = script.name();
+    let address = script
+        .member
+        .map(|member| member.address.as_str())
+        .unwrap_or_default();
+    let tool = restore_tool(facts);
+    let members = facts.recovery.members.iter();
+    let cluster = members.map(|member| (member.name.as_str(), member.address.as_str()));
+    let identity = StartOptions::default()
+        .with("--name", &Reported::name(name))
+        .with("--initial-cluster", &Reported::members(cluster))
+        .with("--initial-advertise-peer-urls", &Reported::address(address));
+    // A database that is no snapshot has no checksum at its end.
+    let source = facts.snapshot_file().map_or_else(
+        || r#""$data/member/snap/db" --skip-hash-check"#.to_owned(),
+        |file| quoted(&file),
+    );
+    let mut command = vec![format!(
+        r#"{tool} snapshot restore {source} --data-dir "$aside/new""#
+    )];
+    command.push(identity.join(" \\\n  "));
+    // The token determines the new IDs.
+    command.push(format!("--initial-cluster-token {}", facts.token));
+    command.extend(
+        facts
+            .revision_bump
+            .map(|bump| format!("--bump-revision {bump} --mark-compacted")),
+    );
+    script
+        .check_snapshot()
+        .stop_again()
+        .note_owner()
+        .make_aside();
+    script.line(command.join(" \\\n  "));
+    script.line(r#"[ ! -e "$data/member" ] || mv "$data/member" "$aside""#);
+    script
+        .line(r#"mv "$aside/new/member" "$data""#)
+        .line(r#"chown -R "$owner" "$data/member""#);
+    let listen: Vec<String> = address.split(',').map(listen_url).collect();
+    let client = script.api_address();
+    let options = identity
+        .with("--listen-peer-urls", &Reported::address(&listen.join(",")))
+        .with("--advertise-client-urls", &Reported::address(client));
+    script.start_with(Some(&options));
+    let tool = match facts.version {
+        Some(version) => format!("It needs {tool} of version {version}."),
+        None => format!("It needs {tool} in the version of etcd."),
+    };
+    let waits = match facts.recovery.members.len() {
+        1 => "",
+        _ => {
+            " Take the scripts of all machines from this plan, because another plan has another token. The start may not return until a majority runs: go on with the next machine meanwhile."
+        }
+    };
+    let from = if facts.snapshot.is_some() {
+        "the snapshot"
+    } else {
+        "its own data"
+    };
+    (
+        format!("Rebuild {name} from {from}, and start it"),
+        format!("{tool}{waits}"),
+    )
+}
+
+fn clients_note(facts: &RecoveryFacts<'_>) -> String {
+    let why = match facts.revision_bump {
+        Some(_) => {
+            "The revision rises far above the old one, which ends all watches, but login tokens from before may hang."
+        }
+        None => {
+            "This version cannot raise the revision, so their caches would stay wrong without any error."
+        }
+    };
+    format!(
+        "Afterwards restart the clients, such as the Kubernetes API servers and controllers. {why}"
+    )
 }
 
 #[cfg(test)]

@@ -155,7 +155,7 @@ pub fn then_join() -> String {
 
 #[must_use]
 pub fn unseal(name: &str, progress: Option<UnsealProgress>) -> String {
-    let progress = progress.map(|it| format!(" ({})", keys_entered(it)));
+    let progress = progress.map(|progress| format!(" ({})", keys_entered(progress)));
     format!(
         "Unseal {name} at its own address{}.",
         progress.unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Problems of Quorate's own access to a cluster: addresses, credentials, permissions.
+//! Issues of Quorate's own access to a cluster: addresses, credentials, permissions.
 
 use quorate_model::{Action, Kind, NextStep, Statement, Timestamp};
 

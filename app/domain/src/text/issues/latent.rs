@@ -43,13 +43,13 @@ pub(crate) fn links_down(links: &[[&str; 2]]) -> Statement {
     )
 }
 
-pub(crate) fn no_election([from, to]: [&str; 2]) -> String {
+pub(crate) fn no_election(from: &str, to: &str) -> String {
     format!(
         "{from} cannot reach {to}, so the remaining voters may fail to elect a leader. Repair that connection first."
     )
 }
 
-pub(crate) fn target_not_connected([from, to]: [&str; 2], target: &str) -> String {
+pub(crate) fn target_not_connected(from: &str, to: &str, target: &str) -> String {
     format!("{from} cannot reach {to}, so the cluster may lose a voter if {target} leads.")
 }
 
@@ -84,7 +84,9 @@ pub(crate) fn forces_new_cluster(name: &str) -> Statement {
 
 pub(crate) fn products_differ(names: &[&str], other: Kind, leading: Kind) -> Statement {
     let verb = if names.len() == 1 { "runs" } else { "run" };
-    let (names, other, leading) = (listed(names), other.title(), leading.title());
+    let names = listed(names);
+    let other = other.title();
+    let leading = leading.title();
     say(
         format!(
             "The leader runs {leading}, but {names} {verb} {other}. After a change of leader, the nodes of one product can crash on the entries of the other."

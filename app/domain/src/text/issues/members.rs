@@ -1,9 +1,9 @@
 //! What is wrong with one member.
 
-use quorate_model::{Blockage, Kind, NextStep, PeerAddress, Statement, Unseal};
+use quorate_model::{Blockage, Kind, NextStep, PeerAddress, Statement, Unseal, UnsealProgress};
 
 use super::{check_auto_unseal, say, unseal, unseal_to_migrate};
-use crate::text::{Endpoint, duration, entries, listed, of_backend};
+use crate::text::{CommandEndpoint, duration, entries, grouped, listed, of_backend};
 
 /// A member that does not answer.
 #[derive(Clone, Copy, Debug)]
@@ -72,7 +72,7 @@ pub fn member_sealed(names: &[&str], next_steps: Vec<NextStep>) -> Statement {
 pub fn unseal_step(
     kind: Kind,
     name: &str,
-    node: Option<Endpoint<'_>>,
+    node: Option<CommandEndpoint<'_>>,
     waits_for: Option<Unseal>,
 ) -> NextStep {
     let (text, migrates) = match waits_for {
@@ -340,4 +340,47 @@ pub fn views_differ(name: &str) -> Statement {
         format!("{name} has a different membership than the leader."),
         "Wait until it is in sync. If it stays like this, check that the leader can reach it.",
     )
+}
+
+#[must_use]
+pub fn silent_for(milliseconds: u64) -> String {
+    format!("no response for {}", duration(milliseconds))
+}
+
+/// `1,870 behind`
+#[must_use]
+pub fn behind(lag: u64) -> String {
+    format!("lag {}", grouped(lag))
+}
+
+/// Why a member does not answer, and for how long if it ever did.
+#[must_use]
+pub fn silent(heard_ms: Option<u64>, why: &str) -> String {
+    match (heard_ms, why) {
+        (Some(milliseconds), "") => silent_for(milliseconds),
+        (Some(milliseconds), why) => format!("{}: {why}", silent_for(milliseconds)),
+        (None, "") => "no response yet".to_owned(),
+        (None, why) => format!("no response yet: {why}"),
+    }
+}
+
+/// A member that answers while its lag is unknown.
+#[must_use]
+pub fn lag_not_known() -> String {
+    "lag unknown".to_owned()
+}
+
+#[must_use]
+pub fn address_unknown() -> String {
+    "API address unknown".to_owned()
+}
+
+#[must_use]
+pub fn member_not_polled_yet() -> String {
+    "not polled yet".to_owned()
+}
+
+#[must_use]
+pub fn keys_entered(progress: UnsealProgress) -> String {
+    format!("{} of {} keys entered", progress.entered, progress.needed)
 }

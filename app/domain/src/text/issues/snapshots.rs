@@ -42,7 +42,8 @@ pub fn storage_unlisted(storage: &str, why: &str, next_steps: Vec<NextStep>) -> 
 
 #[must_use]
 pub fn snapshot_small(bytes: u64, usual: u64, next_steps: Vec<NextStep>) -> Statement {
-    let (bytes, usual) = (size(bytes), size(usual));
+    let bytes = size(bytes);
+    let usual = size(usual);
     let text = format!("The newest snapshot has only {bytes}. Earlier ones had {usual}.");
     Statement::new(text, next_steps)
 }

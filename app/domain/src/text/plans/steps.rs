@@ -1,9 +1,9 @@
 //! The text and the command of each step of a plan.
 
-use quorate_model::{ClusterView, MemberId, PlanStep, Registration, Task};
+use quorate_model::{ClusterView, Learners, MemberId, PlanStep, Registration, Task};
 
 use crate::text::{
-    Endpoint, HostTemplates, PLACEHOLDER, StartOptions, alternatives, duration, of_backend,
+    CommandEndpoint, HostTemplates, PLACEHOLDER, StartOptions, alternatives, duration, of_backend,
     placeholder_hint, unseal_step,
 };
 
@@ -18,7 +18,8 @@ pub(crate) fn step_text(
     version: Option<&str>,
 ) -> (String, String) {
     let host = step.host.as_deref().unwrap_or_default();
-    let (backend, at_most) = (view.backend(), duration(step.timeout_ms));
+    let backend = view.backend();
+    let at_most = duration(step.timeout_ms);
     let (text, detail) = match &step.task {
         Task::Snapshot => (
             "Take a snapshot".to_owned(),
@@ -28,7 +29,7 @@ pub(crate) fn step_text(
             format!("Start an empty node on {host}"),
             format!("{EMPTY} Continues by itself when {address} accepts connections."),
         ),
-        Task::AddLearner { .. } if view.kind.membership_rules().joins_sealed => (
+        Task::AddLearner { .. } if view.kind.membership_rules().join.may_need_unseal() => (
             format!("Add {name} as a learner"),
             "With retry_join, it joins by itself. With a Shamir seal, the plan asks you to unseal it.".to_owned(),
         ),
@@ -37,7 +38,7 @@ pub(crate) fn step_text(
             let start = of_backend(view.kind).new_member(view, address, None, None);
             let options = start.filter(|_| registration.hosts.join.is_none());
             let options = options
-                .map(|it| format!("{} ", it.explanation))
+                .map(|options| format!("{} ", options.explanation))
                 .unwrap_or_default();
             (
                 format!("Start {backend} on {host}"),
@@ -47,7 +48,7 @@ pub(crate) fn step_text(
         Task::Join { address } => {
             let unseal = unseal_command(address, view, registration);
             let unseal =
-                unseal.map(|it| format!("With a Shamir seal, unseal it afterwards: `{it}`. "));
+                unseal.map(|command| format!("With a Shamir seal, unseal it afterwards: `{command}`. "));
             let detail = format!(
                 "It must have started empty. With retry_join, you can skip the join command. {}Continues by itself when the cluster lists it.",
                 unseal.unwrap_or_default()
@@ -121,14 +122,17 @@ pub(crate) fn step_text(
 
 fn removal_detail(step: &PlanStep, view: &ClusterView) -> String {
     let member = step.member_id.as_ref().and_then(|id| view.member(id));
-    match member.filter(|it| it.votes()) {
-        Some(it) if !it.takes_part() && view.kind.membership_rules().needs_all_voters_to_add => {
+    match member.filter(|member| member.votes()) {
+        Some(member)
+            if !member.takes_part()
+                && view.kind.membership_rules().learners == Learners::OneAtATime =>
+        {
             format!(
                 "{} accepts no new member while a voter is down.",
                 view.backend()
             )
         }
-        Some(it) if !it.takes_part() => {
+        Some(member) if !member.takes_part() => {
             "It is down, so the cluster is no weaker without it.".to_owned()
         }
         _ => String::new(),
@@ -141,7 +145,8 @@ pub(crate) fn step_command(
     view: &ClusterView,
     registration: &Registration,
 ) -> Option<String> {
-    let (hosts, texts) = (&registration.hosts, of_backend(view.kind));
+    let hosts = &registration.hosts;
+    let texts = of_backend(view.kind);
     let host = step.host.as_deref().unwrap_or_default();
     let fill =
         |key: &str, template: &Option<String>, name: &str, options: Option<&StartOptions>| {
@@ -175,7 +180,7 @@ pub(crate) fn step_command(
                 .member(view.leader.member.as_ref()?)?
                 .api_address
                 .as_ref()?;
-            texts.join_command(Endpoint::new(leader, registration), Some(address))?
+            texts.join_command(CommandEndpoint::new(leader, registration), Some(address))?
         }
         Task::StopNode => fill("stop", &hosts.stop, name, None),
         Task::Restart => {
@@ -210,7 +215,7 @@ pub(crate) fn unseal_command(
     registration: &Registration,
 ) -> Option<String> {
     let member = view.members.iter().find(|member| member.is_at(address));
-    let node = Some(Endpoint::new(address, registration));
+    let node = Some(CommandEndpoint::new(address, registration));
     unseal_step(
         view.kind,
         address,

@@ -1,10 +1,58 @@
 //! The lines that the scripts of all backends share. A script stops at its first error, never deletes, and
 //! can be run again. It is a subshell, so that an error does not end the user's own shell.
 
-use quorate_model::{Member, PeerAddress};
+use quorate_model::{
+    ClusterView, Member, PeerAddress, Recovery, Registration, RestorableSnapshot, SnapshotOrigin,
+};
+use sha2::{Digest as _, Sha256};
 
-use super::RecoveryFacts;
 use crate::text::{HostTemplates, PLACEHOLDER, Reported, StartOptions, of_backend, quoted};
+
+/// What the texts of one recovery depend on.
+pub struct RecoveryFacts<'a> {
+    pub(crate) view: &'a ClusterView,
+    pub(crate) registration: &'a Registration,
+    pub(crate) recovery: &'a Recovery,
+    /// `None` if the source is a member.
+    pub(crate) snapshot: Option<&'a RestorableSnapshot>,
+    /// Of that snapshot, or else of the newest one.
+    pub(crate) origin: Option<&'a SnapshotOrigin>,
+    pub(crate) version: Option<&'a str>,
+    /// Distinguishes this recovery from all earlier ones.
+    pub(crate) token: &'a str,
+    /// The Raft addresses that must accept connections before anything stops.
+    pub(crate) listening: &'a [&'a str],
+    /// The groups to name in the command of a program.
+    pub(crate) groups: &'a [String],
+    pub(crate) has_new_machines: bool,
+    pub(crate) revision_bump: Option<u64>,
+    pub(crate) has_server: bool,
+}
+
+impl RecoveryFacts<'_> {
+    /// Where the snapshot is on every machine. The name depends on the machines and not on the snapshot:
+    /// the next plan replaces the file, so that a script of an earlier plan fails at its checksum.
+    pub(crate) fn snapshot_file(&self) -> Option<String> {
+        let members = self.recovery.members.iter();
+        let addresses: String = members
+            .filter_map(|member| member.api_address.as_deref())
+            .collect();
+        let digest = Sha256::digest(format!("{}{addresses}", self.view.name));
+        let name: String = digest
+            .iter()
+            .take(6)
+            .map(|byte| format!("{byte:02x}"))
+            .collect();
+        self.snapshot
+            .map(|_| format!("/var/tmp/quorate-{name}.snap"))
+    }
+
+    pub(super) fn config_option(&self) -> String {
+        let file = self.registration.config_file.as_deref();
+        file.map(|file| format!(" --config {}", quoted(file)))
+            .unwrap_or_default()
+    }
+}
 
 /// Shell functions by name. A script has those that it calls.
 const FUNCTIONS: [(&str, &str); 3] = [
@@ -39,12 +87,12 @@ impl<'a> Script<'a> {
     }
 
     pub(crate) fn name(&self) -> &'a str {
-        self.member.map_or("", |it| &it.name)
+        self.member.map_or("", |member| &member.name)
     }
 
     pub(crate) fn api_address(&self) -> &'a str {
         self.member
-            .and_then(|it| it.api_address.as_deref())
+            .and_then(|member| member.api_address.as_deref())
             .unwrap_or_default()
     }
 
@@ -53,7 +101,8 @@ impl<'a> Script<'a> {
     }
 
     fn fill(&self, template: Option<&String>, options: Option<&StartOptions>) -> Option<String> {
-        let (name, host) = (self.name(), self.host());
+        let name = self.name();
+        let host = self.host();
         HostTemplates::new(name, host).fill(template.map(String::as_str), options)
     }
 
@@ -89,7 +138,7 @@ impl<'a> Script<'a> {
 
     /// The file that a member locks while it runs, as a word of the script.
     fn database(&self) -> Option<String> {
-        let file = self.facts.view.kind.recovery_rules().database_file?;
+        let file = self.facts.view.kind.recovery_procedure().database_file()?;
         Some(format!(r#""$data/{file}""#))
     }
 
@@ -287,7 +336,7 @@ fn require_address(address: &str) -> String {
 }
 
 pub(super) fn host_of(member: &Member) -> &str {
-    let known = Some(&member.address).filter(|it| !it.is_empty());
+    let known = Some(&member.address).filter(|address| !address.is_empty());
     PeerAddress::host_of(
         known
             .or(member.api_address.as_ref())

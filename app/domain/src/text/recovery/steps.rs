@@ -1,57 +1,11 @@
 //! The text and the command of each step of a recovery, and its notes.
 
 use quorate_model::{
-    ClusterView, Member, PeerAddress, PlanStepKind, Recovery, RecoveryMethod, RecoveryStep as Step,
-    Registration, RestorableSnapshot, Role, SnapshotOrigin,
+    Member, PeerAddress, PlanStepKind, RecoveryMethod, RecoveryStep as Step, Role,
 };
-use sha2::{Digest as _, Sha256};
 
-use super::script::{Script, host_of};
-use crate::text::{Endpoint, Reported, listed, of_backend, placeholder_hint, quoted};
-
-/// What the texts of one recovery depend on.
-pub struct RecoveryFacts<'a> {
-    pub(crate) view: &'a ClusterView,
-    pub(crate) registration: &'a Registration,
-    pub(crate) recovery: &'a Recovery,
-    /// `None` if the source is a member.
-    pub(crate) snapshot: Option<&'a RestorableSnapshot>,
-    /// Of that snapshot, or else of the newest one.
-    pub(crate) origin: Option<&'a SnapshotOrigin>,
-    pub(crate) version: Option<&'a str>,
-    /// Distinguishes this recovery from all earlier ones.
-    pub(crate) token: &'a str,
-    /// The Raft addresses that must accept connections before anything stops.
-    pub(crate) listening: &'a [&'a str],
-    /// The groups to name in the command of a program.
-    pub(crate) groups: &'a [String],
-    pub(crate) has_new_machines: bool,
-    pub(crate) revision_bump: Option<u64>,
-    pub(crate) has_server: bool,
-}
-
-impl RecoveryFacts<'_> {
-    /// Where the snapshot is on every machine. The name depends on the machines and not on the snapshot:
-    /// the next plan replaces the file, so that a script of an earlier plan fails at its checksum.
-    pub(crate) fn snapshot_file(&self) -> Option<String> {
-        let members = self.recovery.members.iter();
-        let addresses: String = members.filter_map(|it| it.api_address.as_deref()).collect();
-        let digest = Sha256::digest(format!("{}{addresses}", self.view.name));
-        let name: String = digest
-            .iter()
-            .take(6)
-            .map(|it| format!("{it:02x}"))
-            .collect();
-        self.snapshot
-            .map(|_| format!("/var/tmp/quorate-{name}.snap"))
-    }
-
-    fn config_option(&self) -> String {
-        let file = self.registration.config_file.as_deref();
-        file.map(|it| format!(" --config {}", quoted(it)))
-            .unwrap_or_default()
-    }
-}
+use super::script::{RecoveryFacts, Script, host_of};
+use crate::text::{CommandEndpoint, Reported, listed, of_backend, placeholder_hint, quoted};
 
 pub(crate) struct StepWords {
     pub text: String,
@@ -90,7 +44,7 @@ pub(crate) fn recovery_step(
         text,
         detail: detail.trim().to_owned(),
         command,
-        host: member.map(|it| host_of(it).to_owned()),
+        host: member.map(|member| host_of(member).to_owned()),
     })
 }
 
@@ -107,9 +61,12 @@ const fn observed_end(step: Step) -> Option<&'static str> {
 }
 
 fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
-    let (facts, name, host) = (script.facts, script.name(), script.host());
+    let facts = script.facts;
+    let name = script.name();
+    let host = script.host();
     let texts = of_backend(facts.view.kind);
-    let is_loaded = facts.snapshot.is_some() && facts.view.kind.recovery_rules().restores_by_api;
+    let is_loaded =
+        facts.snapshot.is_some() && facts.view.kind.recovery_procedure().restores_by_api();
     match step {
         Step::Fetch | Step::Upload => fetch(step, script),
         Step::Check => {
@@ -133,13 +90,13 @@ fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
         }
         Step::Retire => {
             script.retire();
-            let danger = match script.member.map(|it| it.role) {
+            let danger = match script.member.map(|member| member.role) {
                 Some(Role::Learner) => "With its data, it would serve old values.",
                 _ => "With their data, former voters would form a second cluster.",
             };
             let until = if is_loaded {
                 ", and keep the service from starting until the rebuilt node has restarted. After this plan, restart any node that has joined earlier"
-            } else if facts.view.kind.membership_rules().joins_sealed {
+            } else if facts.view.kind.membership_rules().join.may_need_unseal() {
                 ". Once it is empty, it may start and join by itself"
             } else {
                 ", and keep the service from starting until this plan has ended"
@@ -165,9 +122,9 @@ fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
             (format!("Start {name} again"), String::new())
         }
         Step::Unseal => {
-            let node = Endpoint::new(script.api_address(), facts.registration);
+            let node = CommandEndpoint::new(script.api_address(), facts.registration);
             script.line(texts.unseal_command(node, false).unwrap_or_default());
-            let keys = match facts.origin.map(|it| (it.seal.as_deref(), it.seal_threshold)) {
+            let keys = match facts.origin.map(|origin| (origin.seal.as_deref(), origin.seal_threshold)) {
                 Some((Some("shamir"), Some(1))) => "It asks for the original unseal key.".to_owned(),
                 Some((Some("shamir"), Some(needed))) => format!("Run this {needed} times, each time with another of the original unseal keys."),
                 Some((Some(seal), _)) if seal != "shamir" => format!("Its {seal} seal does that by itself, so there is usually nothing to run."),
@@ -184,10 +141,10 @@ fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
 
 fn fetch(step: Step, script: &mut Script<'_>) -> (String, String) {
     let facts = script.facts;
-    let id = quoted(facts.snapshot.map_or("", |it| &it.id));
+    let id = quoted(facts.snapshot.map_or("", |snapshot| &snapshot.id));
     let file = quoted(&facts.snapshot_file().unwrap_or_default());
     let fetched = format!("{file}.{id}");
-    let (identity, detail) = if facts.snapshot.is_some_and(|it| it.is_encrypted) {
+    let (identity, detail) = if facts.snapshot.is_some_and(|snapshot| snapshot.is_encrypted) {
         (
             r#" --identity "${AGE_IDENTITY_FILE:?set it to the file with the private key}""#,
             "It is encrypted: set AGE_IDENTITY_FILE to the path of its private key first.",
@@ -290,7 +247,8 @@ pub(crate) fn snapshot_of_result() -> (String, String) {
 }
 
 pub(crate) fn recovery_notes(facts: &RecoveryFacts<'_>) -> Vec<String> {
-    let (recovery, mut notes) = (facts.recovery, Vec::new());
+    let recovery = facts.recovery;
+    let mut notes = Vec::new();
     if !recovery.retired.is_empty() && facts.has_server {
         notes.push("If the lost members return before any data is rewritten, the cluster recovers by itself and this plan ends. If one returns later, Quorate warns you: stop it, and move its data aside.".to_owned());
     }
@@ -302,9 +260,9 @@ pub(crate) fn recovery_notes(facts: &RecoveryFacts<'_>) -> Vec<String> {
     }
     notes.extend(of_backend(facts.view.kind).recovery_notes(facts));
     let is_fetched = recovery.method != RecoveryMethod::Restore
-        || facts.snapshot.is_some_and(|it| it.is_encrypted);
+        || facts.snapshot.is_some_and(|snapshot| snapshot.is_encrypted);
     let file = facts.snapshot_file().filter(|_| is_fetched);
-    notes.extend(file.map(|it| format!("Afterwards delete {it} on every machine.")));
+    notes.extend(file.map(|file| format!("Afterwards delete {file} on every machine.")));
     if facts.has_new_machines {
         notes.push(
             "Afterwards put the new addresses into the seeds in Quorate's configuration."

@@ -2,7 +2,7 @@
 
 use quorate_domain::{
     plan,
-    plan::{Evidence, Next, StepChange, Work},
+    plan::{Next, StepChange, StepEvidence, Work},
     recovery,
 };
 use quorate_model::{
@@ -43,15 +43,15 @@ impl Run {
     pub(super) fn new(scene: Scene, goal: &Goal) -> Self {
         let plan = scene.plan(goal);
         let cluster = &scene.cluster;
-        let planned = plan.recovery.iter().flat_map(|it| &it.members);
-        let planned = planned.map(|it| Node {
+        let planned = plan.recovery.iter().flat_map(|recovery| &recovery.members);
+        let planned = planned.map(|member| Node {
             process: Running,
-            votes: it.role.votes(),
-            ..cluster.nodes[cluster.find(&it.id)].clone()
+            votes: member.role.votes(),
+            ..cluster.nodes[cluster.find(&member.id)].clone()
         });
-        let probes = cluster.nodes.iter().map(|it| NodeProbe {
-            address: it.address(),
-            state: if it.runs() {
+        let probes = cluster.nodes.iter().map(|node| NodeProbe {
+            address: node.address(),
+            state: if node.runs() {
                 NodeState::Running
             } else {
                 NodeState::Stopped
@@ -77,7 +77,7 @@ impl Run {
         let mut runs = Vec::new();
         for kind in KINDS {
             let lost = Scene::new(kind, &MAJORITY_LOST, &[Running]);
-            runs.extend(both_goals().map(|it| Self::new(lost.clone(), &it)));
+            runs.extend(both_goals().map(|goal| Self::new(lost.clone(), &goal)));
             runs.push(Self::new(
                 Scene::new(kind, &[Running; 3], &[]),
                 &goal(None, Some("latest")),
@@ -121,10 +121,10 @@ impl Run {
         } else {
             &self.scene
         };
-        let evidence = Evidence {
+        let evidence = StepEvidence {
             view: &scene.view,
             registration: &scene.state.registration,
-            fleet: None,
+            group_table: None,
             change: self.change.as_ref(),
             maintenance: None,
             is_listening: !self.has_dead_address,
@@ -135,8 +135,8 @@ impl Run {
         let next = plan::next(&self.plan, &evidence, self.now);
         plan::advance(&mut self.plan, &next, &evidence, self.now);
         let is_asked = next == Next::Wait(WaitReason::Person) && !self.is_idle;
-        let step = self.plan.current().map(|(_, it)| it.clone());
-        if is_asked && step.as_ref().is_some_and(|it| it.needs_confirmation) {
+        let step = self.plan.current().map(|(_, step)| step.clone());
+        if is_asked && step.as_ref().is_some_and(|step| step.needs_confirmation) {
             plan::advance(&mut self.plan, &Next::Finish(None), &evidence, self.now);
         }
         match &next {
@@ -147,7 +147,7 @@ impl Run {
         if let Some(Task::Recover {
             step,
             address: Some(address),
-        }) = step.filter(|_| is_asked).map(|it| it.task)
+        }) = step.filter(|_| is_asked).map(|step| step.task)
         {
             self.carry_out(step, &address);
         }
@@ -163,7 +163,7 @@ impl Run {
                     self.probes = self
                         .probes
                         .iter()
-                        .map(|it| self.recovered_at(&it.address))
+                        .map(|probe| self.recovered_at(&probe.address))
                         .collect();
                 }
                 RecoveryOperation::Verify if self.has_differing_data => state = ChangeState::Failed,
@@ -244,16 +244,16 @@ impl Run {
     fn healed_at_each_step(mut self) -> Vec<Self> {
         let mut whole = self.clone();
         let nodes = self.scene.cluster.nodes.iter();
-        let nodes = nodes.map(|it| Node {
+        let nodes = nodes.map(|node| Node {
             process: Running,
-            ..it.clone()
+            ..node.clone()
         });
         whole.recovered = Scene::of(self.scene.cluster.kind, nodes.collect());
-        whole.mistake = |it| it.cluster_id = Some(CLUSTER_ID.to_owned());
+        whole.mistake = |probe| probe.cluster_id = Some(CLUSTER_ID.to_owned());
         let probes: Vec<_> = self
             .probes
             .iter()
-            .map(|it| whole.recovered_at(&it.address))
+            .map(|probe| whole.recovered_at(&probe.address))
             .collect();
         let rewrite = positions(&self.plan, &[Step::Rewrite, Step::Empty])[0];
         let heal = |position: usize| {
@@ -271,7 +271,7 @@ impl Run {
 fn lost_runs() -> impl Iterator<Item = Run> {
     Run::all()
         .into_iter()
-        .filter(|it| it.scene.cluster.leader.is_none())
+        .filter(|run| run.scene.cluster.leader.is_none())
 }
 
 /// The executor has no state of its own, so it continues at any step if the stored plan is complete.
@@ -319,8 +319,8 @@ fn wrong_result_stops_the_plan_before_it_is_adopted() {
         let mut mistakes = vec![lists_another];
         match run.scene.cluster.kind {
             Kind::Etcd => {
-                mistakes.push(|it| it.cluster_id = Some(CLUSTER_ID.to_owned()));
-                mistakes.push(|it| it.revision = Some(REVISION));
+                mistakes.push(|probe| probe.cluster_id = Some(CLUSTER_ID.to_owned()));
+                mistakes.push(|probe| probe.revision = Some(REVISION));
                 mistakes.push(|probe| probe.cluster_id = Some("of an earlier recovery".to_owned()));
                 mistakes.push(|probe| probe.cluster_id = None);
                 mistakes.push(|probe| probe.revision = probe.revision.map(|own| own - 1));
@@ -338,18 +338,18 @@ fn wrong_result_stops_the_plan_before_it_is_adopted() {
                 }
             }
             _ => {
-                mistakes.push(|it| it.cluster_id = Some("another".to_owned()));
-                mistakes.push(|it| it.index = Some(1));
+                mistakes.push(|probe| probe.cluster_id = Some("another".to_owned()));
+                mistakes.push(|probe| probe.index = Some(1));
             }
         }
         let planned = &run.plan.recovery.as_ref().unwrap().members;
         // A single node that is built from a snapshot has the address of its own configuration.
         if planned.len() > 1 || run.plan.goal == goal(Some("n1"), None) {
-            mistakes.push(|it| it.members[0].address = "localhost:2380".to_owned());
+            mistakes.push(|probe| probe.members[0].address = "localhost:2380".to_owned());
         }
         if planned.len() > 1 {
-            mistakes.push(|it| it.members.truncate(1));
-            mistakes.push(|it| it.cluster_id = Some(it.address.clone()));
+            mistakes.push(|probe| probe.members.truncate(1));
+            mistakes.push(|probe| probe.cluster_id = Some(probe.address.clone()));
         }
         for (number, mistake) in mistakes.into_iter().enumerate() {
             let mut run = Run {

@@ -109,7 +109,8 @@ impl World {
 
     /// Every stage leads to every other one, so only what it has shown matters.
     fn key(&self) -> String {
-        let (run, plan) = (&self.run, &self.run.plan);
+        let run = &self.run;
+        let plan = &self.run.plan;
         let observed = &plan.recovery.as_ref().unwrap().observed;
         let own = (run.probes[0].state, self.is_recovered());
         format!(
@@ -135,7 +136,9 @@ impl World {
 
     /// All that the nodes can do until the next poll.
     fn reachable(&self) -> BTreeSet<[Stage; 2]> {
-        let (mut found, mut open, mut world) = (BTreeSet::new(), vec![self.stages], self.clone());
+        let mut found = BTreeSet::new();
+        let mut open = vec![self.stages];
+        let mut world = self.clone();
         while let Some(stages) = open.pop() {
             if found.insert(stages) {
                 world.stages = stages;
@@ -164,7 +167,8 @@ fn nodes_that_join_by_themselves_are_never_emptied() {
         .flat_map(|goal| [(goal.clone(), false), (goal, true)])
     {
         let mut open = vec![start(Run::new(scene.clone(), &goal), has_random_ids)];
-        let (mut seen, mut successes) = (BTreeSet::new(), 0);
+        let mut seen = BTreeSet::new();
+        let mut successes = 0;
         while let Some(before) = open.pop() {
             for stages in before.reachable() {
                 let mut world = World {

@@ -16,7 +16,7 @@ fn outages() -> Vec<Scene> {
     let mut scenes = Vec::new();
     for (kind, count) in KINDS
         .into_iter()
-        .flat_map(|kind| [1, 2, 3, 5].map(|it| (kind, it)))
+        .flat_map(|kind| [1, 2, 3, 5].map(|count| (kind, count)))
     {
         for running in 0..=count {
             let most_sealed = if has_seal(kind) { count - running } else { 0 };
@@ -33,10 +33,12 @@ fn outages() -> Vec<Scene> {
 }
 
 fn is_refused(scene: &Scene, goal: &Goal, code: ReasonCode) -> bool {
-    let checks = scene.preview(goal).map_or_else(|it| it, |it| it.checks);
+    let checks = scene
+        .preview(goal)
+        .map_or_else(|checks| checks, |plan| plan.checks);
     checks
         .iter()
-        .any(|it| it.level == Level::Refuse && it.code == code)
+        .any(|check| check.level == Level::Refuse && check.code == code)
 }
 
 #[test]
@@ -44,7 +46,7 @@ fn forced_recovery_is_refused_exactly_if_a_majority_runs_or_is_sealed() {
     for scene in outages() {
         let cluster = &scene.cluster;
         let voters = cluster.count(Node::is_voter);
-        let present = cluster.count(|it| it.is_voter() && it.process != Stopped);
+        let present = cluster.count(|node| node.is_voter() && node.process != Stopped);
         if voters > 1 {
             let refused = is_refused(&scene, &goal(Some("n1"), None), ReasonCode::WouldHeal);
             assert_eq!(refused, present > voters / 2, "{cluster:?}");
@@ -80,17 +82,19 @@ fn sources_are_ranked_by_loss_and_the_default_loses_least() {
             );
             continue;
         }
-        let running = cluster.nodes.iter().filter(|it| it.runs());
+        let running = cluster.nodes.iter().filter(|node| node.runs());
         let mut expected: Vec<_> = running
-            .map(|it| (Some(lag(cluster, it)), it.id().0))
+            .map(|node| (Some(lag(cluster, node)), node.id().0))
             .collect();
         expected.extend(SNAPSHOTS.map(|(id, lacks)| (Some(lacks), id.to_owned())));
         expected.sort();
         let sources = recovery::options(&scene.situation()).sources;
         // Those with an unknown loss are listed too, and so is the other cluster's snapshot.
         assert_eq!(sources.len(), cluster.nodes.len() + scene.snapshots.len());
-        let available = sources.into_iter().take_while(|it| it.is_available);
-        let ranked: Vec<_> = available.map(|it| (it.loses_entries, it.id)).collect();
+        let available = sources.into_iter().take_while(|source| source.is_available);
+        let ranked: Vec<_> = available
+            .map(|source| (source.loses_entries, source.id))
+            .collect();
         assert_eq!(ranked, expected, "{cluster:?}");
         assert_eq!(chosen, expected[0].1, "{cluster:?}");
     }
@@ -118,14 +122,17 @@ fn snapshot_of_another_cluster_is_refused_and_is_never_the_latest() {
 #[test]
 fn data_is_saved_and_all_others_are_off_before_anything_is_rewritten() {
     const REWRITES: [Step; 2] = [Step::Rewrite, Step::Load];
-    for scene in outages().iter().filter(|it| it.cluster.leader.is_none()) {
+    for scene in outages()
+        .iter()
+        .filter(|scene| scene.cluster.leader.is_none())
+    {
         let cluster = &scene.cluster;
         let names = |is_meant: &dyn Fn(&Node) -> bool| -> Vec<String> {
             cluster
                 .nodes
                 .iter()
-                .filter(|it| is_meant(it))
-                .map(|it| it.id().0)
+                .filter(|node| is_meant(node))
+                .map(|node| node.id().0)
                 .collect()
         };
         for goal in both_goals() {
@@ -134,7 +141,7 @@ fn data_is_saved_and_all_others_are_off_before_anything_is_rewritten() {
                 positions(&plan, earlier).last() < positions(&plan, later).first()
             };
             // Vault serves no snapshot without a leader.
-            let serving = names(&|it| it.runs() && cluster.kind != Kind::Vault);
+            let serving = names(&|node| node.runs() && cluster.kind != Kind::Vault);
             let stops = [Step::Retire, Step::Stop, Step::Empty, Step::Rewrite];
             let accounted = members_at(&plan, &[Step::Retire, Step::Rewrite, Step::Load]);
             let case = (&goal, cluster);
@@ -165,7 +172,7 @@ fn data_is_saved_and_all_others_are_off_before_anything_is_rewritten() {
                     Step::Unseal,
                 ];
                 assert!(
-                    order.windows(2).all(|it| precede(&it[..1], &it[1..])),
+                    order.windows(2).all(|pair| precede(&pair[..1], &pair[1..])),
                     "{case:?}"
                 );
             }
@@ -189,9 +196,13 @@ fn failed_test_never_makes_an_older_snapshot_the_latest() {
         scene.snapshots[1].test = Some(serde_json::from_value(test).unwrap());
         let plan = scene.plan(&goal(None, Some("latest")));
         assert_eq!(plan.goal, goal(None, Some("new")));
-        assert!(plan.checks.iter().any(|it| it.text.contains("It failed.")));
+        assert!(
+            plan.checks
+                .iter()
+                .any(|check| check.text.contains("It failed."))
+        );
         let sources = recovery::options(&scene.situation()).sources;
-        let source = sources.iter().find(|it| it.id == "new").unwrap();
+        let source = sources.iter().find(|source| source.id == "new").unwrap();
         assert_eq!(source.is_available, is_available, "{failure}");
     }
 }
@@ -202,25 +213,26 @@ fn voters_that_an_earlier_recovery_has_retired_stay_off() {
         let first = Scene::new(kind, &MAJORITY_LOST, &[]).plan(&goal(Some("n1"), None));
         let retired = first.recovery.unwrap().retired;
         let scene = Scene::new(kind, &[Stopped], &[]).edited(|state| {
-            let history = &mut state.memory.history;
-            *history = history
+            let lineage = &mut state.memory.lineage;
+            *lineage = lineage
                 .clone()
-                .recovered(history.cluster_id.clone(), &retired, NOW);
+                .recovered(lineage.cluster_id.clone(), &retired, NOW);
         });
         let plan = scene.plan(&goal(None, Some("latest")));
         assert_eq!(members_at(&plan, &[Step::Retire]), ["n2", "n3"]);
         assert_eq!(members_at(&plan, &[Step::Stop]), ["n1"]);
         let sources = plan.recovery.unwrap().sources;
-        assert!(sources.iter().all(|it| it.id != "n2"), "{sources:?}");
+        assert!(
+            sources.iter().all(|source| source.id != "n2"),
+            "{sources:?}"
+        );
     }
 }
 
 #[test]
 fn preview_has_the_token_of_its_plan_and_no_earlier_one() {
-    let (scene, goal) = (
-        Scene::new(Kind::Etcd, &[Running; 3], &[]),
-        goal(None, Some("new")),
-    );
+    let scene = Scene::new(Kind::Etcd, &[Running; 3], &[]);
+    let goal = goal(None, Some("new"));
     let preview = scene.plan(&goal);
     let mut later = scene.situation();
     later.now = NOW.plus_ms(500);
@@ -249,17 +261,13 @@ fn cluster_id_follows_from_token_and_sorted_urls() {
 
 #[test]
 fn lying_survivor_chooses_neither_command_nor_machine() {
-    let (honest, goal) = (
-        Scene::new(Kind::Agent, &MAJORITY_LOST, &[]),
-        goal(Some("n1"), None),
-    );
+    let honest = Scene::new(Kind::Agent, &MAJORITY_LOST, &[]);
+    let goal = goal(Some("n1"), None);
     for is_in_membership in [false, true] {
         let lying = honest.clone().edited(|state| {
             let poll = state.observation.as_mut().unwrap();
-            let (own, other) = (
-                poll.nodes[0].says.as_mut().unwrap(),
-                Node::empty(2).address(),
-            );
+            let own = poll.nodes[0].says.as_mut().unwrap();
+            let other = Node::empty(2).address();
             own.recovery_command = ["sh", "-c", "touch marker"].map(str::to_owned).into();
             if is_in_membership {
                 poll.membership.as_mut().unwrap().members[0].address = other;

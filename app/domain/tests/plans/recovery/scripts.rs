@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate_domain::{health::ClusterState, plan, plan::Subject};
-use quorate_model::{Goal, HostCommands, Kind, Plan, PlanStepKind, RecoveryStep as Step};
+use quorate_model::{Goal, HostCommands, Kind, Plan, PlanStepKind, RecoveryStep as Step, Task};
 
 use super::{KINDS, MAJORITY_LOST, REVISION, Scene, both_goals, goal, positions};
 use crate::cluster::Process::{Running, Stopped};
@@ -18,11 +18,11 @@ pub(super) fn commands<'a>(plan: &'a Plan, wanted: &[Step]) -> Vec<&'a str> {
     let steps = positions(plan, wanted)
         .into_iter()
         .map(|at| &plan.steps[at]);
-    steps.map(|it| it.command.as_deref().unwrap()).collect()
+    steps.map(|step| step.command.as_deref().unwrap()).collect()
 }
 
 pub(super) fn option<'a>(script: &'a str, name: &str) -> &'a str {
-    let mut words = script.split_whitespace().skip_while(|it| *it != name);
+    let mut words = script.split_whitespace().skip_while(|word| *word != name);
     words
         .nth(1)
         .unwrap_or_else(|| panic!("no {name} in {script}"))
@@ -45,7 +45,7 @@ fn make_hostile(state: &mut ClusterState) {
     for own in observation
         .nodes
         .iter_mut()
-        .filter_map(|it| it.says.as_mut())
+        .filter_map(|node| node.says.as_mut())
     {
         own.recovery_command.push(HOSTILE.to_owned());
     }
@@ -61,27 +61,30 @@ fn every_manual_step_has_a_machine_and_a_valid_script_that_deletes_nothing() {
     let mut scripts = BTreeSet::new();
     for (kind, edit) in KINDS
         .into_iter()
-        .flat_map(|kind| edits.map(|it| (kind, it)))
+        .flat_map(|kind| edits.map(|edit| (kind, edit)))
     {
         let mut scene = Scene::new(kind, &MAJORITY_LOST, &[]).edited(edit);
         scene
             .snapshots
             .iter_mut()
-            .for_each(|it| it.is_encrypted = true);
+            .for_each(|snapshot| snapshot.is_encrypted = true);
         let steps = both_goals()
             .into_iter()
-            .flat_map(|it| scene.plan(&it).steps);
-        for step in steps.filter(|it| it.kind == PlanStepKind::Manual) {
+            .flat_map(|goal| scene.plan(&goal).steps);
+        for step in steps.filter(|step| step.kind == PlanStepKind::Manual) {
             let machine = step.member_id.map(|id| scene.cluster.find(&id) + 1);
-            assert_eq!(step.host, machine.map(|it| format!("10.0.0.{it}")));
+            assert_eq!(
+                step.host,
+                machine.map(|machine| format!("10.0.0.{machine}"))
+            );
             scripts.insert(step.command.unwrap());
         }
     }
-    assert!(scripts.iter().any(|it| it.contains("`b")));
+    assert!(scripts.iter().any(|script| script.contains("`b")));
     for script in &scripts {
-        let mut words = script.split(|it: char| !it.is_alphanumeric());
+        let mut words = script.split(|character: char| !character.is_alphanumeric());
         assert!(
-            !words.any(|it| ["rm", "rmdir", "unlink"].contains(&it)),
+            !words.any(|word| ["rm", "rmdir", "unlink"].contains(&word)),
             "{script}"
         );
         let parsed = Command::new("sh")
@@ -113,9 +116,13 @@ fn etcd_members_are_restored_with_one_file_token_and_list_and_a_higher_revision(
         let nodes = &scene.cluster.nodes[..voters];
         let list: Vec<_> = nodes
             .iter()
-            .map(|it| format!("{}={}", it.id(), it.address()))
+            .map(|node| format!("{}={}", node.id(), node.address()))
             .collect();
-        let snapshot = scene.snapshots.iter().find(|it| it.id == "old").unwrap();
+        let snapshot = scene
+            .snapshots
+            .iter()
+            .find(|snapshot| snapshot.id == "old")
+            .unwrap();
         assert_eq!(scripts.len(), voters);
         for (script, node) in scripts.iter().zip(nodes) {
             let file = option(script, "restore");
@@ -194,12 +201,12 @@ fn hostile_names_and_addresses_reach_no_command() {
                 };
                 *field = format!("{value}:{at}");
             }
-            state.memory.history.voters.clone_from(members);
+            state.memory.lineage.voters.clone_from(members);
         });
         let subject = Subject {
             view: &scene.view,
             registration: &scene.state.registration,
-            fleet: None,
+            group_table: None,
             groups: &[],
         };
         let others =
@@ -230,14 +237,14 @@ fn restart_with_a_placeholder_runs_nothing() {
         let subject = Subject {
             view: &scene.view,
             registration: &scene.state.registration,
-            fleet: None,
+            group_table: None,
             groups: &[],
         };
         let plan = plan::plan(&Goal::restart(None), &subject).unwrap();
         let step = plan
             .steps
             .iter()
-            .find(|step| step.task == plan::Task::Restart)
+            .find(|step| step.task == Task::Restart)
             .unwrap();
         assert!(step.detail.contains("REPLACE_WITH_"), "{step:?}");
         let output = run(step.command.as_deref().unwrap());

@@ -6,14 +6,14 @@ use quorate_domain::{
     health,
     health::ClusterState,
     plan,
-    plan::{Evidence, Next, StepChange, Work},
+    plan::{Next, StepChange, StepEvidence, Work},
     policy,
-    policy::{Order, Restraint, Situation, Watch},
+    policy::{Order, PolicySituation, Restraint, Watch},
     view,
 };
 use quorate_model::{
     Action, ChangeState, ClusterView, MemberId, Plan, PlanState, Policy, PolicyMode, PolicyStatus,
-    Purpose, Reservation, Timestamp,
+    Purpose, Reservation, Task, Timestamp,
 };
 use rand::{Rng as _, rngs::StdRng};
 
@@ -85,9 +85,9 @@ impl Console {
 
     /// The same, judged by the steps.
     pub fn changes_voters(&self) -> bool {
-        let plan = self.plan.iter().filter(|it| it.state.is_active());
-        let mut steps = plan.flat_map(|it| &it.steps);
-        steps.any(|it| matches!(it.task, plan::Task::Promote | plan::Task::Demote))
+        let plan = self.plan.iter().filter(|plan| plan.state.is_active());
+        let mut steps = plan.flat_map(|plan| &plan.steps);
+        steps.any(|step| matches!(step.task, Task::Promote | Task::Demote))
     }
 
     pub fn describe(&self) -> String {
@@ -102,7 +102,7 @@ impl Console {
     }
 
     fn note(&mut self, text: &str) {
-        if !self.log.back().is_some_and(|it| it.ends_with(text)) {
+        if !self.log.back().is_some_and(|line| line.ends_with(text)) {
             self.log
                 .push_back(format!("{} {text}", self.next_poll.in_words()));
             self.log.drain(..self.log.len().saturating_sub(25));
@@ -120,11 +120,11 @@ impl Console {
         self.site.proceed(now);
         let view = self.view(now);
         self.watch.observe(std::slice::from_ref(&view), now);
-        let situation = Situation {
+        let situation = PolicySituation {
             policy: &self.policy,
             registration: &self.state.registration,
             cluster: &view,
-            fleet: None,
+            group_table: None,
             views: std::slice::from_ref(&view),
             watch: &self.watch,
             restraint: &self.restraint,
@@ -147,14 +147,20 @@ impl Console {
             }
             None => self.go_on(&view, random, tally)?,
         }
-        if is_limited || self.plan.as_ref().is_some_and(|it| it.state.is_active()) {
+        if is_limited
+            || self
+                .plan
+                .as_ref()
+                .is_some_and(|plan| plan.state.is_active())
+        {
             self.active_at = now;
         }
         self.schedule(&decision.status, tally)
     }
 
     fn view(&mut self, now: Timestamp) -> ClusterView {
-        let (site, state) = (&self.site, &mut self.state);
+        let site = &self.site;
+        let state = &mut self.state;
         state.work.plan = self.plan.as_ref().and_then(plan::summary);
         // A running plan keeps a maintenance waiting.
         let is_free = !state.work.maintenance.is_empty() || self.plan.is_none();
@@ -166,7 +172,8 @@ impl Console {
             by: String::new(),
         });
         state.work.maintenance = reserved.into_iter().collect();
-        let (observation, memory) = (site.observe(now), std::mem::take(&mut state.memory));
+        let observation = site.observe(now);
+        let memory = std::mem::take(&mut state.memory);
         state.memory =
             health::remember(memory, &state.registration, &observation, &state.work, now);
         state.observation = Some(observation);
@@ -216,7 +223,7 @@ impl Console {
                 )?,
             }
         }
-        let swapped = [shape.leaving(), shape.members(|it| &it.promote)].concat();
+        let swapped = [shape.leaving(), shape.members(|change| &change.promote)].concat();
         for id in swapped
             .into_iter()
             .filter(|_| shape.purpose == Purpose::Unload)
@@ -245,10 +252,10 @@ impl Console {
             self.change = None;
         }
         if plan.state.is_active() {
-            let evidence = Evidence {
+            let evidence = StepEvidence {
                 view,
                 registration: &self.state.registration,
-                fleet: None,
+                group_table: None,
                 change: self.change.as_ref(),
                 maintenance: None,
                 is_listening: false,
@@ -286,7 +293,8 @@ impl Console {
     /// One request in twenty is not sent, is rejected, or gets no response.
     fn send(&mut self, action: &Action, random: &mut StdRng) -> Checked<StepChange> {
         self.note(&format!("{action:?}"));
-        let (cluster, luck) = (&mut self.site.cluster, random.random_range(0..80));
+        let cluster = &mut self.site.cluster;
+        let luck = random.random_range(0..80);
         let before = cluster.clone();
         let response = if luck < 3 {
             Err("lost")
@@ -325,10 +333,11 @@ impl Console {
 
     /// Skips the polls that would show nothing new, and checks the shape of a calm cluster.
     fn schedule(&mut self, status: &PolicyStatus, tally: &mut Tally) -> Checked {
-        let (now, site) = (self.next_poll, &mut self.site);
+        let now = self.next_poll;
+        let site = &mut self.site;
         let calm_at = site.calm_since.plus_ms(CALM_MS);
         let is_observable =
-            site.machines.iter().all(|it| !it.is_hidden) && site.cluster.leader.is_some();
+            site.machines.iter().all(|machine| !machine.is_hidden) && site.cluster.leader.is_some();
         let is_due = now >= calm_at && is_observable && site.maintenance.is_none();
         if is_due && self.plan.is_none() {
             tally.shapes_checked += 1;
@@ -339,7 +348,10 @@ impl Console {
         }
         let is_timed = status.until.is_some()
             || self.plan.is_some()
-            || site.machines.iter().any(|it| it.down_since.is_some());
+            || site
+                .machines
+                .iter()
+                .any(|machine| machine.down_since.is_some());
         self.next_poll = match now.since(self.active_at) {
             quiet_ms if quiet_ms < 40 * SECOND => now.plus_ms(POLL_MS),
             _ if now < calm_at && is_timed || status.until.is_some() => now.plus_ms(SLOW_POLL_MS),

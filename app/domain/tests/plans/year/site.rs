@@ -82,11 +82,9 @@ impl Site {
     pub fn apply(&mut self, event: Event, now: Timestamp) {
         self.calm_since = now;
         match event {
-            Event::Stops(at) | Event::IsCutOff(at) => {
-                self.stop(at, event == Event::IsCutOff(at), now)
-            }
+            Event::Stops(at) | Event::IsCutOff(at) => self.stop(at, event, now),
             Event::Dies(at) => {
-                self.stop(at, false, now);
+                self.stop(at, event, now);
                 self.cluster.nodes[at].is_broken = true;
             }
             Event::Starts(at) => self.start(at),
@@ -101,9 +99,9 @@ impl Site {
         }
     }
 
-    fn stop(&mut self, at: usize, is_cut_off: bool, now: Timestamp) {
+    fn stop(&mut self, at: usize, cause: Event, now: Timestamp) {
         self.cluster.stop(at);
-        self.machines[at].is_cut_off = is_cut_off;
+        self.machines[at].is_cut_off = cause == Event::IsCutOff(at);
         self.machines[at].down_since.get_or_insert(now);
     }
 
@@ -112,7 +110,13 @@ impl Site {
             return;
         }
         if self.cluster.nodes[at].is_removed {
-            let highest = self.cluster.nodes.iter().map(|it| it.number).max().unwrap();
+            let highest = self
+                .cluster
+                .nodes
+                .iter()
+                .map(|node| node.number)
+                .max()
+                .unwrap();
             self.cluster.nodes[at] = empty_node(highest + 1, at);
         }
         self.cluster.start(at);
@@ -153,7 +157,8 @@ impl Site {
             address,
             member: None,
         });
-        self.cluster.kind == Kind::Etcd && action.is_some_and(|it| self.cluster.apply(&it).is_ok())
+        self.cluster.kind == Kind::Etcd
+            && action.is_some_and(|action| self.cluster.apply(&action).is_ok())
     }
 
     pub fn observe(&self, now: Timestamp) -> Observation {
@@ -182,16 +187,19 @@ impl Site {
         {
             observation.progress.clear();
         }
-        observation.membership_remembered = observation.nodes.iter().all(|it| it.says.is_none());
+        observation.membership_remembered =
+            observation.nodes.iter().all(|node| node.says.is_none());
         observation
     }
 
     /// What is wrong with the shape, as far as the members that run permit a better one.
     pub fn check_shape(&self) -> Result<(), String> {
-        let (cluster, wanted) = (&self.cluster, i64::from(self.voters));
-        let in_zone =
-            |zone, matches: fn(&Node) -> bool| cluster.count(|it| it.zone == zone && matches(it));
-        let works = |it: &Node| it.is_member && it.runs();
+        let cluster = &self.cluster;
+        let wanted = i64::from(self.voters);
+        let in_zone = |zone, matches: fn(&Node) -> bool| {
+            cluster.count(|node| node.zone == zone && matches(node))
+        };
+        let works = |node: &Node| node.is_member && node.runs();
         if cluster.count(works) < wanted {
             return Ok(());
         }
@@ -205,20 +213,20 @@ impl Site {
         let has_learner = |zone| in_zone(zone, works) > in_zone(zone, Node::is_voter);
         let emptiest = ZONES
             .into_iter()
-            .filter(|it| has_learner(*it))
-            .map(|it| in_zone(it, Node::is_voter))
+            .filter(|zone| has_learner(*zone))
+            .map(|zone| in_zone(zone, Node::is_voter))
             .min();
         let fullest = ZONES
-            .map(|it| in_zone(it, Node::is_voter))
+            .map(|zone| in_zone(zone, Node::is_voter))
             .into_iter()
             .max()
             .unwrap();
-        if cluster.kind != Kind::Etcd && emptiest.is_some_and(|it| it + 1 < fullest) {
+        if cluster.kind != Kind::Etcd && emptiest.is_some_and(|voters| voters + 1 < fullest) {
             return Err("the voters could be spread better".to_owned());
         }
         let leads_in_zone = cluster
             .leader
-            .is_some_and(|it| cluster.nodes[it].zone == ZONES[0]);
+            .is_some_and(|leader| cluster.nodes[leader].zone == ZONES[0]);
         if !cluster.picks_successor() && !leads_in_zone && in_zone(ZONES[0], Node::is_voter) > 0 {
             return Err("the leader is in another zone".to_owned());
         }

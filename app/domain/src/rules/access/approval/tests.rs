@@ -1,6 +1,6 @@
 #![allow(clippy::unwrap_used)]
 
-use quorate_model::{Actor, AuthMethod, MemberId, ReasonCode, Revision, Term, Verdict};
+use quorate_model::{Actor, Approval, AuthMethod, MemberId, ReasonCode, Revision, Term, Verdict};
 
 use super::*;
 
@@ -47,7 +47,11 @@ fn rule_covers_its_clusters_tags_and_actions_only() {
         (rule("*", "", &Verb::ALL, 3), Verb::Snapshot, Some(3)),
     ] {
         let found = demand(std::slice::from_ref(&rule), &name, &tags, verb);
-        assert_eq!(found.map(|it| it.approvals), expected, "{rule:?} {verb:?}");
+        assert_eq!(
+            found.map(|needed| needed.approvals),
+            expected,
+            "{rule:?} {verb:?}"
+        );
     }
 }
 
@@ -171,7 +175,10 @@ fn rejects_own_repeated_and_late_approvals() {
             "{person} at {now}"
         );
     }
-    for stage in Stage::ALL.into_iter().filter(|it| *it != Stage::Waiting) {
+    for stage in Stage::ALL
+        .into_iter()
+        .filter(|stage| *stage != Stage::Waiting)
+    {
         let found = desk(stage).approval_objection("erin", at(0));
         assert_eq!(found, Some(Objection::NotWaiting), "{stage:?}");
     }
@@ -179,7 +186,8 @@ fn rejects_own_repeated_and_late_approvals() {
 
 #[test]
 fn any_difference_changes_the_approved_text() {
-    let (cluster, other) = (ClusterName::from("blue"), ClusterName::from("green"));
+    let cluster = ClusterName::from("blue");
+    let other = ClusterName::from("green");
     let action = Action::Remove {
         member: MemberId::from("n3"),
     };

@@ -1,5 +1,7 @@
 //! The verdict, and issues about the quorum, the leader and the notes of a driver.
 
+use quorate_model::{IssueCode, Severity, Verdict};
+
 use super::*;
 
 #[test]
@@ -254,7 +256,9 @@ fn named_leader_without_a_claim_points_to_the_log() {
     let cluster = TestCluster::voters(3).says("n1", |says| says.claims_leadership = false);
     let cluster = cluster.names("n1", None);
     let issues = cluster.view().issues;
-    let found = issues.iter().find(|it| it.code == IssueCode::NoLeader);
+    let found = issues
+        .iter()
+        .find(|issue| issue.code == IssueCode::NoLeader);
     let found = found.expect("no leader");
     assert!(found.text.contains("does not claim"), "{}", found.text);
     let hint = found.hint.as_deref().unwrap_or_default();

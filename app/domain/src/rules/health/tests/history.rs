@@ -142,15 +142,16 @@ fn clock_set_back_ends_grace_periods_and_keeps_history() {
 
     use crate::state::Memory;
 
-    let (now, ahead) = (Timestamp::from_unix_ms(0), Timestamp::from_unix_ms(60_000));
+    let now = Timestamp::from_unix_ms(0);
+    let ahead = Timestamp::from_unix_ms(60_000);
     let mut memory = Memory {
         polled_at: Some(ahead),
         diverging_since: [("n2".into(), ahead)].into(),
         ..Memory::default()
     };
-    memory.history.cluster_id = Some("known".to_owned());
+    memory.lineage.cluster_id = Some("known".to_owned());
     assert_eq!(memory.clone().without_future(ahead), memory);
     let returned = memory.clone().without_future(now);
     assert!(returned.diverging_since.is_empty());
-    assert_eq!(returned.history, memory.history);
+    assert_eq!(returned.lineage, memory.lineage);
 }

@@ -1,5 +1,7 @@
 //! Issues while a member is in maintenance.
 
+use quorate_model::{IssueCode, Severity};
+
 use super::*;
 
 #[test]
@@ -17,7 +19,7 @@ fn maintenance_mutes_member_until_it_is_overdue() {
             about(IssueCode::InMaintenance, "n5", Severity::Info),
         ]
     );
-    assert!(view.issues.iter().all(|it| it.muted));
+    assert!(view.issues.iter().all(|issue| issue.muted));
     let overdue = cluster.later(600_000).view();
     assert_eq!(
         found(&overdue),

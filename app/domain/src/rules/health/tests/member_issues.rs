@@ -1,5 +1,7 @@
 //! Issues about one member: its response, its silence and its role.
 
+use quorate_model::{IssueCode, Severity, Verdict};
+
 use super::*;
 
 #[test]
@@ -137,7 +139,7 @@ fn refusal_does_not_count_as_silence() {
         "Quorum unknown. 3 of 3 voters do not report their state."
     );
     assert_eq!(view.verdict, Verdict::Unknown);
-    let codes: Vec<IssueCode> = view.issues.iter().map(|it| it.code).collect();
+    let codes: Vec<IssueCode> = view.issues.iter().map(|issue| issue.code).collect();
     assert_eq!(codes, [IssueCode::MemberDenied]);
 }
 
@@ -180,8 +182,10 @@ fn member_that_only_quorate_misses_is_not_replaced() {
     cluster = cluster.contact("n3", 100);
     let step = |cluster: &TestCluster| {
         let view = cluster.clone().view();
-        let mut issues = view.issues.into_iter();
-        let absence = issues.find(|it| it.code == IssueCode::MemberUnreachable);
+        let absence = view
+            .issues
+            .into_iter()
+            .find(|issue| issue.code == IssueCode::MemberUnreachable);
         let steps = absence.expect("it is silent").next_steps;
         (
             steps.iter().any(|step| step.action.is_some()),

@@ -188,7 +188,7 @@ fn missing_voter_comes_before_defragmenting() {
     let found = full_store(etcd(&["n1", "n2", "n3"]).silent("n2"));
     let verbs: Vec<_> = actions(&found)
         .iter()
-        .map(|it| it.verb().as_str())
+        .map(|action| action.verb().as_str())
         .collect();
     let expected = [
         "remove",
@@ -222,7 +222,7 @@ fn later_step_that_stays_refused_is_not_offered() {
     // Leadership does not go to an older version.
     let versions = [("n1", "3.6.0"), ("n2", "3.5.0"), ("n3", "3.5.0")].into_iter();
     let cluster = versions.fold(etcd(&["n1", "n2", "n3"]), |cluster, (id, version)| {
-        cluster.says(id, |it| it.version = Some(version.to_owned()))
+        cluster.says(id, |report| report.version = Some(version.to_owned()))
     });
     let found = full_store(cluster);
     let defragment = |id: &str| Action::Defragment { member: id.into() };
@@ -244,7 +244,7 @@ fn autopilot_adds_only_what_nothing_else_explains() {
         };
         let view = cluster.note(note).view();
         let found = view.issue(IssueCode::BackendUnhealthy);
-        found.and_then(|it| it.hint.clone())
+        found.and_then(|issue| issue.hint.clone())
     };
     let settled = || TestCluster::voters(3).openbao().poll().later(6_000);
     assert_eq!(report(settled(), "removed", true), None);
@@ -268,7 +268,9 @@ fn surviving_learner_is_left_running() {
 fn timeout_is_not_taken_for_a_stopped_process() {
     let frozen = |cluster: TestCluster| {
         let cluster = cluster.silent("n3");
-        cluster.response("n3", |it| it.status = Some(ResponseStatus::Timeout))
+        cluster.response("n3", |response| {
+            response.status = Some(ResponseStatus::Timeout)
+        })
     };
     assert!(hint(frozen(TestCluster::voters(3))).starts_with("Requests to n3 time out."));
     let without_quorum = hint(frozen(TestCluster::voters(3).silent("n2")));

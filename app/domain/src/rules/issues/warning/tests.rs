@@ -7,10 +7,12 @@ use crate::test_cluster::{FIRST_POLL, TestCluster};
 
 const HOUR_MS: u64 = 3_600_000;
 
+const DAY_MS: u64 = 24 * 3_600_000;
+
 fn texts(view: &ClusterView) -> Vec<(IssueCode, Severity, &str)> {
     let issues = view.issues.iter();
     issues
-        .map(|it| (it.code, it.severity, it.text.as_str()))
+        .map(|issue| (issue.code, issue.severity, issue.text.as_str()))
         .collect()
 }
 
@@ -84,7 +86,7 @@ fn with_expired_certificate(cluster: TestCluster, id: &str) -> TestCluster {
 #[test]
 fn expired_certificate_is_reported_without_its_symptoms() {
     let one = with_expired_certificate(TestCluster::voters(3), "n2").view();
-    let codes: Vec<IssueCode> = one.issues.iter().map(|it| it.code).collect();
+    let codes: Vec<IssueCode> = one.issues.iter().map(|issue| issue.code).collect();
     assert_eq!(codes[0], IssueCode::CertificateExpires);
     assert!(!codes.contains(&IssueCode::MemberMisread), "{codes:?}");
 
@@ -292,7 +294,7 @@ fn automatic_removal_is_reported_before_and_after() {
     removed.nodes.remove(&"n5".into());
     let view = removed.view();
     let found = view.issues.iter();
-    let mut found = found.filter(|it| it.code == IssueCode::RemovedAutomatically);
+    let mut found = found.filter(|issue| issue.code == IssueCode::RemovedAutomatically);
     assert!(found.next().is_some(), "{:?}", view.issues);
 }
 

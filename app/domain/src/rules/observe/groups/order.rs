@@ -9,7 +9,7 @@ pub(super) fn order_key(name: &str) -> OrderKey {
     let mut key = String::with_capacity(name.len() + 4);
     let mut rest = name;
     while let Some(first) = rest.chars().next() {
-        let digits = rest.find(|it: char| !it.is_ascii_digit());
+        let digits = rest.find(|character: char| !character.is_ascii_digit());
         let (number, tail) = rest.split_at(digits.unwrap_or(rest.len()));
         if number.is_empty() {
             key.push(first);

@@ -18,36 +18,40 @@ const MAX_NAMED_GROUPS: usize = 3;
 
 /// Adds the state of the groups to the view of their program, which so far contains only the
 /// configuration and the program's identity.
-pub fn with_groups(view: &mut ClusterView, fleet: &GroupTable, now: Timestamp) {
-    view.groups = Some(fleet.view(now));
+pub fn with_groups(view: &mut ClusterView, table: &GroupTable, now: Timestamp) {
+    view.groups = Some(table.view(now));
     view.leader_sentence = String::new();
     // Changes of members and leaders apply to one group.
-    view.actions.retain(|it| it.action == Verb::AcceptCluster);
+    view.actions
+        .retain(|offer| offer.action == Verb::AcceptCluster);
     if view.issue(IssueCode::ClusterReplaced).is_some() {
         // The last reports of the known hosts would only give advice for the wrong cluster.
         view.verdict = Verdict::Unknown;
         return;
     }
     let old = view.age_ms.filter(|age| *age > STALE_AFTER_MS);
-    view.verdict = old.map_or_else(|| verdict(fleet), |_| Verdict::Unknown);
-    view.sentence = old.map_or_else(|| sentence(fleet), text::poll_is_old);
+    view.verdict = old.map_or_else(|| verdict(table), |_| Verdict::Unknown);
+    view.sentence = old.map_or_else(|| sentence(table), text::poll_is_old);
     if view.verdict == Verdict::AtRisk {
-        if fleet.count(Class::LeaderDisputed) > 0 {
+        if table.count(Class::LeaderDisputed) > 0 {
             view.leader.status = LeaderStatus::Disputed;
-        } else if fleet.count(Class::NoLeader) > 0 {
+        } else if table.count(Class::NoLeader) > 0 {
             view.leader.status = LeaderStatus::None;
         }
     }
     let has_snapshots = !view.keeps_snapshots();
-    view.issues
-        .retain(|it| is_about_access(it.code) || has_snapshots && is_about_snapshots(it.code));
-    if view.verdict == Verdict::Ok && view.issues.iter().any(|it| it.code.affects_verdict()) {
+    view.issues.retain(|issue| {
+        issue.code == IssueCode::FormerVoterRunning
+            || is_about_access(issue.code)
+            || has_snapshots && is_about_snapshots(issue.code)
+    });
+    if view.verdict == Verdict::Ok && view.issues.iter().any(|issue| issue.code.affects_verdict()) {
         view.verdict = Verdict::AtRisk;
     }
     let (mut causes, mut others): (Vec<Issue>, Vec<Issue>) = std::mem::take(&mut view.issues)
         .into_iter()
         .partition(is_cause);
-    causes.extend(issues(fleet, view, now));
+    causes.extend(issues(table, view, now));
     causes.append(&mut others);
     view.issues = causes;
     if has_snapshots {
@@ -57,31 +61,33 @@ pub fn with_groups(view: &mut ClusterView, fleet: &GroupTable, now: Timestamp) {
 }
 
 /// The worst verdict of any group; unknown only if that of every group is, as when only learners respond.
-fn verdict(fleet: &GroupTable) -> Verdict {
-    if !fleet.hosts().any(Host::answers) || fleet.count(Class::Unknown) == fleet.total() {
+fn verdict(table: &GroupTable) -> Verdict {
+    if !table.hosts().any(Host::answers) || table.count(Class::Unknown) == table.total() {
         return Verdict::Unknown;
     }
-    let silent = fleet.missing_hosts().next().is_some();
+    let silent = table.missing_hosts().next().is_some();
     let minimum = if silent { Verdict::AtRisk } else { Verdict::Ok };
-    let found = Class::ALL.into_iter().filter(|it| fleet.count(*it) > 0);
+    let found = Class::ALL
+        .into_iter()
+        .filter(|class| table.count(*class) > 0);
     found.map(Class::verdict).fold(minimum, Verdict::max)
 }
 
-fn sentence(fleet: &GroupTable) -> String {
-    let number = |it: usize| u32::try_from(it).unwrap_or(u32::MAX);
-    let hosts = fleet.hosts().count();
-    let answering = fleet.hosts().filter(|host| host.answers()).count();
-    let problem_classes: Vec<(Class, u32)> = Class::ALL
+fn sentence(table: &GroupTable) -> String {
+    let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+    let hosts = table.hosts().count();
+    let answering = table.hosts().filter(|host| host.answers()).count();
+    let issue_classes: Vec<(Class, u32)> = Class::ALL
         .into_iter()
         .filter(|class| *class != Class::Ok)
-        .map(|class| (class, fleet.count(class)))
+        .map(|class| (class, table.count(class)))
         .filter(|(_, number)| *number > 0)
         .collect();
     text::groups_sentence(
-        fleet.total(),
+        table.total(),
         number(hosts),
         number(answering),
-        &problem_classes,
+        &issue_classes,
     )
 }
 
@@ -121,29 +127,31 @@ const fn is_about_snapshots(code: IssueCode) -> bool {
     )
 }
 
-/// A problem of the access that explains why hosts do not answer.
+/// An issue that explains why hosts do not answer, or why they disagree.
 fn is_cause(issue: &Issue) -> bool {
     let code = issue.code;
     issue.severity == Severity::Critical
         && matches!(
             code,
-            IssueCode::CertificateExpires | IssueCode::CredentialEnded
+            IssueCode::CertificateExpires
+                | IssueCode::CredentialEnded
+                | IssueCode::FormerVoterRunning
         )
 }
 
-fn issues(fleet: &GroupTable, view: &ClusterView, now: Timestamp) -> Vec<Issue> {
+fn issues(table: &GroupTable, view: &ClusterView, now: Timestamp) -> Vec<Issue> {
     let mut found: Vec<Issue> = Class::ALL
         .into_iter()
-        .filter_map(|class| class_issue(fleet, class, now))
+        .filter_map(|class| class_issue(table, class, now))
         .collect();
-    let silent = fleet.missing_hosts();
+    let silent = table.missing_hosts();
     found.extend(silent.map(|host| host_issue(host, now)));
-    work::add_to_program(view, &mut found, |hosts| fleet.misses_only(hosts), now);
+    work::add_to_program(view, &mut found, |hosts| table.misses_only(hosts), now);
     found.sort_by_key(|issue| std::cmp::Reverse(issue.severity));
     found
 }
 
-fn class_issue(fleet: &GroupTable, class: Class, now: Timestamp) -> Option<Issue> {
+fn class_issue(table: &GroupTable, class: Class, now: Timestamp) -> Option<Issue> {
     let (code, severity) = match class {
         Class::NoQuorum => (IssueCode::NoQuorum, Severity::Critical),
         Class::LeaderDisputed => (IssueCode::LeaderDisputed, Severity::Critical),
@@ -154,12 +162,12 @@ fn class_issue(fleet: &GroupTable, class: Class, now: Timestamp) -> Option<Issue
         Class::Lagging => (IssueCode::MemberLagging, Severity::Warning),
         Class::Ok => return None,
     };
-    let number = fleet.count(class);
-    let names: Vec<&str> = fleet.some(class).take(MAX_NAMED_GROUPS).collect();
+    let number = table.count(class);
+    let names: Vec<&str> = table.some(class).take(MAX_NAMED_GROUPS).collect();
     let mut steps = vec![NextStep::manual(text::groups_hint(class))];
     steps.extend(matches!(class, Class::NoQuorum | Class::Unknown).then(text::recover_if_gone));
     let statement = Statement::new(text::groups_issue(class, number, &names), steps);
-    let since = fleet.since(class).unwrap_or(now);
+    let since = table.since(class).unwrap_or(now);
     (number > 0).then(|| Issue::new(code, None, since, severity, statement))
 }
 

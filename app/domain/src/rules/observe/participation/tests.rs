@@ -9,7 +9,7 @@ use crate::test_cluster::TestCluster;
 
 fn found(view: &ClusterView) -> Vec<(IssueCode, Severity)> {
     let issues = view.issues.iter();
-    issues.map(|it| (it.code, it.severity)).collect()
+    issues.map(|issue| (issue.code, issue.severity)).collect()
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn no_voter_counts_when_no_election_succeeds() {
     let stuck = cluster.later(4_000).poll().later(1_500).view();
     assert_eq!(stuck.quorum.participating, 0);
     assert_eq!(stuck.verdict, Verdict::NoQuorum);
-    let codes: Vec<IssueCode> = stuck.issues.iter().map(|it| it.code).collect();
+    let codes: Vec<IssueCode> = stuck.issues.iter().map(|issue| issue.code).collect();
     assert!(
         !codes.contains(&IssueCode::MemberNotReplicating),
         "{codes:?}"

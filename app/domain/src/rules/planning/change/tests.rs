@@ -350,7 +350,7 @@ fn unreached_new_member_has_joined_without_success() {
     };
     let before = TestCluster::voters(3).openbao().view();
     let mut joined = TestCluster::voters(3).learner("n4").openbao().view();
-    for member in joined.members.iter_mut().filter(|it| !it.votes()) {
+    for member in joined.members.iter_mut().filter(|member| !member.votes()) {
         (member.api_address, member.answering, member.lag) = (None, false, None);
     }
     for action in [add(None), add(Some("n4"))] {
@@ -361,7 +361,7 @@ fn unreached_new_member_has_joined_without_success() {
         assert!(waits(&before).ends_with("is not in the Raft configuration yet."));
         let registration = TestCluster::voters(3).registration();
         let step = |view| manual_step(&prepare(&before, &action), &picture, view, &registration);
-        assert!(step(&before).is_some_and(|it| it.contains("Unseal it now")));
+        assert!(step(&before).is_some_and(|text| text.contains("Unseal it now")));
         assert_eq!(step(&joined), None);
         let text = waits(&joined);
         let expected = "n4 has joined, but the leader has never reached it at";

@@ -1,15 +1,26 @@
-use quorate_model::{Kind, Note, is_at_host};
+use quorate_model::{Kind, Note, STABLE_MS, is_at_host};
 
 use super::*;
 use crate::test_cluster::{FIRST_POLL, TestCluster};
 
-fn judge(cluster: TestCluster, members: &str, is_one_unit: bool) -> StopVerdict {
+fn judge(cluster: TestCluster, members: &str) -> StopVerdict {
+    judge_stop(cluster, members, Stop::default())
+}
+
+fn judge_unit(cluster: TestCluster, members: &str) -> StopVerdict {
+    let unit = Stop {
+        is_one_unit: true,
+        ..Stop::default()
+    };
+    judge_stop(cluster, members, unit)
+}
+
+fn judge_stop(cluster: TestCluster, members: &str, stop: Stop<'_>) -> StopVerdict {
     let members: Vec<MemberId> = members.split(' ').map(MemberId::from).collect();
     let stop = Stop {
         members: &members,
-        is_one_unit,
         may_transfer: true,
-        ..Stop::default()
+        ..stop
     };
     check(&cluster.view(), None, &stop)
 }
@@ -43,11 +54,14 @@ fn stop_needs_a_reliable_majority_without_it() {
         (voters(3).silent("n2").silent("n3"), "n3", Some(NoQuorum)),
     ];
     for (row, (cluster, members, expected)) in table.into_iter().enumerate() {
-        let verdict = judge(cluster, members, false);
-        let refusals: Vec<_> = verdict.checks_of(Level::Refuse).map(|it| it.code).collect();
+        let verdict = judge(cluster, members);
+        let refusals: Vec<_> = verdict
+            .checks_of(Level::Refuse)
+            .map(|check| check.code)
+            .collect();
         assert_eq!(verdict.ready, expected.is_none(), "row {row}: {verdict:?}");
         assert!(
-            expected.is_none_or(|it| refusals.contains(&it)),
+            expected.is_none_or(|code| refusals.contains(&code)),
             "row {row}: {refusals:?}"
         );
     }
@@ -55,8 +69,8 @@ fn stop_needs_a_reliable_majority_without_it() {
 
 #[test]
 fn zone_stops_as_one_if_majority_remains() {
-    assert!(judge(TestCluster::voters(5), "n2 n3", true).ready);
-    let majority = judge(TestCluster::voters(5), "n2 n3 n4", true);
+    assert!(judge_unit(TestCluster::voters(5), "n2 n3").ready);
+    let majority = judge_unit(TestCluster::voters(5), "n2 n3 n4");
     assert!(majority.is_final && majority.text.contains("--force"));
 }
 
@@ -75,23 +89,19 @@ fn unproven_voter_does_not_count() {
 #[test]
 fn newer_leader_may_not_stop_before_older_voters() {
     let version = |cluster: TestCluster, id, version: &str| {
-        cluster.says(id, |it| it.version = Some(version.to_owned()))
+        cluster.says(id, |report| report.version = Some(version.to_owned()))
     };
     let cluster = version(TestCluster::voters(3).openbao(), "n1", "2.7.0");
     let cluster = version(version(cluster, "n2", "2.7.0"), "n3", "2.6.1");
-    assert_eq!(
-        judge(cluster, "n1", false).checks[0].code,
-        ReasonCode::TargetOlder
-    );
+    assert_eq!(judge(cluster, "n1").checks[0].code, ReasonCode::TargetOlder);
 }
 
 #[test]
 fn break_or_gap_restarts_the_ten_seconds() {
     let stable_at = |observations: &[(u64, bool)]| {
         let mut stability = Stability::default();
-        let mut observations = observations.iter();
-        let first = observations.find(|(at, holds)| {
-            stability.update(*holds, super::STABLE_MS, FIRST_POLL.plus_ms(at * 1_000))
+        let first = observations.iter().find(|(at, holds)| {
+            stability.update(*holds, STABLE_MS, FIRST_POLL.plus_ms(at * 1_000))
         });
         first.map(|(at, _)| *at)
     };
@@ -142,12 +152,8 @@ fn other_product_is_remembered_without_its_report() {
         .says("n3", |says| says.product = Some(Kind::Openbao));
     let late = mixed.poll().says("n3", |says| says.product = None);
     assert_eq!(late.clone().view().quorum.tolerates, Some(0));
-    assert!(
-        judge(late.clone(), "n1", false)
-            .text
-            .contains("runs OpenBao")
-    );
-    assert!(judge(late, "n3", false).ready);
+    assert!(judge(late.clone(), "n1").text.contains("runs OpenBao"));
+    assert!(judge(late, "n3").ready);
 }
 
 #[test]
@@ -159,11 +165,7 @@ fn force_option_refuses_also_without_replication() {
     let cluster = cut_off.note(Note::ForcesNewCluster {
         member: "n3".into(),
     });
-    assert!(
-        judge(cluster, "n3", false)
-            .text
-            .contains("--force-new-cluster")
-    );
+    assert!(judge(cluster, "n3").text.contains("--force-new-cluster"));
 }
 
 #[test]
@@ -172,6 +174,6 @@ fn expired_certificate_of_dead_member_refuses_nothing() {
     let cluster = cluster.response("n4", |response| {
         response.peer_certificate_expires = Some(FIRST_POLL)
     });
-    assert!(!judge(cluster.clone(), "n2", false).ready);
-    assert!(judge(cluster.silent("n4"), "n2", false).ready);
+    assert!(!judge(cluster.clone(), "n2").ready);
+    assert!(judge(cluster.silent("n4"), "n2").ready);
 }

@@ -1,5 +1,5 @@
 //! Compares the members of a cluster with a plan. Nodes join by themselves, autopilot promotes, and people
-//! help: a difference is fine if a remaining step would cause it too, whoever has caused it.
+//! help: a difference is fine if a remaining step would cause it too, whatever its cause.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use quorate_model::{
     Role, Task,
 };
 
-use super::executor::StepChange;
+use super::evidence::StepChange;
 use crate::rules::planning::change::is_new_node_at;
 
 /// Why the current step cannot simply go on.
@@ -23,7 +23,11 @@ pub(super) enum Difference<'a> {
 
 /// The members and their roles. A backend that lists connected nodes as learners has no others.
 pub(super) fn roles(view: &ClusterView) -> BTreeMap<MemberId, Role> {
-    let only_voters = view.kind.membership_rules().lists_connected_nodes;
+    let only_voters = view
+        .kind
+        .membership_rules()
+        .learners
+        .lists_connected_nodes();
     let members = view
         .members
         .iter()
@@ -54,7 +58,8 @@ pub(super) struct Comparison<'a> {
 
 impl<'a> Comparison<'a> {
     pub(super) fn difference(self) -> Option<Difference<'a>> {
-        let (recorded, actual) = (self.recorded()?, roles(self.view));
+        let recorded = self.recorded()?;
+        let actual = roles(self.view);
         if let Some(at) = self.rejoined() {
             return Some(Difference::Rejoined(at));
         }
@@ -65,7 +70,12 @@ impl<'a> Comparison<'a> {
         }
         // A rolling restart must visit learners too, also where `roles` leaves them out.
         if matches!(self.plan.goal, Goal::Restart { .. })
-            && self.view.kind.membership_rules().lists_connected_nodes
+            && self
+                .view
+                .kind
+                .membership_rules()
+                .learners
+                .lists_connected_nodes()
         {
             let known = &self.plan.before.members;
             let is_new = |member: &&MemberView| known.iter().all(|other| other.id != member.id);
@@ -79,13 +89,14 @@ impl<'a> Comparison<'a> {
         let awaited = self.remaining().filter(is_awaited).count();
         let mut unidentified = Vec::new();
         for member in &self.view.members {
-            let (was, is) = (recorded.get(&member.id), actual.get(&member.id));
+            let was = recorded.get(&member.id);
+            let is = actual.get(&member.id);
             if was == is || is.is_none() || self.is_planned(&member.id, Some(member.role)) {
                 continue;
             }
             let may_be_awaited = was.is_none()
                 && member.api_address.is_none()
-                && self.view.kind.membership_rules().adds_by_api_address
+                && self.view.kind.membership_rules().join.uses_api_address()
                 && unidentified.len() < awaited;
             if !may_be_awaited {
                 return away(&member.id);
@@ -121,7 +132,12 @@ impl<'a> Comparison<'a> {
 
     /// Whether a remaining step gives the member this role; `None` stands for its removal.
     pub(super) fn is_planned(self, id: &MemberId, role: Option<Role>) -> bool {
-        let hides_learners = self.view.kind.membership_rules().lists_connected_nodes;
+        let hides_learners = self
+            .view
+            .kind
+            .membership_rules()
+            .learners
+            .lists_connected_nodes();
         let is_about = |step: &&PlanStep| match self.addition(step) {
             Some(_) => self.new_member(step).is_some_and(|member| member.id == *id),
             None => step.member_id.as_ref() == Some(id),

@@ -45,7 +45,7 @@ impl<'a> Draft<'a> {
         // The steps wait for that to pass.
         view.members
             .iter_mut()
-            .for_each(|it| it.restarted_ms = None);
+            .for_each(|member| member.restarted_ms = None);
         Self {
             origin,
             registration,
@@ -61,7 +61,9 @@ impl<'a> Draft<'a> {
         Who {
             name: self.view.name_of(id).to_owned(),
             id: Some(id.clone()),
-            address: member.map(|it| it.address.clone()).unwrap_or_default(),
+            address: member
+                .map(|member| member.address.clone())
+                .unwrap_or_default(),
         }
     }
 
@@ -97,7 +99,7 @@ impl<'a> Draft<'a> {
     /// Fails with the refusals, or keeps the warnings and the tolerance.
     pub(super) fn accept(&mut self, mut checks: Vec<Check>, quorum: &Quorum) -> Planned {
         if preflight::worst(&checks) == Level::Refuse {
-            checks.retain(|it| it.level == Level::Refuse);
+            checks.retain(|check| check.level == Level::Refuse);
             return Err(checks);
         }
         // These are about a state that the next step ends. The lowest tolerance covers them.
@@ -114,7 +116,7 @@ impl<'a> Draft<'a> {
                     | ReasonCode::TargetChosenByBackend
             )
         };
-        checks.retain(|it| it.is_remark() && !is_passing(it.code));
+        checks.retain(|check| check.is_remark() && !is_passing(check.code));
         self.warnings.append(&mut checks);
         self.lowest = self.lowest.min(quorum.tolerates.unwrap_or(i64::MAX));
         Ok(())
@@ -137,9 +139,9 @@ impl<'a> Draft<'a> {
 
     /// Without a `successor`, the backend chooses one.
     pub(super) fn lead_elsewhere(&mut self, from: &MemberId, successor: Option<&MemberId>) {
-        let mut others = self.view.members.iter().filter(|it| it.id != *from);
-        let any = others.find(|it| it.votes() && it.is_available());
-        if let Some(successor) = successor.or(any.map(|it| &it.id)).cloned() {
+        let mut others = self.view.members.iter().filter(|member| member.id != *from);
+        let any = others.find(|member| member.votes() && member.is_available());
+        if let Some(successor) = successor.or(any.map(|member| &member.id)).cloned() {
             self.apply(&Edit::Lead(&successor));
         }
     }
@@ -153,9 +155,9 @@ mod tests {
     #[test]
     fn member_without_name_is_shown_by_host() {
         const ID: &str = "92eb067c17223c8f";
-        let cluster = TestCluster::voters(3)
-            .learner(ID)
-            .member(ID, |it| it.address = "http://10.0.0.4:2380".to_owned());
+        let cluster = TestCluster::voters(3).learner(ID).member(ID, |member| {
+            member.address = "http://10.0.0.4:2380".to_owned()
+        });
         let registration = cluster.registration();
         let view = cluster.view();
         let mut draft = Draft::new(&view, &registration);

@@ -1,21 +1,36 @@
 //! Decides what a plan does next. It is called after each poll and after a restart, and starts nothing
 //! that the step has started before.
+//!
+//! A step that changes members is done when its result holds, whatever its cause.
 
 use quorate_model::{
-    Action, ChangeState, Check, ClusterView, Deviation, Hazard, Issue, IssueCode, Level,
-    Maintenance, MemberId, MemberState, MemberView, NodeProbe, Plan, PlanStep, Quorum, ReasonCode,
-    Registration, Role, StopReason, Task, Timestamp, Unseal, Verb, WaitReason,
+    Action, ChangeState, Check, ClusterView, Deviation, Expect, Goal, Hazard, Hold, Issue,
+    IssueCode, Level, Maintenance, MemberId, MemberState, MemberView, Plan, PlanStep, Quorum,
+    ReasonCode, Release, Role, StopReason, Task, Timestamp, Unseal, Verb, WaitReason,
 };
 
-use super::has_other_members;
-use crate::rules::{
-    observe::groups::GroupTable, planning::maintenance, preflight, preflight::projected_quorum,
+use super::{
+    evidence::{StepChange, StepEvidence},
+    has_other_members,
+};
+use crate::{
+    rules::{
+        planning::{
+            change::is_new_node_at,
+            maintenance,
+            maintenance::Stop,
+            plan::{
+                comparison::{Comparison, Difference},
+                reshape::transfer_into,
+            },
+        },
+        preflight,
+        preflight::projected_quorum,
+    },
+    text,
 };
 
-mod membership;
 mod recovery;
-mod reshape;
-mod restart;
 
 /// How long a member of one of many groups must be in sync, in milliseconds. Their plan may have
 /// hundreds of such steps.
@@ -28,43 +43,6 @@ const MAX_ATTEMPTS: u32 = 10;
 /// How often, and after how many milliseconds, a transfer is requested again that the backend rejected.
 const MAX_REJECTED_TRANSFERS: u32 = 3;
 const REJECTED_TRANSFER_MS: u64 = 4_000;
-
-/// What is known about the current step.
-#[derive(Clone, Copy, Debug)]
-pub struct Evidence<'a> {
-    /// Of the step's group, if it has one.
-    pub view: &'a ClusterView,
-    pub registration: &'a Registration,
-    pub fleet: Option<&'a GroupTable>,
-    pub change: Option<&'a StepChange>,
-    /// The newest maintenance of the plan, up to this step.
-    pub maintenance: Option<&'a Maintenance>,
-    /// For [`Task::StartNode`]: the node accepts connections.
-    pub is_listening: bool,
-    /// For a recovery: what its members and its retired members report now.
-    pub probes: &'a [NodeProbe],
-    /// For a recovery: a user has uploaded its snapshot.
-    pub has_upload: bool,
-    /// The addresses of the plan's new and retired members that do not match `join_allowed`.
-    pub not_allowed: &'a [String],
-}
-
-/// The change that the step has started in its present attempt.
-#[derive(Clone, Debug)]
-pub struct StepChange {
-    pub action: Action,
-    pub state: ChangeState,
-    /// It has ended without a request to the cluster.
-    pub is_unsent: bool,
-    /// It waits until a change from outside has settled, and has sent nothing yet.
-    pub is_delayed: bool,
-    /// It has failed because the new node is not empty.
-    pub has_found_data: bool,
-    /// What it waits for, or its outcome.
-    pub text: Option<String>,
-    /// The ID that the backend gave a new member.
-    pub new_member: Option<MemberId>,
-}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
@@ -89,7 +67,7 @@ pub enum Work {
 }
 
 #[must_use]
-pub fn next(plan: &Plan, evidence: &Evidence<'_>, now: Timestamp) -> Next {
+pub fn next(plan: &Plan, evidence: &StepEvidence<'_>, now: Timestamp) -> Next {
     let Some((_, step)) = plan.current() else {
         // A person can confirm this step, which compares nothing.
         let may_be_confirmed = plan
@@ -111,7 +89,7 @@ pub fn next(plan: &Plan, evidence: &Evidence<'_>, now: Timestamp) -> Next {
         evidence,
         now,
     };
-    if let Some(change) = evidence.change.filter(|it| !it.state.is_final()) {
+    if let Some(change) = evidence.change.filter(|change| !change.state.is_final()) {
         // The change has a time limit of its own.
         return executor.while_running(change);
     }
@@ -138,8 +116,10 @@ pub fn within_time(plan: &Plan, next: Next, now: Timestamp) -> Next {
 /// The checks of a change. Where nodes join by themselves, those of adding a learner apply to that.
 pub(super) fn check_change(view: &ClusterView, action: &Action) -> Vec<Check> {
     let mut checks = preflight::check(view, action);
-    if matches!(action, Action::AddLearner { .. }) && view.kind.membership_rules().joins_as_voter {
-        checks.retain(|it| it.code != ReasonCode::NotSupported);
+    if matches!(action, Action::AddLearner { .. })
+        && view.kind.membership_rules().join.skips_learner()
+    {
+        checks.retain(|check| check.code != ReasonCode::NotSupported);
     }
     checks
 }
@@ -148,7 +128,7 @@ struct Executor<'a> {
     plan: &'a Plan,
     step: &'a PlanStep,
     view: &'a ClusterView,
-    evidence: &'a Evidence<'a>,
+    evidence: &'a StepEvidence<'a>,
     now: Timestamp,
 }
 
@@ -162,13 +142,17 @@ impl Executor<'_> {
     }
 
     fn decide(&self) -> Next {
-        let (view, step) = (self.view, self.step);
+        let view = self.view;
+        let step = self.step;
         if let Some(recovery) = &self.plan.recovery {
             return self.recover(recovery);
         }
-        let is_other_history = |it: &&Issue| {
-            let hazard = it.restriction.as_ref().map(|it| it.hazard);
-            it.awaits_acceptance() || hazard == Some(Hazard::SeveralHistories)
+        let is_other_history = |issue: &&Issue| {
+            let hazard = issue
+                .restriction
+                .as_ref()
+                .map(|restriction| restriction.hazard);
+            issue.awaits_acceptance() || hazard == Some(Hazard::SeveralHistories)
         };
         if let Some(issue) = view.issues.iter().find(is_other_history) {
             return Next::Stop(StopReason::OtherHistory(issue.text.clone()));
@@ -193,7 +177,7 @@ impl Executor<'_> {
             }
         };
         match &step.task {
-            Task::Snapshot => self.change(false, Action::Snapshot),
+            Task::Snapshot => self.change(Action::Snapshot),
             Task::StartNode { address } => self.start_node(address),
             Task::AddLearner { address } | Task::Join { address } => self.add(address),
             // It has run, so nobody may empty it.
@@ -201,7 +185,7 @@ impl Executor<'_> {
                 Next::Finish(None)
             }
             Task::StartMember { .. } => finish_if(
-                self.member().is_some_and(|it| it.answering),
+                self.member().is_some_and(|member| member.answering),
                 WaitReason::Person,
             ),
             Task::AwaitSync { .. } if self.gets_unplanned_vote() => {
@@ -226,21 +210,24 @@ impl Executor<'_> {
             }
             Task::Promote => self.promote(),
             Task::Demote => {
-                let is_learner = self.member().is_some_and(|it| !it.votes());
-                self.change_of_follower(is_learner, Action::Demote { member: self.id() })
+                let is_learner = self.member().is_some_and(|member| !member.votes());
+                let demote = Action::Demote { member: self.id() };
+                self.transfer_before(&demote)
+                    .unwrap_or_else(|| self.change_unless(is_learner, demote))
             }
             Task::LeadIn { zones } => self.lead_in(zones),
             Task::MoveLeadership => match maintenance::transfer(view, &[self.id()]) {
-                Some(transfer) => self.change(false, transfer),
+                Some(transfer) => self.change(transfer),
                 None => Next::Finish(None),
             },
             Task::Remove => self.remove(),
-            Task::Defragment => {
-                self.change_of_follower(false, Action::Defragment { member: self.id() })
-            }
+            Task::Defragment => self.change_of_follower(Action::Defragment { member: self.id() }),
             Task::StopNode => {
-                let mut own = view.issues.iter().filter(|it| it.member == step.member_id);
-                if own.any(|it| it.code == IssueCode::RemovedStillRunning) {
+                let mut own = view
+                    .issues
+                    .iter()
+                    .filter(|issue| issue.member == step.member_id);
+                if own.any(|issue| issue.code == IssueCode::RemovedStillRunning) {
                     Next::Wait(WaitReason::Person)
                 } else {
                     finish_if(self.has_held(STOPPED_MS), WaitReason::Settling)
@@ -265,21 +252,33 @@ impl Executor<'_> {
         Some(WaitReason::Unseal { address })
     }
 
+    fn change_of_follower(&self, action: Action) -> Next {
+        self.transfer_before(&action)
+            .unwrap_or_else(|| self.change(action))
+    }
+
     /// An election may have made the member the leader since the plan was made.
-    fn change_of_follower(&self, is_done: bool, action: Action) -> Next {
-        let has_started = self.evidence.change.is_some_and(|it| it.action == action);
+    fn transfer_before(&self, action: &Action) -> Option<Next> {
+        let has_started = self
+            .evidence
+            .change
+            .is_some_and(|change| change.action == *action);
         let can_move = !has_started && self.view.quorum.voters > 1;
-        match maintenance::transfer(self.view, &[self.id()]).filter(|_| can_move) {
-            Some(transfer) => self.change(false, transfer),
-            None => self.change(is_done, action),
-        }
+        maintenance::transfer(self.view, &[self.id()])
+            .filter(|_| can_move)
+            .map(|transfer| self.change(transfer))
     }
 
     /// `is_done`: the cluster shows the effect of `action`.
-    fn change(&self, is_done: bool, action: Action) -> Next {
+    fn change_unless(&self, is_done: bool, action: Action) -> Next {
         if is_done {
-            return Next::Finish(None);
+            Next::Finish(None)
+        } else {
+            self.change(action)
         }
+    }
+
+    fn change(&self, action: Action) -> Next {
         let Some(change) = self.evidence.change else {
             let checks = check_change(self.view, &action);
             let quorum = projected_quorum::during(self.view, &action);
@@ -316,21 +315,396 @@ impl Executor<'_> {
     }
 
     fn obstacle(&self, checks: &[Check], during: &Quorum) -> Option<WaitReason> {
-        if let Some(refusal) = checks.iter().find(|it| it.level == Level::Refuse) {
+        if let Some(refusal) = checks.iter().find(|check| check.level == Level::Refuse) {
             return Some(WaitReason::Refused(refusal.text.clone()));
         }
         // A step that takes nothing away may run in a cluster that has become weaker.
         let removes_working_voter = matches!(self.step.task, Task::Remove | Task::Demote)
             && self
                 .member()
-                .is_some_and(|it| it.votes() && it.is_available());
+                .is_some_and(|member| member.votes() && member.is_available());
         let is_harmless = !removes_working_voter
             && self.view.groups.is_none()
             && during.tolerates >= self.view.quorum.tolerates;
         let is_planned = during
             .tolerates
-            .is_none_or(|it| it >= self.plan.lowest_tolerance);
+            .is_none_or(|failures| failures >= self.plan.lowest_tolerance);
         (!is_harmless && !is_planned && self.plan.recovery.is_none())
             .then_some(WaitReason::LowTolerance)
+    }
+}
+
+/// How long a node that has started gets to join by itself, in milliseconds. It tries every two seconds.
+const JOINS_WITHIN_MS: u64 = 3_000;
+/// How long a node that has joined may report that it is sealed, and no address, in milliseconds. It has
+/// its keys, and waits for the leader's data.
+const ARRIVES_WITHIN_MS: u64 = 20_000;
+
+impl Executor<'_> {
+    fn comparison(&self) -> Comparison<'_> {
+        Comparison {
+            plan: self.plan,
+            view: self.view,
+            change: self.evidence.change,
+        }
+    }
+
+    /// What the changes of others mean for the plan; `None` if the step can go on.
+    fn follow_members(&self) -> Option<Next> {
+        Some(match self.comparison().difference()? {
+            Difference::Away(deviation) => Next::Stop(StopReason::Deviation(deviation)),
+            Difference::Rejoined(at) => Next::Reopen(at),
+            Difference::Unidentified(member) => {
+                let is_late = self
+                    .step
+                    .started_at
+                    .is_some_and(|at| self.now.since(at) > ARRIVES_WITHIN_MS);
+                let text = if is_late && member.lag.is_none() {
+                    text::joined_but_unreached(&member.name, &member.address)
+                } else {
+                    text::waits_for_api_address(&member.name)
+                };
+                Next::Wait(WaitReason::Progress(Some(text)))
+            }
+        })
+    }
+
+    /// Unsealing a new node is what makes it join, so it is asked for only while the checks pass.
+    fn while_running(&self, change: &StepChange) -> Next {
+        let progress = Next::Wait(WaitReason::Progress(change.text.clone()));
+        let Action::AddLearner { address, .. } = &change.action else {
+            return progress;
+        };
+        let may_wait_for_keys = self.view.kind.membership_rules().join.may_need_unseal()
+            && change.text.is_some()
+            && !change.is_delayed;
+        if !may_wait_for_keys || !preflight::check_state(self.view).is_empty() {
+            return progress;
+        }
+        let comparison = self.comparison();
+        match comparison.difference() {
+            Some(Difference::Away(deviation)) => Next::Stop(StopReason::Deviation(deviation)),
+            None | Some(Difference::Rejoined(_))
+                if comparison.new_member(self.step).is_none()
+                    && preflight::refusal_while_running(self.view, &change.action).is_none() =>
+            {
+                Next::Wait(WaitReason::Unseal {
+                    address: address.clone(),
+                })
+            }
+            _ => progress,
+        }
+    }
+
+    /// With `retry_join` and auto-unseal, the start is what makes a node join, so the checks apply to it.
+    fn start_node(&self, address: &str) -> Next {
+        if self.comparison().new_member(self.step).is_some() {
+            return Next::Finish(None);
+        }
+        let may_join = self.view.kind.membership_rules().join.may_need_unseal();
+        if !self.evidence.is_listening {
+            let checks = check_change(self.view, &self.addition(address));
+            let obstacle = self
+                .obstacle(&checks, &self.view.quorum)
+                .filter(|_| may_join);
+            Next::Wait(obstacle.unwrap_or(WaitReason::Person))
+        } else if self.step.needs_confirmation {
+            Next::Wait(WaitReason::OldData)
+        } else if may_join && !self.has_held(JOINS_WITHIN_MS) {
+            Next::Wait(WaitReason::Settling)
+        } else if self.view.kind.membership_rules().join.skips_learner()
+            && self.view.issue(IssueCode::FormerVoterRunning).is_some()
+        {
+            // The next step asks for its keys, and Quorate sends no request that would find its data.
+            Next::Wait(WaitReason::OldData)
+        } else {
+            Next::Finish(None)
+        }
+    }
+
+    fn addition(&self, address: &str) -> Action {
+        Action::AddLearner {
+            address: address.to_owned(),
+            member: self.step.member_id.clone(),
+        }
+    }
+
+    fn add(&self, address: &str) -> Next {
+        let rules = self.view.kind.membership_rules();
+        // A node that is only connected still has to be added.
+        let is_member = |member: &&MemberView| {
+            !rules.learners.lists_connected_nodes()
+                || member.state != MemberState::Unconfirmed
+                || self.has_succeeded(Verb::AddLearner)
+        };
+        if let Some(member) = self.comparison().new_member(self.step).filter(is_member) {
+            // The next step would ask for its keys again.
+            if rules.join.may_need_unseal()
+                && !member.answering
+                && !self.has_held(ARRIVES_WITHIN_MS)
+            {
+                return Next::Wait(WaitReason::Settling);
+            }
+            return Next::Finish(Some(member.id.clone()));
+        }
+        let is_start = |step: &PlanStep| {
+            matches!(step.task, Task::StartNode { .. }) && step.brings_in_member_of(self.step)
+        };
+        if self
+            .evidence
+            .change
+            .is_some_and(|change| change.has_found_data)
+            && self.step.attempt < MAX_ATTEMPTS
+            && let Some(start) = self.plan.steps.iter().position(is_start)
+        {
+            return Next::Reopen(start);
+        }
+        match (self.change(self.addition(address)), &self.step.task) {
+            (Next::Start(_), Task::Join { .. }) => Next::Wait(WaitReason::Person),
+            // Succeeded, but no longer a member.
+            (Next::Finish(_), _) => {
+                Next::Stop(StopReason::Deviation(Deviation::Left(address.to_owned())))
+            }
+            (other, _) => other,
+        }
+    }
+
+    /// Whether autopilot is about to give the member a vote that the plan does not.
+    fn gets_unplanned_vote(&self) -> bool {
+        self.member().is_some_and(|member| {
+            member.wanted_role == Some(Role::Voter)
+                && !self.comparison().is_planned(&member.id, member.wanted_role)
+        })
+    }
+
+    fn promote(&self) -> Next {
+        let votes = self.member().is_some_and(MemberView::votes);
+        if let Some(unseal) = self.unseal().filter(|_| !votes) {
+            return Next::Wait(unseal);
+        }
+        if let Some(member) = self
+            .member()
+            .filter(|member| !votes && member.wanted_role == Some(Role::Voter))
+        {
+            return Next::Wait(WaitReason::Progress(Some(text::waits_for_autopilot(
+                self.view,
+                member.label(),
+            ))));
+        }
+        self.change_unless(votes, Action::Promote { member: self.id() })
+    }
+
+    fn remove(&self) -> Next {
+        // A removed node that is still connected may be listed as a learner.
+        let Some(member) = self.member().filter(|_| !self.has_succeeded(Verb::Remove)) else {
+            return Next::Finish(None);
+        };
+        // An emptied node with a fixed ID takes its own place. The plan would remove it, and empty it again.
+        let mut added = self
+            .comparison()
+            .remaining()
+            .filter_map(|step| step.task.added_address());
+        if member.is_available()
+            && !self.view.is_unsafe(&member.id)
+            && self.evidence.change.is_none()
+            && added.any(|address| is_new_node_at(self.view, member, address))
+        {
+            if self.may_have_rejoined(member) {
+                return Next::Finish(None);
+            }
+            if member.votes() {
+                return Next::Stop(StopReason::MemberReturned);
+            }
+        }
+        self.change_of_follower(Action::Remove { member: self.id() })
+    }
+
+    /// Whether a member that works was down or had another role in the preview, and can keep its ID when emptied.
+    fn may_have_rejoined(&self, member: &MemberView) -> bool {
+        let rules = self.view.kind.membership_rules();
+        let is_member = member.votes() || !rules.learners.lists_connected_nodes();
+        let has_changed = self.plan.before.members.iter().any(|before| {
+            let has_worked = matches!(before.state, MemberState::InStep | MemberState::CatchingUp);
+            before.id == member.id && (!has_worked || before.role != member.role)
+        });
+        rules.ids.can_be_reused() && is_member && has_changed
+    }
+
+    fn has_succeeded(&self, verb: Verb) -> bool {
+        self.evidence.change.is_some_and(|change| {
+            change.state == ChangeState::Succeeded && change.action.verb() == verb
+        })
+    }
+}
+
+/// How often a backend that chooses the next leader may choose one in another zone.
+const MAX_STEP_DOWNS: u32 = 3;
+/// How long such a leader stays before the next attempt, in milliseconds.
+const LEADS_MS: u64 = 15_000;
+
+impl Executor<'_> {
+    /// A maintenance may have begun between the decision and the start. Waiting for a learner that has
+    /// failed would hide that the cluster lacks a voter.
+    fn held_back(&self) -> Option<Next> {
+        let is_due =
+            matches!(self.plan.goal, Goal::Reshape { .. }) && self.evidence.change.is_none();
+        if !is_due {
+            None
+        } else if self.step.task == Task::Promote
+            && self
+                .member()
+                .is_some_and(|member| member.is_lost && !member.votes())
+        {
+            Some(Next::Stop(StopReason::LearnerFailed))
+        } else {
+            let reason = || WaitReason::Refused(text::policy_hold(&Hold::Maintenance));
+            (!self.view.maintenance.is_empty()).then(|| Next::Wait(reason()))
+        }
+    }
+
+    /// An approval may come long after the decision, so the failure is checked again before the change.
+    fn without_failure(&self) -> Option<Next> {
+        let is_due = self.step.needs_failure && self.evidence.change.is_none();
+        let member = self.member().filter(|member| is_due && !member.is_lost)?;
+        if self.step.task == Task::Demote && !member.votes() {
+            return None;
+        }
+        Some(if member.takes_part() {
+            Next::Stop(StopReason::MemberReturned)
+        } else {
+            Next::Wait(WaitReason::FailureUnconfirmed)
+        })
+    }
+
+    fn lead_in(&self, zones: &[String]) -> Next {
+        let Some(transfer) = transfer_into(self.view, zones) else {
+            return Next::Finish(None);
+        };
+        let Some(change) = self.evidence.change else {
+            return self.change(transfer);
+        };
+        match (self.step.attempt + 1 < MAX_STEP_DOWNS, change.state) {
+            (true, _) if self.has_held(LEADS_MS) => Next::Again,
+            (true, _) => Next::Wait(WaitReason::Settling),
+            (false, ChangeState::Succeeded) => Next::Stop(StopReason::LeaderElsewhere),
+            (false, _) => Next::Stop(StopReason::ChangeFailed(
+                change.text.clone().unwrap_or_default(),
+            )),
+        }
+    }
+}
+
+impl Executor<'_> {
+    fn restart(&self) -> Next {
+        let id = self.id();
+        let own = self.evidence.maintenance;
+        let own =
+            own.filter(|maintenance| maintenance.members.iter().any(|member| member.id == id));
+        let is_granted = own.is_some_and(Maintenance::is_granted);
+        let is_reserving = self.step.task == Task::Reserve;
+        if is_reserving && is_granted {
+            return Next::Finish(None);
+        }
+        if !is_reserving {
+            if let Some(next) = own.and_then(|own| self.after_proof(own)) {
+                return next;
+            }
+            if !is_granted {
+                return Next::Stop(StopReason::MaintenanceEnded);
+            }
+        }
+        let stop = Stop {
+            members: std::slice::from_ref(&id),
+            maintenance: own.map(|maintenance| maintenance.id.as_str()),
+            may_transfer: true,
+            ..Stop::default()
+        };
+        // Another member may fail between the grant and the restart.
+        let verdict = maintenance::check(self.view, self.evidence.group_table, &stop);
+        let is_running = self.member().is_none_or(MemberView::takes_part);
+        let obstacle = match self.obstacle(&verdict.checks, &verdict.during.quorum) {
+            Some(WaitReason::LowTolerance) if !is_running => None,
+            None if is_running && !is_reserving && self.is_below_plan(&verdict.during.quorum) => {
+                Some(WaitReason::LowTolerance)
+            }
+            other => other,
+        };
+        match obstacle {
+            Some(reason) => Next::Wait(reason),
+            // A new grant would discard the proof of the running command.
+            None if self.step.claimed => Next::Wait(WaitReason::Person),
+            // After an election, repeating the request moves leadership away again.
+            None if is_reserving || maintenance::transfer(self.view, stop.members).is_some() => {
+                Next::Start(Work::Maintenance(id))
+            }
+            None => Next::Wait(WaitReason::Person),
+        }
+    }
+
+    /// `None` while the member still has to be restarted.
+    fn after_proof(&self, own: &Maintenance) -> Option<Next> {
+        let is_released = own.released_at.is_some();
+        if own.unproven().is_some() || (own.request.expect == Expect::Nothing && !is_released) {
+            return None;
+        }
+        if self.step.claimed && !is_released {
+            // The command may restart it once more.
+            let text = text::waits_for_command(self.view.label_of(&self.id()));
+            let progress = WaitReason::Progress(Some(text));
+            return Some(Next::Wait(progress));
+        }
+        match self.judge_version() {
+            // A crash is no upgrade.
+            Next::Stop(_) if !is_released => None,
+            // The poll may be older than the restart.
+            Next::Stop(_) if own.is_granted() => {
+                Some(Next::Wait(self.unseal().unwrap_or(WaitReason::NotInSync)))
+            }
+            // It may have crashed again, and be waiting for the new version.
+            Next::Wait(WaitReason::NotInSync) if !is_released => None,
+            next => Some(next),
+        }
+    }
+
+    /// The present tolerance is no measure here: it counts the reserved member as stopped already.
+    fn is_below_plan(&self, during: &Quorum) -> bool {
+        let votes = self.member().is_none_or(MemberView::votes);
+        votes
+            && during
+                .tolerates
+                .is_some_and(|failures| failures < self.plan.lowest_tolerance)
+    }
+
+    fn await_return(&self) -> Next {
+        if let Some(open) = self
+            .evidence
+            .maintenance
+            .filter(|maintenance| maintenance.ended_at.is_none())
+        {
+            let progress = WaitReason::Progress(open.waiting_for.clone());
+            return Next::Wait(self.unseal().unwrap_or(progress));
+        }
+        // A maintenance also ends by force.
+        if !maintenance::is_back(&self.id(), self.view, self.evidence.group_table) {
+            return Next::Wait(self.unseal().unwrap_or(WaitReason::NotInSync));
+        }
+        self.judge_version()
+    }
+
+    fn judge_version(&self) -> Next {
+        let Goal::Restart {
+            version: Some(wanted),
+            ..
+        } = &self.plan.goal
+        else {
+            return Next::Finish(None);
+        };
+        let is_wanted =
+            |version| Release::parse(wanted).is_some_and(|release| release.includes(version));
+        match self.member().and_then(|member| member.version.as_deref()) {
+            Some(version) if is_wanted(version) => Next::Finish(None),
+            Some(version) => Next::Stop(StopReason::OtherVersion(version.to_owned())),
+            None => Next::Wait(self.unseal().unwrap_or(WaitReason::NotInSync)),
+        }
     }
 }

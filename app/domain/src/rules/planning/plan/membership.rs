@@ -6,8 +6,8 @@
 use std::{cmp::Reverse, net::IpAddr};
 
 use quorate_model::{
-    Action, Check, ClusterView, Goal, Level, MemberId, MemberState, MemberView, PeerAddress,
-    ReasonCode, Release, Role, Task,
+    Action, Check, ClusterView, Goal, JoinMethod, Learners, Level, MemberId, MemberState,
+    MemberView, PeerAddress, ReasonCode, Release, Role, Task,
 };
 
 use super::{
@@ -38,7 +38,7 @@ impl Draft<'_> {
         let (leaving, joining) = self.members_for(goal)?;
         let promotes = match (goal, leaving.first()) {
             (Goal::Replace { .. }, Some(old)) => {
-                old.votes() || view.kind.membership_rules().joins_as_voter
+                old.votes() || view.kind.membership_rules().join.skips_learner()
             }
             _ => true,
         };
@@ -51,15 +51,15 @@ impl Draft<'_> {
                 .wanted_role
                 .take_if(|role| is_joining && promotes && *role == Role::Voter);
         }
-        let is_relied_on = |it: &&MemberView| it.votes() && is_reliable(view, it);
+        let is_relied_on = |member: &&MemberView| member.votes() && is_reliable(view, member);
         let (mut later, mut first): (Vec<_>, Vec<_>) =
             leaving.iter().copied().partition(is_relied_on);
-        first.sort_by_key(|it| (it.takes_part(), view.is_led_by(&it.id)));
+        first.sort_by_key(|member| (member.takes_part(), view.is_led_by(&member.id)));
         for member in first {
             self.remove(&member.id)?;
         }
         // From the end: the leader leaves last.
-        later.sort_by_key(|it| !view.is_led_by(&it.id));
+        later.sort_by_key(|member| !view.is_led_by(&member.id));
         for joiner in joining {
             self.join(joiner, promotes)?;
             later.pop().map_or(Ok(()), |old| self.remove(&old.id))?;
@@ -70,7 +70,7 @@ impl Draft<'_> {
         // The host of a group has other groups.
         for member in leaving
             .iter()
-            .filter(|it| it.answering && view.group.is_none())
+            .filter(|member| member.answering && view.group.is_none())
         {
             let is_reused =
                 |entry: &String| member.is_at(entry.rsplit('=').next().unwrap_or(entry));
@@ -89,8 +89,10 @@ impl Draft<'_> {
     }
 
     pub(super) fn warn_of_result(&mut self) {
-        let (before, after) = (&self.origin.quorum, &self.view.quorum);
-        let (was, is) = (before.tolerates.unwrap_or(0), after.tolerates.unwrap_or(0));
+        let before = &self.origin.quorum;
+        let after = &self.view.quorum;
+        let was = before.tolerates.unwrap_or(0);
+        let is = after.tolerates.unwrap_or(0);
         let mut warn = |code, text| self.warnings.push(Check::new(Level::Warn, code, text));
         if is < was {
             warn(ReasonCode::ToleranceFalls, text::tolerance_falls(was, is));
@@ -102,8 +104,8 @@ impl Draft<'_> {
         let remaining = zones::zones(&self.view);
         let mut lost = zones::survived(self.origin, &before.configs);
         lost.retain(|name| {
-            let mut critical = remaining.iter().filter(|it| !it.survives_loss);
-            critical.any(|it| it.name == *name)
+            let mut critical = remaining.iter().filter(|zone| !zone.survives_loss);
+            critical.any(|zone| zone.name == *name)
         });
         if !lost.is_empty() {
             let text = text::zones_become_critical(&lost);
@@ -127,7 +129,7 @@ impl Draft<'_> {
                 let (who, id) = self.add(address, name)?;
                 self.require_emptying(first, &who.address);
                 self.warn_of_host_name(&who.address);
-                if !promotes && rules.has_autopilot {
+                if !promotes && rules.learners.has_autopilot() {
                     self.warn_of_promotion(first, &who.name);
                 }
                 (who, id)
@@ -138,8 +140,9 @@ impl Draft<'_> {
             }
             Joiner::Learner(id) => {
                 let who = self.who(&id);
-                let state = self.view.member(&id).map(|it| it.state);
-                if rules.starts_after_adding && state == Some(MemberState::NotStarted) {
+                let state = self.view.member(&id).map(|member| member.state);
+                if rules.join == JoinMethod::AddThenStart && state == Some(MemberState::NotStarted)
+                {
                     let address = who.address.clone();
                     self.push(Task::StartMember { address }, &who, None);
                 }
@@ -147,7 +150,7 @@ impl Draft<'_> {
                 (who, id)
             }
         };
-        let as_voter = promotes && rules.joins_as_voter;
+        let as_voter = promotes && rules.join.skips_learner();
         self.push(Task::AwaitSync { as_voter }, &who, None);
         if promotes && !as_voter {
             self.require(&Action::Promote { member: id.clone() })?;
@@ -170,7 +173,7 @@ impl Draft<'_> {
         if let (Some(old), Some(start)) = (old, self.steps.get_mut(first))
             && matches!(start.task, Task::StartNode { .. })
             && view.group.is_none()
-            && (old.answering || view.kind.membership_rules().joins_as_voter)
+            && (old.answering || view.kind.membership_rules().join.skips_learner())
         {
             start.needs_confirmation = true;
             start.detail = text::machine_is_reused(old.label());
@@ -188,7 +191,7 @@ impl Draft<'_> {
         let has_only_ips = |member: &MemberView| {
             is_ip(&member.address) && member.api_address.as_deref().is_none_or(is_ip)
         };
-        if self.origin.kind.membership_rules().joins_sealed
+        if self.origin.kind.membership_rules().join.may_need_unseal()
             && !is_ip(address)
             && self.origin.members.iter().all(has_only_ips)
         {
@@ -228,7 +231,7 @@ impl Draft<'_> {
         }
         let id = name
             .as_deref()
-            .filter(|_| rules.takes_id())
+            .filter(|_| rules.ids.can_be_requested())
             .map(MemberId::from);
         let action = Action::AddLearner {
             address: address.clone(),
@@ -236,8 +239,8 @@ impl Draft<'_> {
         };
         let quorum = self.view.quorum.clone();
         // For a single change it is a warning. A plan would fail after it has removed a voter.
-        let learner = self.view.members.iter().find(|it| !it.votes());
-        if let Some(learner) = learner.filter(|_| rules.has_one_learner_slot) {
+        let learner = self.view.members.iter().find(|member| !member.votes());
+        if let Some(learner) = learner.filter(|_| rules.learners == Learners::OneAtATime) {
             return Err(refusal(
                 ReasonCode::LearnerLimit,
                 text::learner_in_the_way(self.view.backend(), &learner.name),
@@ -255,12 +258,12 @@ impl Draft<'_> {
         let add = Task::AddLearner {
             address: address.clone(),
         };
-        let tasks = if rules.starts_after_adding {
-            [add, Task::StartMember { address }]
-        } else if rules.joins_as_voter {
-            [start_node, Task::Join { address }]
-        } else {
-            [start_node, add]
+        let tasks = match rules.join {
+            JoinMethod::AddThenStart => [add, Task::StartMember { address }],
+            JoinMethod::JoinAsVoter => [start_node, Task::Join { address }],
+            JoinMethod::AddByRaftAddress
+            | JoinMethod::AddByApiAddress
+            | JoinMethod::AddThenUnseal => [start_node, add],
         };
         for task in tasks {
             self.push(task, &who, None);
@@ -273,8 +276,9 @@ impl Draft<'_> {
             id: &id,
             address: &who.address,
         });
-        if let Some(added) = self.view.members.iter_mut().find(|it| it.id == id) {
-            let (names, addresses) = ([id.as_str()], [who.address.as_str()]);
+        if let Some(added) = self.view.members.iter_mut().find(|member| member.id == id) {
+            let names = [id.as_str()];
+            let addresses = [who.address.as_str()];
             let zone = self.registration.zone_of(&names, &addresses);
             added.zone = zone.map(str::to_owned);
         }
@@ -301,12 +305,12 @@ impl<'a> Draft<'a> {
             Goal::Evacuate { zone, with } => {
                 let members = view.members.iter();
                 let leaving: Vec<_> = members
-                    .filter(|it| it.zone.as_ref() == Some(zone))
+                    .filter(|member| member.zone.as_ref() == Some(zone))
                     .collect();
                 if leaving.is_empty() {
                     return Err(invalid(text::zone_is_empty(zone)));
                 }
-                let voters = leaving.iter().filter(|it| it.votes()).count();
+                let voters = leaving.iter().filter(|member| member.votes()).count();
                 let joining = joiners(view, with, &leaving, voters)?;
                 Ok((leaving, joining))
             }
@@ -354,7 +358,8 @@ fn resize<'a>(
     let mut staying: Vec<&MemberView> = view.members.iter().collect();
     staying.retain(|member| member.votes() && !leaving.contains(member));
     let needed = size.saturating_sub(staying.len());
-    let (mut joining, mut kept) = (Vec::new(), Vec::new());
+    let mut joining = Vec::new();
+    let mut kept = Vec::new();
     for joiner in joiners(view, with, &leaving, needed)? {
         match joiner {
             Joiner::Voter(id) => kept.push(id),
@@ -380,16 +385,22 @@ fn joiners(
     leaving: &[&MemberView],
     wanted: usize,
 ) -> Planned<Vec<Joiner>> {
-    let stays = |it: &&MemberView| leaving.iter().all(|other| other.id != it.id);
+    let stays = |member: &&MemberView| leaving.iter().all(|other| other.id != member.id);
     if with.is_empty() {
-        let learners = view.members.iter().filter(stays).filter(|it| !it.votes());
-        let ready = learners.filter(|it| it.state == MemberState::InStep && is_reliable(view, it));
+        let learners = view
+            .members
+            .iter()
+            .filter(stays)
+            .filter(|member| !member.votes());
+        let ready = learners
+            .filter(|learner| learner.state == MemberState::InStep && is_reliable(view, learner));
         return Ok(ready
             .take(wanted)
-            .map(|it| Joiner::Learner(it.id.clone()))
+            .map(|learner| Joiner::Learner(learner.id.clone()))
             .collect());
     }
-    let (mut joining, mut seen) = (Vec::new(), Vec::new());
+    let mut joining = Vec::new();
+    let mut seen = Vec::new();
     for entry in with {
         let (name, address) = match entry.split_once('=') {
             Some(("", _)) => return Err(invalid(text::no_learner_or_address(entry))),
@@ -400,7 +411,7 @@ fn joiners(
         let mut staying = view.members.iter().filter(stays);
         let named = one_member(view, entry).ok().filter(stays);
         let known = named.or_else(|| staying.find(|member| is_new_node_at(view, member, address)));
-        let key = known.map_or(address, |it| it.id.as_str());
+        let key = known.map_or(address, |member| member.id.as_str());
         if seen.contains(&key) {
             return Err(invalid(text::named_twice(entry)));
         }
@@ -423,7 +434,7 @@ fn joiners(
             },
         });
     }
-    joining.sort_by_key(|it| matches!(it, Joiner::New { .. }));
+    joining.sort_by_key(|joiner| matches!(joiner, Joiner::New { .. }));
     Ok(joining)
 }
 
@@ -439,9 +450,9 @@ fn surplus<'a>(
     let newest = view.members.iter().filter_map(release).max();
     let mut leaving = Vec::new();
     while staying.len() > size {
-        let zones: Vec<_> = staying.iter().map(|it| it.zone.clone()).collect();
+        let zones: Vec<_> = staying.iter().map(|member| member.zone.clone()).collect();
         staying.sort_by_key(|member| {
-            let in_zone = zones.iter().filter(|it| **it == member.zone).count();
+            let in_zone = zones.iter().filter(|zone| **zone == member.zone).count();
             (
                 !kept.contains(&member.id),
                 Reverse(is_reliable(view, member)),

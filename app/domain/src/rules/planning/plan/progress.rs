@@ -5,14 +5,11 @@ use quorate_model::{
     PlanStepKind, PlanStepState, Role, StopReason, Task, Timestamp, WaitReason,
 };
 
-use super::{
-    executor::{Evidence, Next},
-    way_out::way_out,
-};
+use super::{evidence::StepEvidence, executor::Next, way_out::way_out};
 use crate::text;
 
 /// Updates `plan` with the result of [`super::next`]. The caller starts the work.
-pub fn advance(plan: &mut Plan, next: &Next, evidence: &Evidence<'_>, now: Timestamp) {
+pub fn advance(plan: &mut Plan, next: &Next, evidence: &StepEvidence<'_>, now: Timestamp) {
     let view = evidence.view;
     super::recovery::proof::remember(plan, evidence);
     if let Next::Reopen(at) = *next {
@@ -114,8 +111,8 @@ fn with_cause(text: String, step: &PlanStep, view: &ClusterView) -> String {
     }
 }
 
-/// If the step at this position starts a node, the current step has found data there, and begins anew later.
-fn ask_to_empty(plan: &mut Plan, at: usize, evidence: &Evidence<'_>) {
+/// If the step at this position starts a node, the current step has found data there, and begins again later.
+fn ask_to_empty(plan: &mut Plan, at: usize, evidence: &StepEvidence<'_>) {
     let Some(start) = plan
         .steps
         .get_mut(at)
@@ -143,7 +140,7 @@ fn reopen(plan: &mut Plan, at: usize, now: Timestamp) {
     for step in plan
         .steps
         .iter_mut()
-        .filter(|it| it.state == PlanStepState::Current)
+        .filter(|step| step.state == PlanStepState::Current)
     {
         step.state = PlanStepState::Pending;
     }
@@ -200,7 +197,11 @@ fn record_effect(plan: &mut Plan, step: &PlanStep, joined: Option<&MemberId>, vi
     let Some(id) = joined.or(step.member_id.as_ref()) else {
         return;
     };
-    let hides_learners = view.kind.membership_rules().lists_connected_nodes;
+    let hides_learners = view
+        .kind
+        .membership_rules()
+        .learners
+        .lists_connected_nodes();
     let members = plan
         .membership
         .entry(step.group.clone().unwrap_or_default())
@@ -220,8 +221,11 @@ fn record_effect(plan: &mut Plan, step: &PlanStep, joined: Option<&MemberId>, vi
 /// has paused for that reason, the step requests it again unless the cluster shows it.
 pub fn resume(plan: &mut Plan, is_unknown: bool) {
     (plan.state, plan.waiting_for) = (PlanState::Running, None);
-    let mut steps = plan.steps.iter_mut();
-    if let Some(step) = steps.find(|it| it.state != PlanStepState::Done) {
+    if let Some(step) = plan
+        .steps
+        .iter_mut()
+        .find(|step| step.state != PlanStepState::Done)
+    {
         if is_unknown && step.state == PlanStepState::Failed {
             begin_attempt(step);
         }
@@ -235,7 +239,7 @@ pub fn end(
     plan: &mut Plan,
     state: PlanState,
     outcome: String,
-    evidence: Option<&Evidence<'_>>,
+    evidence: Option<&StepEvidence<'_>>,
     now: Timestamp,
 ) {
     (plan.state, plan.waiting_for) = (state, None);
@@ -263,8 +267,8 @@ pub fn summary(plan: &Plan) -> Option<OpenPlan> {
     let leaving = plan
         .steps
         .iter()
-        .filter(|it| matches!(it.task, Task::Remove | Task::Demote));
-    let mut leaving: Vec<MemberId> = leaving.filter_map(|it| it.member_id.clone()).collect();
+        .filter(|step| matches!(step.task, Task::Remove | Task::Demote));
+    let mut leaving: Vec<MemberId> = leaving.filter_map(|step| step.member_id.clone()).collect();
     leaving.sort();
     leaving.dedup();
     let is_affected = |step: &&PlanStep| {
@@ -285,9 +289,10 @@ pub fn summary(plan: &Plan) -> Option<OpenPlan> {
             .filter(|other| other.state != PlanStepState::Done);
         remaining.any(|other| other.group == step.group && other.task.added_address().is_some())
     };
-    let before = step
-        .filter(is_adding)
-        .and_then(|it| plan.membership.get(it.group.as_deref().unwrap_or_default()));
+    let before = step.filter(is_adding).and_then(|step| {
+        plan.membership
+            .get(step.group.as_deref().unwrap_or_default())
+    });
     Some(OpenPlan {
         id: plan.id.clone(),
         title: plan.title.clone(),
@@ -298,16 +303,16 @@ pub fn summary(plan: &Plan) -> Option<OpenPlan> {
         leaving,
         affected: step
             .filter(is_affected)
-            .and_then(|it| it.member_id.clone())
+            .and_then(|step| step.member_id.clone())
             .into_iter()
             .collect(),
-        adds_to: before.map(|it| it.keys().cloned().collect()),
+        adds_to: before.map(|members| members.keys().cloned().collect()),
         changes_voters: !matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment),
         has_started: plan.has_started(),
         is_recovery: plan.recovery.is_some(),
         moves_leadership: plan
             .steps
             .iter()
-            .any(|it| matches!(it.task, Task::LeadIn { .. })),
+            .any(|step| matches!(step.task, Task::LeadIn { .. })),
     })
 }

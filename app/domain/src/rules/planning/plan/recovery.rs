@@ -5,10 +5,8 @@
 
 use quorate_model::{
     Check, Class, ClusterView, Goal, IssueCode, LeaderStatus, Level, Member, MemberState,
-    MemberView, Mismatch, NodeProbe, NodeState, Plan, PlanState, ReasonCode, Recovery,
-    RecoveryMethod, RecoveryObservations, RecoveryOperation, RecoveryOptions, RecoveryProof,
-    RecoverySource, RecoveryStep, RestorableSnapshot, Role, SourceKind, Timestamp, Verb, Verdict,
-    capability,
+    MemberView, Plan, PlanState, ReasonCode, RecoveryMethod, RecoveryOptions, RecoveryProcedure,
+    RecoverySource, RestorableSnapshot, Role, SourceKind, Timestamp, Verb, Verdict, capability,
 };
 
 use super::{assemble_recovery, invalid, refusal};
@@ -26,13 +24,13 @@ pub use survivors::members;
 
 /// What a recovery is based on.
 #[derive(Clone, Copy, Debug)]
-pub struct Situation<'a> {
+pub struct RecoverySituation<'a> {
     /// A cluster, one group, or a program with many groups.
     pub view: &'a ClusterView,
     /// What `view` was rendered from.
     pub state: &'a ClusterState,
     /// Of the program, also if `view` shows one of its groups.
-    pub fleet: Option<&'a GroupTable>,
+    pub group_table: Option<&'a GroupTable>,
     /// Newest first.
     pub snapshots: &'a [RestorableSnapshot],
     pub credential_created_at: Option<Timestamp>,
@@ -44,16 +42,16 @@ pub struct Situation<'a> {
 }
 
 #[derive(Clone, Copy)]
-enum Source<'a> {
+enum ChosenSource<'a> {
     Member(&'a Survivor),
     Snapshot(&'a RestorableSnapshot),
 }
 
 /// The decisions of one recovery.
 struct Choice<'a> {
-    situation: &'a Situation<'a>,
+    situation: &'a RecoverySituation<'a>,
     survivors: &'a [Survivor],
-    source: Source<'a>,
+    source: ChosenSource<'a>,
     method: RecoveryMethod,
     with: &'a [String],
 }
@@ -70,8 +68,9 @@ pub(super) fn has_leader(view: &ClusterView) -> bool {
 }
 
 fn unsealing_heals(view: &ClusterView) -> bool {
-    let could_vote =
-        |it: &&MemberView| it.votes() && (it.answering || it.state == MemberState::Sealed);
+    let could_vote = |member: &&MemberView| {
+        member.votes() && (member.answering || member.state == MemberState::Sealed)
+    };
     let could_vote = u32::try_from(view.members.iter().filter(could_vote).count());
     let needed = view.quorum.majority.max(1);
     view.quorum.answering < needed && could_vote.is_ok_and(|count| count >= needed)
@@ -84,7 +83,7 @@ const LOST: [Class; 3] = [Class::NoQuorum, Class::NoLeader, Class::Unknown];
 ///
 /// # Errors
 /// Why the source does not exist or does not fit.
-pub fn plan(goal: &Goal, situation: &Situation<'_>) -> Result<Plan, Vec<Check>> {
+pub fn plan(goal: &Goal, situation: &RecoverySituation<'_>) -> Result<Plan, Vec<Check>> {
     let view = situation.view;
     let Goal::Recover {
         from,
@@ -99,17 +98,22 @@ pub fn plan(goal: &Goal, situation: &Situation<'_>) -> Result<Plan, Vec<Check>> 
         return Err(refusal(ReasonCode::NotSupported, options.text));
     }
     let survivors = survivors::of(situation);
-    let wanted = (from.as_deref(), from_snapshot.as_deref());
-    let source = choose(situation, &survivors, &options, wanted)?;
-    let restores = view.kind.recovery_rules().restores_by_api && options.has_leader;
+    let source = choose(
+        situation,
+        &survivors,
+        &options,
+        from.as_deref(),
+        from_snapshot.as_deref(),
+    )?;
+    let restores = view.kind.recovery_procedure().restores_by_api() && options.has_leader;
     let choice = Choice {
         situation,
         survivors: &survivors,
         source,
         method: match source {
-            Source::Member(_) => RecoveryMethod::Survivor,
-            Source::Snapshot(_) if restores => RecoveryMethod::Restore,
-            Source::Snapshot(_) => RecoveryMethod::Rebuild,
+            ChosenSource::Member(_) => RecoveryMethod::Survivor,
+            ChosenSource::Snapshot(_) if restores => RecoveryMethod::Restore,
+            ChosenSource::Snapshot(_) => RecoveryMethod::Rebuild,
         },
         with,
     };
@@ -129,7 +133,7 @@ pub fn plan(goal: &Goal, situation: &Situation<'_>) -> Result<Plan, Vec<Check>> 
             checks.push(Check::new(Level::Refuse, ReasonCode::InvalidGoal, text));
         }
     }
-    checks.sort_by_key(|it| std::cmp::Reverse(it.level));
+    checks.sort_by_key(|check| std::cmp::Reverse(check.level));
     // A second attempt must not take `latest` for the snapshot that the first one has saved.
     let id = Some(recovery.source.clone());
     let is_member = choice.method == RecoveryMethod::Survivor;
@@ -146,39 +150,46 @@ pub fn plan(goal: &Goal, situation: &Situation<'_>) -> Result<Plan, Vec<Check>> 
 }
 
 fn choose<'a>(
-    situation: &Situation<'a>,
+    situation: &RecoverySituation<'a>,
     survivors: &'a [Survivor],
     options: &RecoveryOptions,
-    wanted: (Option<&str>, Option<&str>),
-) -> Result<Source<'a>, Vec<Check>> {
+    from: Option<&str>,
+    from_snapshot: Option<&str>,
+) -> Result<ChosenSource<'a>, Vec<Check>> {
     let member = |name: &str| {
         let with = |is_meant: &dyn Fn(&Member) -> bool| -> Vec<&Survivor> {
-            survivors.iter().filter(|it| is_meant(&it.member)).collect()
+            survivors
+                .iter()
+                .filter(|survivor| is_meant(&survivor.member))
+                .collect()
         };
-        let by_id = with(&|it| it.id.as_str() == name);
+        let by_id = with(&|member| member.id.as_str() == name);
         let mut named = with(&|member| member.name == name);
         if named.is_empty() {
             let on_host = situation.view.members_matching(name);
             named = with(&|member| on_host.iter().any(|listed| listed.id == member.id));
         }
         match (by_id.as_slice(), named.as_slice()) {
-            ([one], _) | ([], [one]) => Ok(Source::Member(one)),
+            ([one], _) | ([], [one]) => Ok(ChosenSource::Member(one)),
             (_, named) => Err(invalid(text::not_one_member(name, named.len()))),
         }
     };
     let snapshot = |id: &str| {
-        let found = situation.snapshots.iter().find(|it| it.id == id);
-        let found = found.map(Source::Snapshot);
+        let found = situation
+            .snapshots
+            .iter()
+            .find(|snapshot| snapshot.id == id);
+        let found = found.map(ChosenSource::Snapshot);
         found.ok_or_else(|| invalid(text::no_such_snapshot(id)))
     };
-    let mut available = options.sources.iter().filter(|it| it.is_available);
-    match wanted {
+    let mut available = options.sources.iter().filter(|source| source.is_available);
+    match (from, from_snapshot) {
         (Some(_), Some(_)) => Err(invalid(text::two_sources())),
         (Some(name), None) => member(name),
-        (None, Some("latest")) => latest(situation).map(Source::Snapshot),
+        (None, Some("latest")) => latest(situation).map(ChosenSource::Snapshot),
         (None, Some(id)) => snapshot(id),
         // A healthy cluster never goes back in time unless a snapshot is named.
-        (None, None) => match available.find(|it| !options.has_leader || it.at.is_none()) {
+        (None, None) => match available.find(|source| !options.has_leader || source.at.is_none()) {
             Some(best) if best.kind == SourceKind::Snapshot => snapshot(&best.id),
             Some(best) => member(&best.id),
             None => Err(invalid(text::no_source())),
@@ -187,14 +198,14 @@ fn choose<'a>(
 }
 
 /// The newest snapshot, also if its test has failed: that is a warning, and no reason to take an older one unasked.
-fn latest<'a>(situation: &Situation<'a>) -> Result<&'a RestorableSnapshot, Vec<Check>> {
+fn latest<'a>(situation: &RecoverySituation<'a>) -> Result<&'a RestorableSnapshot, Vec<Check>> {
     let newest = situation
         .snapshots
         .iter()
         .filter(|snapshot| !sources::is_of_other_cluster(situation, snapshot))
         .max_by_key(|snapshot| snapshot.at)
         .ok_or_else(|| invalid(text::no_usable_snapshot()))?;
-    // A recovery first saves the data that it replaces. Whoever repeats its command does not mean that copy.
+    // A recovery first saves the data that it replaces. A user who repeats its command does not mean that copy.
     for plan in situation.ended_plans {
         if let Goal::Recover {
             from_snapshot: Some(source),
@@ -212,8 +223,8 @@ fn latest<'a>(situation: &Situation<'a>) -> Result<&'a RestorableSnapshot, Vec<C
 impl Choice<'_> {
     fn source_id(&self) -> &str {
         match self.source {
-            Source::Member(survivor) => survivor.member.id.as_str(),
-            Source::Snapshot(snapshot) => &snapshot.id,
+            ChosenSource::Member(survivor) => survivor.member.id.as_str(),
+            ChosenSource::Snapshot(snapshot) => &snapshot.id,
         }
     }
 
@@ -221,8 +232,8 @@ impl Choice<'_> {
     fn checks(&self, options: &RecoveryOptions) -> Result<Vec<Check>, Vec<Check>> {
         let view = self.situation.view;
         let mut checks = match self.source {
-            Source::Member(survivor) => self.check_survivor(survivor, options)?,
-            Source::Snapshot(snapshot) => self.check_snapshot(snapshot)?,
+            ChosenSource::Member(survivor) => self.check_survivor(survivor, options)?,
+            ChosenSource::Snapshot(snapshot) => self.check_snapshot(snapshot)?,
         };
         let mut add = |level, code, text| checks.push(Check::new(level, code, text));
         // The only member may be unable to lead after it is unsealed, and is its own source.
@@ -235,7 +246,9 @@ impl Choice<'_> {
             );
         }
         let hosts = &self.situation.state.registration.hosts;
-        if view.kind.recovery_rules().needs_own_command && hosts.recover.is_none() {
+        if view.kind.recovery_procedure() == RecoveryProcedure::ProgramCommand
+            && hosts.recover.is_none()
+        {
             add(
                 Level::Warn,
                 ReasonCode::NotSupported,
@@ -261,19 +274,24 @@ impl Choice<'_> {
             ),
             None => {}
         }
-        let chosen = options.sources.iter().find(|it| it.id == self.source_id());
+        let chosen = options
+            .sources
+            .iter()
+            .find(|source| source.id == self.source_id());
         if let Some(chosen) = chosen.filter(|_| !options.has_leader) {
-            let is_better = |it: &&RecoverySource| {
-                it.is_available
-                    && it.loses_entries.is_some()
-                    && it.loses_entries < chosen.loses_entries
+            let is_better = |source: &&RecoverySource| {
+                source.is_available
+                    && source.loses_entries.is_some()
+                    && source.loses_entries < chosen.loses_entries
             };
             if let Some(better) = options.sources.iter().find(is_better) {
                 let text = text::better_source(chosen, better);
                 add(Level::Warn, ReasonCode::LosesWrites, text);
             }
-            let sealed = self.survivors.iter().filter(|it| it.is_sealed);
-            let sealed: Vec<&str> = sealed.map(|it| it.member.name.as_str()).collect();
+            let sealed = self.survivors.iter().filter(|survivor| survivor.is_sealed);
+            let sealed: Vec<&str> = sealed
+                .map(|survivor| survivor.member.name.as_str())
+                .collect();
             if !sealed.is_empty() {
                 add(
                     Level::Warn,
@@ -289,7 +307,7 @@ impl Choice<'_> {
     }
 
     fn may_heal(&self) -> Option<String> {
-        let Situation {
+        let RecoverySituation {
             view, state, now, ..
         } = self.situation;
         let agreed_at = state.memory.leader_agreed_at;
@@ -309,7 +327,8 @@ impl Choice<'_> {
         survivor: &Survivor,
         options: &RecoveryOptions,
     ) -> Result<Vec<Check>, Vec<Check>> {
-        let (view, name) = (self.situation.view, &survivor.member.name);
+        let view = self.situation.view;
+        let name = &survivor.member.name;
         if survivor.member.role == Role::Witness {
             return Err(invalid(text::witness_has_no_data(name)));
         }
@@ -337,23 +356,27 @@ impl Choice<'_> {
 
     fn check_snapshot(&self, snapshot: &RestorableSnapshot) -> Result<Vec<Check>, Vec<Check>> {
         let situation = self.situation;
-        let (view, origin) = (situation.view, &snapshot.origin);
-        let rules = view.kind.recovery_rules();
+        let view = situation.view;
+        let origin = &snapshot.origin;
+        let procedure = view.kind.recovery_procedure();
         if sources::is_of_other_cluster(situation, snapshot) {
             let text = text::snapshot_of_other_cluster(snapshot);
             return Err(refusal(ReasonCode::OtherCluster, text));
         }
         let most_machines = match self.method {
-            RecoveryMethod::Rebuild if rules.rebuilds_all_voters => usize::MAX,
-            RecoveryMethod::Rebuild if rules.restores_by_api => 1,
-            _ => 0,
+            RecoveryMethod::Rebuild => match procedure {
+                RecoveryProcedure::RebuildVoters => usize::MAX,
+                RecoveryProcedure::SingleSealedNode => 1,
+                RecoveryProcedure::ProgramCommand | RecoveryProcedure::Unsupported => 0,
+            },
+            RecoveryMethod::Survivor | RecoveryMethod::Restore => 0,
         };
         if self.with.len() > most_machines {
             return Err(invalid(text::too_many_machines(most_machines)));
         }
         let mut checks = Vec::new();
         let mut add = |level, code, text| checks.push(Check::new(level, code, text));
-        if rules.has_seal {
+        if procedure.has_seal() {
             add(Level::Warn, ReasonCode::NeedsKeys, text::needs_keys(origin));
         }
         let text = text::goes_back(snapshot.at, situation.now);
@@ -362,7 +385,7 @@ impl Choice<'_> {
         if created_at.is_some_and(|at| at > snapshot.at) {
             add(Level::Warn, ReasonCode::NeedsKeys, text::token_is_newer());
         }
-        if let Some(test) = snapshot.test.as_ref().filter(|it| !it.passed) {
+        if let Some(test) = snapshot.test.as_ref().filter(|test| !test.passed) {
             add(
                 Level::Warn,
                 ReasonCode::OpenIssue,
@@ -370,7 +393,7 @@ impl Choice<'_> {
             );
         }
         let restore = capability::of(&view.capabilities, Verb::Recover);
-        let restore = restore.filter(|it| !it.supported && situation.has_server);
+        let restore = restore.filter(|capability| !capability.supported && situation.has_server);
         if let Some(restore) = restore.filter(|_| self.method == RecoveryMethod::Restore) {
             let text = text::not_supported(view.backend(), restore.note.as_deref());
             add(Level::Refuse, ReasonCode::NotSupported, text);

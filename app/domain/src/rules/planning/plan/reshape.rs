@@ -39,7 +39,7 @@ impl Draft<'_> {
             self.add(address.clone(), None)?;
             // Discovery has found it running.
             self.steps
-                .retain(|it| !matches!(it.task, Task::StartNode { .. }));
+                .retain(|step| !matches!(step.task, Task::StartNode { .. }));
         }
         if !change.leader_zones.is_empty() {
             self.lead_in(&change.leader_zones)?;
@@ -49,7 +49,7 @@ impl Draft<'_> {
     }
 
     fn retire(&mut self, task: Task, id: &MemberId) -> Planned {
-        if !self.view.member(id).is_some_and(|it| it.is_lost) {
+        if !self.view.member(id).is_some_and(|member| member.is_lost) {
             return Err(invalid(text::failure_unconfirmed(self.view.name_of(id))));
         }
         self.change_role(task, id)?;
@@ -86,12 +86,15 @@ impl Draft<'_> {
             &Who::default(),
             None,
         );
-        let mut preferred = self
-            .view
-            .members
-            .iter()
-            .filter(|it| it.zone.iter().any(|it| zones.contains(it)));
-        let likely = preferred.find(|it| it.votes()).map(|it| it.id.clone());
+        let mut preferred = self.view.members.iter().filter(|member| {
+            member
+                .zone
+                .as_ref()
+                .is_some_and(|zone| zones.contains(zone))
+        });
+        let likely = preferred
+            .find(|member| member.votes())
+            .map(|member| member.id.clone());
         self.lead_elsewhere(&leader, action.member().or(likely.as_ref()));
         Ok(())
     }
@@ -102,13 +105,15 @@ impl Draft<'_> {
 pub(super) fn transfer_into(view: &ClusterView, zones: &[String]) -> Option<Action> {
     let in_zones = zones.iter().flat_map(|zone| {
         let members = view.members.iter();
-        members.filter(move |it| it.role == Role::Voter && it.zone.as_ref() == Some(zone))
+        members
+            .filter(move |member| member.role == Role::Voter && member.zone.as_ref() == Some(zone))
     });
-    if in_zones.clone().any(|it| view.is_led_by(&it.id)) {
+    if in_zones.clone().any(|member| view.is_led_by(&member.id)) {
         return None;
     }
-    let transfers = in_zones.map(|it| Action::Transfer {
-        member: preflight::can_choose_leader(view).then(|| it.id.clone()),
+    let transfers = in_zones.map(|voter| Action::Transfer {
+        member: preflight::can_choose_leader(view).then(|| voter.id.clone()),
     });
-    transfers.min_by_key(|it| preflight::worst(&preflight::check(view, it)) == Level::Refuse)
+    transfers
+        .min_by_key(|transfer| preflight::worst(&preflight::check(view, transfer)) == Level::Refuse)
 }

@@ -3,7 +3,7 @@
 
 use quorate_model::{
     Action, Check, Expect, HostState, Level, MemberId, MemberState, MemberView, ReasonCode,
-    Release, Task,
+    Release, Task, UpgradePath,
 };
 
 use super::{
@@ -23,7 +23,12 @@ impl Draft<'_> {
         let mut members = self.in_order();
         if let Some(version) = version {
             let target = self.check_upgrade(version)?;
-            members.retain(|it| !it.version.as_deref().is_some_and(|it| target.includes(it)));
+            members.retain(|member| {
+                !member
+                    .version
+                    .as_deref()
+                    .is_some_and(|version| target.includes(version))
+            });
             if !members.is_empty() {
                 self.require(&Action::Snapshot)?;
                 self.push(Task::Snapshot, &Who::default(), None);
@@ -40,7 +45,11 @@ impl Draft<'_> {
             }
             self.accept(verdict.checks, &verdict.during.quorum)?;
             self.push_restart(&self.who(id), version, expect);
-            if let Some(step) = self.steps.iter_mut().rfind(|it| it.task == Task::Restart) {
+            if let Some(step) = self
+                .steps
+                .iter_mut()
+                .rfind(|step| step.task == Task::Restart)
+            {
                 // Without its address, Quorate cannot see it stop.
                 step.needs_confirmation |= member.state == MemberState::Unconfirmed;
             }
@@ -52,18 +61,24 @@ impl Draft<'_> {
         Ok(())
     }
 
-    pub(super) fn restart_hosts(&mut self, fleet: &GroupTable, expect: Expect) -> Planned {
-        let mut hosts: Vec<_> = self.origin.groups.iter().flat_map(|it| &it.hosts).collect();
-        hosts.retain(|it| !fleet.groups_of(&it.id).is_empty());
-        hosts.sort_by_key(|it| it.state == HostState::Answering);
-        let is_any_broken = hosts.iter().any(|it| it.state != HostState::Answering);
+    pub(super) fn restart_hosts(&mut self, group_table: &GroupTable, expect: Expect) -> Planned {
+        let mut hosts: Vec<_> = self
+            .origin
+            .groups
+            .iter()
+            .flat_map(|groups| &groups.hosts)
+            .collect();
+        hosts.retain(|host| !group_table.groups_of(&host.id).is_empty());
+        hosts.sort_by_key(|host| host.state == HostState::Answering);
+        let is_any_broken = hosts.iter().any(|host| host.state != HostState::Answering);
         for host in hosts {
-            let mut verdict = maintenance::check(&self.view, Some(fleet), &self.stop_of(&host.id));
+            let mut verdict =
+                maintenance::check(&self.view, Some(group_table), &self.stop_of(&host.id));
             // The broken hosts are back by then.
             if is_any_broken && host.state == HostState::Answering {
                 verdict
                     .checks
-                    .retain(|it| it.code != ReasonCode::QuorumWouldBeLost);
+                    .retain(|check| check.code != ReasonCode::QuorumWouldBeLost);
             }
             self.accept(verdict.checks, &verdict.during.quorum)?;
             let who = Who {
@@ -78,7 +93,7 @@ impl Draft<'_> {
 
     pub(super) fn defragment(&mut self) -> Planned {
         // Learners do not defragment.
-        for member in self.in_order().iter().filter(|it| it.votes()) {
+        for member in self.in_order().iter().filter(|member| member.votes()) {
             let id = &member.id;
             if self.view.quorum.voters > 1 {
                 self.move_leadership(id)?;
@@ -120,13 +135,13 @@ impl Draft<'_> {
 
     fn in_order(&self) -> Vec<MemberView> {
         let mut members = self.view.members.clone();
-        members.sort_by_key(|it| {
-            let is_healthy = it.takes_part() && it.state == MemberState::InStep;
+        members.sort_by_key(|member| {
+            let is_healthy = member.takes_part() && member.state == MemberState::InStep;
             (
-                self.view.is_led_by(&it.id),
+                self.view.is_led_by(&member.id),
                 is_healthy,
-                it.takes_part(),
-                it.votes(),
+                member.takes_part(),
+                member.votes(),
             )
         });
         members
@@ -137,9 +152,12 @@ impl Draft<'_> {
         let view = self.origin;
         let target =
             Release::parse(version).ok_or_else(|| invalid(text::not_a_version(version)))?;
-        let versions = view.members.iter().filter_map(|it| it.version.as_deref());
+        let versions = view
+            .members
+            .iter()
+            .filter_map(|member| member.version.as_deref());
         let mut running: Vec<(Release, &str)> = versions
-            .filter_map(|it| Some((Release::parse(it)?, it)))
+            .filter_map(|version| Some((Release::parse(version)?, version)))
             .collect();
         running.sort();
         let (Some((oldest, oldest_text)), Some((newest, newest_text))) =
@@ -159,11 +177,12 @@ impl Draft<'_> {
         if *newest > target && !target.includes(newest_text) {
             let (major, minor) = target.series();
             let can_prepare = newest.series() == (major, minor.saturating_add(1))
-                && view
-                    .kind
-                    .membership_rules()
-                    .downgrades_since
-                    .is_some_and(|first| newest.series() >= first);
+                && match view.kind.membership_rules().upgrades {
+                    UpgradePath::Any => false,
+                    UpgradePath::ByMinorVersion { downgrades_since } => {
+                        newest.series() >= downgrades_since
+                    }
+                };
             let command =
                 text::of_backend(view.kind).downgrade_command(Some(&format!("{major}.{minor}")));
             return unsupported(match command.filter(|_| can_prepare) {
@@ -171,7 +190,7 @@ impl Draft<'_> {
                 None => text::no_downgrade(newest_text, version),
             });
         }
-        if view.kind.membership_rules().upgrades_by_minor_version {
+        if let UpgradePath::ByMinorVersion { .. } = view.kind.membership_rules().upgrades {
             let (major, minor) = oldest.series();
             if target.series() > (major, minor + 1) {
                 let next = format!("{major}.{}", minor + 1);

@@ -2,16 +2,16 @@
 //! for what remains.
 
 use quorate_model::{
-    Action, ChangeState, Check, ClusterView, Goal, Member, MemberState, MemberView, NextStep,
-    NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode, SourceKind, Task,
+    Action, ChangeState, Check, ClusterView, Goal, Member, MemberIds, MemberState, MemberView,
+    NextStep, NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode, SourceKind, Task,
 };
 
-use super::{Evidence, Subject, comparison::Comparison, has_other_members};
+use super::{StepEvidence, Subject, comparison::Comparison, has_other_members};
 use crate::text;
 
 const UUID_LENGTH: usize = 36;
 
-pub(super) fn way_out(plan: &Plan, evidence: &Evidence<'_>) -> Vec<NextStep> {
+pub(super) fn way_out(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
     let view = evidence.view;
     let Some((at, current)) = plan.current() else {
         return back_to_full_size(plan, evidence);
@@ -19,7 +19,7 @@ pub(super) fn way_out(plan: &Plan, evidence: &Evidence<'_>) -> Vec<NextStep> {
     if matches!(plan.goal, Goal::Reshape { .. }) {
         let may_join = matches!(current.task, Task::AddLearner { .. })
             && current.started_at.is_some()
-            && view.kind.membership_rules().joins_sealed;
+            && view.kind.membership_rules().join.may_need_unseal();
         let abandon =
             may_join.then(|| text::abandon_join(current.member.as_deref().unwrap_or_default()));
         let resume = (!plan.is_withdrawn).then(|| text::resume_policy(&plan.cluster));
@@ -50,8 +50,8 @@ pub(super) fn way_out(plan: &Plan, evidence: &Evidence<'_>) -> Vec<NextStep> {
         return ending.into_iter().chain([again]).collect();
     }
     let remains = Remains::of(plan, current, evidence);
-    let remove = |it: &MemberView| Action::Remove {
-        member: it.id.clone(),
+    let remove = |member: &MemberView| Action::Remove {
+        member: member.id.clone(),
     };
     let mut steps = Vec::new();
     let may_join = matches!(current.task, Task::AddLearner { .. } | Task::Join { .. })
@@ -62,7 +62,7 @@ pub(super) fn way_out(plan: &Plan, evidence: &Evidence<'_>) -> Vec<NextStep> {
     if may_join
         && !remains.with.is_empty()
         && remains.learners.is_empty()
-        && view.kind.membership_rules().joins_sealed
+        && view.kind.membership_rules().join.may_need_unseal()
     {
         steps.push(text::abandon_join(
             current.member.as_deref().unwrap_or_default(),
@@ -72,25 +72,29 @@ pub(super) fn way_out(plan: &Plan, evidence: &Evidence<'_>) -> Vec<NextStep> {
         steps.extend(go_on(plan, &goal, evidence));
     } else {
         let leaving = remains.leaving.iter();
-        steps.extend(leaving.map(|it| text::finish_by_removing(view, &it.name, remove(it))));
+        steps.extend(
+            leaving.map(|member| text::finish_by_removing(view, &member.name, remove(member))),
+        );
     }
     let mut later = plan.steps.iter().skip(at);
-    if later.any(|it| it.group != current.group) {
+    if later.any(|step| step.group != current.group) {
         steps.push(again);
     }
     let learners = remains.learners.iter();
-    steps.extend(learners.map(|it| text::go_back_by_removing(view, &it.name, remove(it))));
+    steps.extend(
+        learners.map(|learner| text::go_back_by_removing(view, &learner.name, remove(learner))),
+    );
     steps
 }
 
 /// What the planner answers once the present plan has ended.
-fn preview(goal: &Goal, evidence: &Evidence<'_>) -> Result<Plan, Vec<Check>> {
+fn preview(goal: &Goal, evidence: &StepEvidence<'_>) -> Result<Plan, Vec<Check>> {
     let mut view = evidence.view.clone();
     (view.plan, view.running_change) = (None, None);
     let subject = Subject {
         view: &view,
         registration: evidence.registration,
-        fleet: None,
+        group_table: None,
         groups: &[],
     };
     let plan = super::plan(goal, &subject)?;
@@ -106,8 +110,9 @@ fn preview(goal: &Goal, evidence: &Evidence<'_>) -> Result<Plan, Vec<Check>> {
 }
 
 /// Offers `goal` only if it passes its preview, and does not repeat what has just failed.
-fn go_on(ended: &Plan, goal: &Goal, evidence: &Evidence<'_>) -> Option<NextStep> {
-    let (cluster, group) = (&ended.cluster, evidence.view.group.as_deref());
+fn go_on(ended: &Plan, goal: &Goal, evidence: &StepEvidence<'_>) -> Option<NextStep> {
+    let cluster = &ended.cluster;
+    let group = evidence.view.group.as_deref();
     let command = text::plan_command(goal, cluster, group);
     let next = match preview(goal, evidence) {
         Ok(next) => next,
@@ -134,7 +139,7 @@ fn go_on(ended: &Plan, goal: &Goal, evidence: &Evidence<'_>) -> Option<NextStep>
 }
 
 /// The plan after a recovery that has left fewer voters than there were.
-fn back_to_full_size(plan: &Plan, evidence: &Evidence<'_>) -> Vec<NextStep> {
+fn back_to_full_size(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
     let (Some(recovery), view) = (&plan.recovery, evidence.view) else {
         return Vec::new();
     };
@@ -191,7 +196,7 @@ fn back_to_full_size(plan: &Plan, evidence: &Evidence<'_>) -> Vec<NextStep> {
 
 /// How `--with` names the machine of a retired member. One that was silent before the recovery and is
 /// silent now may no longer exist.
-fn reusable(retired: &Member, plan: &Plan, evidence: &Evidence<'_>) -> Option<String> {
+fn reusable(retired: &Member, plan: &Plan, evidence: &StepEvidence<'_>) -> Option<String> {
     let rules = evidence.view.kind.membership_rules();
     let api_address = retired.api_address.as_ref()?;
     let responds = evidence
@@ -210,10 +215,10 @@ fn reusable(retired: &Member, plan: &Plan, evidence: &Evidence<'_>) -> Option<St
         .members
         .iter()
         .any(|member| member.is_at(&retired.address));
-    if rules.refuses_former_ids || has_joined || !(responds || has_responded) {
+    if rules.ids == MemberIds::SingleUse || has_joined || !(responds || has_responded) {
         return None;
     }
-    let address = if rules.adds_by_api_address {
+    let address = if rules.join.uses_api_address() {
         api_address
     } else {
         &retired.address
@@ -226,10 +231,12 @@ fn reusable(retired: &Member, plan: &Plan, evidence: &Evidence<'_>) -> Option<St
 }
 
 fn end_own_maintenance(plan: &Plan, current: &PlanStep, view: &ClusterView) -> Option<NextStep> {
-    let own = view.maintenance.iter().find(|it| {
-        let mut steps = plan.steps.iter();
-        Some(&it.member) == current.member_id.as_ref()
-            && steps.any(|step| step.maintenance.as_ref() == Some(&it.id))
+    let own = view.maintenance.iter().find(|reservation| {
+        Some(&reservation.member) == current.member_id.as_ref()
+            && plan
+                .steps
+                .iter()
+                .any(|step| step.maintenance.as_ref() == Some(&reservation.id))
     })?;
     Some(text::end_maintenance(view.name_of(&own.member), &own.id))
 }
@@ -246,14 +253,14 @@ struct Remains<'a> {
 }
 
 impl<'a> Remains<'a> {
-    fn of(plan: &'a Plan, current: &PlanStep, evidence: &Evidence<'a>) -> Self {
+    fn of(plan: &'a Plan, current: &PlanStep, evidence: &StepEvidence<'a>) -> Self {
         let view = evidence.view;
         let comparison = Comparison {
             plan,
             view,
             change: evidence.change,
         };
-        let in_group = || plan.steps.iter().filter(|it| it.group == current.group);
+        let in_group = || plan.steps.iter().filter(|step| step.group == current.group);
         let mut remains = Self::default();
         for step in in_group() {
             match step.task {
@@ -262,7 +269,7 @@ impl<'a> Remains<'a> {
                     remains.leaving.extend(member);
                 }
                 Task::AwaitSync { .. } => {
-                    let mut own = in_group().filter(|it| it.member == step.member);
+                    let mut own = in_group().filter(|other| other.member == step.member);
                     let address = own.find_map(|other| other.task.added_address());
                     let recorded = step.member_id.as_ref().and_then(|id| view.member(id));
                     remains.add_node(step, address, comparison.new_member(step).or(recorded));

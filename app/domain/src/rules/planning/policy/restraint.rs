@@ -44,7 +44,8 @@ impl PastPlan {
     pub fn of(plan: &Plan) -> Option<Self> {
         let shape = shape_of(plan);
         // A voter that fails again has waited for `replace_after` again.
-        let is_own = shape.is_some_and(|it| !plan.is_withdrawn || it.purpose != Purpose::Replace);
+        let is_own =
+            shape.is_some_and(|shape| !plan.is_withdrawn || shape.purpose != Purpose::Replace);
         let counts = is_own || (plan.state == PlanState::Stopped && !is_chore(plan));
         Some(Self {
             id: plan.id.clone(),
@@ -57,7 +58,11 @@ impl PastPlan {
     }
 
     fn has(&self, purpose: Purpose) -> bool {
-        !self.is_withdrawn && self.shape.as_ref().is_some_and(|it| it.purpose == purpose)
+        !self.is_withdrawn
+            && self
+                .shape
+                .as_ref()
+                .is_some_and(|shape| shape.purpose == purpose)
     }
 
     fn delays(&self, next: &Reshape) -> bool {
@@ -73,12 +78,12 @@ impl PastPlan {
 
     fn wait(&self, policy: &Policy) -> Delay {
         let pause_ms = policy.pause_after_repair_ms;
-        match self.has_succeeded {
-            _ if self.is_withdrawn => {
-                Delay::Settling(self.ended_at.plus_ms(policy.replace_after_ms))
-            }
-            true => Delay::AfterRepair(self.ended_at.plus_ms(pause_ms)),
-            false => Delay::AfterStop(self.ended_at.plus_ms(pause_ms.max(RETRY_MS))),
+        if self.is_withdrawn {
+            Delay::Settling(self.ended_at.plus_ms(policy.replace_after_ms))
+        } else if self.has_succeeded {
+            Delay::AfterRepair(self.ended_at.plus_ms(pause_ms))
+        } else {
+            Delay::AfterStop(self.ended_at.plus_ms(pause_ms.max(RETRY_MS)))
         }
     }
 }
@@ -93,7 +98,7 @@ impl Restraint {
             .ended_at
             .minus_ms(REMEMBERED_MS.max(policy.pause_after_repair_ms));
         self.past
-            .retain(|it| it.ended_at >= oldest && it.id != plan.id);
+            .retain(|past| past.ended_at >= oldest && past.id != plan.id);
         self.past.push(plan);
     }
 
@@ -103,36 +108,47 @@ impl Restraint {
         let waiting = self
             .past
             .iter()
-            .filter(|it| it.wait(policy).until() > Some(now));
-        waiting.map(|it| it.id.clone()).collect()
+            .filter(|plan| plan.wait(policy).until() > Some(now));
+        waiting.map(|plan| plan.id.clone()).collect()
     }
 
     pub(super) fn delay(&self, policy: &Policy, next: &Reshape, now: Timestamp) -> Option<Delay> {
-        let past = self.past.iter().filter(|it| !self.resumed.contains(&it.id));
-        let waits = past.filter(|it| it.delays(next)).map(|it| it.wait(policy));
+        let past = self
+            .past
+            .iter()
+            .filter(|plan| !self.resumed.contains(&plan.id));
+        let waits = past
+            .filter(|plan| plan.delays(next))
+            .map(|plan| plan.wait(policy));
         let moves = self
             .past
             .iter()
-            .filter(|it| it.has(Purpose::Lead) && next.purpose == Purpose::Lead);
-        let mut moves: Vec<Timestamp> = moves.map(|it| it.ended_at).collect();
+            .filter(|plan| plan.has(Purpose::Lead) && next.purpose == Purpose::Lead);
+        let mut moves: Vec<Timestamp> = moves.map(|plan| plan.ended_at).collect();
         moves.sort();
         let limiting = moves.iter().nth_back(LEADER_MOVES_PER_HOUR - 1);
         let all = waits.chain(limiting.map(|at| Delay::Moved(at.plus_ms(HOUR_MS))));
-        all.filter(|it| it.until() > Some(now))
+        all.filter(|wait| wait.until() > Some(now))
             .max_by_key(Delay::until)
     }
 
     /// The number of voters before the last repair, if that has ended halfway and nobody has changed the
     /// other voters since.
     pub(super) fn voters_before_interruption(&self, view: &ClusterView) -> Option<u32> {
-        let mut repairs = self.past.iter().rev().filter(|it| !it.is_withdrawn);
-        let (last, shape) = repairs
-            .find_map(|it| Some((it, it.shape.as_ref().filter(|it| it.purpose.is_repair())?)))?;
-        let changed = [shape.leaving(), shape.members(|it| &it.promote)].concat();
+        let mut repairs = self.past.iter().rev().filter(|plan| !plan.is_withdrawn);
+        let (last, shape) = repairs.find_map(|plan| {
+            Some((
+                plan,
+                plan.shape
+                    .as_ref()
+                    .filter(|shape| shape.purpose.is_repair())?,
+            ))
+        })?;
+        let changed = [shape.leaving(), shape.members(|change| &change.promote)].concat();
         let others = |voters: &[MemberId]| -> BTreeSet<MemberId> {
             voters
                 .iter()
-                .filter(|it| !changed.contains(it))
+                .filter(|voter| !changed.contains(voter))
                 .cloned()
                 .collect()
         };
@@ -147,11 +163,11 @@ impl Restraint {
         let recent = self
             .past
             .iter()
-            .filter(|it| now.since(it.ended_at) < REMEMBERED_MS);
-        let swaps = recent.filter(|it| it.has(Purpose::Unload));
+            .filter(|plan| now.since(plan.ended_at) < REMEMBERED_MS);
+        let swaps = recent.filter(|plan| plan.has(Purpose::Unload));
         let mut changes = swaps
-            .flat_map(|it| &it.shape)
-            .flat_map(|it| it.changes.values());
-        changes.any(|it| it.promote.contains(id) || it.demote.contains(id))
+            .flat_map(|plan| &plan.shape)
+            .flat_map(|shape| shape.changes.values());
+        changes.any(|change| change.promote.contains(id) || change.demote.contains(id))
     }
 }

@@ -1,7 +1,7 @@
 //! Single decisions. `tests/plans/year.rs` checks what they add up to.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-use quorate_model::{Answer, Note, Role, Verb};
+use quorate_model::{Answer, Note, PolicyPause, Role, Verb};
 
 use super::*;
 use crate::test_cluster::TestCluster;
@@ -56,7 +56,7 @@ impl Case {
 
     fn failed(mut self, id: &str) -> Self {
         self.cluster.progress.entry(id.into()).or_default().is_lost = true;
-        self.staged(|it| it.silent(id))
+        self.staged(|cluster| cluster.silent(id))
     }
 
     fn returned(mut self, id: &str) -> Self {
@@ -71,11 +71,11 @@ impl Case {
         let mut view = self.cluster.clone().view();
         for member in &mut view.members {
             let reads = self.reads.iter().find(|(id, _)| *id == member.name);
-            member.reads_per_second = Some(reads.map_or(0, |(_, it)| *it));
+            member.reads_per_second = Some(reads.map_or(0, |(_, rate)| *rate));
             member.requests_per_second = member.reads_per_second;
         }
         view.capabilities
-            .retain(|it| self.can_demote || it.action != Verb::Demote);
+            .retain(|capability| self.can_demote || capability.action != Verb::Demote);
         view
     }
 
@@ -88,13 +88,13 @@ impl Case {
         self
     }
 
-    fn decision(&self) -> Decision {
+    fn decision(&self) -> PolicyDecision {
         let view = self.view();
-        let situation = Situation {
+        let situation = PolicySituation {
             policy: &self.policy,
             registration: &self.cluster.registration(),
             cluster: &view,
-            fleet: None,
+            group_table: None,
             views: std::slice::from_ref(&view),
             watch: &self.watch,
             restraint: &self.restraint,
@@ -107,7 +107,7 @@ impl Case {
 
     fn plan(&self) -> Plan {
         match self.decision() {
-            Decision {
+            PolicyDecision {
                 order: Some(Order::Submit(plan)),
                 ..
             } => *plan,
@@ -121,12 +121,14 @@ impl Case {
             return format!("{:?}", self.decision().status.state);
         }
         let steps = self.plan().steps.into_iter();
-        let steps = steps.map(|it| format!("{:?} {}", it.task, it.member.unwrap_or_default()));
+        let steps =
+            steps.map(|step| format!("{:?} {}", step.task, step.member.unwrap_or_default()));
         steps.collect::<Vec<_>>().join(", ")
     }
 
     fn with_ended(mut self, plan: Plan, state: PlanState) -> Self {
-        let (id, ended_at) = (self.restraint.past.len().to_string(), Some(self.cluster.at));
+        let id = self.restraint.past.len().to_string();
+        let ended_at = Some(self.cluster.at);
         self.restraint.add(
             &Plan {
                 id,
@@ -162,14 +164,14 @@ fn failed_voter_is_replaced_from_its_zone() {
 #[test]
 fn failed_voter_is_removed_without_demotion() {
     assert_eq!(
-        due().with(|it| it.can_demote = false).outcome(),
+        due().with(|case| case.can_demote = false).outcome(),
         "Remove n3, Promote n5"
     );
 }
 
 #[test]
 fn least_loaded_of_equal_learners_gets_the_vote() {
-    let case = Case::new("abc", "cc").with(|it| it.reads = vec![("n4", 9), ("n5", 3)]);
+    let case = Case::new("abc", "cc").with(|case| case.reads = vec![("n4", 9), ("n5", 3)]);
     assert_eq!(
         case.failed("n3").after(10 * MINUTE).outcome(),
         "Demote n3, Promote n5"
@@ -178,7 +180,7 @@ fn least_loaded_of_equal_learners_gets_the_vote() {
 
 #[test]
 fn voter_that_only_quorate_misses_stays() {
-    let case = Case::new("abc", "c").staged(|it| it.silent("n3"));
+    let case = Case::new("abc", "c").staged(|cluster| cluster.silent("n3"));
     assert_eq!(case.after(60 * MINUTE).outcome(), "Waiting");
 }
 
@@ -186,7 +188,7 @@ fn voter_that_only_quorate_misses_stays() {
 fn return_or_gap_restarts_the_wait() {
     let almost = || Case::new("abc", "c").failed("n3").after(9 * MINUTE);
     let flapped = almost().returned("n3").after(10_000).failed("n3");
-    let unobserved = almost().staged(|it| it.later(2 * MINUTE));
+    let unobserved = almost().staged(|cluster| cluster.later(2 * MINUTE));
     for case in [flapped, unobserved] {
         let case = case.after(9 * MINUTE);
         assert_eq!(case.outcome(), "Waiting");
@@ -211,7 +213,8 @@ fn voters_that_fail_together_share_one_plan() {
 #[test]
 fn failed_voter_without_learner_stays_unless_three_remain() {
     for (voters, expected) in [("abc", "Blocked"), ("abcab", "Remove n3")] {
-        let case = Case::new(voters, "").with(|it| it.policy.remove_after_ms = Some(20 * MINUTE));
+        let case =
+            Case::new(voters, "").with(|case| case.policy.remove_after_ms = Some(20 * MINUTE));
         let case = case.failed("n3").after(10 * MINUTE);
         assert_eq!(case.outcome(), "Blocked");
         assert_eq!(case.after(10 * MINUTE).outcome(), expected);
@@ -222,7 +225,7 @@ fn failed_voter_without_learner_stays_unless_three_remain() {
 fn removal_is_left_to_autopilot() {
     let case = || {
         Case::new("abc", "a")
-            .with(|it| it.policy.remove_after_ms = Some(MINUTE))
+            .with(|case| case.policy.remove_after_ms = Some(MINUTE))
             .failed("n4")
     };
     assert_eq!(case().after(MINUTE).outcome(), "Remove n4");
@@ -230,7 +233,10 @@ fn removal_is_left_to_autopilot() {
         after_ms: 60 * MINUTE,
     };
     assert_eq!(
-        case().staged(|it| it.note(note)).after(MINUTE).outcome(),
+        case()
+            .staged(|cluster| cluster.note(note))
+            .after(MINUTE)
+            .outcome(),
         "Satisfied"
     );
 }
@@ -253,7 +259,7 @@ fn number_and_spread_of_voters_are_restored() {
         ("aab", "b", 3, "Satisfied"),
     ] {
         let case = Case::new(voters, learners)
-            .with(|it| (it.policy.voters, it.policy.spread) = (Some(wanted), true));
+            .with(|case| (case.policy.voters, case.policy.spread) = (Some(wanted), true));
         assert_eq!(
             case.after(10 * MINUTE).outcome(),
             expected,
@@ -264,14 +270,14 @@ fn number_and_spread_of_voters_are_restored() {
 
 #[test]
 fn working_voter_is_never_removed() {
-    let case =
-        Case::new("abcab", "").with(|it| (it.policy.voters, it.can_demote) = (Some(3), false));
+    let case = Case::new("abcab", "")
+        .with(|case| (case.policy.voters, case.can_demote) = (Some(3), false));
     assert_eq!(case.after(10 * MINUTE).outcome(), "Blocked");
 }
 
 fn loaded(learner: &str, busy: &'static str) -> Case {
     let case = Case::new("abc", learner)
-        .with(|it| (it.policy.unload_voters, it.reads) = (true, vec![(busy, 300)]));
+        .with(|case| (case.policy.unload_voters, case.reads) = (true, vec![(busy, 300)]));
     case.after(10 * MINUTE)
 }
 
@@ -288,10 +294,11 @@ fn swap_is_not_undone_when_load_follows() {
     let plan = case.plan();
     let case = case
         .with_ended(plan, PlanState::Succeeded)
-        .with(|it| it.reads = vec![("n4", 300)]);
-    let case = case.staged(|it| {
-        it.member("n3", |it| it.role = Role::Learner)
-            .member("n4", |it| it.role = Role::Voter)
+        .with(|case| case.reads = vec![("n4", 300)]);
+    let case = case.staged(|cluster| {
+        cluster
+            .member("n3", |member| member.role = Role::Learner)
+            .member("n4", |member| member.role = Role::Voter)
     });
     assert_eq!(case.after(120 * MINUTE).outcome(), "Satisfied");
 }
@@ -307,21 +314,30 @@ fn nothing_starts_while_anything_holds_it() {
         addresses: vec!["x".to_owned(), "y".to_owned()],
     };
     for (case, expected) in [
-        (due().with(|it| it.restraint.pause = Some(pause)), "Paused"),
-        (due().with(|it| it.other_repairs = MAX_REPAIRS), "Blocked"),
-        (due().staged(|it| it.in_maintenance("n4")), "Waiting"),
+        (
+            due().with(|case| case.restraint.pause = Some(pause)),
+            "Paused",
+        ),
+        (
+            due().with(|case| case.other_repairs = MAX_REPAIRS),
+            "Blocked",
+        ),
+        (
+            due().staged(|cluster| cluster.in_maintenance("n4")),
+            "Waiting",
+        ),
         (
             due()
-                .staged(|it| it.in_maintenance("n4"))
+                .staged(|cluster| cluster.in_maintenance("n4"))
                 .after(11 * MINUTE),
             "Blocked",
         ),
         (
-            due().staged(|it| it.with_pending_role("n4", Role::Voter)),
+            due().staged(|cluster| cluster.with_pending_role("n4", Role::Voter)),
             "Waiting",
         ),
-        (due().staged(|it| it.note(split)), "Waiting"),
-        (due().staged(|it| it.silent("n1")), "Waiting"),
+        (due().staged(|cluster| cluster.note(split)), "Waiting"),
+        (due().staged(|cluster| cluster.silent("n1")), "Waiting"),
         (due().staged(TestCluster::running), "Waiting"),
         (due().staged(TestCluster::read_only), "Waiting"),
     ] {
@@ -376,7 +392,9 @@ fn repairs_wait_after_repairs_and_stopped_plans() {
         );
         almost.after(MINUTE).plan();
         case()
-            .with(|it| it.restraint.resumed = it.restraint.waiting(&it.policy, it.cluster.at))
+            .with(|case| {
+                case.restraint.resumed = case.restraint.waiting(&case.policy, case.cluster.at)
+            })
             .plan();
     }
 }
@@ -384,7 +402,7 @@ fn repairs_wait_after_repairs_and_stopped_plans() {
 #[test]
 fn leadership_moves_three_times_an_hour() {
     let mut case = Case::new("abc", "")
-        .with(|it| it.policy.leader_zones = vec!["c".to_owned()])
+        .with(|case| case.policy.leader_zones = vec!["c".to_owned()])
         .after(MINUTE);
     for _ in 0..3 {
         let plan = case.plan();
@@ -399,9 +417,9 @@ fn leadership_moves_three_times_an_hour() {
 fn proposal_lasts_until_the_voter_returns() {
     let case = Case::new("abc", "cc").failed("n3").after(10 * MINUTE);
     let plan = case.plan();
-    let case = case.with(|it| it.policy.mode = PolicyMode::Propose);
+    let case = case.with(|case| case.policy.mode = PolicyMode::Propose);
     // Without the proposal, the other learner would now be chosen.
-    let case = case.with(|it| (it.own_plan, it.reads) = (Some(plan), vec![("n4", 9)]));
+    let case = case.with(|case| (case.own_plan, case.reads) = (Some(plan), vec![("n4", 9)]));
     assert_eq!(case.outcome(), "Proposed");
     let order = case.returned("n3").after(MINUTE).decision().order;
     assert!(matches!(order, Some(Order::Withdraw(_))), "{order:?}");
@@ -410,14 +428,14 @@ fn proposal_lasts_until_the_voter_returns() {
 #[test]
 fn interrupted_repair_does_not_shrink_the_cluster() {
     let case = due().with_ended(due().plan(), PlanState::Stopped);
-    let case = case.staged(|it| it.member("n3", |it| it.role = Role::Learner));
+    let case = case.staged(|cluster| cluster.member("n3", |member| member.role = Role::Learner));
     assert_eq!(case.after(60 * MINUTE).outcome(), "Promote n5");
 }
 
 #[test]
 fn withdrawn_proposal_does_not_return_at_once() {
     let case = Case::new("abc", "")
-        .with(|it| it.policy.leader_zones = vec!["c".to_owned()])
+        .with(|case| case.policy.leader_zones = vec!["c".to_owned()])
         .after(MINUTE);
     let plan = Plan {
         is_withdrawn: true,

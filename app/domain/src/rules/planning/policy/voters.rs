@@ -21,7 +21,8 @@ pub(super) struct Voters<'a> {
 impl<'a> Voters<'a> {
     /// `learners`: those that may get a vote.
     pub(super) fn new(
-        (view, policy): (&'a ClusterView, &'a Policy),
+        view: &'a ClusterView,
+        policy: &'a Policy,
         pending: Option<&'a ShapeChange>,
         learners: Vec<&'a MemberView>,
     ) -> Self {
@@ -29,7 +30,11 @@ impl<'a> Voters<'a> {
             view,
             policy,
             pending,
-            voters: view.members.iter().filter(|it| it.votes()).collect(),
+            voters: view
+                .members
+                .iter()
+                .filter(|member| member.votes())
+                .collect(),
             learners,
             change: ShapeChange::default(),
         }
@@ -43,37 +48,43 @@ impl<'a> Voters<'a> {
     fn in_zone_of(&self, member: &MemberView) -> usize {
         self.voters
             .iter()
-            .filter(|it| it.zone == member.zone)
+            .filter(|voter| voter.zone == member.zone)
             .count()
     }
 
     /// The number of voters in each zone, highest first. Of two with the same sum, the smaller is safer.
     pub(super) fn concentration(&self) -> Vec<usize> {
-        let mut counts: Vec<usize> = self.voters.iter().map(|it| self.in_zone_of(it)).collect();
-        counts.sort_by_key(|it| Reverse(*it));
+        let mut counts: Vec<usize> = self
+            .voters
+            .iter()
+            .map(|voter| self.in_zone_of(voter))
+            .collect();
+        counts.sort_by_key(|count| Reverse(*count));
         counts
     }
 
     pub(super) fn survives_any_zone(&self) -> bool {
         let fullest = self.concentration().first().copied().unwrap_or(0);
-        let number = |it: usize| u32::try_from(it).unwrap_or(u32::MAX);
+        let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         number(self.count() - fullest) >= majority(number(self.count()))
     }
 
     pub(super) fn has_voter_in_leader_zone(&self) -> bool {
-        self.voters.iter().any(|it| self.is_in_leader_zone(it))
+        self.voters
+            .iter()
+            .any(|voter| self.is_in_leader_zone(voter))
     }
 
     fn is_in_leader_zone(&self, member: &MemberView) -> bool {
         member
             .zone
-            .iter()
-            .any(|it| self.policy.leader_zones.contains(it))
+            .as_ref()
+            .is_some_and(|zone| self.policy.leader_zones.contains(zone))
     }
 
     fn is_pending(&self, id: &MemberId) -> bool {
-        let mut pending = self.pending.iter();
-        pending.any(|it| it.promote.contains(id) || it.demote.contains(id))
+        self.pending
+            .is_some_and(|change| change.promote.contains(id) || change.demote.contains(id))
     }
 
     /// Of those that `fits`: one in the zone with the fewest voters, then the least loaded.
@@ -81,19 +92,23 @@ impl<'a> Voters<'a> {
         &self,
         fits: impl Fn(&MemberView) -> bool,
     ) -> Option<&'a MemberView> {
-        let is_refused = |it: &MemberView| {
-            let member = it.id.clone();
+        let is_refused = |learner: &MemberView| {
+            let member = learner.id.clone();
             preflight::worst(&preflight::check(self.view, &Action::Promote { member }))
                 == Level::Refuse
         };
-        let fitting = self.learners.iter().copied().filter(|it| fits(it));
-        fitting.min_by_key(|it| {
+        let fitting = self
+            .learners
+            .iter()
+            .copied()
+            .filter(|learner| fits(learner));
+        fitting.min_by_key(|learner| {
             (
-                !self.is_pending(&it.id),
-                is_refused(it),
-                self.in_zone_of(it),
-                !self.is_in_leader_zone(it),
-                it.requests_per_second.unwrap_or(0),
+                !self.is_pending(&learner.id),
+                is_refused(learner),
+                self.in_zone_of(learner),
+                !self.is_in_leader_zone(learner),
+                learner.requests_per_second.unwrap_or(0),
             )
         })
     }
@@ -103,45 +118,47 @@ impl<'a> Voters<'a> {
         &self,
         fits: impl Fn(&MemberView) -> bool,
     ) -> Option<&'a MemberView> {
-        let may_leave = |it: &&MemberView| it.role == Role::Voter && !self.view.is_led_by(&it.id);
+        let may_leave =
+            |voter: &&MemberView| voter.role == Role::Voter && !self.view.is_led_by(&voter.id);
         let fitting = self
             .voters
             .iter()
             .copied()
             .filter(may_leave)
-            .filter(|it| fits(it));
-        fitting.max_by_key(|it| {
+            .filter(|voter| fits(voter));
+        fitting.max_by_key(|voter| {
             (
-                self.in_zone_of(it),
-                self.is_pending(&it.id),
-                !self.is_in_leader_zone(it),
-                it.requests_per_second.unwrap_or(0),
+                self.in_zone_of(voter),
+                self.is_pending(&voter.id),
+                !self.is_in_leader_zone(voter),
+                voter.requests_per_second.unwrap_or(0),
             )
         })
     }
 
     pub(super) fn promote(&mut self, learner: &'a MemberView) {
-        self.learners.retain(|it| it.id != learner.id);
+        self.learners.retain(|other| other.id != learner.id);
         self.voters.push(learner);
         self.change.promote.push(learner.id.clone());
     }
 
     pub(super) fn demote(&mut self, voter: &MemberView) {
-        self.voters.retain(|it| it.id != voter.id);
+        self.voters.retain(|other| other.id != voter.id);
         self.change.demote.push(voter.id.clone());
     }
 
     pub(super) fn remove(&mut self, voter: &MemberView) {
-        self.voters.retain(|it| it.id != voter.id);
+        self.voters.retain(|other| other.id != voter.id);
         self.change.remove.push(voter.id.clone());
     }
 
     /// Moves votes from the fullest zone to the emptiest, while that makes them more even.
     pub(super) fn spread(&mut self) {
-        let has_zone = |it: &MemberView| it.zone.is_some();
+        let has_zone = |member: &MemberView| member.zone.is_some();
         while let Some(voter) = self.most_dispensable(has_zone)
-            && let Some(learner) = self
-                .best_learner(|it| has_zone(it) && self.in_zone_of(it) + 1 < self.in_zone_of(voter))
+            && let Some(learner) = self.best_learner(|learner| {
+                has_zone(learner) && self.in_zone_of(learner) + 1 < self.in_zone_of(voter)
+            })
         {
             self.demote(voter);
             self.promote(learner);

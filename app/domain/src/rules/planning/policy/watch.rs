@@ -47,28 +47,29 @@ impl Watch {
         let members = || {
             known
                 .iter()
-                .flat_map(|view| view.members.iter().map(move |it| (*view, it)))
+                .flat_map(|view| view.members.iter().map(move |member| (*view, member)))
         };
         let with_start = |id: &MemberId, earlier: &BTreeMap<MemberId, Timestamp>| {
             (id.clone(), earlier.get(id).copied().unwrap_or(now))
         };
-        let lost = members().filter(|(view, it)| {
+        let lost = members().filter(|(view, member)| {
             let is_new = view
                 .leader
                 .since
                 .is_some_and(|at| now.since(at) < NEW_LEADER_MS);
-            it.is_lost || is_new && !it.takes_part() && self.lost_since.contains_key(&it.id)
+            member.is_lost
+                || is_new && !member.takes_part() && self.lost_since.contains_key(&member.id)
         });
         self.lost_since = lost
-            .map(|(_, it)| with_start(&it.id, &self.lost_since))
+            .map(|(_, member)| with_start(&member.id, &self.lost_since))
             .collect();
-        let all = members().map(|(_, it)| with_start(&it.id, &self.in_sync_since));
+        let all = members().map(|(_, member)| with_start(&member.id, &self.in_sync_since));
         self.in_sync_since = all.collect();
-        for (_, member) in members().filter(|(view, it)| !is_in_sync(view, it)) {
+        for (_, member) in members().filter(|(view, member)| !is_in_sync(view, member)) {
             self.in_sync_since.remove(&member.id);
         }
         let earlier = self.busy.take();
-        self.busy = known.first().and_then(|it| busiest(it)).map(|id| {
+        self.busy = known.first().and_then(|view| busiest(view)).map(|id| {
             let same = earlier.filter(|(other, _)| other == id);
             same.unwrap_or_else(|| (id.clone(), now))
         });
@@ -77,10 +78,13 @@ impl Watch {
     fn update_revisions(&mut self, views: &[&ClusterView], now: Timestamp) {
         let revisions = views
             .iter()
-            .map(|it| (it.group.clone(), it.revision.clone()));
+            .map(|view| (view.group.clone(), view.revision.clone()));
         let earlier = std::mem::replace(&mut self.revisions, revisions.collect());
-        let mut known = self.revisions.iter();
-        if known.any(|(group, revision)| earlier.get(group).is_some_and(|it| it != revision)) {
+        if self
+            .revisions
+            .iter()
+            .any(|(group, revision)| earlier.get(group).is_some_and(|before| before != revision))
+        {
             self.unchanged_since = now;
         }
     }
@@ -97,9 +101,9 @@ fn busiest(view: &ClusterView) -> Option<&MemberId> {
     let reads = || {
         view.members
             .iter()
-            .filter_map(|it| Some((it.reads_per_second?, &it.id)))
+            .filter_map(|member| Some((member.reads_per_second?, &member.id)))
     };
-    let total = reads().fold(0_u64, |sum, (it, _)| sum.saturating_add(it));
+    let total = reads().fold(0_u64, |sum, (rate, _)| sum.saturating_add(rate));
     let (most, id) = reads().max()?;
     (most >= BUSY_READS_PER_SECOND && most > total / 2).then_some(id)
 }

@@ -22,9 +22,12 @@ fn only_a_replaced_cluster_is_accepted() {
     view.read_only = true;
     let codes: Vec<_> = check(&view, &action)
         .iter()
-        .map(|it| (it.code, it.level))
+        .map(|check| (check.code, check.level))
         .collect();
     assert_eq!(codes, [(ReasonCode::OtherCluster, Level::Warn)]);
     // So a preview for one cluster does not accept another.
-    assert_eq!(view.revision.map(|it| it.0).as_deref(), Some("new"));
+    assert_eq!(
+        view.revision.map(|revision| revision.0).as_deref(),
+        Some("new")
+    );
 }

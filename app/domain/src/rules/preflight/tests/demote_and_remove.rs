@@ -63,7 +63,8 @@ fn advised_removal_has_no_warnings_against_it() {
     let warnings =
         |cluster: TestCluster| codes(&check(&cluster.view(), &remove("n3")), Level::Warn);
     let in_maintenance = warnings(zoned.clone().silent("n3").in_maintenance("n3"));
-    let (healthy, dead) = (warnings(zoned.clone()), warnings(zoned.silent("n3")));
+    let healthy = warnings(zoned.clone());
+    let dead = warnings(zoned.silent("n3"));
     for code in [
         ReasonCode::EvenVoters,
         ReasonCode::NoSpare,
@@ -101,6 +102,6 @@ fn unsafe_voter_leaves_a_way_out() {
         ReasonCode::NoTolerance,
     );
     let local = TestCluster::voters(1).learner("n2");
-    let local = local.member("n1", |it| it.address = "127.0.0.1:8201".to_owned());
+    let local = local.member("n1", |member| member.address = "127.0.0.1:8201".to_owned());
     warned(&local.view(), &promote("n2"), ReasonCode::NoTolerance);
 }

@@ -44,9 +44,13 @@ fn unreported_capabilities_are_no_lack_of_support() {
         let mut view = cluster.view();
         view.capabilities.clear();
         let checks = check(&view, &Action::Snapshot);
-        assert!(checks.iter().all(|it| it.code != ReasonCode::NotSupported));
+        assert!(
+            checks
+                .iter()
+                .all(|check| check.code != ReasonCode::NotSupported)
+        );
         refused(&view, &Action::Snapshot, ReasonCode::NotPolledYet);
-        checks.into_iter().next().map(|it| it.text)
+        checks.into_iter().next().map(|check| check.text)
     };
     let cluster = || TestCluster::voters(2).openbao();
     assert_eq!(

@@ -31,8 +31,8 @@ fn kept_after(
     });
     let all: Vec<_> = all.collect();
     let gone = expired(&all, rules, u64::MAX, Timestamp::from_unix_ms(i64::MAX));
-    let staying = all.iter().filter(|it| !gone.contains(&it.id));
-    staying.map(|it| it.id.to_owned()).collect()
+    let staying = all.iter().filter(|snapshot| !gone.contains(&snapshot.id));
+    staying.map(|snapshot| snapshot.id.to_owned()).collect()
 }
 
 fn kept(rules: &[KeepRule], small: &[&str]) -> Vec<String> {

@@ -1,22 +1,23 @@
 //! The list of groups: search, order, pages and the age of a row.
 
 use super::*;
+use crate::groups::PollCoverage;
 
 #[test]
 fn group_list_is_searched_filtered_and_paged() {
-    let mut fleet = fleet(25);
+    let mut table = table(25);
     let other = Line {
         leader: None,
         claims: false,
         part: Part::Follower,
         ..leads()
     };
-    fleet.hear("a", "1", at(2), changed("g00013", other));
-    fleet.settle(false, at(2));
+    table.hear("a", "1", at(2), changed("g00013", other));
+    table.settle(PollCoverage::Partial, at(2));
     let mut names = Vec::new();
     let mut after = None;
     loop {
-        let (rows, next) = fleet.page(None, None, after.as_deref(), 10, at(2));
+        let (rows, next) = table.page(None, None, after.as_deref(), 10, at(2));
         names.extend(rows.into_iter().map(|row| row.group));
         match next {
             Some(next) => after = Some(next),
@@ -25,7 +26,7 @@ fn group_list_is_searched_filtered_and_paged() {
     }
     assert_eq!(names.len(), 25);
     assert!(names.is_sorted());
-    let of = |class, q| fleet.page(class, q, None, 100, at(2)).0.len();
+    let of = |class, q| table.page(class, q, None, 100, at(2)).0.len();
     assert_eq!(of(Some(Class::NoLeader), None), 1);
     assert_eq!(of(None, Some("G0001")), 10);
     assert_eq!(of(Some(Class::Ok), Some("g0001")), 9);
@@ -34,46 +35,46 @@ fn group_list_is_searched_filtered_and_paged() {
 
 #[test]
 fn group_list_has_natural_order_across_pages() {
-    let mut fleet = GroupTable::new(1_000);
+    let mut table = GroupTable::new(1_000);
     let names = ["group-10", "group-2", "default", "group-1", "group-20"];
     for name in names {
-        fleet.hear("a", "1", at(1), changed(name, leads()));
+        table.hear("a", "1", at(1), changed(name, leads()));
     }
-    fleet.settle(true, at(1));
-    let page = |fleet: &GroupTable, after: Option<&str>, most| {
-        let (rows, next) = fleet.page(None, None, after, most, at(2));
+    table.settle(PollCoverage::Full, at(1));
+    let page = |table: &GroupTable, after: Option<&str>, most| {
+        let (rows, next) = table.page(None, None, after, most, at(2));
         let names: Vec<String> = rows.into_iter().map(|row| row.group).collect();
         (names.join(" "), next)
     };
-    let (first, next) = page(&fleet, None, 3);
+    let (first, next) = page(&table, None, 3);
     assert_eq!(first, "default group-1 group-2");
     let gone = News {
         gone: vec!["group-2".to_owned()],
         ..News::default()
     };
-    fleet.hear("a", "1", at(2), gone);
-    fleet.settle(false, at(2));
-    assert_eq!(page(&fleet, next.as_deref(), 3).0, "group-10 group-20");
-    assert_eq!(page(&fleet, None, 9).0, "default group-1 group-10 group-20");
-    let named: Vec<&str> = fleet.some(Class::Unknown).collect();
+    table.hear("a", "1", at(2), gone);
+    table.settle(PollCoverage::Partial, at(2));
+    assert_eq!(page(&table, next.as_deref(), 3).0, "group-10 group-20");
+    assert_eq!(page(&table, None, 9).0, "default group-1 group-10 group-20");
+    let named: Vec<&str> = table.some(Class::Unknown).collect();
     assert_eq!(named, ["default", "group-1", "group-10", "group-20"]);
 }
 
 #[test]
 fn row_age_is_that_of_oldest_report() {
-    let mut fleet = fleet(1);
-    let age = |fleet: &GroupTable| fleet.page(None, None, None, 1, at(20)).0[0].age_ms;
-    fleet.hear("a", "1", at(19), News::default());
-    fleet.hear("b", "1", at(18), News::default());
-    fleet.miss("c", "1", at(19), Answer::Silent("refused".to_owned()));
-    fleet.settle(false, at(19));
-    assert_eq!(age(&fleet), Some(2_000), "a silent host does not count");
+    let mut table = table(1);
+    let age = |table: &GroupTable| table.page(None, None, None, 1, at(20)).0[0].age_ms;
+    table.hear("a", "1", at(19), News::default());
+    table.hear("b", "1", at(18), News::default());
+    table.miss("c", "1", at(19), Answer::Silent("refused".to_owned()));
+    table.settle(PollCoverage::Partial, at(19));
+    assert_eq!(age(&table), Some(2_000), "a silent host does not count");
     for (host, second) in [("a", 19), ("b", 19)] {
-        fleet.miss(host, "1", at(second), Answer::Silent("refused".to_owned()));
+        table.miss(host, "1", at(second), Answer::Silent("refused".to_owned()));
     }
-    fleet.settle(false, at(19));
+    table.settle(PollCoverage::Partial, at(19));
     assert_eq!(
-        age(&fleet),
+        age(&table),
         Some(1_000),
         "from memory: when it was last reported"
     );

@@ -248,10 +248,8 @@ fn unread_cluster_refuses_its_seeds_and_warns_elsewhere() {
 
 #[test]
 fn pod_is_a_member_only_in_a_known_namespace() {
-    let (short, full) = (
-        ["n1 bao-1.bao-internal:8201"],
-        ["n1 bao-1.bao-internal.own.svc:8201"],
-    );
+    let short = ["n1 bao-1.bao-internal:8201"];
+    let full = ["n1 bao-1.bao-internal.own.svc:8201"];
     for (members, configured, asked, covered, obstacle) in [
         (&short[..], Some("own"), "own", "n1", None),
         (&short, Some("own"), "tenant", "", None),

@@ -2,9 +2,8 @@
 //! its own address, because the polls still describe the lost cluster.
 
 use quorate_model::{
-    Action, IssueCode, Mismatch, NodeState, Plan, PlanStep, PlanStepState, Recovery,
-    RecoveryMethod, RecoveryOperation, RecoveryStep as Step, Role, StopReason, Task, Unseal,
-    WaitReason,
+    Action, IssueCode, Mismatch, NodeState, PlanStep, PlanStepState, Recovery, RecoveryMethod,
+    RecoveryOperation, RecoveryStep as Step, Role, StopReason, Task, Unseal, WaitReason,
 };
 
 use super::{Executor, MAX_ATTEMPTS, Next};
@@ -71,7 +70,7 @@ impl Executor<'_> {
             return adopt;
         }
         let probe = address.as_deref().and_then(|address| nodes.at(address));
-        let state = probe.map(|it| it.state).unwrap_or_default();
+        let state = probe.map(|probe| probe.state).unwrap_or_default();
         let by_person = |is_done: bool| {
             if is_done {
                 Next::Finish(None)
@@ -95,7 +94,7 @@ impl Executor<'_> {
             Step::Rewrite | Step::Start => {
                 by_person(state == NodeState::Empty || state.has_data(self.view.kind))
             }
-            Step::Unseal => match (state, probe.and_then(|it| it.unseal)) {
+            Step::Unseal => match (state, probe.and_then(|probe| probe.unseal)) {
                 (NodeState::Running | NodeState::Denied, _) => Next::Finish(None),
                 (NodeState::Sealed, unseal) if unseal != Some(Unseal::Automatic) => {
                     by_person(false)
@@ -104,18 +103,15 @@ impl Executor<'_> {
                     self.step, state,
                 )))),
             },
-            Step::Restore => self.change(
-                false,
-                operation(RecoveryOperation::Restore {
-                    snapshot: recovery.source.clone(),
-                }),
-            ),
+            Step::Restore => self.change(operation(RecoveryOperation::Restore {
+                snapshot: recovery.source.clone(),
+            })),
             Step::AwaitLeader => Next::Finish(None),
             Step::Adopt => self.repeatable(operation(RecoveryOperation::Adopt {
                 addresses: recovery
                     .members
                     .iter()
-                    .filter_map(|it| it.api_address.clone())
+                    .filter_map(|member| member.api_address.clone())
                     .collect(),
                 retired: recovery
                     .retired
@@ -127,7 +123,7 @@ impl Executor<'_> {
             Step::KeepRole => self.with_leader(|| self.keep_role(recovery)),
             Step::Disarm => self.with_leader(|| {
                 let is_clear = self.view.issue(IssueCode::BackendAlarm).is_none();
-                self.change(is_clear, Action::Disarm)
+                self.change_unless(is_clear, Action::Disarm)
             }),
             Step::Verify => self.repeatable(operation(RecoveryOperation::Verify)),
         }
@@ -135,11 +131,11 @@ impl Executor<'_> {
 
     /// The step of a member that runs again after a person has confirmed that it stays off.
     fn returned(&self, nodes: &Nodes<'_>) -> Option<Next> {
-        let has_returned = |it: &PlanStep| match &it.task {
+        let has_returned = |other: &PlanStep| match &other.task {
             Task::Recover {
                 step: Step::Retire,
                 address: Some(address),
-            } => it.state == PlanStepState::Done && nodes.has_returned(address),
+            } => other.state == PlanStepState::Done && nodes.has_returned(address),
             _ => false,
         };
         self.plan
@@ -152,15 +148,15 @@ impl Executor<'_> {
     /// Quorate may have stopped before it had saved the new history.
     fn lost_adoption(&self) -> Option<Next> {
         let mut codes = [IssueCode::ClusterReplaced, IssueCode::DataWentBack].into_iter();
-        let is_own = |it: &PlanStep| {
-            step_of(it) == Some(Step::Adopt)
-                && it.group == self.step.group
-                && it.state == PlanStepState::Done
-                && it.attempt < MAX_ATTEMPTS
+        let is_own = |other: &PlanStep| {
+            step_of(other) == Some(Step::Adopt)
+                && other.group == self.step.group
+                && other.state == PlanStepState::Done
+                && other.attempt < MAX_ATTEMPTS
         };
         let at = self.plan.steps.iter().position(is_own)?;
         codes
-            .any(|it| self.view.issue(it).is_some())
+            .any(|code| self.view.issue(code).is_some())
             .then_some(Next::Reopen(at))
     }
 
@@ -178,7 +174,7 @@ impl Executor<'_> {
 
     /// A change that does no harm if it is made twice.
     fn repeatable(&self, action: Action) -> Next {
-        match self.change(false, action) {
+        match self.change(action) {
             Next::Pause(_) if self.step.attempt < MAX_ATTEMPTS => Next::Again,
             other => other,
         }
@@ -186,24 +182,30 @@ impl Executor<'_> {
 
     fn with_leader(&self, decide: impl FnOnce() -> Next) -> Next {
         let doubt = preflight::check_state(self.view).into_iter().next();
-        doubt.map_or_else(decide, |it| Next::Wait(WaitReason::Refused(it.text)))
+        doubt.map_or_else(decide, |doubt| Next::Wait(WaitReason::Refused(doubt.text)))
     }
 
     fn keep_role(&self, recovery: &Recovery) -> Next {
-        let planned = recovery.members.iter().find(|it| it.id == self.id());
+        let planned = recovery
+            .members
+            .iter()
+            .find(|member| member.id == self.id());
         let Some((planned, member)) = planned.zip(self.member()) else {
             return Next::Finish(None);
         };
-        let mut steps = self.plan.steps.iter();
-        let adopted = steps.find(|it| step_of(it) == Some(Step::Adopt));
-        let adopted_at = adopted.and_then(|it| it.ended_at).unwrap_or(self.now);
-        let has_role =
-            member.role == planned.role && member.wanted_role.is_none_or(|it| it == planned.role);
+        let adopted = self
+            .plan
+            .steps
+            .iter()
+            .find(|step| step_of(step) == Some(Step::Adopt));
+        let adopted_at = adopted.and_then(|step| step.ended_at).unwrap_or(self.now);
+        let has_role = member.role == planned.role
+            && member.wanted_role.is_none_or(|role| role == planned.role);
         match (has_role, planned.role) {
             (true, _) if self.now.since(adopted_at) < ROLE_MS => Next::Wait(WaitReason::Settling),
             (true, _) => Next::Finish(None),
-            (false, Role::Learner) => self.change(false, Action::Demote { member: self.id() }),
-            (false, _) => self.change(false, Action::Promote { member: self.id() }),
+            (false, Role::Learner) => self.change(Action::Demote { member: self.id() }),
+            (false, _) => self.change(Action::Promote { member: self.id() }),
         }
     }
 

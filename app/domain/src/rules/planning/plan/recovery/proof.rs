@@ -8,7 +8,7 @@ use quorate_model::{
 };
 use sha1::{Digest as _, Sha1};
 
-use super::{super::Evidence, has_leader};
+use super::{super::StepEvidence, has_leader};
 use crate::text;
 
 /// The ID that etcd gives a cluster with these peer URLs and this token.
@@ -32,13 +32,14 @@ pub fn cluster_id_of(members: &[Member], token: &str) -> String {
 
 /// What the probes show against a person's confirmation of the current step.
 #[must_use]
-pub fn contradiction(plan: &Plan, evidence: &Evidence<'_>) -> Option<String> {
+pub fn contradiction(plan: &Plan, evidence: &StepEvidence<'_>) -> Option<String> {
     let (_, current) = plan.current()?;
     let Task::Recover { step, address } = &current.task else {
         return None;
     };
     let nodes = Nodes::new(plan, plan.recovery.as_deref()?, evidence);
-    let (name, address) = (current.member.as_deref()?, address.as_deref()?);
+    let name = current.member.as_deref()?;
+    let address = address.as_deref()?;
     let state = nodes.at(address)?.state;
     match step {
         Step::Retire if nodes.has_returned(address) => Some(text::still_runs(name)),
@@ -49,7 +50,7 @@ pub fn contradiction(plan: &Plan, evidence: &Evidence<'_>) -> Option<String> {
 }
 
 /// Saves what later decisions need of these probes, and why the current step ends without its work.
-pub(crate) fn remember(plan: &mut Plan, evidence: &Evidence<'_>) {
+pub(crate) fn remember(plan: &mut Plan, evidence: &StepEvidence<'_>) {
     let recovery = plan.recovery.as_deref();
     let observed = recovery.map(|recovery| Nodes::new(plan, recovery, evidence).observed);
     let Some((recovery, observed)) = plan.recovery.as_mut().zip(observed) else {
@@ -108,7 +109,7 @@ pub(crate) struct Nodes<'a> {
 }
 
 impl<'a> Nodes<'a> {
-    pub(crate) fn new(plan: &Plan, recovery: &'a Recovery, evidence: &Evidence<'a>) -> Self {
+    pub(crate) fn new(plan: &Plan, recovery: &'a Recovery, evidence: &StepEvidence<'a>) -> Self {
         let mut nodes = Self {
             recovery,
             view: evidence.view,
@@ -165,7 +166,7 @@ impl<'a> Nodes<'a> {
             if probe.state == NodeState::Stopped {
                 self.observed.emptied.remove(&probe.address);
             } else if probe.state == NodeState::Empty
-                && self.view.kind.membership_rules().joins_sealed
+                && self.view.kind.membership_rules().join.may_need_unseal()
             {
                 self.observed.emptied.insert(probe.address.clone());
             }
@@ -180,9 +181,11 @@ impl<'a> Nodes<'a> {
             .filter(|member| member.role.votes() == had_voters)
             .collect();
         unchanged.retain(|former| {
-            let mut listed = leader.members.iter();
             !self.is_cleared(former)
-                && listed.any(|member| member.id == former.id && member.role == former.role)
+                && leader
+                    .members
+                    .iter()
+                    .any(|member| member.id == former.id && member.role == former.role)
         });
         if unchanged.is_empty() {
             self.observed.has_new_membership = true;
@@ -293,12 +296,14 @@ impl<'a> Nodes<'a> {
 
     /// Retired members take part, and may have brought their data. They must not be emptied either.
     pub(crate) fn has_former_members(&self) -> bool {
-        let mut retired = self.probed(&self.recovery.retired).into_iter();
         !self.observed.has_new_membership
-            && retired.any(|(member, probe)| {
-                probe.state == NodeState::Running
-                    && self.standing(member, probe) == Standing::InCluster
-            })
+            && self
+                .probed(&self.recovery.retired)
+                .into_iter()
+                .any(|(member, probe)| {
+                    probe.state == NodeState::Running
+                        && self.standing(member, probe) == Standing::InCluster
+                })
     }
 
     /// Compares what the planned members report with what the plan has fixed.
@@ -341,7 +346,8 @@ impl<'a> Nodes<'a> {
     }
 
     fn compare_data(&self, member: &Member, probe: &NodeProbe) -> Result<(), Mismatch> {
-        let (recovery, name) = (self.recovery, member.name.clone());
+        let recovery = self.recovery;
+        let name = member.name.clone();
         match &recovery.proof {
             RecoveryProof::ClusterId(id) if probe.cluster_id.as_ref() != Some(id) => {
                 return Err(Mismatch::NotPlannedId(name));
@@ -392,7 +398,7 @@ impl<'a> Nodes<'a> {
                     .any(|listed| listed.address == planned.address)
         };
         // With `retry_join`, new machines take the places of the retired ones. They need the seal's keys for it.
-        let joins_by_itself = self.view.kind.membership_rules().joins_sealed;
+        let joins_by_itself = self.view.kind.membership_rules().join.may_need_unseal();
         let may_be_back = |former: &&Member| joins_by_itself || self.is_listed(former);
         let sizes = members.len()..=members.len() + retired.iter().filter(may_be_back).count();
         if sizes.contains(&leader.members.len()) && members.iter().all(is_listed) {

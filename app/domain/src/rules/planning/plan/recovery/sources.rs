@@ -3,51 +3,58 @@
 use std::cmp::Reverse;
 
 use quorate_model::{
-    RecoveryOptions, RecoverySource, RestorableSnapshot, RestoreFailure, Role, SourceKind,
+    RecoveryOptions, RecoveryProcedure, RecoverySource, RestorableSnapshot, RestoreFailure, Role,
+    SourceKind,
 };
 
-use super::{Situation, has_leader, survivors, survivors::Survivor};
+use super::{RecoverySituation, has_leader, survivors, survivors::Survivor};
 use crate::text;
 
 /// What can be done for the cluster, and from which sources.
 #[must_use]
-pub fn options(situation: &Situation<'_>) -> RecoveryOptions {
-    let (view, history) = (situation.view, &situation.state.memory.history);
+pub fn options(situation: &RecoverySituation<'_>) -> RecoveryOptions {
+    let view = situation.view;
+    let lineage = &situation.state.memory.lineage;
     let survivors = survivors::of(situation);
-    let rules = view.kind.recovery_rules();
-    let is_supported = rules.has_plan && (has_own_command(situation) || !rules.needs_own_command);
-    let seen = history.highest.and_then(|it| it.index);
-    let applied = survivors.iter().filter_map(|it| it.applied_index);
+    let is_supported = match view.kind.recovery_procedure() {
+        RecoveryProcedure::Unsupported => false,
+        RecoveryProcedure::ProgramCommand => has_own_command(situation),
+        RecoveryProcedure::SingleSealedNode | RecoveryProcedure::RebuildVoters => true,
+    };
+    let seen = lineage.highest.and_then(|highest| highest.index);
+    let applied = survivors
+        .iter()
+        .filter_map(|survivor| survivor.applied_index);
     let present = situation
         .snapshots
         .iter()
-        .filter(|it| is_of_present_history(situation, it));
+        .filter(|snapshot| is_of_present_history(situation, snapshot));
     let highest = applied
         .chain(seen)
-        .chain(present.filter_map(|it| it.index))
+        .chain(present.filter_map(|snapshot| snapshot.index))
         .max();
 
     let members = survivors
         .iter()
-        .filter(|it| it.member.role != Role::Witness && !it.is_former);
-    let members = members.map(|it| (of_member(it, highest), it.applied_index));
+        .filter(|survivor| survivor.member.role != Role::Witness && !survivor.is_former);
+    let members = members.map(|survivor| (of_member(survivor, highest), survivor.applied_index));
     let snapshots = situation.snapshots.iter();
-    let snapshots = snapshots.map(|it| (of_snapshot(situation, it, highest), None));
+    let snapshots = snapshots.map(|snapshot| (of_snapshot(situation, snapshot, highest), None));
     let mut ranked: Vec<_> = members.chain(snapshots).filter(|_| is_supported).collect();
     // Among equals, a member has applied more than a deposed leader with a longer log.
-    ranked.sort_by_key(|(it, applied)| {
-        let is_unknown = it.loses_entries.is_none() && it.kind == SourceKind::Snapshot;
-        let loss = (is_unknown, it.loses_entries);
+    ranked.sort_by_key(|(source, applied)| {
+        let is_unknown = source.loses_entries.is_none() && source.kind == SourceKind::Snapshot;
+        let loss = (is_unknown, source.loses_entries);
         (
-            !it.is_available,
+            !source.is_available,
             loss,
             Reverse(*applied),
-            it.kind,
-            Reverse(it.at),
+            source.kind,
+            Reverse(source.at),
         )
     });
-    let outage = view.issues.iter().find(|it| it.code.is_outage());
-    let remedies = outage.iter().flat_map(|it| &it.next_steps);
+    let outage = view.issues.iter().find(|issue| issue.code.is_outage());
+    let remedies = outage.iter().flat_map(|issue| &issue.next_steps);
     let has_leader = has_leader(view);
     RecoveryOptions {
         text: if is_supported {
@@ -57,14 +64,17 @@ pub fn options(situation: &Situation<'_>) -> RecoveryOptions {
         },
         is_supported,
         has_leader,
-        remedies: remedies.filter(|it| it.plan.is_none()).cloned().collect(),
-        sources: ranked.into_iter().map(|(it, _)| it).collect(),
-        basis: text::recovery_basis(highest, history.highest.map(|it| it.at)),
+        remedies: remedies
+            .filter(|step| step.plan.is_none())
+            .cloned()
+            .collect(),
+        sources: ranked.into_iter().map(|(source, _)| source).collect(),
+        basis: text::recovery_basis(highest, lineage.highest.map(|position| position.at)),
     }
 }
 
 /// What a member publishes shows only that there is such a command.
-fn has_own_command(situation: &Situation<'_>) -> bool {
+fn has_own_command(situation: &RecoverySituation<'_>) -> bool {
     let nodes = situation
         .state
         .observation
@@ -98,7 +108,7 @@ fn of_member(survivor: &Survivor, highest: Option<u64>) -> RecoverySource {
 }
 
 fn of_snapshot(
-    situation: &Situation<'_>,
+    situation: &RecoverySituation<'_>,
     snapshot: &RestorableSnapshot,
     highest: Option<u64>,
 ) -> RecoverySource {
@@ -108,12 +118,17 @@ fn of_snapshot(
         .filter(|_| is_of_present_history(situation, snapshot));
     let loses_entries = highest.zip(index).map(|(all, own)| all.saturating_sub(own));
     // Other failures may be those of the test, such as a wrong path.
-    let failure = snapshot.test.as_ref().and_then(|it| it.failure);
+    let failure = snapshot.test.as_ref().and_then(|test| test.failure);
     let is_unusable = matches!(
         failure,
         Some(RestoreFailure::Damaged | RestoreFailure::OtherCluster)
     );
-    let last_write = situation.state.memory.history.highest.map(|it| it.at);
+    let last_write = situation
+        .state
+        .memory
+        .lineage
+        .highest
+        .map(|position| position.at);
     let loses_ms = last_write.unwrap_or(situation.now).since(snapshot.at);
     RecoverySource {
         kind: SourceKind::Snapshot,
@@ -129,41 +144,47 @@ fn of_snapshot(
 }
 
 /// Without a known ID, the newest snapshot defines the cluster.
-fn known_id<'a>(situation: &Situation<'a>) -> Option<&'a String> {
+fn known_id<'a>(situation: &RecoverySituation<'a>) -> Option<&'a String> {
     let newest = situation
         .snapshots
         .first()
-        .and_then(|it| it.origin.cluster_id.as_ref());
+        .and_then(|snapshot| snapshot.origin.cluster_id.as_ref());
     situation
         .state
         .memory
-        .history
+        .lineage
         .cluster_id
         .as_ref()
         .or(newest)
 }
 
 pub(super) fn is_of_other_cluster(
-    situation: &Situation<'_>,
+    situation: &RecoverySituation<'_>,
     snapshot: &RestorableSnapshot,
 ) -> bool {
-    let (origin, kind) = (&snapshot.origin, situation.view.kind);
-    let rules = kind.recovery_rules();
+    let origin = &snapshot.origin;
+    let kind = situation.view.kind;
+    let procedure = kind.recovery_procedure();
     // Only the server knows which IDs earlier recoveries have replaced.
     let may_be_earlier = |id: &String| {
-        situation.state.memory.history.earlier_ids.contains(id)
-            || (rules.gets_new_id && !situation.has_server)
+        situation.state.memory.lineage.earlier_ids.contains(id)
+            || (procedure == RecoveryProcedure::RebuildVoters && !situation.has_server)
     };
     let ids = origin.cluster_id.as_ref().zip(known_id(situation));
     ids.is_some_and(|(own, known)| own != known && !may_be_earlier(own))
-        || origin.kind.is_some_and(|it| it.recovery_rules() != rules)
+        || origin
+            .kind
+            .is_some_and(|kind| kind.recovery_procedure() != procedure)
 }
 
 /// Indexes of different histories cannot be compared.
-fn is_of_present_history(situation: &Situation<'_>, snapshot: &RestorableSnapshot) -> bool {
-    let changed_at = situation.state.memory.history.changed_at();
-    let newest = situation.snapshots.first().map(|it| &it.origin.history);
-    situation.fleet.is_none()
+fn is_of_present_history(situation: &RecoverySituation<'_>, snapshot: &RestorableSnapshot) -> bool {
+    let changed_at = situation.state.memory.lineage.changed_at();
+    let newest = situation
+        .snapshots
+        .first()
+        .map(|snapshot| &snapshot.origin.history);
+    situation.group_table.is_none()
         && snapshot.origin.cluster_id.as_ref() == known_id(situation)
         && newest == Some(&snapshot.origin.history)
         && changed_at.is_none_or(|at| snapshot.at >= at)

@@ -2,11 +2,12 @@
 
 use quorate_model::{
     Check, Member, MemberId, PeerAddress, PlanStep, Recovery, RecoveryMethod, RecoveryObservations,
-    RecoveryOptions, RecoveryProof, RecoveryStep as Step, Role, Task,
+    RecoveryOptions, RecoveryProcedure, RecoveryProof, RecoveryStep as Step, Role, SnapshotAccess,
+    Task,
 };
 use sha2::{Digest as _, Sha256};
 
-use super::{Choice, LOST, Source, cluster_id_of, invalid, survivors::Survivor};
+use super::{Choice, ChosenSource, LOST, cluster_id_of, invalid, survivors::Survivor};
 use crate::{
     text,
     text::{RecoveryFacts, Reported},
@@ -21,29 +22,36 @@ const LISTED_SNAPSHOTS: usize = 3;
 
 impl Choice<'_> {
     pub(super) fn result(&self, options: RecoveryOptions) -> Result<Recovery, Vec<Check>> {
-        let (situation, source) = (self.situation, self.source_id().to_owned());
-        let (rules, history) = (
-            situation.view.kind.recovery_rules(),
-            &situation.state.memory.history,
-        );
+        let situation = self.situation;
+        let source = self.source_id().to_owned();
+        let procedure = situation.view.kind.recovery_procedure();
+        let lineage = &situation.state.memory.lineage;
         let members = self.members()?;
-        let is_retired = |it: &&Survivor| {
+        let is_retired = |survivor: &&Survivor| {
             members
                 .iter()
-                .all(|kept| kept.api_address != it.member.api_address)
+                .all(|kept| kept.api_address != survivor.member.api_address)
                 && self.method != RecoveryMethod::Restore
-                && !self.has_other_groups(it)
+                && !self.has_other_groups(survivor)
         };
         let retired = self.survivors.iter().filter(is_retired);
         let (index, revision, cluster_id) = match self.source {
-            Source::Member(it) => (it.applied_index, it.revision, history.cluster_id.clone()),
-            Source::Snapshot(it) => (it.index, it.origin.revision, it.origin.cluster_id.clone()),
+            ChosenSource::Member(survivor) => (
+                survivor.applied_index,
+                survivor.revision,
+                lineage.cluster_id.clone(),
+            ),
+            ChosenSource::Snapshot(snapshot) => (
+                snapshot.index,
+                snapshot.origin.revision,
+                snapshot.origin.cluster_id.clone(),
+            ),
         };
         let mut snapshots = 0;
         let mut sources = options.sources;
-        sources.retain(|it| {
-            snapshots += usize::from(it.at.is_some());
-            it.at.is_none() || it.id == source || snapshots <= LISTED_SNAPSHOTS
+        sources.retain(|candidate| {
+            snapshots += usize::from(candidate.at.is_some());
+            candidate.at.is_none() || candidate.id == source || snapshots <= LISTED_SNAPSHOTS
         });
         let bump = self.revision_bump();
         let revision = revision.map(|own| own.saturating_add(bump.unwrap_or(0)));
@@ -53,12 +61,17 @@ impl Choice<'_> {
             source,
             basis: options.basis,
             was_lost: !options.has_leader,
-            retired: retired.map(|it| it.member.clone()).collect(),
+            retired: retired.map(|survivor| survivor.member.clone()).collect(),
             proof: self.proof(&members),
             observed: RecoveryObservations::default(),
             members,
             cluster_id,
-            lowest_index: index.filter(|_| rules.keeps_index),
+            lowest_index: match procedure {
+                RecoveryProcedure::SingleSealedNode => index,
+                RecoveryProcedure::RebuildVoters
+                | RecoveryProcedure::ProgramCommand
+                | RecoveryProcedure::Unsupported => None,
+            },
             lowest_revision: revision.or(bump),
             first_revision: revision.filter(|_| self.method == RecoveryMethod::Rebuild),
         })
@@ -76,7 +89,7 @@ impl Choice<'_> {
         let seen = situation
             .state
             .memory
-            .history
+            .lineage
             .highest
             .and_then(|position| position.revision);
         let present = self
@@ -93,8 +106,9 @@ impl Choice<'_> {
 
     /// The same in a preview and in its plan, and different from that of every earlier attempt.
     fn token(&self) -> String {
-        let (situation, view) = (self.situation, self.situation.view);
-        let history = &situation.state.memory.history;
+        let situation = self.situation;
+        let view = self.situation.view;
+        let lineage = &situation.state.memory.lineage;
         let time = (!situation.has_server).then_some(situation.now);
         let ended = situation.ended_plans;
         // The last recovery may be too long ago for this list.
@@ -102,7 +116,7 @@ impl Choice<'_> {
             .iter()
             .find(|plan| plan.recovery.is_some())
             .or(ended.first());
-        let attempt = (previous.map(|plan| &plan.id), time, &history.cluster_id);
+        let attempt = (previous.map(|plan| &plan.id), time, &lineage.cluster_id);
         let input = serde_json::json!([view.name, view.group, self.source_id(), attempt]);
         let digest = Sha256::digest(input.to_string());
         let number = u64::from_be_bytes(digest.first_chunk().copied().unwrap_or_default());
@@ -110,16 +124,26 @@ impl Choice<'_> {
     }
 
     fn proof(&self, members: &[Member]) -> RecoveryProof {
-        let (rules, token) = (self.situation.view.kind.recovery_rules(), self.token());
-        match self.source {
-            _ if rules.gets_new_id => RecoveryProof::ClusterId(cluster_id_of(members, &token)),
-            Source::Member(_) if rules.needs_own_command => RecoveryProof::Record(token),
-            Source::Snapshot(snapshot) if rules.needs_own_command => {
-                RecoveryProof::Record(format!("{token}:{}", snapshot.sha256))
+        let token = self.token();
+        match self.situation.view.kind.recovery_procedure() {
+            RecoveryProcedure::RebuildVoters => {
+                RecoveryProof::ClusterId(cluster_id_of(members, &token))
             }
-            Source::Member(_) => RecoveryProof::Membership,
-            Source::Snapshot(_) if self.method == RecoveryMethod::Restore => RecoveryProof::Marker,
-            Source::Snapshot(_) => RecoveryProof::EmptyNode,
+            RecoveryProcedure::ProgramCommand => match self.source {
+                ChosenSource::Member(_) => RecoveryProof::Record(token),
+                ChosenSource::Snapshot(snapshot) => {
+                    RecoveryProof::Record(format!("{token}:{}", snapshot.sha256))
+                }
+            },
+            RecoveryProcedure::SingleSealedNode | RecoveryProcedure::Unsupported => {
+                match self.source {
+                    ChosenSource::Member(_) => RecoveryProof::Membership,
+                    ChosenSource::Snapshot(_) if self.method == RecoveryMethod::Restore => {
+                        RecoveryProof::Marker
+                    }
+                    ChosenSource::Snapshot(_) => RecoveryProof::EmptyNode,
+                }
+            }
         }
     }
 
@@ -146,44 +170,59 @@ impl Choice<'_> {
     /// The members afterwards. An empty Raft address is unknown.
     fn members(&self) -> Result<Vec<Member>, Vec<Check>> {
         let kind = self.situation.view.kind;
-        let as_voter = |it: &Survivor| Member {
+        let as_voter = |survivor: &Survivor| Member {
             role: Role::Voter,
-            ..it.member.clone()
+            ..survivor.member.clone()
         };
-        let all = || self.survivors.iter().filter(|it| !it.is_former);
-        let former: Vec<Member> = self.survivors.iter().map(|it| it.member.clone()).collect();
-        let voters = all().filter(|it| it.member.role == Role::Voter);
-        let members: Vec<Member> =
-            match (self.source, self.method) {
-                (Source::Member(survivor), _) => vec![Member {
-                    address: self.address_of(&survivor.member)?,
-                    ..as_voter(survivor)
-                }],
-                (_, RecoveryMethod::Restore) => {
-                    let is_member = |it: &Member| self.situation.view.member(&it.id).is_some();
-                    former.iter().filter(|it| is_member(it)).cloned().collect()
-                }
-                _ if !self.with.is_empty() => text::of_backend(kind)
+        let all = || self.survivors.iter().filter(|survivor| !survivor.is_former);
+        let former: Vec<Member> = self
+            .survivors
+            .iter()
+            .map(|survivor| survivor.member.clone())
+            .collect();
+        let voters = all().filter(|survivor| survivor.member.role == Role::Voter);
+        let members: Vec<Member> = match (self.source, self.method) {
+            (ChosenSource::Member(survivor), _) => vec![Member {
+                address: self.address_of(&survivor.member)?,
+                ..as_voter(survivor)
+            }],
+            (_, RecoveryMethod::Restore) => {
+                let is_member = |member: &Member| self.situation.view.member(&member.id).is_some();
+                former
+                    .iter()
+                    .filter(|member| is_member(member))
+                    .cloned()
+                    .collect()
+            }
+            _ if !self.with.is_empty() => {
+                text::of_backend(kind)
                     .new_machines(self.with, &former)
-                    .map_err(|entry| invalid(text::not_a_machine(kind, entry)))?,
-                _ if kind.recovery_rules().rebuilds_all_voters => voters.map(as_voter).collect(),
-                // A machine that responds certainly exists.
-                _ => {
-                    let best =
-                        all().min_by_key(|it| (!it.is_responding && !it.is_sealed, it.member.role));
-                    let unknown = |it: &Survivor| Member {
-                        address: String::new(),
-                        ..as_voter(it)
-                    };
-                    best.map(unknown).into_iter().collect()
-                }
-            };
+                    .map_err(|entry| invalid(text::not_a_machine(kind, entry)))?
+            }
+            _ if kind.recovery_procedure() == RecoveryProcedure::RebuildVoters => {
+                voters.map(as_voter).collect()
+            }
+            // A machine that responds certainly exists.
+            _ => {
+                let best = all().min_by_key(|survivor| {
+                    (
+                        !survivor.is_responding && !survivor.is_sealed,
+                        survivor.member.role,
+                    )
+                });
+                let unknown = |survivor: &Survivor| Member {
+                    address: String::new(),
+                    ..as_voter(survivor)
+                };
+                best.map(unknown).into_iter().collect()
+            }
+        };
         // Only the leader takes part in a restore. A load balancer may hide the others.
-        let is_needed = |it: &&Member| {
-            self.method != RecoveryMethod::Restore || self.situation.view.is_led_by(&it.id)
+        let is_needed = |member: &&Member| {
+            self.method != RecoveryMethod::Restore || self.situation.view.is_led_by(&member.id)
         };
         let mut needed = members.iter().filter(is_needed);
-        match needed.find(|it| it.api_address.is_none()) {
+        match needed.find(|member| member.api_address.is_none()) {
             Some(member) => Err(invalid(text::no_api_address(&member.name))),
             None if members.is_empty() => Err(invalid(text::no_machine_known())),
             None => Ok(members),
@@ -192,11 +231,11 @@ impl Choice<'_> {
 
     fn version(&self) -> Option<&str> {
         let own = match self.source {
-            Source::Member(it) => it.version.as_deref(),
-            Source::Snapshot(it) => it.origin.version.as_deref(),
+            ChosenSource::Member(survivor) => survivor.version.as_deref(),
+            ChosenSource::Snapshot(snapshot) => snapshot.origin.version.as_deref(),
         };
         let snapshots = self.situation.snapshots.iter();
-        let mut saved = snapshots.filter_map(|it| it.origin.version.as_deref());
+        let mut saved = snapshots.filter_map(|snapshot| snapshot.origin.version.as_deref());
         self.situation
             .view
             .version
@@ -207,21 +246,25 @@ impl Choice<'_> {
 
     /// The groups of a program that are recovered.
     fn groups(&self) -> Vec<String> {
-        let (view, Some(fleet)) = (self.situation.view, self.situation.fleet) else {
+        let (view, Some(group_table)) = (self.situation.view, self.situation.group_table) else {
             return Vec::new();
         };
-        let is_lost = |name: &String| fleet.row(name).is_some_and(|it| LOST.contains(&it.class));
+        let is_lost = |name: &String| {
+            group_table
+                .row(name)
+                .is_some_and(|row| LOST.contains(&row.class))
+        };
         let mut groups: Vec<String> = match (&view.group, self.source) {
             (Some(group), _) => vec![group.clone()],
-            (None, Source::Member(it)) => {
-                let own = fleet.groups_of(&it.member.id).into_iter();
-                own.filter(|it| is_lost(it) || super::has_leader(view))
+            (None, ChosenSource::Member(survivor)) => {
+                let own = group_table.groups_of(&survivor.member.id).into_iter();
+                own.filter(|group| is_lost(group) || super::has_leader(view))
                     .collect()
             }
-            (None, Source::Snapshot(_)) => {
+            (None, ChosenSource::Snapshot(_)) => {
                 let hosts = self.survivors.iter();
                 hosts
-                    .flat_map(|it| fleet.groups_of(&it.member.id))
+                    .flat_map(|host| group_table.groups_of(&host.member.id))
                     .collect()
             }
         };
@@ -232,10 +275,12 @@ impl Choice<'_> {
 
     /// Such a host goes on running. Its replicas of the recovered groups are no majority.
     fn has_other_groups(&self, host: &Survivor) -> bool {
-        let fleet = self.situation.fleet.filter(|_| host.is_responding);
-        fleet.is_some_and(|fleet| {
-            let (recovered, own) = (self.groups(), fleet.groups_of(&host.member.id));
-            own.iter().any(|it| recovered.binary_search(it).is_err())
+        let group_table = self.situation.group_table.filter(|_| host.is_responding);
+        group_table.is_some_and(|group_table| {
+            let recovered = self.groups();
+            let own = group_table.groups_of(&host.member.id);
+            own.iter()
+                .any(|group| recovered.binary_search(group).is_err())
         })
     }
 
@@ -247,20 +292,23 @@ impl Choice<'_> {
         let situation = self.situation;
         let groups = self.groups();
         // A runbook may be used after a restart, and a sealed node does not open its Raft port.
-        let stays_open = situation.has_server || !situation.view.kind.recovery_rules().has_seal;
+        let stays_open =
+            situation.has_server || !situation.view.kind.recovery_procedure().has_seal();
         let responding = self
             .survivors
             .iter()
             .filter(|survivor| survivor.is_responding && stays_open);
         let addresses = responding.map(|survivor| survivor.member.address.as_str());
         let listening: Vec<&str> = addresses.filter(|address| !address.is_empty()).collect();
-        if self.method == RecoveryMethod::Survivor && situation.fleet.is_some() && groups.is_empty()
+        if self.method == RecoveryMethod::Survivor
+            && situation.group_table.is_some()
+            && groups.is_empty()
         {
             return Err(invalid(text::no_lost_group()));
         }
         let snapshot = match self.source {
-            Source::Snapshot(snapshot) => Some(snapshot),
-            Source::Member(_) => None,
+            ChosenSource::Snapshot(snapshot) => Some(snapshot),
+            ChosenSource::Member(_) => None,
         };
         let facts = RecoveryFacts {
             view: situation.view,
@@ -269,7 +317,7 @@ impl Choice<'_> {
             snapshot,
             origin: snapshot
                 .or(situation.snapshots.first())
-                .map(|it| &it.origin),
+                .map(|snapshot| &snapshot.origin),
             version: self.version(),
             token: &self.token(),
             listening: &listening,
@@ -297,33 +345,42 @@ impl Choice<'_> {
     /// Oldest data first, so that the newest snapshot is the best one.
     fn worth_saving(&self, recovery: &Recovery) -> Vec<&Member> {
         let view = self.situation.view;
-        let can_serve = view.kind.profile().serves_snapshot_alone && view.group.is_none();
-        let is_worth = |it: &&Survivor| {
+        let can_serve = match view.kind.profile().snapshots {
+            SnapshotAccess::LeaderOnly => false,
+            SnapshotAccess::InCluster
+            | SnapshotAccess::LeaderOrSurvivor
+            | SnapshotAccess::AnyMember => view.group.is_none(),
+        };
+        let is_worth = |survivor: &&Survivor| {
             if recovery.was_lost || self.method == RecoveryMethod::Survivor {
-                it.is_responding && (recovery.was_lost || it.member.id.as_str() == recovery.source)
+                survivor.is_responding
+                    && (recovery.was_lost || survivor.member.id.as_str() == recovery.source)
             } else {
-                view.is_led_by(&it.member.id)
+                view.is_led_by(&survivor.member.id)
             }
         };
         let mut saved: Vec<&Survivor> = self.survivors.iter().filter(is_worth).collect();
-        saved.retain(|it| can_serve && it.member.api_address.is_some());
-        saved.sort_by_key(|it| it.index);
-        saved.into_iter().map(|it| &it.member).collect()
+        saved.retain(|survivor| can_serve && survivor.member.api_address.is_some());
+        saved.sort_by_key(|survivor| survivor.index);
+        saved.into_iter().map(|survivor| &survivor.member).collect()
     }
 
     /// An autopilot follows the roles in the restored data, not those in the configuration.
     fn roles_in_doubt<'r>(&self, recovery: &'r Recovery) -> Vec<&'r Member> {
         let rules = self.situation.view.kind.membership_rules();
         let was_learner = |id: &MemberId| {
-            let mut all = self.survivors.iter();
-            all.any(|it| it.member.id == *id && it.member.role == Role::Learner)
+            self.survivors
+                .iter()
+                .any(|survivor| survivor.member.id == *id && survivor.member.role == Role::Learner)
         };
-        let is_in_doubt = |it: &&Member| {
+        let is_in_doubt = |member: &&Member| {
             let is_restored = self.method == RecoveryMethod::Restore && self.situation.has_server;
-            rules.has_autopilot && !rules.joins_as_voter && (is_restored || was_learner(&it.id))
+            rules.learners.has_autopilot()
+                && !rules.join.skips_learner()
+                && (is_restored || was_learner(&member.id))
         };
         let mut members: Vec<&Member> = recovery.members.iter().filter(is_in_doubt).collect();
-        members.sort_by_key(|it| it.role);
+        members.sort_by_key(|member| member.role);
         members
     }
 }
@@ -340,7 +397,7 @@ impl Steps<'_> {
         };
         let task = Task::Recover {
             step,
-            address: member.and_then(|it| it.api_address.clone()),
+            address: member.and_then(|member| member.api_address.clone()),
         };
         self.list.push(PlanStep {
             text: words.text,
@@ -348,8 +405,8 @@ impl Steps<'_> {
             command: words.command,
             host: words.host,
             group: group.or(self.facts.view.group.as_ref()).cloned(),
-            member: member.map(|it| it.name.clone()),
-            member_id: member.map(|it| it.id.clone()),
+            member: member.map(|member| member.name.clone()),
+            member_id: member.map(|member| member.id.clone()),
             needs_confirmation: self.facts.has_server && step.needs_confirmation(),
             ..PlanStep::new(task, STEP_TIMEOUT_MS)
         });
@@ -361,7 +418,7 @@ impl Steps<'_> {
         }
     }
 
-    fn snapshot(&mut self, (text, detail): (String, String)) {
+    fn snapshot(&mut self, text: String, detail: String) {
         if self.facts.has_server {
             self.list.push(PlanStep {
                 text,
@@ -372,7 +429,8 @@ impl Steps<'_> {
     }
 
     fn restore(&mut self) {
-        self.snapshot(text::snapshot_of_present());
+        let (text, detail) = text::snapshot_of_present();
+        self.snapshot(text, detail);
         match self.facts.snapshot {
             _ if !self.facts.has_server => self.push(Step::Fetch, None, None),
             Some(snapshot) if snapshot.is_encrypted => self.push(Step::Upload, None, None),
@@ -384,7 +442,8 @@ impl Steps<'_> {
     /// Nothing stops before the data is saved, the snapshot is in place and the machines are checked. All
     /// members stop before the first one starts with new data.
     fn rewrite(&mut self, saved: &[&Member]) {
-        let (facts, rules) = (self.facts, self.facts.view.kind.recovery_rules());
+        let facts = self.facts;
+        let procedure = self.facts.view.kind.recovery_procedure();
         let members = &facts.recovery.members;
         self.for_each(Step::Save, saved.iter().copied());
         if facts.snapshot.is_some() {
@@ -392,7 +451,7 @@ impl Steps<'_> {
         }
         self.for_each(Step::Check, members);
         self.for_each(Step::Retire, &facts.recovery.retired);
-        if facts.snapshot.is_some() && rules.restores_by_api {
+        if facts.snapshot.is_some() && procedure.restores_by_api() {
             for step in [Step::Empty, Step::Load, Step::Stop, Step::Start] {
                 self.for_each(step, members);
             }
@@ -400,7 +459,10 @@ impl Steps<'_> {
             self.for_each(Step::Stop, members);
             self.for_each(Step::Rewrite, members);
         }
-        self.for_each(Step::Unseal, members.iter().filter(|_| rules.has_seal));
+        self.for_each(
+            Step::Unseal,
+            members.iter().filter(|_| procedure.has_seal()),
+        );
     }
 
     /// A single member leads at any address, and etcd replicates to a member that only dials out.
@@ -433,7 +495,8 @@ impl Steps<'_> {
         for group in groups {
             self.push(Step::Adopt, None, group);
             self.for_each(Step::KeepRole, roles_in_doubt.iter().copied());
-            if view.kind.recovery_rules().keeps_alarms {
+            // The rebuilt data still has its alarms.
+            if view.kind.recovery_procedure() == RecoveryProcedure::RebuildVoters {
                 self.push(Step::Disarm, None, group);
             }
             if group.is_some() || view.groups.is_none() {
@@ -445,7 +508,8 @@ impl Steps<'_> {
         }
         // Snapshots are of a whole program, whose other groups may still be lost.
         if view.group.is_none() {
-            self.snapshot(text::snapshot_of_result());
+            let (text, detail) = text::snapshot_of_result();
+            self.snapshot(text, detail);
         }
     }
 }

@@ -1,10 +1,11 @@
 //! The members of a lost cluster, and what each of them still has.
 
 use quorate_model::{
-    ClusterView, HostState, HostView, Member, MemberState, MemberView, PeerAddress, Role,
+    ClusterView, HostState, HostView, Member, MemberState, MemberView, PeerAddress,
+    RecoveryProcedure, Role,
 };
 
-use super::Situation;
+use super::RecoverySituation;
 
 /// A member, whether or not it has survived. In a program with many groups, a host.
 #[derive(Clone, Debug)]
@@ -28,7 +29,11 @@ pub(super) struct Survivor {
 #[must_use]
 pub fn members(view: &ClusterView) -> Vec<Member> {
     match &view.groups {
-        Some(groups) => groups.hosts.iter().map(|it| of_host(it).member).collect(),
+        Some(groups) => groups
+            .hosts
+            .iter()
+            .map(|host| of_host(host).member)
+            .collect(),
         None => view.members.iter().map(member_of).collect(),
     }
 }
@@ -45,27 +50,30 @@ fn member_of(member: &MemberView) -> Member {
     }
 }
 
-pub(super) fn of(situation: &Situation<'_>) -> Vec<Survivor> {
+pub(super) fn of(situation: &RecoverySituation<'_>) -> Vec<Survivor> {
     let view = situation.view;
     let mut survivors: Vec<Survivor> = match &view.groups {
         Some(groups) => groups.hosts.iter().map(of_host).collect(),
         None => view
             .members
             .iter()
-            .map(|it| of_member(situation, it))
+            .map(|member| of_member(situation, member))
             .collect(),
     };
     // Without a saved state, only the newest snapshot knows the members.
-    let newest = situation.snapshots.first().map(|it| &it.origin.members);
+    let newest = situation
+        .snapshots
+        .first()
+        .map(|snapshot| &snapshot.origin.members);
     if survivors.is_empty() {
         survivors.extend(newest.into_iter().flatten().cloned().map(silent));
     }
     // After a forced recovery, those that it has dropped must still stay off.
-    let forced = situation.state.memory.history.recovery.iter();
-    for former in forced.flat_map(|it| &it.former_voters) {
+    let forced = situation.state.memory.lineage.recovery.iter();
+    for former in forced.flat_map(|recovery| &recovery.former_voters) {
         if survivors
             .iter()
-            .all(|it| it.member.api_address != former.api_address)
+            .all(|survivor| survivor.member.api_address != former.api_address)
         {
             survivors.push(Survivor {
                 is_former: true,
@@ -110,12 +118,16 @@ fn of_host(host: &HostView) -> Survivor {
     }
 }
 
-fn of_member(situation: &Situation<'_>, member: &MemberView) -> Survivor {
-    let (state, id) = (situation.state, &member.id);
-    let mut nodes = state.observation.iter().flat_map(|it| &it.nodes);
+fn of_member(situation: &RecoverySituation<'_>, member: &MemberView) -> Survivor {
+    let state = situation.state;
+    let id = &member.id;
+    let mut nodes = state
+        .observation
+        .iter()
+        .flat_map(|observation| &observation.nodes);
     let report = nodes
-        .find(|it| it.id == *id)
-        .and_then(|it| it.says.as_ref());
+        .find(|node| node.id == *id)
+        .and_then(|node| node.says.as_ref());
     let applied = member
         .applied_index
         .or(state.memory.last_applied.get(id).copied());
@@ -131,13 +143,14 @@ fn of_member(situation: &Situation<'_>, member: &MemberView) -> Survivor {
         is_responding: member.answering,
         is_sealed: member.state == MemberState::Sealed,
         is_former: false,
-        index: if situation.view.kind.recovery_rules().rebuilds_all_voters {
-            applied.or(last)
-        } else {
-            last.or(applied)
+        index: match situation.view.kind.recovery_procedure() {
+            RecoveryProcedure::RebuildVoters => applied.or(last),
+            RecoveryProcedure::SingleSealedNode
+            | RecoveryProcedure::ProgramCommand
+            | RecoveryProcedure::Unsupported => last.or(applied),
         },
         applied_index: applied,
-        revision: report.and_then(|it| it.data_revision),
+        revision: report.and_then(|report| report.data_revision),
         version: member.version.clone(),
         unconfirmed_address,
     }
@@ -145,9 +158,12 @@ fn of_member(situation: &Situation<'_>, member: &MemberView) -> Survivor {
 
 /// The address to recover it at, and one that it reports without proof. A member that has moved must not get
 /// its former address again, but it must not direct a script to another machine either.
-fn raft_address(situation: &Situation<'_>, member: &MemberView) -> (String, Option<String>) {
+fn raft_address(
+    situation: &RecoverySituation<'_>,
+    member: &MemberView,
+) -> (String, Option<String>) {
     // Without a leader, the membership is only the report of a survivor.
-    let voters = &situation.state.memory.history.voters;
+    let voters = &situation.state.memory.lineage.voters;
     let agreed = voters.iter().find(|voter| voter.id == member.id);
     let known = agreed.map_or(&member.address, |voter| &voter.address);
     let reported = member

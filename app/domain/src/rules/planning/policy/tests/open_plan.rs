@@ -4,15 +4,15 @@ use quorate_model::{IssueCode, NextStep, StopReason, Term};
 
 use super::*;
 use crate::rules::{
-    planning::plan::{Evidence, Next},
+    planning::plan::{Next, StepEvidence},
     view::render,
 };
 
 fn next_step(plan: &Plan, case: &Case) -> Next {
-    let evidence = Evidence {
+    let evidence = StepEvidence {
         view: &case.view(),
         registration: &case.cluster.registration(),
-        fleet: None,
+        group_table: None,
         change: None,
         maintenance: None,
         is_listening: false,
@@ -31,7 +31,10 @@ fn late_start_spares_voter_that_has_returned() {
 
 #[test]
 fn late_start_waits_for_a_maintenance() {
-    let next = next_step(&due().plan(), &due().staged(|it| it.in_maintenance("n4")));
+    let next = next_step(
+        &due().plan(),
+        &due().staged(|cluster| cluster.in_maintenance("n4")),
+    );
     assert!(matches!(next, Next::Wait(_)), "{next:?}");
 }
 
@@ -39,7 +42,7 @@ fn late_start_waits_for_a_maintenance() {
 fn plan_stops_when_its_learner_fails() {
     let case = || {
         Case::new("ab", "c")
-            .with(|it| it.policy.voters = Some(3))
+            .with(|case| case.policy.voters = Some(3))
             .after(MINUTE)
     };
     let next = next_step(&case().plan(), &case().failed("n3"));
@@ -49,23 +52,23 @@ fn plan_stops_when_its_learner_fails() {
 #[test]
 fn own_transfer_is_no_outage() {
     let case = Case::new("abc", "")
-        .with(|it| it.policy.leader_zones = vec!["c".to_owned()])
+        .with(|case| case.policy.leader_zones = vec!["c".to_owned()])
         .after(MINUTE);
     let mut plan = case.plan();
     plan.state = PlanState::Running;
     for (open, is_planned) in [(plan::summary(&plan), true), (None, false)] {
         let mut cluster = case.cluster.clone();
         cluster.work.plan = open;
-        cluster = cluster.says("n1", |it| it.claims_leadership = false);
+        cluster = cluster.says("n1", |report| report.claims_leadership = false);
         for id in ["n1", "n2", "n3"] {
             cluster = cluster.names(id, None);
         }
         cluster = cluster.later(1_000).poll();
         let is_muted = |after_ms| {
             let issues = cluster.clone().later(after_ms).view().issues;
-            let mut issues = issues.iter();
             issues
-                .find(|it| it.code == IssueCode::NoLeader)
+                .iter()
+                .find(|issue| issue.code == IssueCode::NoLeader)
                 .unwrap()
                 .muted
         };
@@ -73,7 +76,7 @@ fn own_transfer_is_no_outage() {
 
         for id in ["n1", "n2"] {
             cluster = cluster.names(id, Some("n3"));
-            cluster = cluster.says(id, |it| it.term = Some(Term(5)));
+            cluster = cluster.says(id, |report| report.term = Some(Term(5)));
         }
         let memory = cluster.claims("n3", 5).later(1_000).poll().memory;
         assert_eq!(memory.leader, Some("n3".into()));
@@ -92,10 +95,10 @@ fn advice_does_not_compete_with_the_plan() {
             ..case.decision().status
         });
         let issues = render(&state, case.cluster.at).issues.into_iter();
-        let of_voter = issues.filter(|it| it.member == Some("n3".into()));
-        of_voter.flat_map(|it| it.next_steps).collect()
+        let of_voter = issues.filter(|issue| issue.member == Some("n3".into()));
+        of_voter.flat_map(|issue| issue.next_steps).collect()
     };
-    let is_change = |it: &NextStep| it.action.is_some() || it.plan.is_some();
+    let is_change = |step: &NextStep| step.action.is_some() || step.plan.is_some();
     assert!(next_steps(None).iter().any(is_change));
     let with_plan = next_steps(Some("019c"));
     assert!(!with_plan.iter().any(is_change), "{with_plan:?}");

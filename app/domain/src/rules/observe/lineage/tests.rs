@@ -27,7 +27,7 @@ fn after_restart(before: TestCluster, next: TestCluster) -> TestCluster {
     let before = before.poll();
     let mut next = next.later(before.at.since(crate::test_cluster::FIRST_POLL) + 60_000);
     next.memory = Memory {
-        history: before.memory.history,
+        lineage: before.memory.lineage,
         ..Memory::default()
     };
     next
@@ -47,8 +47,11 @@ fn former_voter(has_data: Option<bool>) -> Note {
 }
 
 fn leading(id: &str, cluster_id: &str, voters: &str) -> LeadingNode {
-    let mut members = TestCluster::voters(3).members.into_iter();
-    let member = members.find(|it| it.id.as_str() == id).expect("a member");
+    let member = TestCluster::voters(3)
+        .members
+        .into_iter()
+        .find(|member| member.id.as_str() == id)
+        .expect("a member");
     LeadingNode {
         address: member.api_address.clone().expect("an address"),
         cluster_id: Some(cluster_id.to_owned()),
@@ -104,11 +107,11 @@ fn briefly_lower_index_is_no_rollback() {
 
 #[test]
 fn former_voter_with_data_is_critical() {
-    assert_eq!(recovered().memory.history.former_addresses().len(), 2);
+    assert_eq!(recovered().memory.lineage.former_addresses().len(), 2);
     let view = recovered().note(former_voter(Some(true))).view();
     assert_eq!(view.issues[0].code, IssueCode::FormerVoterRunning);
     let empty = recovered().note(former_voter(Some(false))).poll();
-    assert!(!empty.memory.history.former_addresses().contains(&N2));
+    assert!(!empty.memory.lineage.former_addresses().contains(&N2));
 }
 
 #[test]
@@ -121,7 +124,7 @@ fn sealed_former_voter_is_critical_with_both_steps() {
     assert!(step.starts_with("If n2 still has its old data, stop it"));
     assert!(step.ends_with("has joined, unseal it."));
     let sealed = recovered().note(former_voter(None)).poll();
-    assert!(sealed.memory.history.former_addresses().contains(&N2));
+    assert!(sealed.memory.lineage.former_addresses().contains(&N2));
 }
 
 #[test]
@@ -146,23 +149,24 @@ fn only_a_sealed_former_voter_permits_an_addition() {
 fn observed_change_of_voters_is_no_recovery() {
     let mut shrunk = TestCluster::voters(1).claims("n1", 5).later(500);
     shrunk.memory = TestCluster::voters(3).poll().memory;
-    assert_eq!(shrunk.poll().memory.history.recovery, None);
+    assert_eq!(shrunk.poll().memory.lineage.recovery, None);
     let same_term = after_restart(TestCluster::voters(3), TestCluster::voters(1));
-    assert_eq!(same_term.poll().memory.history.recovery, None);
+    assert_eq!(same_term.poll().memory.lineage.recovery, None);
     let one_less = after_restart(
         TestCluster::voters(3),
         TestCluster::voters(2)
             .claims("n1", 5)
             .claims("n2", 5)
-            .says("n2", |it| it.claims_leadership = false)
+            .says("n2", |report| report.claims_leadership = false)
             .names("n2", Some("n1")),
     );
-    assert_eq!(one_less.poll().memory.history.recovery, None);
+    assert_eq!(one_less.poll().memory.lineage.recovery, None);
 }
 
 #[test]
 fn former_voters_that_join_again_are_forgotten() {
-    let in_term_5 = |cluster: TestCluster, id| cluster.says(id, |it| it.term = Some(Term(5)));
+    let in_term_5 =
+        |cluster: TestCluster, id| cluster.says(id, |report| report.term = Some(Term(5)));
     let regrown = ["n1", "n2", "n3"]
         .into_iter()
         .fold(TestCluster::voters(3), in_term_5);
@@ -198,10 +202,10 @@ fn former_voters_that_take_over_split_the_cluster() {
 fn voters_seen_only_during_an_outage_become_former_voters() {
     let outage = TestCluster::voters(3).silent("n2").silent("n3");
     let outage = outage
-        .says("n1", |it| it.claims_leadership = false)
+        .says("n1", |report| report.claims_leadership = false)
         .names("n1", None);
     let alone = after_restart(outage, TestCluster::voters(1).claims("n1", 5)).poll();
-    assert_eq!(alone.memory.history.former_addresses().len(), 2);
+    assert_eq!(alone.memory.lineage.former_addresses().len(), 2);
 }
 
 #[test]
@@ -209,9 +213,9 @@ fn member_of_abandoned_side_is_removed_and_not_started() {
     let old = TestCluster::voters(3).silent("n1").claims("n2", 9);
     let old = old.says("n3", |says| says.term = Some(Term(9)));
     let mut old = after_restart(recovered(), old.names("n3", Some("n2"))).poll();
-    old.memory.history = old.memory.history.accepted(false);
+    old.memory.lineage = old.memory.lineage.accepted(false);
     let view = old.later(6_000).poll().view();
-    let about_n1 = |it: &&Issue| it.member == Some("n1".into());
+    let about_n1 = |issue: &&Issue| issue.member == Some("n1".into());
     let found: Vec<_> = view.issues.iter().filter(about_n1).collect();
     assert_eq!((found.len(), found[0].code), (1, IssueCode::DataDiffers));
     let remove = Action::Remove {

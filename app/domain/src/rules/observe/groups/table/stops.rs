@@ -28,12 +28,16 @@ impl GroupTable {
         let is_in = |ids: &[MemberId], host: &Host| ids.iter().any(|id| *id.as_str() == *host.id);
         let mut impact = Impact::default();
         // A host that has not reported its groups may be any voter that is missing.
-        let is_any_silent = self.hosts().any(|it| is_in(hosts, it) && !it.answers());
+        let is_any_silent = self
+            .hosts()
+            .any(|host| is_in(hosts, host) && !host.answers());
         for (name, group) in &self.groups {
             let voting = || self.replicas(group).filter(|(_, line)| line.part.votes());
             let stopping = count(voting().filter(|(host, _)| is_in(hosts, host)).count());
             let Some(row) = &group.row else { continue };
-            let has_unknown_voter = row.voters.is_none_or(|it| count(voting().count()) < it);
+            let has_unknown_voter = row
+                .voters
+                .is_none_or(|voters| count(voting().count()) < voters);
             if stopping == 0 && !(is_any_silent && has_unknown_voter) {
                 continue;
             }
@@ -54,7 +58,11 @@ impl GroupTable {
                 impact.led.push(name.to_string());
             }
             let tolerates = i64::from(participating) - i64::from(needed);
-            if impact.weakest.tolerates.is_none_or(|it| tolerates < it) {
+            if impact
+                .weakest
+                .tolerates
+                .is_none_or(|lowest| tolerates < lowest)
+            {
                 impact.weakest = Quorum {
                     voters,
                     answering: participating,
@@ -80,7 +88,7 @@ impl GroupTable {
             let members = group
                 .row
                 .as_ref()
-                .and_then(|it| Some(it.voters? + it.learners?));
+                .and_then(|row| Some(row.voters? + row.learners?));
             let is_own = |(host, _): (&Host, &Line)| *host.id == *id.as_str();
             if members.is_some_and(|members| count(following().count()) >= members) {
                 following().any(is_own)
@@ -103,7 +111,7 @@ impl GroupTable {
                 let lags = group
                     .row
                     .as_ref()
-                    .is_some_and(|it| it.class == Class::Lagging);
+                    .is_some_and(|row| row.class == Class::Lagging);
                 follows(group, host, line) && !lags
             })
         });
@@ -117,7 +125,7 @@ impl GroupTable {
             let Some(row) = group
                 .row
                 .as_ref()
-                .filter(|it| it.class == Class::ReducedTolerance)
+                .filter(|row| row.class == Class::ReducedTolerance)
             else {
                 return true;
             };
@@ -130,7 +138,10 @@ impl GroupTable {
     }
 
     fn replicas<'a>(&'a self, group: &'a Group) -> impl Iterator<Item = (&'a Host, &'a Line)> {
-        let lines = group.lines.iter().filter(|(_, it)| it.part != Part::Absent);
+        let lines = group
+            .lines
+            .iter()
+            .filter(|(_, line)| line.part != Part::Absent);
         lines.filter_map(|(at, line)| Some((self.hosts.get(*at)?, line)))
     }
 }

@@ -28,7 +28,7 @@ impl Lineage {
             match self.recovery {
                 Some(recovery) if recovery.is_reversed => {
                     next.abandoned
-                        .extend(self.voters.into_iter().map(|it| it.id));
+                        .extend(self.voters.into_iter().map(|voter| voter.id));
                 }
                 recovery => next.recovery = recovery,
             }
@@ -42,22 +42,42 @@ impl Lineage {
     pub fn recovered(self, id: Option<String>, retired: &[Member], now: Timestamp) -> Self {
         let replaced_id = self
             .cluster_id
-            .filter(|it| id.as_ref().is_some_and(|id| id != it));
+            .filter(|known| id.as_ref().is_some_and(|id| id != known));
         let mut earlier_ids = self.earlier_ids;
         earlier_ids.extend(replaced_id.clone());
-        let voters = retired.iter().filter(|it| it.role.votes());
+        let voters = retired.iter().filter(|member| member.role.votes());
         let recovery = ForcedRecovery {
             at: now,
             former_voters: voters.cloned().collect(),
-            cluster_id: replaced_id.or(self.recovery.and_then(|it| it.cluster_id)),
+            cluster_id: replaced_id.or(self.recovery.and_then(|recovery| recovery.cluster_id)),
             is_reversed: false,
         };
         Self {
             cluster_id: id,
-            recovery: Some(recovery).filter(|it| !it.former_voters.is_empty()),
+            recovery: Some(recovery).filter(|recovery| !recovery.former_voters.is_empty()),
             accepted_at: Some(now),
             earlier_ids,
             ..Self::default()
+        }
+    }
+
+    /// Adds voters that a recovery at `at` has dropped. A program and its groups learn them from each other.
+    pub fn add_former_voters(&mut self, voters: &[Member], at: Timestamp) {
+        for voter in voters {
+            let recovery = self.recovery.get_or_insert(ForcedRecovery {
+                at,
+                former_voters: Vec::new(),
+                cluster_id: None,
+                is_reversed: false,
+            });
+            recovery.at = recovery.at.max(at);
+            if recovery
+                .former_voters
+                .iter()
+                .all(|known| known.id != voter.id)
+            {
+                recovery.former_voters.push(voter.clone());
+            }
         }
     }
 
@@ -77,8 +97,10 @@ impl Lineage {
     fn follow_leader(&mut self, observation: &Observation, leader: &Leader, is_continuous: bool) {
         let membership = observation.membership.as_ref();
         let membership = membership.filter(|_| !observation.membership_remembered);
-        let mut nodes = observation.nodes.iter();
-        let report = nodes.find(|node| Some(&node.id) == leader.member.as_ref());
+        let report = observation
+            .nodes
+            .iter()
+            .find(|node| Some(&node.id) == leader.member.as_ref());
         let Some(membership) = membership else {
             return;
         };
@@ -94,7 +116,8 @@ impl Lineage {
         };
         self.abandoned.retain(|id| membership.member(id).is_some());
         // A forced recovery needs an election.
-        let is_same_term = says.term.is_some() && says.term == self.highest.and_then(|it| it.term);
+        let is_same_term =
+            says.term.is_some() && says.term == self.highest.and_then(|highest| highest.term);
         self.follow_voters(membership, observation, is_continuous || is_same_term);
         self.follow_position(says, observation);
     }
@@ -105,7 +128,7 @@ impl Lineage {
             return;
         }
         for voter in membership.voters() {
-            if self.voters.iter().all(|it| it.id != voter.id) {
+            if self.voters.iter().all(|known| known.id != voter.id) {
                 self.voters.push(voter.clone());
             }
         }
@@ -117,7 +140,10 @@ impl Lineage {
         let is_intact = leader.member.is_some()
             && matches!(sides.as_slice(), [one, other] if one.cluster_id != other.cluster_id);
         let now = observation.taken_at;
-        let is_reversed = self.recovery.as_ref().is_some_and(|it| it.is_reversed);
+        let is_reversed = self
+            .recovery
+            .as_ref()
+            .is_some_and(|recovery| recovery.is_reversed);
         if is_reversed || (!sides.is_empty() && !is_intact) {
             let split = self.split.get_or_insert(Split {
                 since: now,
@@ -125,12 +151,16 @@ impl Lineage {
             });
             split.is_confirmed |= is_reversed || now.since(split.since) >= FIGURES_SETTLE_MS;
         } else {
-            self.split.take_if(|it| !it.is_confirmed);
+            self.split.take_if(|split| !split.is_confirmed);
         }
     }
 
     fn forget_former_voters(&mut self, observation: &Observation) {
-        let Some(recovery) = self.recovery.as_mut().filter(|it| !it.is_reversed) else {
+        let Some(recovery) = self
+            .recovery
+            .as_mut()
+            .filter(|recovery| !recovery.is_reversed)
+        else {
             return;
         };
         for note in &observation.notes {
@@ -140,7 +170,7 @@ impl Lineage {
             } = note
             {
                 let former = &mut recovery.former_voters;
-                former.retain(|it| it.api_address.as_ref() != Some(address));
+                former.retain(|voter| voter.api_address.as_ref() != Some(address));
             }
         }
         let age_ms = observation.taken_at.since(recovery.at);
@@ -155,7 +185,7 @@ impl Lineage {
         let Some(recovery) = &mut self.recovery else {
             return false;
         };
-        let is_former = |id: &MemberId| recovery.former_voters.iter().any(|it| it.id == *id);
+        let is_former = |id: &MemberId| recovery.former_voters.iter().any(|voter| voter.id == *id);
         recovery.is_reversed = is_former(leader)
             || (recovery.is_reversed && membership.voters().any(|voter| is_former(&voter.id)));
         recovery.is_reversed
@@ -168,7 +198,8 @@ impl Lineage {
         is_continuous: bool,
     ) {
         let has_left = |former: &Member| {
-            let is_it = |it: &Member| it.id == former.id || it.address == former.address;
+            let is_it =
+                |member: &Member| member.id == former.id || member.address == former.address;
             !membership.members.iter().any(is_it)
         };
         let before = std::mem::replace(&mut self.voters, membership.voters().cloned().collect());
@@ -183,7 +214,7 @@ impl Lineage {
                 self.recovery
                     .take()
                     .into_iter()
-                    .flat_map(|it| it.former_voters),
+                    .flat_map(|recovery| recovery.former_voters),
             );
             self.recovery = Some(ForcedRecovery {
                 at: observation.taken_at,
@@ -223,7 +254,7 @@ impl Lineage {
         } else if now.revision.is_none()
             && self
                 .suspected
-                .is_some_and(|it| is_lower(it.revision, highest.revision))
+                .is_some_and(|suspected| is_lower(suspected.revision, highest.revision))
         {
             // A busy member reports its revision in some polls only.
             return;
@@ -249,7 +280,8 @@ pub(crate) fn sides(observation: &Observation) -> Vec<&LeadingNode> {
     let leaders = leaders.unwrap_or_default();
     let was_member = |node: &LeadingNode| member_at(observation, node).is_some();
     let are_separate = |one: &LeadingNode, other: &LeadingNode| {
-        let (id, other_id) = (&one.member.id, &other.member.id);
+        let id = &one.member.id;
+        let other_id = &other.member.id;
         if one.cluster_id == other.cluster_id {
             id == other_id || !one.voters.contains(other_id) || !other.voters.contains(id)
         } else {
@@ -268,10 +300,14 @@ pub(crate) fn member_at<'a>(
     observation: &'a Observation,
     node: &LeadingNode,
 ) -> Option<&'a Member> {
-    let mut members = observation.membership.iter().flat_map(|it| &it.members);
-    members.find(|it| {
-        it.address == node.member.address
-            || (it.name == node.member.name && it.api_address.as_ref() == Some(&node.address))
+    let mut members = observation
+        .membership
+        .iter()
+        .flat_map(|membership| &membership.members);
+    members.find(|member| {
+        member.address == node.member.address
+            || (member.name == node.member.name
+                && member.api_address.as_ref() == Some(&node.address))
     })
 }
 

@@ -5,18 +5,18 @@ use quorate_model::{Hazard, Issue, IssueCode, Member, Note, Severity};
 use super::{advice, issue};
 use crate::{
     rules::observe::{
-        history::{member_at, sides},
+        lineage::{member_at, sides},
         status::{ClusterStatus, MemberStatus},
     },
     text,
 };
 
 /// Runs after all other issues, because it replaces those that are only its symptoms.
-pub(super) fn history_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
+pub(super) fn lineage_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     if let Some(member) = own_cluster(status) {
         let symptoms = [IssueCode::TwoClusters, IssueCode::MemberMisread];
         let id = Some(&member.member.id);
-        found.retain(|it| it.member.as_ref() != id && !symptoms.contains(&it.code));
+        found.retain(|issue| issue.member.as_ref() != id && !symptoms.contains(&issue.code));
         let statement = text::own_cluster(&member.member.name, advice::dissolve(status, member));
         let split = issue(
             status,
@@ -30,11 +30,11 @@ pub(super) fn history_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>)
     } else if let Some(other) = other_history(status) {
         // Their advice would connect the sides, or restart members of the wrong one.
         // Only the recovered side is known to be safe to repair.
-        let recovery = status.memory.history.recovery.as_ref();
-        let is_recovered_side = recovery.is_some_and(|it| !it.is_reversed)
+        let recovery = status.memory.lineage.recovery.as_ref();
+        let is_recovered_side = recovery.is_some_and(|recovery| !recovery.is_reversed)
             && sides(status.observation).is_empty()
             && replaced(status).is_none();
-        found.retain(|it| match it.code {
+        found.retain(|issue| match issue.code {
             IssueCode::NoQuorum | IssueCode::MemberSealed => is_recovered_side,
             code => !code.affects_verdict() && code != IssueCode::RemovedStillRunning,
         });
@@ -42,29 +42,35 @@ pub(super) fn history_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>)
     }
     abandoned_members(status, found);
     let critical = |code, statement| issue(status, code, None, Severity::Critical, statement);
-    if let Some(rollback) = &status.memory.history.rollback {
+    if let Some(rollback) = &status.memory.lineage.rollback {
         let statement = text::data_went_back(rollback);
         found.push(critical(IssueCode::DataWentBack, statement));
     }
     let mut with_data = running_former_voters(status, Some(true));
     let mut sealed = running_former_voters(status, None);
-    let hazard = if with_data.is_empty() && status.observation.kind.membership_rules().joins_sealed
+    let hazard = if with_data.is_empty()
+        && status
+            .observation
+            .kind
+            .membership_rules()
+            .join
+            .may_need_unseal()
     {
         Hazard::SealedOldVoter
     } else {
         Hazard::OldVoter
     };
     // These have no seal: they only listen, because they wait for a quorum of their old cluster.
-    if status.memory.history.former_cluster_id().is_some() {
+    if status.memory.lineage.former_cluster_id().is_some() {
         with_data.append(&mut sealed);
     }
     if !with_data.is_empty() || !sealed.is_empty() {
-        let is_repeated = |it: &Issue| {
-            let is_about = |former: &&Member| it.member.as_ref() == Some(&former.id);
+        let is_repeated = |issue: &Issue| {
+            let is_about = |former: &&Member| issue.member.as_ref() == Some(&former.id);
             let mut running = with_data.iter().chain(&sealed);
-            it.code == IssueCode::RemovedStillRunning && running.any(is_about)
+            issue.code == IssueCode::RemovedStillRunning && running.any(is_about)
         };
-        found.retain(|it| !is_repeated(it));
+        found.retain(|issue| !is_repeated(issue));
         let statement = text::former_voters_running(&names(with_data), &names(sealed));
         found.push(
             critical(IssueCode::FormerVoterRunning, statement)
@@ -82,30 +88,31 @@ fn own_cluster<'s, 'a>(status: &'s ClusterStatus<'a>) -> Option<&'s MemberStatus
     let leader = status.leader.member.as_ref()?;
     let members = [one, other]
         .into_iter()
-        .filter_map(|it| member_at(status.observation, it));
-    let mut others = members.filter(|it| it.id != *leader && one.cluster_id != other.cluster_id);
+        .filter_map(|node| member_at(status.observation, node));
+    let mut others =
+        members.filter(|member| member.id != *leader && one.cluster_id != other.cluster_id);
     status.member(&others.next()?.id)
 }
 
 /// What responds is not, or not only, the known history.
 fn other_history(status: &ClusterStatus<'_>) -> Option<Issue> {
     let critical = |code, statement| issue(status, code, None, Severity::Critical, statement);
-    let history = &status.memory.history;
+    let lineage = &status.memory.lineage;
     let sides = sides(status.observation);
     if !sides.is_empty() {
         let statement = text::cluster_split(&sides);
         return Some(critical(IssueCode::ClusterSplit, statement));
     }
-    let since = history
+    let since = lineage
         .split
-        .filter(|it| it.is_confirmed)
-        .map(|it| it.since);
-    let statement = match (&history.recovery, since) {
+        .filter(|split| split.is_confirmed)
+        .map(|split| split.since);
+    let statement = match (&lineage.recovery, since) {
         (Some(recovery), _) if recovery.is_reversed => {
-            text::recovery_reversed(&names(&history.voters), recovery.at)
+            text::recovery_reversed(&names(&lineage.voters), recovery.at)
         }
         (recovery, Some(since)) => {
-            let stopped = recovery.iter().flat_map(|it| &it.former_voters);
+            let stopped = recovery.iter().flat_map(|recovery| &recovery.former_voters);
             text::split_ended(since, &names(stopped))
         }
         (_, None) => return replaced(status),
@@ -133,10 +140,10 @@ fn replaced(status: &ClusterStatus<'_>) -> Option<Issue> {
 
 /// Replaces the other issues about such a member, whose advice would start it again.
 fn abandoned_members(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
-    let abandoned = status.memory.history.abandoned.iter();
+    let abandoned = status.memory.lineage.abandoned.iter();
     for member in abandoned.filter_map(|id| status.member(id)) {
         let Member { id, name, .. } = member.member;
-        found.retain(|it| it.member.as_ref() != Some(id));
+        found.retain(|issue| issue.member.as_ref() != Some(id));
         let statement = text::abandoned_member(name, advice::replace_damaged(status, &[member]));
         let code = IssueCode::DataDiffers;
         let differs = issue(status, code, Some(member), Severity::Critical, statement);
@@ -154,11 +161,14 @@ fn running_former_voters<'a>(
                 if *has_data == with_data && former.api_address.as_ref() == Some(address))
         })
     };
-    let recovery = status.memory.history.recovery.iter();
-    let former = recovery.flat_map(|it| &it.former_voters);
+    let recovery = status.memory.lineage.recovery.iter();
+    let former = recovery.flat_map(|recovery| &recovery.former_voters);
     former.filter(runs).collect()
 }
 
 fn names<'a>(members: impl IntoIterator<Item = &'a Member>) -> Vec<&'a str> {
-    members.into_iter().map(|it| it.name.as_str()).collect()
+    members
+        .into_iter()
+        .map(|member| member.name.as_str())
+        .collect()
 }

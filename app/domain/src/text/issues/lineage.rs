@@ -14,9 +14,9 @@ pub fn data_went_back(rollback: &Rollback) -> Statement {
         let (from, to) = of(from).zip(of(to)).filter(|(from, to)| to < from)?;
         Some(format!("{name} {} from {}", grouped(to), grouped(from)))
     };
-    let figure = figure("revision", |it| it.revision)
-        .or_else(|| figure("index", |it| it.index))
-        .or_else(|| figure("term", |it| Some(it.term?.0)))
+    let figure = figure("revision", |position| position.revision)
+        .or_else(|| figure("index", |position| position.index))
+        .or_else(|| figure("term", |position| Some(position.term?.0)))
         .unwrap_or_else(|| "an earlier state".to_owned());
     Statement::new(
         format!(
@@ -79,7 +79,8 @@ pub fn cluster_split(sides: &[&LeadingNode]) -> Statement {
         let index = side
             .index
             .map(|index| format!(", at index {}", grouped(index)));
-        let (name, address) = (&side.member.name, &side.address);
+        let name = &side.member.name;
+        let address = &side.address;
         format!(
             "{name} at {address} leads {voters}{}",
             index.unwrap_or_default()

@@ -16,7 +16,12 @@ use crate::text;
 const LEADER_LOST_AFTER_MS: u64 = 5_000;
 
 /// An event of a group, and when it happened.
-pub type GroupEvent = (Arc<str>, Timestamp, EventKind);
+#[derive(Clone, Debug, PartialEq)]
+pub struct GroupEvent {
+    pub group: Arc<str>,
+    pub at: Timestamp,
+    pub kind: EventKind,
+}
 
 /// The state of a group at its last event.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,8 +65,10 @@ impl ReportedState {
 
 /// Shares one string among all groups that the same host leads.
 fn shared_leader_name(leader: &MemberId, hosts: &[Host]) -> Arc<str> {
-    let host = hosts.iter().find(|it| it.id.as_ref() == leader.as_str());
-    host.map_or_else(|| Arc::from(leader.as_str()), |it| Arc::clone(&it.id))
+    let host = hosts
+        .iter()
+        .find(|host| host.id.as_ref() == leader.as_str());
+    host.map_or_else(|| Arc::from(leader.as_str()), |host| Arc::clone(&host.id))
 }
 
 impl GroupTable {
@@ -91,7 +98,7 @@ impl GroupTable {
                 continue;
             };
             let before = events.len();
-            group.add_events(&name, &self.hosts, (since, now), &mut events);
+            group.add_events(&name, &self.hosts, since, now, &mut events);
             if group.is_up_to_date() {
                 self.unreported.remove(&name);
             }
@@ -122,7 +129,7 @@ impl GroupTable {
         reported.leader = leader.map(|(id, term)| {
             (
                 shared_leader_name(id, &self.hosts),
-                term.map_or(0, |it| it.0),
+                term.map_or(0, |term| term.0),
             )
         });
         let key = self.groups.get_key_value(group);
@@ -163,7 +170,8 @@ impl Group {
         &mut self,
         name: &Arc<str>,
         hosts: &[Host],
-        (since, now): (Timestamp, Timestamp),
+        since: Timestamp,
+        now: Timestamp,
         events: &mut Vec<GroupEvent>,
     ) {
         let (Some(reported), Some(row)) = (&mut self.reported, &self.row) else {
@@ -174,7 +182,11 @@ impl Group {
                 row.class != Class::Unknown && now.since(since) >= LEADER_LOST_AFTER_MS;
             if is_lasting && let Some((member, _)) = reported.leader.take() {
                 let member = MemberId::from(member.as_ref());
-                events.push((Arc::clone(name), since, EventKind::LeaderLost { member }));
+                events.push(GroupEvent {
+                    group: Arc::clone(name),
+                    at: since,
+                    kind: EventKind::LeaderLost { member },
+                });
             }
             return;
         };
@@ -182,14 +194,24 @@ impl Group {
             return;
         };
         if !reported.is_led_by(leader, row.term) {
-            let (member, term) = (leader.clone(), row.term.map(Term));
+            let member = leader.clone();
+            let term = row.term.map(Term);
             let what = EventKind::LeaderAgreed { member, term };
-            events.push((Arc::clone(name), now, what));
+            events.push(GroupEvent {
+                group: Arc::clone(name),
+                at: now,
+                kind: what,
+            });
         }
         if !reported.has_same_members(row) {
-            let before = (reported.voters, reported.learners);
-            let text = text::group_members((current.voters, current.learners), before);
-            events.push((Arc::clone(name), now, EventKind::MembershipChanged { text }));
+            let before = text::member_counts(reported.voters, reported.learners);
+            let after = text::member_counts(current.voters, current.learners);
+            let text = text::group_members(&after, &before);
+            events.push(GroupEvent {
+                group: Arc::clone(name),
+                at: now,
+                kind: EventKind::MembershipChanged { text },
+            });
         }
         *reported = current;
     }
